@@ -11,7 +11,9 @@ const project = (name: string, folders: string[], limits: { testTimeout: number;
     pool: 'forks' as const,
     // Pure tests share a process: to load the same modules for each file anew costs more than most of them. Their garbage
     // is many small objects of a short life, for which the usual young generation is too small.
-    ...(limits.shared === true ? { isolate: false, execArgv: ['--max-semi-space-size=64'] } : {}),
+    ...(limits.shared === true
+      ? { isolate: false, execArgv: ['--max-semi-space-size=64'] }
+      : { globalSetup: ['test/support/nats-server.ts'] }),
   },
 });
 

@@ -10,8 +10,11 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { styleText } from 'node:util';
+import { findNatsServer } from '../src/services/local/nats-binary.ts';
 
 const COTAL = fileURLToPath(new URL('../bin/cotal', import.meta.url));
+// Looked for in the user's home, so that a download outlasts the demo's temporary one.
+const server = await findNatsServer({ progress: (line) => process.stderr.write(`• ${line}\n`) });
 const folder = mkdtempSync(join(tmpdir(), 'plane3-demo-'));
 const root = join(folder, 'workspace');
 mkdirSync(root);
@@ -23,6 +26,7 @@ mkdirSync(root);
 const env = {
   ...process.env,
   COTAL_HOME: join(folder, 'home'),
+  COTAL_NATS_SERVER: server.path,
   COTAL_DELIVERY_LEASE_TTL_MS: '4000',
   COTAL_DELIVERY_LEASE_RENEW_MS: '1000',
   COTAL_DELIVERY_LEASE_FENCE_MS: '3200',

@@ -1,13 +1,13 @@
 /**
- * Runs the integration tests on every nats-server version that plane3 must support: the bundled one and a 2.15. Prints
- * one line for each. Exits 1 if a test failed or a server was not available. Arguments are passed to vitest.
+ * Runs the integration tests on the default nats-server and on each binary in NATS_SERVERS, a list like PATH. Prints one
+ * line for each. Exits 1 if a test failed or a server was not available. Arguments are passed to vitest.
  *
- *   npm run test:broker-matrix -- test/integration/provision.test.ts
+ *   NATS_SERVERS=./nats-server-2.12 npm run test:broker-matrix -- test/integration/provision.test.ts
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { delimiter, join, resolve } from 'node:path';
 import { z } from 'zod';
 import { findNatsServer, type NatsServer } from '../src/services/local/nats-binary.ts';
 
@@ -16,19 +16,7 @@ const say = (line: string) => process.stdout.write(`${line}\n`);
 const progress = (line: string) => process.stderr.write(`• ${line}\n`);
 
 const { COTAL_NATS_SERVER: _, ...env } = process.env;
-const wanted: readonly [name: string, find: () => Promise<NatsServer>][] = [
-  [
-    'the bundled one',
-    () => findNatsServer({ env, exactSource: 'package' }).catch(() => findNatsServer({ env, progress })),
-  ],
-  [
-    '2.15',
-    () =>
-      findNatsServer({ env, atLeast: '2.15.0', exactSource: 'debian', progress }).catch(() =>
-        findNatsServer({ env, atLeast: '2.15.0', progress }),
-      ),
-  ],
-];
+const others = (env.NATS_SERVERS ?? '').split(delimiter).filter(Boolean);
 
 function run(server: NatsServer): boolean {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-matrix-'));
@@ -58,11 +46,11 @@ function run(server: NatsServer): boolean {
 }
 
 let good = true;
-for (const [name, find] of wanted) {
+for (const path of [undefined, ...others.map((other) => resolve(other))]) {
   try {
-    good = run(await find()) && good;
+    good = run(await findNatsServer({ env: { ...env, COTAL_NATS_SERVER: path }, progress })) && good;
   } catch (error) {
-    say(`✗ ${name}: ${error instanceof Error ? error.message : String(error)}`);
+    say(`✗ ${error instanceof Error ? error.message : String(error)}`);
     good = false;
   }
 }

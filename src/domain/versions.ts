@@ -3,6 +3,9 @@
 /** Oldest nats-server that plane3 supports: it introduced atomic batches, per-message TTL and schedules. */
 export const NATS_SERVER_NEED = '2.12.0';
 
+/** Oldest nats-server that plane3 chooses by itself, and the release that it downloads. */
+export const NATS_SERVER_RECOMMENDED = '2.15.1';
+
 /** Oldest nats-server that was seen to report in its health which streams it has stopped. */
 export const TELLS_STOPPED_STORES = '2.14.0';
 

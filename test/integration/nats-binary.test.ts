@@ -6,9 +6,9 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { NATS_SERVER_RECOMMENDED as RELEASE } from '../../src/domain/versions.ts';
 import { findNatsServer, type SearchOptions } from '../../src/services/local/nats-binary.ts';
 import { mirrorIn } from '../../src/services/local/nats-debian.ts';
-import { RELEASE } from '../../src/services/local/nats-release.ts';
 import { Disk } from '../../src/torture/disk.ts';
 
 let home: string;
@@ -32,7 +32,11 @@ function fakeServer(folder: string, version: string, says = `nats-server: v${ver
 }
 
 const search = (options: SearchOptions, env: Record<string, string> = {}) =>
-  findNatsServer({ env: { COTAL_HOME: home, PATH: '', ...env }, ...options });
+  findNatsServer({
+    env: { COTAL_HOME: home, PATH: '', ...env },
+    sources: ['env', 'path', 'home', 'release'],
+    ...options,
+  });
 
 /** Serves these files under the release's path on a free loopback port. */
 async function serveRelease(files: Record<string, Uint8Array | string>): Promise<string> {
@@ -77,21 +81,21 @@ describe('the search for a nats-server', () => {
   it('passes over a too old one on PATH and takes the next', async () => {
     fakeServer('old', '2.9.25');
     const path = fakeServer('new', '2.12.0');
-    const found = await search({ exactSource: 'path' }, { PATH: `${join(home, 'old')}:${join(home, 'new')}` });
+    const found = await search({ sources: ['path'] }, { PATH: `${join(home, 'old')}:${join(home, 'new')}` });
     expect(found).toEqual({ path, version: '2.12.0', source: 'path' });
   });
 
   it('names the too old one among what was tried when there is no other', async () => {
     const path = fakeServer('old', '2.9.25');
-    await expect(search({ exactSource: 'path' }, { PATH: join(home, 'old') })).rejects.toThrow(
+    await expect(search({ sources: ['path'] }, { PATH: join(home, 'old') })).rejects.toThrow(
       `tried: path (${path}: 2.9.25, too old)`,
     );
   });
 
   it('lists every place when none has one', async () => {
     const releases = await serveRelease({});
-    const failure = await search({ atLeast: '99.0.0', releases }).catch((error: Error) => error.message);
-    for (const place of ['env (', 'package (', 'path (', 'home (', 'release (SHA256SUMS', 'debian (']) {
+    const failure = await search({ releases }).catch((error: Error) => error.message);
+    for (const place of ['env (', 'path (', 'home (', 'release (SHA256SUMS']) {
       expect(failure).toContain(place);
     }
   });
@@ -100,14 +104,33 @@ describe('the search for a nats-server', () => {
     const { name, archive, sha } = releaseFiles();
     const releases = await serveRelease({ SHA256SUMS: `${sha}  ${name}\n`, [name]: archive });
     const lines: string[] = [];
-    const fetched = await search({ exactSource: 'release', releases, progress: (line) => lines.push(line) });
+    const fetched = await search({ sources: ['release'], releases, progress: (line) => lines.push(line) });
     expect(fetched).toEqual({
       path: join(home, 'bin', 'nats-server-release'),
       version: RELEASE,
       source: 'release',
     });
     expect(lines[0]).toContain('downloading nats-server');
-    expect((await search({ exactSource: 'home' })).path).toBe(fetched.path);
+    expect((await search({ sources: ['home'] })).path).toBe(fetched.path);
+  });
+
+  it('prefers a download to older ones on PATH and in the home, and downloads once', async () => {
+    fakeServer('old', '2.15.0');
+    fakeServer('bin', '2.14.0');
+    const { name, archive, sha } = releaseFiles();
+    const releases = await serveRelease({ SHA256SUMS: `${sha}  ${name}\n`, [name]: archive });
+    const env = { PATH: join(home, 'old') };
+    expect(await search({ releases }, env)).toMatchObject({ version: RELEASE, source: 'release' });
+    expect(await search({ releases }, env)).toMatchObject({ version: RELEASE, source: 'home' });
+  });
+
+  it('takes the newest of the older ones when nothing can be downloaded, and says why', async () => {
+    fakeServer('old', '2.12.0');
+    const path = fakeServer('bin', '2.14.3');
+    const lines: string[] = [];
+    const options = { releases: await serveRelease({}), progress: (line: string) => lines.push(line) };
+    expect(await search(options, { PATH: join(home, 'old') })).toEqual({ path, version: '2.14.3', source: 'home' });
+    expect(lines.at(-1)).toContain('SHA256SUMS could not be downloaded: answer 404');
   });
 
   it('still has a release that it fetched after a power cut', async () => {
@@ -115,10 +138,10 @@ describe('the search for a nats-server', () => {
     const releases = await serveRelease({ SHA256SUMS: `${sha}  ${name}\n`, [name]: archive });
     const disk = Disk.mount({ folder: join(home, 'bin'), image: join(home, 'image'), sizeMiB: 16 });
     try {
-      const fetched = await search({ exactSource: 'release', releases });
+      const fetched = await search({ sources: ['release'], releases });
       disk.cutPower();
       disk.powerUp();
-      expect((await search({ exactSource: 'home' })).path).toBe(fetched.path);
+      expect((await search({ sources: ['home'] })).path).toBe(fetched.path);
     } finally {
       disk.dispose();
     }
@@ -130,7 +153,7 @@ describe('the search for a nats-server', () => {
   ])('keeps nothing of a release whose checksum %s', async (_, sums, reason) => {
     const { name, archive } = releaseFiles();
     const releases = await serveRelease({ SHA256SUMS: sums(name), [name]: archive });
-    await expect(search({ exactSource: 'release', releases })).rejects.toThrow(reason);
+    await expect(search({ sources: ['release'], releases })).rejects.toThrow(reason);
     expect(existsSync(join(home, 'bin')) ? readdirSync(join(home, 'bin')) : []).toEqual([]);
   });
 });

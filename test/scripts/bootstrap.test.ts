@@ -65,7 +65,7 @@ it('installs again after a power cut during the installation', async () => {
   await once(first, 'exit');
   await powerUp(disk);
 
-  const second = bootstrap(`mkdir -p ${root}/node_modules/@eplightning`);
+  const second = bootstrap(`mkdir -p ${root}/node_modules`);
   const [code] = await once(second, 'exit');
   expect(code).toBe(0);
   expect(existsSync(join(root, 'node_modules', '.plane3-lock'))).toBe(true);
@@ -73,10 +73,7 @@ it('installs again after a power cut during the installation', async () => {
 });
 
 it('says that the dependencies are there only when they are on disk', async () => {
-  const [code] = await once(
-    bootstrap(`mkdir -p ${root}/node_modules/@eplightning; echo whole > ${dependency()}`),
-    'exit',
-  );
+  const [code] = await once(bootstrap(`mkdir -p ${root}/node_modules; echo whole > ${dependency()}`), 'exit');
   expect(code).toBe(0);
   syncNames();
   disk.cutPower();
@@ -88,8 +85,7 @@ it('says that the dependencies are there only when they are on disk', async () =
 /** A checkout with `bin/cotal`, whose `node` does nothing. */
 function checkout(): string {
   const cotal = join(root, 'bin', 'cotal');
-  for (const name of ['bin', 'src', 'node_modules/@eplightning', 'node_modules/.bin'])
-    mkdirSync(join(root, name), { recursive: true });
+  for (const name of ['bin', 'src', 'node_modules/.bin']) mkdirSync(join(root, name), { recursive: true });
   copyFileSync(COTAL, cotal);
   writeFileSync(join(root, 'node_modules/.bin/node'), '#!/bin/sh\n', { mode: 0o755 });
   return cotal;

@@ -67,7 +67,9 @@ export class Workstation {
     this.#manager = manager;
     this.#cotal = cotal;
     mkdirSync(this.root);
-    const own = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('COTAL_')));
+    const own = Object.fromEntries(
+      Object.entries(process.env).filter(([name]) => name === 'COTAL_NATS_SERVER' || !name.startsWith('COTAL_')),
+    );
     this.#env = { ...(own as Record<string, string>), ...(scaled ? SCALED : {}), COTAL_HOME: this.home, ...env };
   }
 

@@ -6,9 +6,9 @@ import { createHash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
+import { NATS_SERVER_RECOMMENDED as RELEASE } from '../../domain/versions.ts';
 import { writeAtomic } from './files.ts';
 
-export const RELEASE = '2.14.0';
 const RELEASES = 'https://github.com/nats-io/nats-server/releases/download';
 const ARCHES: Readonly<Record<string, string>> = { x64: 'amd64', arm64: 'arm64', arm: 'arm7', ia32: '386' };
 const run = promisify(execFile);
