@@ -4,7 +4,8 @@
 //
 // This is plain JavaScript without dependencies, because it runs before any are installed, with the system's node.
 //   1. installs the dependencies if they are missing or older than the lockfile;
-//   2. runs the command with the project's own node first on PATH, forwards every signal, and exits like the command.
+//   2. installs the relay broker of the tests if npm skipped it because the system's node is too old for it;
+//   3. runs the command with the project's own node first on PATH, forwards every signal, and exits like the command.
 import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, readlinkSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -25,8 +26,8 @@ const fingerprint = () =>
     .digest('hex');
 const installed = () => existsSync(stamp) && readFileSync(stamp, 'utf8') === fingerprint();
 
-function npm(args) {
-  const run = spawnSync('npm', args, { cwd: root, stdio: ['ignore', 2, 2] });
+function npm(args, env) {
+  const run = spawnSync('npm', args, { cwd: root, env, stdio: ['ignore', 2, 2] });
   if (run.status === 0) return;
   process.stderr.write(
     `✗ plane3: "npm ${args.join(' ')}" failed (${run.error?.message ?? `exit ${run.status ?? run.signal}`}).\n` +
@@ -85,7 +86,10 @@ if (!installed()) {
   withInstallLock(() => {
     if (installed()) return;
     say('installing dependencies (first run, about a minute) …');
-    npm(['ci', '--no-audit', '--no-fund', '--loglevel=error']);
+    npm(['ci', '--no-audit', '--no-fund', '--loglevel=error'], process.env);
+    if (process.platform === 'linux' && process.arch === 'x64' && !existsSync(join(modules, 'relay-broker-current'))) {
+      npm(['install', '--no-audit', '--no-fund', '--no-save', '--loglevel=error'], tools);
+    }
     // npm does not sync to disk. Without this, the stamp could survive a power cut that left installed files empty.
     spawnSync('sync', ['-f', modules]);
     writeFileSync(stamp, fingerprint());

@@ -85,7 +85,8 @@ it('says that the dependencies are there only when they are on disk', async () =
 /** A checkout with `bin/cotal`, whose `node` does nothing. */
 function checkout(): string {
   const cotal = join(root, 'bin', 'cotal');
-  for (const name of ['bin', 'src', 'node_modules/.bin']) mkdirSync(join(root, name), { recursive: true });
+  for (const name of ['bin', 'src', 'node_modules/relay-broker-current', 'node_modules/.bin'])
+    mkdirSync(join(root, name), { recursive: true });
   copyFileSync(COTAL, cotal);
   writeFileSync(join(root, 'node_modules/.bin/node'), '#!/bin/sh\n', { mode: 0o755 });
   return cotal;
