@@ -47,16 +47,16 @@ export const define: Define = (command, frame) => {
       const { http, record } = flags;
       const watch = await watched({ ...name, journal, inspect: inspectPort(flags.inspect), http, record });
       try {
-        const address = brokerOf(place);
+        const address = brokerOf(place, server);
         if (isOpen(address)) throw new Plane3Error('mesh.open', { space });
-        if (address.record !== undefined && server !== undefined && server !== address.url) {
+        if (server !== undefined && server !== address.url) {
           throw new Plane3Error('start.server', { input: server, space, recorded: address.url });
         }
         const tls = address.tls ?? (flags.tls === true ? {} : undefined);
         const manager = await openManager({
           root,
           space,
-          url: address.record?.url ?? server ?? address.url,
+          url: address.url,
           journal,
           signal: stopped,
           // If `cotal up` started this manager, wait for the lease of one that was killed: it expires within seconds.

@@ -3,18 +3,15 @@
  *
  *   root    --root, or the nearest directory with a `.cotal`, from the working directory upwards
  *   space   --space, or the only space of the workspace, otherwise `main`
- *   broker  the one that this machine's mesh registry has for the space, otherwise the local default
+ *   broker  the one that this machine's mesh registry has for the space
  */
 import { resolve } from 'node:path';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { parseSpace } from '../domain/names.ts';
-import { spacesOf } from '../services/local/auth-store.ts';
-import { findMesh, listMeshes, type MeshRecord } from '../services/local/mesh-registry.ts';
+import { defaultSpace } from '../services/local/default-space.ts';
+import { findMesh, type MeshRecord } from '../services/local/mesh-registry.ts';
 import { realFolder } from '../services/local/processes.ts';
-import { nearestRoot, workspaceRoot } from '../services/local/workspace.ts';
-
-const LOCAL_BROKER = 'nats://127.0.0.1:4222';
-const DEFAULT_SPACE = 'main';
+import { hideFromGit, nearestRoot, workspaceRoot } from '../services/local/workspace.ts';
 
 /** The options that all commands share. */
 export interface SharedOptions {
@@ -33,6 +30,7 @@ export interface Place {
  */
 export function placeOf(options: SharedOptions): Place {
   const root = workspaceRoot(options.root);
+  hideFromGit(root);
   return { root, space: spaceOf(options, root) };
 }
 
@@ -45,14 +43,8 @@ export function placeToMake(options: SharedOptions): Place {
   return { root, space: spaceOf(options, root) };
 }
 
-function spaceOf({ space }: SharedOptions, root: string): string {
-  if (space !== undefined) return parseSpace(space);
-  const recorded = listMeshes().flatMap((entry) =>
-    entry.kind === 'mesh' && isSame(entry.record.root, root) ? [entry.record.space] : [],
-  );
-  const [only, ...others] = new Set([...spacesOf(root), ...recorded]);
-  return only !== undefined && others.length === 0 ? only : DEFAULT_SPACE;
-}
+const spaceOf = ({ space }: SharedOptions, root: string): string =>
+  space === undefined ? defaultSpace(root) : parseSpace(space);
 
 export interface BrokerAddress {
   readonly url: string;
@@ -63,11 +55,16 @@ export interface BrokerAddress {
 
 /**
  * The broker of a space.
- * @throws Plane3Error `place.other-root` if the mesh registry has this space in another workspace.
+ * @param server The address to use if none is recorded.
+ * @throws Plane3Error `place.other-root` if the mesh registry has this space in another workspace,
+ *   `place.no-broker` if no address is known.
  */
-export function brokerOf({ root, space }: Place): BrokerAddress {
+export function brokerOf({ root, space }: Place, server?: string): BrokerAddress {
   const record = findMesh({ space });
-  if (record === undefined) return { url: LOCAL_BROKER, record };
+  if (record === undefined) {
+    if (server === undefined) throw new Plane3Error('place.no-broker', { space, root });
+    return { url: server, record };
+  }
   if (!isSame(record.root, root)) {
     throw new Plane3Error('place.other-root', { space, recorded: record.root, root });
   }

@@ -12,15 +12,17 @@ export interface RecordedIdentity {
   readonly start: string;
 }
 
+/** What a process runs, in which folder, and the file of its standard output. Both paths follow a rename. */
+export interface Command {
+  readonly argv: readonly string[];
+  readonly cwd?: string;
+  readonly output?: string;
+}
+
 /** What the system says about a pid. A zombie counts as gone. Fields that cannot be read are absent. */
 export type SeenProcess =
   | { readonly kind: 'gone' }
-  | {
-      readonly kind: 'alive';
-      readonly start?: string;
-      readonly argv?: readonly string[];
-      readonly cwd?: string;
-    };
+  | ({ readonly kind: 'alive'; readonly start?: string } & Partial<Command>);
 
 /** `dead`: the recorded process is proved not to run any more. */
 export type RecordVerdict =
@@ -47,7 +49,7 @@ export function readRecord(text: string): RecordedIdentity | { readonly reason: 
 export function judgeRecord(
   record: RecordedIdentity,
   seen: SeenProcess,
-  isWanted: (process: { argv: readonly string[]; cwd?: string }) => boolean,
+  isWanted: (process: Command) => boolean,
 ): RecordVerdict {
   const { pid, start } = record;
   const stale = (reason: string): RecordVerdict => ({ kind: 'stale', reason, dead: true });
@@ -55,8 +57,8 @@ export function judgeRecord(
   if (seen.start !== undefined && start !== UNKNOWN && seen.start !== start) {
     return stale(`process ${pid} is another one: it started at another time`);
   }
-  const { argv, cwd } = seen;
-  if (argv !== undefined && !isWanted(cwd === undefined ? { argv } : { argv, cwd })) {
+  const { argv } = seen;
+  if (argv !== undefined && !isWanted({ ...seen, argv })) {
     return stale(`process ${pid} is another program (${basename(argv[0] ?? '')})`);
   }
   return { kind: 'running', pid, start: start === UNKNOWN ? (seen.start ?? UNKNOWN) : start };
@@ -83,6 +85,14 @@ export function readCommand(
   const space = optionOf(words, '--space');
   const root = optionOf(words, '--root');
   return { ...(space === undefined ? {} : { space }), ...(root === undefined ? {} : { root }) };
+}
+
+/** Whether Node.js runs exactly this command. `cotal down manager` and `strace cotal manager` only mention it. */
+export function isRunOf(what: Exclude<RecordedProcess, 'broker'>, argv: readonly string[]): boolean {
+  const [runtime = '', program = '', verb] = argv.filter(
+    (word, at) => !word.startsWith('-') && !['--root', '--space'].includes(argv[at - 1] ?? ''),
+  );
+  return basename(runtime).startsWith('node') && PROGRAM.test(basename(program)) && verb === VERBS[what];
 }
 
 /** Value of `--name value` or `--name=value`. */

@@ -1,14 +1,17 @@
 /**
  * Finds the nats-server of a workspace; one broker serves all its spaces. `up` records the process when it starts it.
- * Without that record, the broker is found through its ports file, whose name contains the pid.
+ * Without that record, the broker is found in the process table.
  */
 import type { ChildProcess } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { isSame, type RecordedIdentity } from '../domain/process-record.ts';
 import { causeOf } from '../domain/restart.ts';
 import type { BrokerExit } from '../machines/launcher.facts.ts';
-import { portsFiles } from '../services/local/broker.ts';
 import { readProcess, recordedSpaces } from '../services/local/process-record.ts';
-import { isCommandOf, lookAt, startOf } from '../services/local/processes.ts';
+import { searchBrokers } from '../services/local/process-search.ts';
+import { lookAt, realFolder, startOf } from '../services/local/processes.ts';
+import { configPath } from '../services/local/workspace.ts';
 import type { Stoppable } from '../services/ports.ts';
 import { when } from './when.ts';
 
@@ -17,15 +20,20 @@ export function brokerOfRoot(root: string): RecordedIdentity | undefined {
     const record = readProcess({ root, what: 'broker', space });
     if (record.kind === 'running') return { pid: record.pid, start: record.start };
   }
-  const isOurs = isCommandOf({ root, what: 'broker', space: '' });
-  for (const { pid } of portsFiles(root)) {
-    const seen = pid > 0 ? lookAt(pid) : ({ kind: 'gone' } as const);
-    // A ports file alone proves nothing: the command line must show that this is our broker.
-    if (seen.kind === 'alive' && seen.argv !== undefined && isOurs({ argv: seen.argv })) {
-      return { pid, start: seen.start ?? '-' };
-    }
+  const found = searchBrokers(root).find(({ isOurs }) => isOurs);
+  return found === undefined ? undefined : { pid: found.pid, start: found.start };
+}
+
+/**
+ * nats-server does not lock its store, and writes to it by path. A broker whose files were moved or deleted can
+ * therefore neither be used nor get a second one beside it.
+ * @throws Plane3Error `up.store-in-use`
+ */
+export function refuseStrayBroker(root: string): void {
+  for (const { pid, config } of searchBrokers(root)) {
+    if (existsSync(config) && realFolder(config) === realFolder(configPath(root))) continue;
+    throw new Plane3Error('up.store-in-use', { pid, config });
   }
-  return undefined;
 }
 
 const LOOK_AGAIN_MS = 250;

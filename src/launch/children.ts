@@ -15,7 +15,14 @@ import { isSame } from '../domain/process-record.ts';
 import { causeOf, restartWait } from '../domain/restart.ts';
 import type { ChildName, ExitFact } from '../machines/child.facts.ts';
 import type { ChildServices } from '../services/bind-launcher.ts';
-import { isStopped, logPath, type ProcessName, readProcess, recordStarting } from '../services/local/process-record.ts';
+import {
+  isStopped,
+  logPath,
+  type ProcessName,
+  readProcess,
+  recordStarting,
+  restoreRecord,
+} from '../services/local/process-record.ts';
 import { lookAt, startOf } from '../services/local/processes.ts';
 import { type Plane, servesAs } from '../services/nats/serving-probe.ts';
 import type { Journal } from '../services/ports.ts';
@@ -79,6 +86,7 @@ export function childServices(options: ChildrenOptions): ChildServices {
     numbers,
 
     running: (name) => {
+      restoreRecord(nameOf(name));
       const record = readProcess(nameOf(name));
       if (record.kind !== 'running') return undefined;
       adoptedAt.set(record.pid, sizeOf(logPath(nameOf(name))));

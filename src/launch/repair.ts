@@ -1,11 +1,11 @@
 /**
- * The repairs of `cotal doctor --fix`: removes stale process records, and issues missing or expiring credentials.
+ * The repairs of `cotal doctor --fix`: corrects process records, and issues missing or expiring credentials.
  * Starts and stops nothing.
  */
 import { existsSync } from 'node:fs';
 import { meshKeys } from '../services/local/auth-store.ts';
 import { credsPath, keepCreds, mint } from '../services/local/mint.ts';
-import { clearStale, knownProcesses } from '../services/local/process-record.ts';
+import { clearStale, knownProcesses, restoreRecord } from '../services/local/process-record.ts';
 import type { Journal } from '../services/ports.ts';
 import { keepCredentials } from './credentials.ts';
 import { readSettings } from './mesh.ts';
@@ -15,6 +15,7 @@ export async function repair({ root, space }: { root: string; space: string }): 
   const done: string[] = [];
   for (const what of ['delivery', 'manager', 'broker'] as const) {
     const name = { root, what, space };
+    if (restoreRecord(name)) done.push(`wrote the process record of ${what} again`);
     const { record } = knownProcesses(name);
     if (record.kind !== 'stale') continue;
     clearStale(name);

@@ -8,6 +8,7 @@ import type { Numbers } from '../domain/numbers.ts';
 import { isSame, type RecordedIdentity, type RecordedProcess } from '../domain/process-record.ts';
 import type { StopOutcome } from '../machines/stop.machine.ts';
 import { bindStop, type StopServices } from '../services/bind-launcher.ts';
+import { defaultSpace } from '../services/local/default-space.ts';
 import { credsPath } from '../services/local/mint.ts';
 import {
   clearStale,
@@ -16,7 +17,9 @@ import {
   type ProcessName,
   recordedSpaces,
   stoppingPath,
+  unrecordedProcesses,
 } from '../services/local/process-record.ts';
+import { searchRuns } from '../services/local/process-search.ts';
 import { lookAt } from '../services/local/processes.ts';
 import { holderNow, type Reservation, reserve } from '../services/local/reservation.ts';
 import type { Journal } from '../services/ports.ts';
@@ -67,7 +70,7 @@ export function stopper({ root, space, numbers, journal }: StopperOptions): Stop
       } = knownProcesses(name(target));
       if (record.kind === 'running') return found(target, { pid: record.pid, start: record.start });
       if (starting !== undefined) return found(target, starting);
-      const unrecorded = target === 'broker' ? brokerOfRoot(root) : undefined;
+      const unrecorded = target === 'broker' ? brokerOfRoot(root) : unrecordedProcesses(name(target))[0];
       if (unrecorded !== undefined) return found(target, unrecorded);
       if (record.kind === 'none') return { type: 'process.none', record: 'absent' };
       if (!met.has(target)) journal.tell('stop.cleared', { target, reason: record.reason });
@@ -100,13 +103,14 @@ function sendSignal(found: RecordedIdentity, signal: NodeJS.Signals): ReturnType
 
 /** The daemons and managers of all spaces of the workspace that are running or starting. */
 export function dependantsOf(root: string): string[] {
-  return (['delivery', 'manager'] as const).flatMap((what) =>
-    [...new Set(recordedSpaces(root, what))].flatMap((space) => {
+  return (['delivery', 'manager'] as const).flatMap((what) => {
+    const spaces = new Map(searchRuns(root, what).map(({ pid, space }) => [pid, space ?? defaultSpace(root)]));
+    for (const space of new Set(recordedSpaces(root, what))) {
       const { record, starting } = knownProcesses({ root, what, space });
-      const all = [...(record.kind === 'running' ? [record] : []), ...starting];
-      return [...new Set(all.map(({ pid }) => pid))].map((pid) => `${what} of space ${space} (process ${pid})`);
-    }),
-  );
+      for (const { pid } of record.kind === 'running' ? [record, ...starting] : starting) spaces.set(pid, space);
+    }
+    return [...spaces].map(([pid, space]) => `${what} of space ${space} (process ${pid})`);
+  });
 }
 
 /** Stops one target, and resolves with the outcome. */

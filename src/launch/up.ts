@@ -11,9 +11,9 @@ import type { LauncherEnd, Standing } from '../machines/launcher.facts.ts';
 import { bindLauncher } from '../services/bind-launcher.ts';
 import { isStopped, logPath, readProcess } from '../services/local/process-record.ts';
 import { type Reservation, reserve } from '../services/local/reservation.ts';
-import { cotalFolder } from '../services/local/workspace.ts';
+import { cotalFolder, hideFromGit } from '../services/local/workspace.ts';
 import type { Journal } from '../services/ports.ts';
-import { watchBroker } from './broker-of-root.ts';
+import { refuseStrayBroker, watchBroker } from './broker-of-root.ts';
 import { childServices } from './children.ts';
 import { Mesh, readSettings } from './mesh.ts';
 import { planeProbe } from './plane-probe.ts';
@@ -117,7 +117,11 @@ export function createUp(options: UpOptions) {
       unlock: () => {
         if (lock?.kind === 'taken') lock.release();
       },
-      plan: () => mesh.plan(),
+      plan: async () => {
+        hideFromGit(root);
+        refuseStrayBroker(root);
+        await mesh.plan();
+      },
       findBroker: async () => {
         const found = await mesh.findBroker();
         brokerPid = found?.pid ?? 0;

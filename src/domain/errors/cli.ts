@@ -41,6 +41,11 @@ export const cliErrors = defineErrors({
     template: 'the mesh of space {space} on this machine belongs to {recorded}, not to {root}',
     help: 'Nothing was changed. Use --root {recorded}, or start the mesh of this workspace with "cotal up".',
   },
+  'place.no-broker': {
+    kind: 'refuse',
+    template: 'the address of the broker of space {space} is not recorded on this machine',
+    help: 'Nothing was sent. Run "cotal up --root {root} --space {space}" to record it, or set COTAL_HOME as it was for "cotal up".',
+  },
   'mesh.open': {
     kind: 'refuse',
     template: 'not available: space {space} runs as an open mesh, without accounts and without delivery daemon',

@@ -27,6 +27,12 @@ export const launcherErrors = defineErrors({
     template: 'the broker (process {pid}) no longer accepts writes to {stopped}',
     help: 'Nothing was changed. Free some space on the disk of .cotal/broker/store, then run "cotal down" and "cotal up": a stopped stream accepts writes again only after the broker is restarted.',
   },
+  'up.store-in-use': {
+    kind: 'refuse',
+    template:
+      'nats-server (process {pid}) has the store of this workspace open, but was started with {config}, which was moved, deleted or belongs to another workspace',
+    help: 'Nothing was started. Stop that broker with "cotal down", then run "cotal up" again.',
+  },
   'up.differs': {
     kind: 'refuse',
     template: 'space {space} was created with other settings: {differences}',

@@ -117,7 +117,7 @@ async function untilAnswered(
 }
 
 /** The ports files of this workspace, each with the pid of the server that wrote it. */
-export function portsFiles(root: string): { pid: number; path: string }[] {
+function portsFiles(root: string): { pid: number; path: string }[] {
   const folder = brokerFolder(root);
   return namesIn(folder)
     .filter((name) => name.endsWith('.ports'))

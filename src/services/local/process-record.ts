@@ -20,7 +20,9 @@ import {
   recordText,
 } from '../../domain/process-record.ts';
 import type { ProcessRecord } from '../ports.ts';
+import { defaultSpace } from './default-space.ts';
 import { readIfThere, writeAtomic } from './files.ts';
+import { searchRuns } from './process-search.ts';
 import { isCommandOf, lookAt, startOf } from './processes.ts';
 import { cotalFolder } from './workspace.ts';
 
@@ -110,6 +112,29 @@ export function knownProcesses(name: ProcessName): KnownProcesses {
   const record = readProcess(name);
   const after = startingProcesses(name).filter(({ pid }) => !before.some((known) => known.pid === pid));
   return { record, starting: [...before, ...after] };
+}
+
+/** Daemons or managers that run although no file names them. */
+export function unrecordedProcesses(name: ProcessName): RecordedIdentity[] {
+  const { root, what, space } = name;
+  if (what === 'broker') return [];
+  const found = searchRuns(root, what).filter((run) => (run.space ?? defaultSpace(root)) === space);
+  const recorded = [...new Set(recordedSpaces(root, what))].flatMap((each) => {
+    const { record, starting } = knownProcesses({ root, what, space: each });
+    return record.kind === 'running' ? [record, ...starting] : starting;
+  });
+  return found
+    .filter(({ pid }) => !recorded.some((each) => each.pid === pid))
+    .map(({ pid, start }) => ({ pid, start }));
+}
+
+/** Writes a lost record again, if only one process can be meant. Returns whether it did. */
+export function restoreRecord(name: ProcessName): boolean {
+  if (readProcess(name).kind === 'running') return false;
+  const [only, ...others] = unrecordedProcesses(name);
+  if (only === undefined || others.length > 0) return false;
+  recordOther(name, only);
+  return true;
 }
 
 function startingProcesses(name: ProcessName): RecordedIdentity[] {

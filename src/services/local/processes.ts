@@ -2,10 +2,16 @@
  * Reads from the system what a process is. On Linux that is `/proc`; elsewhere only the existence of the pid is known.
  */
 import { readFileSync, readlinkSync, realpathSync } from 'node:fs';
-import { isAbsolute, resolve } from 'node:path';
-import { optionOf, type RecordedProcess, readCommand, type SeenProcess } from '../../domain/process-record.ts';
+import { dirname, isAbsolute, resolve } from 'node:path';
+import {
+  type Command,
+  optionOf,
+  type RecordedProcess,
+  readCommand,
+  type SeenProcess,
+} from '../../domain/process-record.ts';
 import { isAlive } from './files.ts';
-import { configPath, nearestRoot } from './workspace.ts';
+import { configPath, cotalFolder, nearestRoot } from './workspace.ts';
 
 const PROC = '/proc';
 /** Flag of kernel threads (`PF_KTHREAD`). */
@@ -26,6 +32,7 @@ export function lookAt(pid: number, proc = PROC): SeenProcess {
   const ticks = fields[18];
   const line = readOr(`${proc}/${pid}/cmdline`);
   const cwd = linkOr(`${proc}/${pid}/cwd`);
+  const output = linkOr(`${proc}/${pid}/fd/1`);
   return {
     kind: 'alive',
     ...(boot === undefined || ticks === undefined ? {} : { start: `${boot} ${ticks}` }),
@@ -33,6 +40,7 @@ export function lookAt(pid: number, proc = PROC): SeenProcess {
     // has none either, but is certainly not one of ours, so it gets its name as `argv`.
     ...(isOfKernel ? { argv: [name] } : line === undefined || BLANK.test(line) ? {} : { argv: wordsOf(line) }),
     ...(cwd === undefined ? {} : { cwd }),
+    ...(output === undefined ? {} : { output }),
   };
 }
 
@@ -42,21 +50,26 @@ export function startOf(pid: number): string {
   return (seen.kind === 'alive' ? seen.start : undefined) ?? '-';
 }
 
-/** Whether a command line is that of this process. A missing root or space counts as a match. */
+/**
+ * Whether a command line is that of this process. A missing root or space counts as a match. If the workspace was moved,
+ * the command line has the old path; the log and the working directory that `up` gave the process have the new one.
+ */
 export const isCommandOf =
   ({ root, what, space }: { root: string; what: RecordedProcess; space: string }) =>
-  ({ argv, cwd }: { argv: readonly string[]; cwd?: string }): boolean => {
+  ({ argv, cwd, output }: Command): boolean => {
     const from = (path: string): string | undefined =>
       isAbsolute(path) ? path : cwd === undefined ? undefined : resolve(cwd, path);
     const isOurs = (path: string | undefined, own: string): boolean =>
       path === undefined || realFolder(path) === realFolder(own);
+    const logsHere = output?.startsWith('/') === true && isOurs(dirname(output), cotalFolder(root));
     if (what === 'broker') {
       const config = optionOf(argv, '-c');
-      return config !== undefined && isOurs(from(config), configPath(root));
+      return config !== undefined && (logsHere || isOurs(from(config), configPath(root)));
     }
     const command = readCommand(what, argv);
     if (command === undefined) return false;
     if (command.space !== undefined && command.space !== space) return false;
+    if (argv.includes('--launched') && (logsHere || cwd === realFolder(root))) return true;
     if (command.root !== undefined) return isOurs(from(command.root), root);
     return cwd === undefined || isOurs(nearestRoot(cwd), root);
   };

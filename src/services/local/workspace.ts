@@ -2,13 +2,23 @@
  * The folders of a workspace, and its root: the named folder, or the nearest one with a `.cotal`, from the current
  * directory upwards.
  */
-import { readdirSync } from 'node:fs';
+import { readdirSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 
 export const cotalFolder = (root: string): string => join(root, '.cotal');
 export const brokerFolder = (root: string): string => join(cotalFolder(root), 'broker');
 export const configPath = (root: string): string => join(brokerFolder(root), 'nats-server.conf');
+
+/** Gives `.cotal` a `.gitignore` unless it has one, so that `git add -A` stages no keys. */
+export function hideFromGit(root: string): void {
+  const path = join(cotalFolder(root), '.gitignore');
+  try {
+    if (!statSync(path, { throwIfNoEntry: false })?.size) writeFileSync(path, '*\n');
+  } catch {
+    // A workspace that is read-only or on a full disk can still be used and stopped.
+  }
+}
 
 /** What belongs to the user is in a `.cotal`, too: that of the home directory, unless COTAL_HOME names another. */
 const OF_THE_USER = /^(bin|meshes|hosted-tokens\.json)/;

@@ -1,0 +1,78 @@
+/** Whatever happens to the files of a workspace, its processes are found, and nobody else's. */
+import { execFileSync } from 'node:child_process';
+import { cpSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { type Ran, runs, Workstation } from '../support/workstation.ts';
+
+const UP = ['up', '--detach', '--port', '0'];
+let ws: Workstation;
+let started: number[];
+const pids = () => ws.processes().map(({ pid }) => pid);
+
+async function ran(code: number, ...words: string[]): Promise<Ran> {
+  const done = await ws.run(words);
+  expect(done.code, `${words.join(' ')}: ${done.stdout}${done.stderr}`).toBe(code);
+  return done;
+}
+function remove(pattern: RegExp): void {
+  for (const folder of [ws.file(''), ws.file('broker')]) {
+    for (const name of readdirSync(folder)) if (pattern.test(name)) rmSync(join(folder, name));
+  }
+}
+
+beforeEach(async () => {
+  ws = new Workstation({}, { manager: true, scaled: false });
+  await ran(0, ...UP);
+  started = pids();
+  expect(started).toHaveLength(3);
+});
+afterEach(() => ws.dispose());
+
+it('without their records, up adopts the processes and down stops them, one by one', async () => {
+  const daemon = ws.recorded('delivery');
+  remove(/\.pid$/);
+  await ran(0, ...UP);
+  expect(pids()).toEqual(started);
+  remove(/\.(pid|ports|log)$/);
+  writeFileSync(ws.file('manager.KEY.pid'), 'damaged');
+  await ran(1, ...UP);
+  expect((await ran(1, 'down', 'broker')).stderr).toContain(`needed by delivery of space main (process ${daemon})`);
+  expect(pids()).toEqual(started);
+  expect((await ran(0, 'down', 'delivery')).stdout).toContain(`delivery stopped (pid ${daemon})`);
+  expect(runs(daemon)).toBe(false);
+  await ran(0, 'down', 'manager');
+  await ran(0, 'down');
+  expect(pids()).toEqual([]);
+});
+
+it('a copy of the workspace stops nothing; a link to its store and a move start no second broker', async () => {
+  const [copy, moved] = [join(ws.folder, 'copy'), join(ws.folder, 'moved')];
+  cpSync(ws.root, copy, { recursive: true, filter: (path) => !path.endsWith('/store') });
+  symlinkSync(ws.file('broker/store'), join(copy, '.cotal/broker/store'));
+  await ran(0, 'down', '--root', copy);
+  expect((await ran(1, ...UP, '--root', copy)).stderr).toContain('has the store of this workspace open');
+  renameSync(ws.root, moved);
+  expect((await ran(1, ...UP, '--root', moved)).stderr).toContain('has the store of this workspace open');
+  expect(pids()).toEqual(started);
+  await ran(0, 'down', '--root', moved);
+  expect(pids()).toEqual([]);
+});
+
+it('git stages nothing of .cotal; without the registry no address is guessed; without .cotal, down fails or stops all', async () => {
+  const git = (...words: string[]) => execFileSync('git', words, { cwd: ws.root, encoding: 'utf8' });
+  git('init', '--quiet');
+  expect(git('add', '-A', '--dry-run')).toBe('');
+  remove(/^\.gitignore$/);
+  rmSync(join(ws.home, 'meshes'), { recursive: true });
+  remove(/^mesh\.json$/);
+  for (const words of [['agent', 'list'], ['post', 'team.a', 'hello', '--as', 'alice'], ['manager']]) {
+    expect((await ran(1, ...words)).stderr).toContain('the address of the broker of space main is not recorded');
+  }
+  expect(git('add', '-A', '--dry-run')).toBe('');
+  rmSync(ws.file(''), { recursive: true });
+  await ran(1, 'down');
+  expect((await ran(1, ...UP)).stderr).toContain('Stop that broker with "cotal down"');
+  await ran(0, 'down');
+  expect(pids()).toEqual([]);
+});
