@@ -20,6 +20,7 @@ import {
 import { newUid } from '../src/manager/lifecycle.ts';
 import { credsText, newPair, readCreds } from '../src/services/credential.ts';
 import { Fence } from '../src/services/fence.ts';
+import { planeOf } from '../src/services/local/auth-store.ts';
 import { systemClock } from '../src/services/local/clock.ts';
 import { BATCH_MAX, type Outgoing, publishBatch } from '../src/services/nats/batch.ts';
 import type { Journal } from '../src/services/ports.ts';
@@ -60,7 +61,9 @@ export async function connectAllowed({ mesh }: SpaceAtHand, publish: string[]): 
     pub: { allow: publish, deny: [] },
     sub: { allow: [`${inboxPrefix(pair.publicKey)}.>`], deny: [] },
   };
-  const jwt = await encodeUser('bench', pair, mesh.keys.account, rights, { signer: mesh.keys.signing });
+  const jwt = await encodeUser('bench', pair, planeOf(mesh.keys).account, rights, {
+    signer: planeOf(mesh.keys).signing,
+  });
   return mesh.connect(readCreds(credsText({ jwt, pair }), 'the bench'));
 }
 

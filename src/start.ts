@@ -3,7 +3,7 @@
  * is wrong. Nothing is written to the broker before the lease is held (D2).
  */
 import { resolve } from 'node:path';
-import { accountOf } from './domain/claims.ts';
+import { accountsIn } from './domain/claims.ts';
 import { Plane3Error } from './domain/errors/catalogue.ts';
 import { unfitForLease } from './domain/lease.ts';
 import type { Numbers } from './domain/numbers.ts';
@@ -120,13 +120,13 @@ export class Start {
   }
 
   /**
-   * What is needed to find and end connections on the broker: the store with the credentials for it, and the account of
+   * What is needed to find and end connections on the broker: the store with the credentials for it, and the accounts of
    * the credential in use. The daemon also checks this at its start (`admitObserver`).
    */
   get sweepSource(): SweepSource {
     const { name: _, ...dial } = this.broker;
-    const account = accountOf(this.keeper.current.claims);
-    return { store: this.store, account, dial, nowMs: () => this.#asked.clock.now().wallMs };
+    const accounts = accountsIn(this.keeper.current.claims);
+    return { store: this.store, accounts, dial, nowMs: () => this.#asked.clock.now().wallMs };
   }
 
   async openEndpoint(): Promise<void> {

@@ -11,7 +11,7 @@ import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { parsePrincipal, parseToken } from '../domain/names.ts';
 import type { Profile } from '../domain/profiles.ts';
 import { type Credential, readCreds } from '../services/credential.ts';
-import { type MeshKeys, meshKeys } from '../services/local/auth-store.ts';
+import { accountsOf, type MeshKeys, meshKeys } from '../services/local/auth-store.ts';
 import { readIfThere } from '../services/local/files.ts';
 import { agentCredsPath, mint } from '../services/local/mint.ts';
 import { connectOnce } from '../services/nats/connect.ts';
@@ -66,7 +66,7 @@ function profileOf(profile: MintedProfile, { space }: Place, keys: MeshKeys): Pr
     case 'scheduler':
       return { profile, space };
     case 'observer':
-      return { profile, account: keys.space.account.publicKey };
+      return { profile, accounts: accountsOf(keys.space) };
   }
 }
 

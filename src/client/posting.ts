@@ -7,11 +7,12 @@ import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { type Message, messageSchema, type Part, postMessageId } from '../domain/message.ts';
 import { mentionName, parseChannel } from '../domain/names.ts';
 import { firstIssue } from '../domain/rail.ts';
-import { chatSubject } from '../domain/subjects.ts';
+import { chatSubject, streams } from '../domain/subjects.ts';
 import { publishOne } from '../services/nats/batch.ts';
 import { whyOf } from '../services/nats/driver-errors.ts';
 import type { GatedBroker } from '../services/nats/gated-broker.ts';
 import type { PlaneRows } from '../services/nats/plane-rows.ts';
+import { postRequest } from './post-request.ts';
 
 export interface PostRequest {
   /** The full name of a channel, without wildcards. */
@@ -94,6 +95,7 @@ export async function post(setting: PostingSetting, request: PostRequest): Promi
       connection: broker.connection,
       message: { subject, data, ...(msgId === undefined ? {} : { msgId }) },
       timeoutMs: broker.timeoutMs,
+      request: postRequest(broker, streams(space).chat),
     }),
     copied ? tierOf(setting, channel) : ('live' as const),
   ]);

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import type { Accounts } from './accounts.ts';
 import { readJson } from './message.ts';
 
 /** The claims of a user JWT. The signature is not checked here; the broker does that. */
@@ -17,6 +18,7 @@ const userClaimsSchema = z.object({
     type: z.literal('user'),
     /** The user's account, if a signing key of the account issued the JWT. */
     issuer_account: z.string().optional(),
+    tags: z.array(z.string()).optional(),
     pub: z.object({ allow: z.array(z.string()).optional() }).optional(),
     sub: z.object({ allow: z.array(z.string()).optional() }).optional(),
   }),
@@ -33,6 +35,17 @@ export function readUserClaims(jwt: string): UserClaims | undefined {
 
 /** The account that a user belongs to. */
 export const accountOf = (claims: UserClaims): string => claims.nats.issuer_account ?? claims.iss;
+
+const AGENTS_TAG = 'agents:';
+/** Tells a user of the plane's account where the agents of its space are. Tags are in lower case. */
+export const agentsTag = (account: string): string => AGENTS_TAG + account.toLowerCase();
+
+/** The accounts of the space, from the claims of its daemon or manager. */
+export function accountsIn(claims: UserClaims): Accounts {
+  const plane = accountOf(claims);
+  const tag = claims.nats.tags?.find((each) => each.startsWith(AGENTS_TAG));
+  return { plane, agents: tag?.slice(AGENTS_TAG.length).toUpperCase() ?? plane };
+}
 
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
 /** Decodes base64url; empty if there is an invalid character. */

@@ -2,9 +2,10 @@
  * Which standing credentials `up` renews, and why. Observer and evictor are always renewed together. If only the
  * evictor is missing, that is a deliberate setup (refuse new connections, but evict nobody) and is not changed.
  */
+import type { Accounts } from './accounts.ts';
 import { accountOf, type UserClaims } from './claims.ts';
 import { permissionsOf } from './permissions.ts';
-import { isSystemProfile, type Profile } from './profiles.ts';
+import { accountOfProfile, type Profile } from './profiles.ts';
 
 /** A credential as it was found; `why` says why it is unreadable. */
 export type FoundCredential =
@@ -13,8 +14,8 @@ export type FoundCredential =
   | { readonly kind: 'found'; readonly claims: UserClaims };
 
 export interface AskedOfCredentials {
-  /** Public keys of the space's account and of the system account. */
-  readonly account: string;
+  readonly accounts: Accounts;
+  /** Public key of the system account. */
   readonly system: string;
   readonly nowMs: number;
   /** Share of its lifetime that a credential must have left (0 to 1). */
@@ -22,10 +23,10 @@ export interface AskedOfCredentials {
 }
 
 /** The profiles of the credentials that a daemon uses all the time. */
-export const standingProfiles = ({ space, account }: { space: string; account: string }) =>
+export const standingProfiles = ({ space, accounts }: { space: string; accounts: Accounts }) =>
   ({
     delivery: { profile: 'delivery', space },
-    observer: { profile: 'observer', account },
+    observer: { profile: 'observer', accounts },
     evictor: { profile: 'evictor' },
   }) as const;
 
@@ -33,7 +34,7 @@ export const standingProfiles = ({ space, account }: { space: string; account: s
 export function whyStale(found: FoundCredential, profile: Profile, asked: AskedOfCredentials): string | undefined {
   if (found.kind !== 'found') return found.kind === 'missing' ? 'missing' : found.why;
   const { claims } = found;
-  const account = isSystemProfile(profile.profile) ? asked.system : asked.account;
+  const account = { ...asked.accounts, system: asked.system }[accountOfProfile(profile.profile)];
   if (accountOf(claims) !== account) return 'of another account';
   if (!hasPermissionsOf(claims, profile)) return 'has outdated permissions';
   const { exp, iat } = claims;
@@ -54,7 +55,7 @@ export function whyTorn(
   { observer, evictor }: { observer: FoundCredential; evictor: FoundCredential },
   asked: AskedOfCredentials,
 ): string | undefined {
-  const stale = whyStale(observer, { profile: 'observer', account: asked.account }, asked);
+  const stale = whyStale(observer, { profile: 'observer', accounts: asked.accounts }, asked);
   if (stale !== undefined) return `observer.creds: ${stale}`;
   if (evictor.kind === 'missing') return undefined;
   const late = whyStale(evictor, { profile: 'evictor' }, asked);

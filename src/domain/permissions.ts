@@ -5,13 +5,16 @@
  * `docs/decisions/permissions.md` explains these choices. A test checks every line against a real server, allowed and
  * denied.
  */
+import { eachAccount } from './accounts.ts';
 import type { Member } from './names.ts';
 import type { Profile } from './profiles.ts';
 import {
   bucketStream,
   buckets,
+  connectionsSubject,
   deliveryConsumer,
   FANOUT_CONSUMER,
+  IMPORTED_REPLY,
   keySubject,
   LEASE_KEY,
   livenessSubject,
@@ -62,7 +65,7 @@ function rightsOf(profile: Profile): Permissions {
     case 'scheduler':
       return scheduler(profile.space);
     case 'observer':
-      return { publish: [`$SYS.REQ.ACCOUNT.${profile.account}.CONNZ`], subscribe: [] };
+      return { publish: eachAccount(profile.accounts).map(connectionsSubject), subscribe: [] };
     case 'evictor':
       return { publish: ['$SYS.REQ.SERVER.*.KICK'], subscribe: [] };
     case 'claims':
@@ -118,6 +121,7 @@ function delivery(space: string): Permissions {
       keySubject(bucket.delivery, 'lease.*'),
       ...RAILS.map((rail) => `${railSubjects(space, rail)}.reply.>`),
       `${livenessSubject(space, '*.*')}.reply.>`,
+      `${IMPORTED_REPLY}>`,
     ],
     subscribe: [
       ...RAILS.map((rail) => railSubjects(space, rail)),

@@ -1,3 +1,4 @@
+import type { Accounts } from './accounts.ts';
 import type { Member } from './names.ts';
 
 /** The credential profiles of a mesh: who uses them, how long they are valid, and which account signs them. */
@@ -38,8 +39,8 @@ export type Profile =
       /** Channel patterns that it may post to. */
       readonly post: readonly string[];
     }
-  /** `account`: public key of the account whose connections it may list. */
-  | { readonly profile: 'observer'; readonly account: string }
+  /** `accounts`: those whose connections it may list. */
+  | { readonly profile: 'observer'; readonly accounts: Accounts }
   | { readonly profile: 'evictor' | 'claims' | 'health' };
 
 const HOUR_S = 3600;
@@ -65,6 +66,8 @@ export const LIFE_S: Readonly<Record<ProfileName, number | undefined>> = {
   scheduler: 600,
 };
 
-/** Whether users of this profile belong to the system account. */
-export const isSystemProfile = (profile: ProfileName): boolean =>
-  profile === 'observer' || profile === 'evictor' || profile === 'claims' || profile === 'health';
+/** The account that users of this profile belong to. Whoever is not trusted is in that of the agents. */
+export function accountOfProfile(profile: ProfileName): keyof Accounts | 'system' {
+  if (profile === 'agent' || profile === 'session') return 'agents';
+  return ['observer', 'evictor', 'claims', 'health'].includes(profile) ? 'system' : 'plane';
+}

@@ -31,10 +31,15 @@ export const railSubjects = (space: string, rail: RailName): string => `cotal.${
 export const managerSubject = (space: string, principal: string): string => `cotal.${space}.ctl.manager.${principal}`;
 /** Replies are only sent to subjects below the request's own. */
 export const replyPrefix = (requestSubject: string): string => `${requestSubject}.reply.`;
+/** The broker puts such a subject in place of the reply subject of another account. No client can name one. */
+export const IMPORTED_REPLY = '_R_.';
 export const isReplyOf = (requestSubject: string, reply: string | undefined): reply is string =>
-  reply?.startsWith(replyPrefix(requestSubject)) === true && reply.length > replyPrefix(requestSubject).length;
+  [replyPrefix(requestSubject), IMPORTED_REPLY].some((prefix) => reply?.startsWith(prefix) && reply !== prefix);
 export const livenessSubject = (space: string, principal: string): string =>
   `cotal.${space}.live.delivery.${principal}`;
+
+/** Asks the broker for the connections of an account. */
+export const connectionsSubject = (account: string): string => `$SYS.REQ.ACCOUNT.${account}.CONNZ`;
 
 /** Principal in the subject of a rail or liveness request. */
 export function readRequester(subject: string): string | undefined {

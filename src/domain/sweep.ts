@@ -1,11 +1,11 @@
 /**
- * Rules of the sweep: who is connected to our account according to the broker, and what follows from that.
+ * Rules of the sweep: who is connected to our accounts according to the broker, and what follows from that.
  *
  *   - A scan is complete only if all known servers answered (`known-servers.ts`), at least one did, and each sent all
  *     its pages.
  *   - Pages overlap, because connections that end between two pages shift the others. If a page does not reach back to
  *     the previous one, the scan is incomplete.
- *   - A principal counts as `gone` only after a complete scan that was made after the last kick.
+ *   - A principal counts as `gone` only after a complete scan of both accounts that was made after the last kick.
  *   - Connections are kicked if they were found up to the first complete scan. Later ones are reported but not kicked,
  *     because they may use a new credential.
  */
@@ -203,6 +203,12 @@ export class AccountScan<T> {
 }
 
 const isDone = ({ upTo, total }: Told): boolean => upTo >= total;
+
+/** The scans of several accounts as one, which is complete only if each of them is. */
+export const mergeScans = (scans: readonly ScanResult[]): ScanResult => ({
+  ...(scans.find(({ kind }) => kind === 'incomplete') ?? { kind: 'complete' }),
+  connections: scans.flatMap(({ connections }) => connections),
+});
 
 /** Connections of these principals. */
 export const connectionsOf = (scan: ScanResult, principals: ReadonlySet<string>): LiveConnection[] =>

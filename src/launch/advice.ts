@@ -25,6 +25,10 @@ const adviceAt = ({ root, space }: FactOptions): readonly Advice[] => {
       about: /^mesh\.record$/,
       say: 'run "cotal up" to record this mesh again; if a file under meshes/ is damaged, move it away first',
     },
+    {
+      about: /^space\.accounts$/,
+      say: 'move the space to two accounts: stop its broker, daemon and manager ("cotal down", for every space of this workspace), then "cotal up"; for a broker that "cotal up" does not start, see "Upgrading" in docs/operations.md',
+    },
     { about: /^store\.space$/, say: 'free some space on the disk of .cotal/broker/store' },
     {
       about: /^store\.writes$/,

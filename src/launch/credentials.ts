@@ -2,7 +2,7 @@
 import { type FoundCredential, standingProfiles, whyStale, whyTorn } from '../domain/credential-plan.ts';
 import { describeError } from '../domain/errors/catalogue.ts';
 import { readCreds, type SigningPair } from '../services/credential.ts';
-import type { MeshKeys } from '../services/local/auth-store.ts';
+import { accountsOf, type MeshKeys } from '../services/local/auth-store.ts';
 import { readIfThere } from '../services/local/files.ts';
 import { credsPath, keepCreds, mint } from '../services/local/mint.ts';
 import type { Journal } from '../services/ports.ts';
@@ -24,9 +24,9 @@ const PAIR_LEAST = 0.25;
 /** Issues what is needed, and returns the names of the new credentials. */
 export async function keepCredentials({ root, keys, journal }: CredentialKeeper): Promise<string[]> {
   const { space } = keys.space;
-  const account = keys.space.account.publicKey;
-  const profiles = standingProfiles({ space, account });
-  const asked = { account, system: keys.operator.system.publicKey, nowMs: Date.now() };
+  const accounts = accountsOf(keys.space);
+  const profiles = standingProfiles({ space, accounts });
+  const asked = { accounts, system: keys.operator.system.publicKey, nowMs: Date.now() };
   const found = (name: string) => findCredential(credsPath(root, space, name));
   const made: string[] = [];
 

@@ -12,7 +12,7 @@ import { readJson, shaped } from '../domain/message.ts';
 import type { RecordedProcess } from '../domain/process-record.ts';
 import type { Profile } from '../domain/profiles.ts';
 import { managerSubject, railSubject, streams } from '../domain/subjects.ts';
-import { type MeshKeys, meshKeys } from '../services/local/auth-store.ts';
+import { accountsOf, type MeshKeys, meshKeys } from '../services/local/auth-store.ts';
 import { portsOf } from '../services/local/broker.ts';
 import { authorityPath } from '../services/local/certificates.ts';
 import { credsPath, mint } from '../services/local/mint.ts';
@@ -30,6 +30,7 @@ import { leaseFact } from './lease-fact.ts';
 import { readSettings } from './mesh.ts';
 import { recordFact } from './record-fact.ts';
 import { layoutFact, shortfallFacts, spaceFact, writesFact } from './store-facts.ts';
+import { accountsFact } from './two-accounts.ts';
 
 const PRINCIPAL = 'local.doctor';
 const LIFE_S = 60;
@@ -77,7 +78,7 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
     facts.push(
       await writesFact({
         options,
-        account: keys?.space.account.publicKey,
+        account: keys && accountsOf(keys.space).plane,
         health: () => open({ address: address ?? '', tls, keys, space, profile: 'health' }),
       }),
       spaceFact(options, typeof opened === 'string' || running === undefined ? undefined : opened),
@@ -87,7 +88,7 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
         provisioner: () => open({ address: address ?? '', tls, keys, space, profile: 'provisioner' }),
       }),
     );
-    facts.push(...credentialFacts(options, keys));
+    facts.push(accountsFact(keys), ...credentialFacts(options, keys));
     return facts;
   } finally {
     if (typeof opened !== 'string') await opened.connection.close();
@@ -259,10 +260,10 @@ function credentialFacts({ root, space }: FactOptions, keys: MeshKeys | undefine
   const names = ['delivery', 'observer', 'evictor'] as const;
   if (keys === undefined)
     return names.map((name) => fact(`credential.${name}`, null, null, 'unknown: this workspace has no keys'));
-  const account = keys.space.account.publicKey;
-  const profiles = standingProfiles({ space, account });
+  const accounts = accountsOf(keys.space);
+  const profiles = standingProfiles({ space, accounts });
   const nowMs = Date.now();
-  const asked = { account, system: keys.operator.system.publicKey, nowMs, least: 0 };
+  const asked = { accounts, system: keys.operator.system.publicKey, nowMs, least: 0 };
   return names.map((name) => {
     const { found } = findCredential(credsPath(root, space, name));
     const why = whyStale(found, profiles[name], asked);

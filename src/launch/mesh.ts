@@ -22,11 +22,11 @@ import type { RecordedIdentity } from '../domain/process-record.ts';
 import type { StartFact } from '../machines/launcher.facts.ts';
 import type { Credential } from '../services/credential.ts';
 import {
+  accountsOf,
   type MeshKeys,
   meshKeys,
   type OperatorKeys,
   type SpaceKeys,
-  spaceKeys,
   spacesOf,
 } from '../services/local/auth-store.ts';
 import { brokerLog, portsOf, startBroker } from '../services/local/broker.ts';
@@ -39,7 +39,7 @@ import { findNatsServer } from '../services/local/nats-binary.ts';
 import { clearStopped, recordOther } from '../services/local/process-record.ts';
 import { startOf } from '../services/local/processes.ts';
 import { brokerFolder } from '../services/local/workspace.ts';
-import { pushAccount } from '../services/nats/claims.ts';
+import { pushAccounts } from '../services/nats/claims.ts';
 import { connectOnce } from '../services/nats/connect.ts';
 import { parseDriverError, whyOf, wordsOfFailure } from '../services/nats/driver-errors.ts';
 import { provision } from '../services/nats/provision.ts';
@@ -48,6 +48,7 @@ import type { Journal } from '../services/ports.ts';
 import { brokerOfRoot } from './broker-of-root.ts';
 import { keepCredentials } from './credentials.ts';
 import { wordsOfStopped } from './store-facts.ts';
+import { moveToTwoAccounts } from './two-accounts.ts';
 
 export interface MeshOptions {
   readonly root: string;
@@ -270,27 +271,29 @@ export class Mesh {
     const keys = this.#keys;
     if (keys === undefined) return;
     const credential = await mint(keys, { profile: { profile: 'health' }, name: 'local.health' });
-    const asked = { account: keys.space.account.publicKey, timeoutMs: this.#options.numbers.effectTimeoutMs };
+    const asked = { account: accountsOf(keys.space).plane, timeoutMs: this.#options.numbers.effectTimeoutMs };
     const health = await this.#over(credential, (connection) => askStoreHealth({ connection, ...asked }));
     if (health.kind === 'unknown' || health.stopped.length === 0) return;
     throw new Plane3Error('up.store-stopped', { pid, stopped: wordsOfStopped(health.stopped) });
   }
 
-  /** Adds the account of the space to a running broker that was started without it. */
+  /** Adds the accounts of the space to a running broker that was started without them. */
   async #introduce(): Promise<void> {
     const keys = this.#keys;
     if (keys === undefined) return;
     const claims = await mint(keys, { profile: { profile: 'claims' }, name: 'local.claims' });
-    const { accountJwt } = keys.space;
-    const outcome = await this.#over(claims, (connection) => pushAccount({ connection, accountJwt }));
+    const outcome = await this.#over(claims, (connection) => pushAccounts(connection, keys.space));
     if (outcome.kind === 'accepted') return;
     throw new Plane3Error('up.provision', { what: `space ${this.#space}`, reason: wordsOfFailure(outcome) });
   }
 
+  /** The accounts for a broker that is about to start. This is the moment to move spaces that have only one. */
   async #accounts({ operator }: MeshKeys): Promise<{ operator: OperatorKeys; spaces: SpaceKeys[] }> {
-    const { root } = this.#options;
-    const spaces = spacesOf(root).map((space) => spaceKeys({ root, space, create: false }));
-    return { operator, spaces: await Promise.all(spaces) };
+    const { root, journal } = this.#options;
+    const last = readSettings(root);
+    const spaces = await Promise.all(spacesOf(root).map((space) => moveToTwoAccounts({ root, space, last, journal })));
+    this.#keys = await meshKeys({ root, space: this.#space, create: false });
+    return { operator, spaces };
   }
 
   async #provisioner(): Promise<Credential | undefined> {

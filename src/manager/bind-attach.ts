@@ -32,6 +32,7 @@ const sessionPrincipal = (session: string): string => `local.session_${session}`
 export function bindAttach(ports: AttachPorts) {
   const { rows, family, numbers } = ports;
   const ends = new Map<string, number>();
+  let issuer = 'unknown';
   return attachMachine.provide({
     actors: {
       railWait: bindRailWait(ports),
@@ -51,6 +52,7 @@ export function bindAttach(ports: AttachPorts) {
         );
         if (isTaken) return { type: 'session.taken', principal };
         const credential = await ports.issue({ session, principal });
+        issuer = credential.claims.iss;
         if (credential.claims.exp !== undefined) ends.set(credential.publicKey, credential.claims.exp);
         const key = rowKeyOf(family, credential.publicKey);
         const doubtful = (reason: string) =>
@@ -79,7 +81,7 @@ export function bindAttach(ports: AttachPorts) {
         return { type: 'holder.issued', principal, credentialId: credential.publicKey };
       }),
       revokeHolder: ask<RevokeHolderFact, Holder>(async ({ credentialId }, signal) => {
-        const pushed = await ports.revoke({ users: [credentialId], ends, signal });
+        const pushed = await ports.revoke({ users: [credentialId], ends, issuers: [issuer], signal });
         if (pushed.type !== 'revoked') return pushed;
         return (await markRevoked(ports, family, [credentialId], signal)) ?? { type: 'holder.revoked' };
       }),

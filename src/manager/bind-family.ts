@@ -146,6 +146,7 @@ export function bindEviction(ports: Pick<ManagerPorts, 'rows' | 'line' | 'number
 export function bindFamily(ports: ManagerPorts) {
   /** When the listed credentials expire, by credential id. */
   let ends: ReadonlyMap<string, number> = new Map();
+  let issuers: readonly string[] = [];
   return familyMachine.provide({
     actors: {
       eviction: bindEviction(ports),
@@ -155,17 +156,19 @@ export function bindFamily(ports: ManagerPorts) {
         const cleared = await clearedUpTo(ports, freeze, signal);
         if (typeof cleared !== 'number') return cleared;
         ends = new Map([...found.rows].flatMap(([id, { exp }]) => (exp === null ? [] : [[id, exp] as const])));
+        const active = [...found.rows].filter(([, { state }]) => state !== 'revoked');
+        issuers = active.map(([, { sourceChain }]) => sourceChain[0] ?? 'unknown');
         const isOpen = ({ state, revision }: KeptRow) => state !== 'revoked' || revision > cleared;
         return {
           type: 'family.listed',
           holders: holderSet([...found.rows.values()].filter(isOpen).map(({ holderPrincipal }) => holderPrincipal)),
-          credentials: [...found.rows].filter(([, { state }]) => state !== 'revoked').map(([id]) => id),
+          credentials: active.map(([id]) => id),
         };
       }),
       revokeFamily: ask<RevokeFact, Freeze & { credentials: readonly string[] }>(
         async ({ credentials, ...freeze }, signal) => {
           if (credentials.length === 0) return { type: 'family.revoked' };
-          const pushed = await ports.revoke({ users: credentials, ends, signal });
+          const pushed = await ports.revoke({ users: credentials, ends, issuers, signal });
           if (pushed.type !== 'revoked') return pushed;
           return (await markRevoked(ports, freeze, credentials, signal)) ?? { type: 'family.revoked' };
         },

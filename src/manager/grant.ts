@@ -97,7 +97,7 @@ export async function grantAgent(of: GrantRequest): Promise<Granted> {
     !row.issuedAllowSubscribe.every((pattern) => read.includes(pattern)) ||
     !posted.every((pattern) => post.includes(pattern));
   if (isNarrower) {
-    const pushed = await ports.revoke({ users: [current.publicKey] });
+    const pushed = await ports.revoke({ users: [current.publicKey], issuers: [current.claims.iss] });
     if (pushed.type !== 'revoked') fail('revoking the old credential', pushed);
     // Wait for the next second: the revocation also covers credentials that are issued in the same second.
     await pause(1_000 - (now() % 1_000) + 10);

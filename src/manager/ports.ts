@@ -17,11 +17,13 @@ export interface ManagerPorts {
   /**
    * Revokes every credential that was issued to these user keys up to and including the current second, by changing the
    * account's JWT and sending it to the broker. `ends` says when a user's last credential expires, in seconds since the
-   * epoch; the revocation may be forgotten after that. Without an entry, it is kept forever.
+   * epoch; the revocation may be forgotten after that. Without an entry, it is kept forever. `issuers` are the keys
+   * that signed the credentials, if known: they tell which account has to change.
    */
   revoke(of: {
     users: readonly string[];
     ends?: ReadonlyMap<string, number>;
+    issuers?: readonly string[];
     signal?: AbortSignal;
   }): Promise<{ type: 'revoked' } | Trouble>;
 }

@@ -2,7 +2,7 @@
 import type { OperatorKeys } from '../services/local/auth-store.ts';
 import { revokeUsers } from '../services/local/auth-store.ts';
 import { mint } from '../services/local/mint.ts';
-import { pushAccount } from '../services/nats/claims.ts';
+import { pushAccounts } from '../services/nats/claims.ts';
 import { connectOnce, type Dial } from '../services/nats/connect.ts';
 import { parseDriverError } from '../services/nats/driver-errors.ts';
 import { troubleOf } from './auth-rows.ts';
@@ -19,7 +19,7 @@ export interface RevokerOptions {
 
 export const revoker =
   ({ root, space, operator, dial, nowMs }: RevokerOptions): ManagerPorts['revoke'] =>
-  async ({ users, ends, signal }) => {
+  async ({ signal, ...revoked }) => {
     const isOver = () => signal?.aborted === true;
     if (isOver()) return { type: 'store.unanswered' };
     const credential = await mint({ operator }, { profile: { profile: 'claims' }, name: 'local.claims' });
@@ -30,10 +30,9 @@ export const revoker =
       const { answer } = await revokeUsers({
         root,
         space,
-        users,
-        ...(ends === undefined ? {} : { ends }),
+        ...revoked,
         at: Math.floor(nowMs() / 1000),
-        push: (accountJwt) => pushAccount({ connection, accountJwt }),
+        push: (keys) => pushAccounts(connection, keys),
       });
       if (answer.kind === 'accepted') return { type: 'revoked' };
       if (answer.kind === 'failed') return troubleOf(answer.failure);

@@ -1,6 +1,7 @@
 /** Reads and renews the standing credentials in a store. */
 import { standingProfiles } from '../domain/credential-plan.ts';
 import { type Credential, credsText, fingerprintOf, readCreds } from '../services/credential.ts';
+import { accountsOf } from '../services/local/auth-store.ts';
 import { mint } from '../services/local/mint.ts';
 import type { WritableStore } from '../services/ports.ts';
 import type { RenewalPorts } from './bind-renewal.ts';
@@ -19,7 +20,7 @@ export function standingCredentials(of: {
   store: WritableStore;
 }): Pick<RenewalPorts, 'standing' | 'sign'> {
   const { keys, space, store } = of;
-  const profiles = standingProfiles({ space, account: keys.space.account.publicKey });
+  const profiles = standingProfiles({ space, accounts: accountsOf(keys.space) });
   const found = async (): Promise<{ name: Standing; credential: Credential }[]> => {
     const texts = await Promise.all(STANDING.map(async (name) => ({ name, text: await store.read(name) })));
     return texts.flatMap(({ name, text }) =>

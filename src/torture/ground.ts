@@ -15,7 +15,14 @@ import type { Profile } from '../domain/profiles.ts';
 import { bucketStream, buckets, streams } from '../domain/subjects.ts';
 import { type AddedAgent, addAgent } from '../manager/lifecycle.ts';
 import { type Credential, credsText, newPair, readCreds } from '../services/credential.ts';
-import { type OperatorKeys, operatorKeys, type SpaceKeys, spaceKeys } from '../services/local/auth-store.ts';
+import {
+  accountsOf,
+  type OperatorKeys,
+  operatorKeys,
+  planeOf,
+  type SpaceKeys,
+  spaceKeys,
+} from '../services/local/auth-store.ts';
 import type { Durability } from '../services/local/broker-config.ts';
 import { credsPath, keepCreds, mint } from '../services/local/mint.ts';
 import { findNatsServer } from '../services/local/nats-binary.ts';
@@ -102,7 +109,7 @@ export class Ground {
       await ground.#audit();
       for (const name of ['observer', 'evictor'] as const) {
         const profile: Profile =
-          name === 'observer' ? { profile: name, account: space.account.publicKey } : { profile: name };
+          name === 'observer' ? { profile: name, accounts: accountsOf(space) } : { profile: name };
         keepCreds(credsPath(root, SPACE, name), await mint(keys, { profile, name: `local.${name}` }));
       }
     } catch (error) {
@@ -143,7 +150,7 @@ export class Ground {
   async #everything(): Promise<Credential> {
     const pair = newPair('user');
     const rights = { pub: { allow: ['>'], deny: [] }, sub: { allow: ['>'], deny: [] } };
-    const { account, signing } = this.#keys.space;
+    const { account, signing } = planeOf(this.#keys.space);
     const jwt = await encodeUser('recorder', pair, account, rights, { signer: signing });
     return readCreds(credsText({ jwt, pair }), '(torture)');
   }
@@ -151,7 +158,7 @@ export class Ground {
   /** Writes a delivery credential to the daemon's own file, optionally without one right or with a short life. */
   async deliveryCreds(of: { daemon: string; without?: StepOf<'deny'>['right']; lifeS?: number }): Promise<string> {
     const path = join(this.root, `${of.daemon}.creds`);
-    const { account, signing } = this.#keys.space;
+    const { account, signing } = planeOf(this.#keys.space);
     const pair = newPair('user');
     const rights = permissionsOf({ profile: 'delivery', space: SPACE }, pair.publicKey);
     const publish = rights.publish.filter((line) => of.without === undefined || !DENIED[of.without].includes(line));

@@ -5,7 +5,7 @@ import { encodeUser } from '@nats-io/jwt';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { permissionsOf } from '../../src/domain/permissions.ts';
 import { credsText, newPair } from '../../src/services/credential.ts';
-import { spaceKeys } from '../../src/services/local/auth-store.ts';
+import { planeOf, spaceKeys } from '../../src/services/local/auth-store.ts';
 import { until } from '../support/until.ts';
 import { runs, Workstation } from '../support/workstation.ts';
 
@@ -48,9 +48,9 @@ async function credentialWithout(...missing: string[]): Promise<string> {
   const jwt = await encodeUser(
     'local.delivery',
     pair,
-    keys.account,
+    planeOf(keys).account,
     { pub: { allow, deny: [] }, sub: { allow: [...rights.subscribe], deny: [] } },
-    { signer: keys.signing },
+    { signer: planeOf(keys).signing },
   );
   const path = join(ws.folder, 'poor.creds');
   writeFileSync(path, credsText({ jwt, pair }));

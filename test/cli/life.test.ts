@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { operatorKeys, spaceKeys } from '../../src/services/local/auth-store.ts';
+import { accountsOf, operatorKeys, spaceKeys } from '../../src/services/local/auth-store.ts';
 import { credsPath, keepCreds, mint } from '../../src/services/local/mint.ts';
 import { connectOnce } from '../../src/services/nats/connect.ts';
 import { until } from '../support/until.ts';
@@ -152,8 +152,8 @@ describe('a mesh over time', () => {
       operator: await operatorKeys({ root: ws.root, create: false }),
       space: await spaceKeys({ root: ws.root, space: 'main', create: false }),
     };
-    const account = keys.space.account.publicKey;
-    const observer = { profile: { profile: 'observer', account }, name: 'local.observer', lifeS: -10 } as const;
+    const accounts = accountsOf(keys.space);
+    const observer = { profile: { profile: 'observer', accounts }, name: 'local.observer', lifeS: -10 } as const;
     keepCreds(credsPath(ws.root, 'main', 'observer'), await mint(keys, observer));
     const byHand = await ws.run(['deliver']);
     expect(byHand.code).toBe(1);

@@ -1,15 +1,15 @@
 /** The package, packed and put beside another program, on the oldest Node.js that it supports. */
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
 import { until } from '../support/until.ts';
-import { Workstation } from '../support/workstation.ts';
+import { SCALED, Workstation } from '../support/workstation.ts';
 
 const home = fileURLToPath(new URL('../..', import.meta.url));
 const { engines, exports, version } = JSON.parse(readFileSync(join(home, 'package.json'), 'utf8')) as {
@@ -47,15 +47,15 @@ beforeAll(() => {
   execFileSync('mv', [join(folder, 'package'), installed]);
   symlinkSync(join(home, 'node_modules'), join(installed, 'node_modules'));
   symlinkSync(installed, join(folder, 'node_modules', 'plane3'));
+});
+beforeEach(() => {
   ws = new Workstation(
     { PATH: `${dirname(node)}${delimiter}${process.env.PATH}` },
     { manager: true, cotal: join(installed, 'bin', 'cotal') },
   );
 });
-afterAll(async () => {
-  await ws?.dispose();
-  rmSync(folder, { recursive: true, force: true });
-});
+afterEach(() => ws.dispose());
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 /** Starts one of our examples as a program that has the package among its dependencies. */
 function example(name: string, ...args: string[]) {
@@ -102,6 +102,52 @@ it('runs a mesh, and the agents and managers of other programs', async () => {
   }
   expect(await bob.ended).toEqual([0, null]);
   expect((await ws.run(['down'])).code).toBe(0);
+});
+
+const released = (name: string) => readFileSync(join(home, 'test', 'released', name), 'utf8');
+
+it('runs the program that was written against release 2cb570c', async () => {
+  const up = await ws.run(['up', '--port', 0, '--detach', '--json']);
+  const vault = join(folder, 'vault');
+  for (const name of ['alice', 'bob']) {
+    await ws.run(['agent', 'add', name, '--read', 'team.>', '--post', 'team.>']);
+    cpSync(ws.file(`space.KEY/agents/local.${name}.creds`), join(vault, `${name}.creds`));
+  }
+  cpSync(ws.file('space.KEY'), vault, { recursive: true });
+  for (const part of ['manager', 'delivery']) await ws.run(['down', part]);
+  const file = join(folder, 'released.mjs');
+  writeFileSync(file, stripTypeScriptTypes(released('program-2cb570c.ts.txt')));
+  const { url } = up.json<{ broker: { url: string } }>().broker;
+  const ran = spawnSync(node, [file, ws.root, url, vault], {
+    encoding: 'utf8',
+    env: { ...process.env, ...SCALED },
+    timeout: 120_000,
+  });
+  expect(ran.status, ran.stderr).toBe(0);
+});
+
+it('has every export, type, method, command and flag of release 2cb570c', async () => {
+  const surface = JSON.parse(released('surface-2cb570c.json'));
+  const uses = [
+    ...Object.entries(surface.exports).map(([from, names]) => `export { ${names} } from '${from}';`),
+    ...Object.entries(surface.types).map(([from, names]) => `export type { ${names} } from '${from}';`),
+    `export const methods: (keyof import('plane3/client').Agent)[] = ${JSON.stringify(surface.agentMethods)};`,
+  ];
+  writeFileSync(join(folder, 'surface.mts'), uses.join('\n'));
+  writeFileSync(join(folder, 'program.mts'), released('program-2cb570c.ts.txt'));
+  const options = ['--strict', '--skipLibCheck', '--verbatimModuleSyntax', '--module', 'nodenext', '--types', 'node'];
+  const typeRoots = ['--typeRoots', join(home, 'node_modules', '@types')];
+  const tsc = spawnSync('tsc', [...options, ...typeRoots, 'surface.mts', 'program.mts'], {
+    cwd: folder,
+    encoding: 'utf8',
+  });
+  expect([tsc.status, tsc.stdout]).toEqual([0, '']);
+  execFileSync(node, ['surface.mjs'], { cwd: folder });
+  for (const [command, flags] of Object.entries<string[]>(surface.commands)) {
+    const { stdout } = await ws.run([...command.split(' ').slice(1), '--help']);
+    expect(stdout).toContain(`Usage: ${command}`);
+    expect(stdout.split(/[\s,]+/), command).toEqual(expect.arrayContaining(flags));
+  }
 });
 
 it('loads every command, and says which Node.js a database needs', async () => {

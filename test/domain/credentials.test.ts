@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { accountOf, readUserClaims } from '../../src/domain/claims.ts';
 import { isPublicKey, readSeed } from '../../src/domain/nkeys.ts';
 import { allows, inboxPrefix, permissionsOf } from '../../src/domain/permissions.ts';
-import { isSystemProfile, LIFE_S, PROFILES } from '../../src/domain/profiles.ts';
+import { accountOfProfile, LIFE_S, PROFILES } from '../../src/domain/profiles.ts';
 import { newPair, pairFromSeed } from '../../src/services/credential.ts';
 
 describe('keys', () => {
@@ -72,7 +72,7 @@ describe('rights', () => {
     permissionsOf({ profile: 'provisioner', space: 'main' }, 'U1'),
     permissionsOf({ profile: 'manager', space: 'main', principal: 'local.manager' }, 'U1'),
     permissionsOf({ profile: 'agent', space: 'main', member, read: [], post: [] }, 'U1'),
-    permissionsOf({ profile: 'observer', account: 'A' }, 'U1'),
+    permissionsOf({ profile: 'observer', accounts: { agents: 'A', plane: 'P' } }, 'U1'),
     permissionsOf({ profile: 'evictor' }, 'U1'),
     permissionsOf({ profile: 'claims' }, 'U1'),
     permissionsOf({ profile: 'health' }, 'U1'),
@@ -108,7 +108,7 @@ describe('rights', () => {
     for (const profile of PROFILES) {
       if (profile === 'agent') expect(LIFE_S[profile]).toBeUndefined();
       else expect(LIFE_S[profile]).toBeGreaterThan(0);
-      if (isSystemProfile(profile)) expect(LIFE_S[profile]).toBeLessThanOrEqual(30 * 24 * 3600);
+      if (accountOfProfile(profile) === 'system') expect(LIFE_S[profile]).toBeLessThanOrEqual(30 * 24 * 3600);
     }
   });
 });

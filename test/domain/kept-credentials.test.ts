@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { keepCredentials } from '../../src/launch/credentials.ts';
-import { meshKeys } from '../../src/services/local/auth-store.ts';
+import { accountsOf, meshKeys } from '../../src/services/local/auth-store.ts';
 import { credsPath, keepCreds, mint } from '../../src/services/local/mint.ts';
 
 it('an expired observer is issued again without the evictor that was removed beside it', async () => {
@@ -15,7 +15,7 @@ it('an expired observer is issued again without the evictor that was removed bes
 
   const evictor = credsPath(root, 'main', 'evictor');
   rmSync(evictor);
-  const profile = { profile: 'observer', account: keys.space.account.publicKey } as const;
+  const profile = { profile: 'observer', accounts: accountsOf(keys.space) } as const;
   keepCreds(credsPath(root, 'main', 'observer'), await mint(keys, { profile, name: 'local.observer', lifeS: -10 }));
   expect(await keep()).toEqual(['observer']);
   expect(existsSync(evictor)).toBe(false);

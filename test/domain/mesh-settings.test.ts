@@ -74,8 +74,8 @@ describe('the settings of a mesh', () => {
 
 describe('a standing credential', () => {
   const nowMs = 1_000_000_000;
-  const asked = { account: 'A', system: 'SYS', nowMs, least: 0.25 };
-  const { delivery, observer, evictor } = standingProfiles({ space: 'main', account: 'A' });
+  const asked = { accounts: { agents: 'B', plane: 'A' }, system: 'SYS', nowMs, least: 0.25 };
+  const { delivery, observer, evictor } = standingProfiles({ space: 'main', accounts: { agents: 'B', plane: 'A' } });
   const found = (profile: Profile, { iss = 'SYS', exp = nowMs / 1000 + 100 } = {}) => {
     const { publish, subscribe } = permissionsOf(profile, 'U');
     const nats = { type: 'user' as const, pub: { allow: [...publish] }, sub: { allow: [...subscribe] } };
@@ -107,9 +107,9 @@ describe('a standing credential', () => {
     expect(why({ observer: watching, evictor: found(evictor, { iss: 'OLD' }) })).toBe(
       'evictor.creds: of another account',
     );
-    expect(why({ observer: found({ profile: 'observer', account: 'B' }), evictor: evicting })).toBe(
-      'observer.creds: has outdated permissions',
-    );
+    expect(
+      why({ observer: found({ profile: 'observer', accounts: { agents: 'B', plane: 'B' } }), evictor: evicting }),
+    ).toBe('observer.creds: has outdated permissions');
     expect(why({ observer: watching, evictor: found(evictor, { exp: 1 }) })).toContain('evictor.creds: expired');
   });
 });

@@ -7,7 +7,7 @@ import { type Credential, credsText, fingerprintOf, readCreds } from '../../src/
 import { operatorKeys, revokeUsers, spaceKeys, spacesOf } from '../../src/services/local/auth-store.ts';
 import { withFileLock } from '../../src/services/local/file-lock.ts';
 import { credsPath, keepCreds, mint, openCreds } from '../../src/services/local/mint.ts';
-import { pushAccount } from '../../src/services/nats/claims.ts';
+import { pushAccounts } from '../../src/services/nats/claims.ts';
 import { type Mesh, startMesh } from '../support/mesh.ts';
 import { until } from '../support/until.ts';
 
@@ -137,7 +137,7 @@ describe('a revoked user', () => {
       space: 'main',
       users: [alice.credential.publicKey],
       at: alice.credential.claims.iat,
-      push: (accountJwt) => pushAccount({ connection: claims, accountJwt }),
+      push: (keys) => pushAccounts(claims, keys),
     });
     expect(answer).toEqual({ kind: 'accepted' });
     await expect(mesh.connect(alice.credential)).rejects.toThrow(/authorization/i);
@@ -170,7 +170,7 @@ describe('a revoked user', () => {
         users: users.map(({ publicKey }) => publicKey),
         at: when,
         ends: new Map(users.flatMap(({ publicKey, claims: { exp } }) => (exp === undefined ? [] : [[publicKey, exp]]))),
-        push: (accountJwt) => pushAccount({ connection: claims, accountJwt }),
+        push: (keys) => pushAccounts(claims, keys),
       });
     const first = await revoke([short, long, agent], at);
     expect(Object.keys(first.keys.revoked)).toHaveLength(3);
@@ -227,7 +227,7 @@ describe('a revoked user', () => {
           space: 'main',
           users: [credential.publicKey],
           at: credential.claims.iat,
-          push: (accountJwt) => pushAccount({ connection: claims, accountJwt }),
+          push: (keys) => pushAccounts(claims, keys),
         }),
       ),
     );
@@ -237,7 +237,7 @@ describe('a revoked user', () => {
   it('is refused by name and subject where a credential may not push', async () => {
     mesh = await startMesh();
     const connection = await mesh.connect('observer');
-    const outcome = await pushAccount({ connection, accountJwt: mesh.keys.accountJwt });
+    const outcome = await pushAccounts(connection, mesh.keys);
     expect(outcome).toEqual({
       kind: 'failed',
       failure: { kind: 'denied', subject: '$SYS.REQ.CLAIMS.UPDATE', operation: 'publish' },
@@ -250,7 +250,7 @@ describe('a revoked user', () => {
       operator: await operatorKeys({ root, create: true }),
       space: await spaceKeys({ root, space: 'main', create: true }),
     };
-    await pushAccount({ connection: await mesh.connect('claims'), accountJwt: keys.space.accountJwt });
+    await pushAccounts(await mesh.connect('claims'), keys.space);
     const profile = { profile: 'provisioner', space: 'main' } as const;
     const stranger = await mint(keys, { profile, name: 'local.stranger' });
     await expect(mesh.connect(stranger)).rejects.toThrow(/authorization/i);
@@ -259,7 +259,7 @@ describe('a revoked user', () => {
   it('is not revoked by a push that the broker cannot read, and that is said', async () => {
     mesh = await startMesh();
     const connection = await mesh.connect('claims');
-    expect((await pushAccount({ connection, accountJwt: 'nonsense' })).kind).toBe('refused');
+    expect((await pushAccounts(connection, { accountJwt: 'nonsense' })).kind).toBe('refused');
   });
 });
 

@@ -2,12 +2,14 @@
  * The permission matrix of the wire format, both ways, row by row, asked of a real server. The tables in `test/support/permission-table` are written by
  * hand from the wire format, not from `src/domain/permissions.ts`: a right that is lost or that slipped in is a failure.
  */
+
 import type { NatsConnection } from '@nats-io/nats-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { allows, inboxPrefix, permissionsOf } from '../../src/domain/permissions.ts';
 import { PROFILES, type Profile, type ProfileName } from '../../src/domain/profiles.ts';
 import type { AddedAgent } from '../../src/manager/lifecycle.ts';
 import type { Credential } from '../../src/services/credential.ts';
+import { accountsOf } from '../../src/services/local/auth-store.ts';
 import { type Mesh, startMesh } from '../support/mesh.ts';
 import { agent } from '../support/permission-table/agent.ts';
 import { delivery } from '../support/permission-table/delivery.ts';
@@ -59,7 +61,7 @@ const profileOf = (name: ProfileName): Profile => {
     case 'session':
       return { profile: 'session', space, principal: 'local.session_a' };
     case 'observer':
-      return { profile: 'observer', account: mesh.keys.account.publicKey };
+      return { profile: 'observer', accounts: accountsOf(mesh.keys) };
     case 'delivery':
     case 'provisioner':
     case 'scheduler':
@@ -88,6 +90,7 @@ const facts = (): Facts => ({
   alice: alice.member,
   bob: bob.member,
   account: mesh.keys.account.publicKey,
+  planeAccount: accountsOf(mesh.keys).plane,
   systemAccount: mesh.operator.system.publicKey,
 });
 const rows = (of: readonly Row[]) => of.map(([what, subjects]) => ({ what, subjects }));

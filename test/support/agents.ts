@@ -1,4 +1,5 @@
 /** A mesh, a daemon when asked for, and agents: what the tests of the client begin with. */
+
 import { readFileSync } from 'node:fs';
 import { encodeUser } from '@nats-io/jwt';
 import type { NatsConnection } from '@nats-io/nats-core';
@@ -8,9 +9,11 @@ import { CHANNEL_DEFAULTS, type DeliveryClass } from '../../src/domain/rows.ts';
 import { buckets } from '../../src/domain/subjects.ts';
 import type { AddedAgent } from '../../src/manager/lifecycle.ts';
 import { credsText, newPair, readCreds } from '../../src/services/credential.ts';
+import { planeOf } from '../../src/services/local/auth-store.ts';
 import { writeRow } from '../../src/services/nats/rows.ts';
 import { type InProcess, startInProcess } from './delivery/daemon.ts';
 import { type Mesh, type MeshOptions, startMesh } from './mesh.ts';
+import type { MeshSpace } from './mesh-space.ts';
 import { until } from './until.ts';
 
 export interface Ground {
@@ -88,11 +91,12 @@ export async function freezeBroker(mesh: Mesh): Promise<void> {
   );
 }
 
-/** A connection with every right in the space's account: for looking at what nobody else may read. */
-export async function connectAsAccount(mesh: Mesh): Promise<NatsConnection> {
+/** A connection with every right in an account of the space: for looking at what nobody else may read. */
+export async function connectAsAccount(mesh: MeshSpace, of: 'plane' | 'agents' = 'plane'): Promise<NatsConnection> {
   const pair = newPair('user');
   const rights = { pub: { allow: ['>'], deny: [] }, sub: { allow: ['>'], deny: [] } };
-  const jwt = await encodeUser('everything', pair, mesh.keys.account, rights, { signer: mesh.keys.signing });
+  const { account, signing } = of === 'plane' ? planeOf(mesh.keys) : mesh.keys;
+  const jwt = await encodeUser('everything', pair, account, rights, { signer: signing });
   return mesh.connect(readCreds(credsText({ jwt, pair }), '(test)'));
 }
 

@@ -6,12 +6,13 @@ import type { NatsConnection } from '@nats-io/nats-core';
 import { inboxPrefix } from '../../src/domain/permissions.ts';
 import type { Credential } from '../../src/services/credential.ts';
 import { operatorKeys, type SpaceKeys, spaceKeys } from '../../src/services/local/auth-store.ts';
-import { mint } from '../../src/services/local/mint.ts';
+import { credsPath, keepCreds, mint } from '../../src/services/local/mint.ts';
 import { findNatsServer } from '../../src/services/local/nats-binary.ts';
 import { connectOnce } from '../../src/services/nats/connect.ts';
 import { GatedBroker } from '../../src/services/nats/gated-broker.ts';
 import { provision } from '../../src/services/nats/provision.ts';
 import { Brokers } from '../../src/torture/brokers.ts';
+import { type MeshSpace, spaceOf } from './mesh-space.ts';
 import { until } from './until.ts';
 
 const SPACE = 'main';
@@ -24,6 +25,8 @@ export interface Cluster {
   /** The broker as a delivery daemon has it that is connected to this server, and to no other. */
   delivery(server: ServerName, of: { timeoutMs: number }): Promise<GatedBroker>;
   url(server: ServerName): string;
+  /** The space, with connections to this server. */
+  at(server: ServerName): MeshSpace;
   /** The server that leads a stream, as the asked one knows it. */
   leaderOf(connection: NatsConnection, stream: string): Promise<ServerName>;
   /** Cuts a server off from the other two, or lets it back. */
@@ -74,7 +77,16 @@ export async function startCluster(): Promise<Cluster> {
     await dispose();
     throw error;
   }
+  const at = (server: ServerName): MeshSpace => {
+    const url = () => brokers.find(server).url;
+    const pid = () => brokers.find(server).child?.pid ?? 0;
+    return spaceOf({ root, space: SPACE, keys: space, operator, url, pid, connectAs: (as) => dial(url(), as) });
+  };
+  for (const name of ['delivery', 'observer', 'evictor'] as const) {
+    keepCreds(credsPath(root, SPACE, name), await at('broker.1').credsFor(name));
+  }
   return {
+    at,
     space: SPACE,
     keys: space,
     delivery: async (server, { timeoutMs }) => {

@@ -2,6 +2,7 @@
  * What the broker stored on the lease row and of entries, in its own order and by its own clock: it says every write again
  * as it stores it. Who held the row, when, whether it said that it serves; and who copied.
  */
+
 import { jetstreamManager } from '@nats-io/jetstream';
 import { encodeUser } from '@nats-io/jwt';
 import type { NatsConnection } from '@nats-io/nats-core';
@@ -11,6 +12,7 @@ import { isMarker, leaseRowSchema } from '../../src/domain/rows.ts';
 import { bucketStream, buckets, streams } from '../../src/domain/subjects.ts';
 import { credsText, newPair, readCreds } from '../../src/services/credential.ts';
 import type { SpaceKeys } from '../../src/services/local/auth-store.ts';
+import { planeOf } from '../../src/services/local/auth-store.ts';
 import { connectOnce } from '../../src/services/nats/connect.ts';
 
 const AGAIN = 'said-again';
@@ -27,7 +29,7 @@ export interface LeaseWrite {
 export async function connectAsAnybody(of: { url: string; keys: SpaceKeys }): Promise<NatsConnection> {
   const pair = newPair('user');
   const rights = { pub: { allow: ['>'], deny: [] }, sub: { allow: ['>'], deny: [] } };
-  const jwt = await encodeUser('anybody', pair, of.keys.account, rights, { signer: of.keys.signing });
+  const jwt = await encodeUser('anybody', pair, planeOf(of.keys).account, rights, { signer: planeOf(of.keys).signing });
   return connectOnce({ url: of.url, name: 'anybody', credential: readCreds(credsText({ jwt, pair }), '(test)') });
 }
 

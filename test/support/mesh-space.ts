@@ -3,7 +3,7 @@ import type { NatsConnection } from '@nats-io/nats-core';
 import type { Profile, ProfileName } from '../../src/domain/profiles.ts';
 import { type AddedAgent, addAgent } from '../../src/manager/lifecycle.ts';
 import type { Credential, SigningPair } from '../../src/services/credential.ts';
-import type { OperatorKeys, SpaceKeys } from '../../src/services/local/auth-store.ts';
+import { accountsOf, type OperatorKeys, type SpaceKeys } from '../../src/services/local/auth-store.ts';
 import { mint } from '../../src/services/local/mint.ts';
 
 /** What a profile's credential may be asked to differ in. */
@@ -84,7 +84,10 @@ export function spaceOf(of: {
       case 'session':
         return { profile, space, principal };
       case 'observer':
-        return { profile, account: facts.account ?? keys.account.publicKey };
+        return {
+          profile,
+          accounts: facts.account ? { agents: facts.account, plane: facts.account } : accountsOf(keys),
+        };
       case 'evictor':
       case 'claims':
       case 'health':

@@ -3,15 +3,16 @@
  * folder of its own. It starts in about 0.2 s and is gone, folder included, after `dispose`.
  */
 import type { ChildProcess } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { connect } from '@nats-io/transport-node';
 import { describeDifference } from '../../src/domain/differences.ts';
 import type { LayoutOptions } from '../../src/domain/layout.ts';
+import { spaceKey } from '../../src/domain/names.ts';
 import type { Credential } from '../../src/services/credential.ts';
-import { type OperatorKeys, operatorKeys, spaceKeys } from '../../src/services/local/auth-store.ts';
+import { type OperatorKeys, operatorKeys, revokeUsers, spaceKeys } from '../../src/services/local/auth-store.ts';
 import { type BrokerOutcome, brokerLog, startBroker, stopBroker } from '../../src/services/local/broker.ts';
 import type { Durability } from '../../src/services/local/broker-config.ts';
 import { credsPath, keepCreds } from '../../src/services/local/mint.ts';
@@ -31,6 +32,8 @@ export interface MeshOptions extends Partial<LayoutOptions> {
   readonly sysAccountCreds?: boolean;
   /** No accounts and no credentials: everyone may do everything. */
   readonly open?: boolean;
+  /** Agents share the account of the streams, as in a space that has not been moved. */
+  readonly oneAccount?: boolean;
   /** False leaves the store empty. */
   readonly provisioned?: boolean;
   /** Further spaces on the same broker, each with an account of its own, provisioned alike. */
@@ -83,7 +86,9 @@ export async function startMesh(options: MeshOptions = {}): Promise<Mesh> {
   };
   const spaces: MeshSpace[] = [];
   for (const name of names) {
-    const keys = await spaceKeys({ root, space: name, create: true });
+    await spaceKeys({ root, space: name, create: true });
+    if (options.oneAccount === true) await dropPlaneAccount(root, name);
+    const keys = await keysOf(name);
     spaces.push(spaceOf({ root, space: name, keys, operator, url: () => url, pid: () => live().pid ?? 0, connectAs }));
   }
   const [first, ...others] = spaces;
@@ -164,6 +169,13 @@ export async function startMesh(options: MeshOptions = {}): Promise<Mesh> {
       rmSync(root, { recursive: true, force: true });
     },
   };
+}
+
+async function dropPlaneAccount(root: string, space: string): Promise<void> {
+  const path = join(root, '.cotal', 'auth', `space.${spaceKey(space)}.json`);
+  writeFileSync(path, JSON.stringify({ ...JSON.parse(readFileSync(path, 'utf8')), version: 1, plane: undefined }));
+  // Signs the account again, with the right to have streams.
+  await revokeUsers({ root, space, users: [], at: 0, push: async () => {} });
 }
 
 /** Resolves when the connection has made a round trip, or is closed for good. */

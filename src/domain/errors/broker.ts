@@ -17,6 +17,11 @@ export const brokerErrors = defineErrors({
     template: 'COTAL_NATS_SERVER is {path}, which is nats-server {version}; at least {need} is required',
     help: 'Nothing was started. Set it to a newer version, or unset it to have nats-server found or downloaded automatically.',
   },
+  'up.two-stores': {
+    kind: 'refuse',
+    template: 'space {space} has streams both in {from} and in {to}',
+    help: 'No stream was changed. The first folder belongs to the account that the space was moved from. Move the one that you do not want out of the store, then run "cotal up".',
+  },
   'auth.missing': {
     kind: 'refuse',
     template: 'there are no keys for {what} in {path}',

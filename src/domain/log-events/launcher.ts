@@ -78,6 +78,11 @@ export const launcherEvents = defineEvents({
     level: 'info',
     meaning: 'Credentials were issued again, and why.',
   },
+  'up.moved': {
+    level: 'info',
+    line: '• up: moved the streams of space {space} to an account of their own; the credentials of agents stay valid',
+    meaning: 'A space with one account has two now. This happens once.',
+  },
   'up.record-replaced': {
     level: 'warn',
     line: '! up: commands for space {space} now use {root}; until now they used {recorded}',

@@ -1,11 +1,12 @@
 /**
- * The keys of a mesh: those of the operator and the system account, and an account with its own signing key for each
+ * The keys of a mesh: those of the operator and the system account, and two accounts with signing keys for each
  * space. They are stored in `<root>/.cotal/auth` (0700), in one file for the operator and one for each space. The
  * daemon never reads them. A file that exists but cannot be read is an error and is never replaced.
  */
 import { join } from 'node:path';
-import { encodeAccount, encodeOperator } from '@nats-io/jwt';
+import { type Account, encodeAccount, encodeOperator } from '@nats-io/jwt';
 import { z } from 'zod';
+import { type Accounts, servicesOf } from '../../domain/accounts.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { spaceKey } from '../../domain/names.ts';
 import { isPublicKey, type KeyKind, readSeed } from '../../domain/nkeys.ts';
@@ -23,20 +24,22 @@ const operatorSchema = z.object({
   systemSeed: seedOf('account'),
   systemJwt: jwt,
 });
-const spaceSchema = z.object({
-  version: z.literal(1),
-  space: z.string(),
-  accountSeed: seedOf('account'),
-  signingSeed: seedOf('account'),
-  accountJwt: jwt,
-  /** User key → seconds since the epoch. Credentials issued up to then are refused. */
-  revoked: z.record(
-    z.string().refine((key) => isPublicKey('user', key)),
-    z.int().min(0),
-  ),
-  /** User key → seconds since the epoch, when the last revoked credential of this user expires. */
-  ends: z.record(z.string(), z.int().min(0)).optional(),
-});
+const accountSchema = z.object({ accountSeed: seedOf('account'), signingSeed: seedOf('account'), accountJwt: jwt });
+const spaceSchema = accountSchema
+  .extend({
+    /** 2 if it has `plane`: a program that knows only version 1 would drop those keys when it writes the file. */
+    version: z.literal([1, 2]),
+    space: z.string(),
+    plane: accountSchema.optional(),
+    /** User key → seconds since the epoch. Credentials issued up to then are refused. */
+    revoked: z.record(
+      z.string().refine((key) => isPublicKey('user', key)),
+      z.int().min(0),
+    ),
+    /** User key → seconds since the epoch, when the last revoked credential of this user expires. */
+    ends: z.record(z.string(), z.int().min(0)).optional(),
+  })
+  .refine(({ version, plane }) => version === 1 || plane !== undefined, { path: ['plane'] });
 
 export interface OperatorKeys {
   readonly operator: SigningPair;
@@ -44,13 +47,18 @@ export interface OperatorKeys {
   readonly system: SigningPair;
   readonly systemJwt: string;
 }
-export interface SpaceKeys {
-  readonly space: string;
+export interface AccountKeys {
   /** Identity of the account; its public key is the account's name everywhere. */
   readonly account: SigningPair;
   /** Signs users, so that the identity key is not used for that. */
   readonly signing: SigningPair;
   readonly accountJwt: string;
+}
+/** The keys of the agents' account, and what else belongs to a space. */
+export interface SpaceKeys extends AccountKeys {
+  readonly space: string;
+  /** The account of streams, daemon and manager. Absent in a space that has not been moved to two accounts yet. */
+  readonly plane?: AccountKeys;
   readonly revoked: Readonly<Record<string, number>>;
   /**
    * When the credentials of a revoked user expire, in seconds since the epoch. Absent for a user whose credentials do
@@ -58,6 +66,14 @@ export interface SpaceKeys {
    */
   readonly ends?: Readonly<Record<string, number>>;
 }
+
+/** The account that has the streams of a space. */
+export const planeOf = (keys: SpaceKeys): AccountKeys => keys.plane ?? keys;
+
+export const accountsOf = (keys: SpaceKeys): Accounts => ({
+  agents: keys.account.publicKey,
+  plane: planeOf(keys).account.publicKey,
+});
 
 /** The keys that sign everything in a space of a mesh. */
 export interface MeshKeys {
@@ -141,42 +157,80 @@ export const meshKeys = async (asked: { root: string; space: string; create: boo
 function openSpace(path: string): SpaceKeys | undefined {
   const file = readJsonFile(path, spaceSchema);
   if (file === undefined) return undefined;
-  const { space, accountJwt, revoked, ends = {} } = file;
+  const { space, plane, revoked, ends = {} } = file;
+  return { space, ...openAccount(file), ...(plane === undefined ? {} : { plane: openAccount(plane) }), revoked, ends };
+}
+
+type StoredAccount = z.infer<typeof accountSchema>;
+const openAccount = ({ accountSeed, signingSeed, accountJwt }: StoredAccount): AccountKeys => ({
+  account: pairFromSeed(accountSeed),
+  signing: pairFromSeed(signingSeed),
+  accountJwt,
+});
+const storedAccount = ({ account, signing, accountJwt }: AccountKeys): StoredAccount => ({
+  accountSeed: account.seed,
+  signingSeed: signing.seed,
+  accountJwt,
+});
+
+/** It gets its JWT from `signSpace`. */
+const newAccount = (): AccountKeys => ({ account: newPair('account'), signing: newPair('account'), accountJwt: '' });
+
+const makeSpace = async (path: string, space: string, operator: SigningPair): Promise<SpaceKeys> =>
+  keepSpace(path, await signSpace({ space, ...newAccount(), plane: newAccount(), revoked: {} }, operator));
+
+/** Gives a space with one account its second one. Its streams have to follow before a broker starts. */
+export async function addPlaneAccount({ root, space }: { root: string; space: string }): Promise<SpaceKeys> {
+  const path = spacePath(root, space);
+  const { operator } = await operatorKeys({ root, create: false });
+  return withFileLock({
+    path,
+    work: async () => {
+      const now = await spaceKeys({ root, space, create: false });
+      return keepSpace(path, await signSpace({ plane: newAccount(), ...now }, operator));
+    },
+  });
+}
+
+/** Signs the accounts of a space anew. Both have all revocations: a user's key does not say where it is used. */
+async function signSpace(keys: SpaceKeys, operator: SigningPair): Promise<SpaceKeys> {
+  const { space, plane, revoked } = keys;
+  const revocations = Object.keys(revoked).length > 0 ? { revocations: { ...revoked } } : {};
+  const sign = (name: string, { account, signing }: AccountKeys, claims: Partial<Account>): Promise<string> =>
+    encodeAccount(
+      `${name} ${space}`,
+      account,
+      { ...claims, signing_keys: [signing.publicKey], ...revocations },
+      { signer: operator },
+    );
+  const limits = { ...LIMITS, ...STORE_LIMITS };
+  if (plane === undefined) return { ...keys, accountJwt: await sign('space', keys, { limits }) };
+  const exports: Account['exports'] = servicesOf(space).map(({ subject, streamed }) => ({
+    name: subject,
+    subject,
+    type: 'service',
+    response_type: streamed ? 'Stream' : 'Singleton',
+  }));
+  const imports: Account['imports'] = servicesOf(space).map(({ subject, importedAs }) => ({
+    name: subject,
+    subject,
+    type: 'service',
+    account: plane.account.publicKey,
+    ...(importedAs === undefined ? {} : { local_subject: importedAs }),
+  }));
   return {
-    space,
-    account: pairFromSeed(file.accountSeed),
-    signing: pairFromSeed(file.signingSeed),
-    accountJwt,
-    revoked,
-    ends,
+    ...keys,
+    accountJwt: await sign('space', keys, { limits: LIMITS, imports }),
+    plane: { ...plane, accountJwt: await sign('plane', plane, { limits, exports }) },
   };
 }
-
-async function makeSpace(path: string, space: string, operator: SigningPair): Promise<SpaceKeys> {
-  const keys = { space, account: newPair('account'), signing: newPair('account'), revoked: {} };
-  return keepSpace(path, { ...keys, accountJwt: await signAccount(keys, operator) });
-}
-
-const signAccount = (keys: Omit<SpaceKeys, 'accountJwt'>, operator: SigningPair): Promise<string> =>
-  encodeAccount(
-    `space ${keys.space}`,
-    keys.account,
-    {
-      limits: { ...LIMITS, ...STORE_LIMITS },
-      signing_keys: [keys.signing.publicKey],
-      ...(Object.keys(keys.revoked).length > 0 ? { revocations: { ...keys.revoked } } : {}),
-    },
-    { signer: operator },
-  );
 
 /** @throws ZodError if the file could not be read back: nobody could get at the keys of the space any more. */
 function keepSpace(path: string, keys: SpaceKeys): SpaceKeys {
   const file = spaceSchema.parse({
-    version: 1,
+    ...(keys.plane === undefined ? { version: 1 } : { version: 2, plane: storedAccount(keys.plane) }),
     space: keys.space,
-    accountSeed: keys.account.seed,
-    signingSeed: keys.signing.seed,
-    accountJwt: keys.accountJwt,
+    ...storedAccount(keys),
     revoked: { ...keys.revoked },
     ends: { ...keys.ends },
   });
@@ -204,6 +258,8 @@ export function spacesOf(root: string): string[] {
  * @param asked.at Seconds since the epoch. A later revocation of the same user is kept.
  * @param asked.ends When the last credential of a user expires, in seconds since the epoch. A user who is missing here
  *   is revoked for good.
+ * @param asked.issuers The keys that signed these credentials. If they are all of the agents' account, the plane's keeps
+ *   its JWT: a new one makes the broker drop the answers that agents are waiting for.
  * @returns The keys with the new account JWT, and the result of `push`.
  */
 export async function revokeUsers<Answer>(asked: {
@@ -212,7 +268,8 @@ export async function revokeUsers<Answer>(asked: {
   users: readonly string[];
   at: number;
   ends?: ReadonlyMap<string, number>;
-  push: (accountJwt: string) => Promise<Answer>;
+  issuers?: readonly string[];
+  push: (keys: SpaceKeys) => Promise<Answer>;
 }): Promise<{ keys: SpaceKeys; answer: Answer }> {
   const { root, space, users, at, push, ends: told = new Map<string, number>() } = asked;
   const path = spacePath(root, space);
@@ -236,9 +293,10 @@ export async function revokeUsers<Answer>(asked: {
         delete revoked[user];
         delete ends[user];
       }
-      const kept = { ...now, revoked, ends };
-      const keys = keepSpace(path, { ...kept, accountJwt: await signAccount(kept, operator) });
-      return { keys, answer: await push(keys.accountJwt) };
+      const signed = await signSpace({ ...now, revoked, ends }, operator);
+      const areAgents = asked.issuers?.every((issuer) => issuer === now.signing.publicKey) === true;
+      const keys = keepSpace(path, areAgents ? { ...now, revoked, ends, accountJwt: signed.accountJwt } : signed);
+      return { keys, answer: await push(keys) };
     },
   });
 }

@@ -1,6 +1,6 @@
 /** Renders the configuration of a mesh's nats-server. It is JSON, which the server accepts as its own format. */
 import { join } from 'node:path';
-import type { OperatorKeys, SpaceKeys } from './auth-store.ts';
+import { type OperatorKeys, planeOf, type SpaceKeys } from './auth-store.ts';
 import { brokerFolder } from './workspace.ts';
 
 /** `strict`: whatever is acknowledged is on disk. `relaxed`: the server syncs to disk every two minutes. */
@@ -95,7 +95,7 @@ function authOf(folder: string, { operator, spaces }: NonNullable<BrokerSettings
     resolver: { type: 'full', dir: join(folder, 'accounts'), allow_delete: true, interval: '2m' },
     resolver_preload: Object.fromEntries([
       [operator.system.publicKey, operator.systemJwt],
-      ...spaces.map((space) => [space.account.publicKey, space.accountJwt]),
+      ...spaces.flatMap((space) => [planeOf(space), space]).map((each) => [each.account.publicKey, each.accountJwt]),
     ]),
   };
 }

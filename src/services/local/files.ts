@@ -52,7 +52,7 @@ export function writeAtomic(
 }
 
 /** A new file name is on disk only once its folder is synced. Syncs `folder` and its parents up to `top`. */
-function syncFolders(folder: string, top: string): void {
+export function syncFolders(folder: string, top: string): void {
   const open = openSync(folder, 'r');
   try {
     fsyncSync(open);

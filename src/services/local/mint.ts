@@ -1,14 +1,14 @@
 /**
  * Mints credentials and stores them in `<root>/.cotal/space.<key>/<name>.creds` (0600). Users of a space are signed by
- * the signing key of its account, users of the system account by that account's own key.
+ * the signing key of their account, users of the system account by that account's own key.
  */
 import { join } from 'node:path';
 import { encodeUser } from '@nats-io/jwt';
-import { readUserClaims } from '../../domain/claims.ts';
+import { agentsTag, readUserClaims } from '../../domain/claims.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { spaceKey } from '../../domain/names.ts';
 import { permissionsOf } from '../../domain/permissions.ts';
-import { isSystemProfile, LIFE_S, type Profile } from '../../domain/profiles.ts';
+import { accountOfProfile, LIFE_S, type Profile } from '../../domain/profiles.ts';
 import { type Credential, credsText, newPair, readCreds, type SigningPair } from '../credential.ts';
 import type { OperatorKeys, SpaceKeys } from './auth-store.ts';
 import { readIfThere, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';
@@ -31,21 +31,24 @@ export interface MintRequest {
 
 /** @throws Plane3Error `credential.too-large` if the broker would not accept it. */
 export async function mint(
-  keys: { operator: Pick<OperatorKeys, 'system'>; space?: Pick<SpaceKeys, 'account' | 'signing'> },
+  keys: { operator: Pick<OperatorKeys, 'system'>; space?: Pick<SpaceKeys, 'account' | 'signing' | 'plane'> },
   { profile, name, pair = newPair('user'), lifeS }: MintRequest,
 ): Promise<Credential> {
   const rights = permissionsOf(profile, pair.publicKey);
   const life = lifeS === undefined ? LIFE_S[profile.profile] : (lifeS ?? undefined);
-  const system = isSystemProfile(profile.profile);
-  const owner = system ? keys.operator.system : keys.space?.account;
+  const home = accountOfProfile(profile.profile);
+  const plane = home === 'plane' ? keys.space?.plane : undefined;
+  const issuer = home === 'system' ? undefined : (plane ?? keys.space);
+  const owner = home === 'system' ? keys.operator.system : issuer?.account;
+  const tags = plane && keys.space ? { tags: [agentsTag(keys.space.account.publicKey)] } : {};
   if (owner === undefined) throw new Error(`a ${profile.profile} credential needs the keys of its space`);
   const jwt = await encodeUser(
     name,
     pair,
     owner,
-    { pub: { allow: [...rights.publish], deny: [] }, sub: { allow: [...rights.subscribe], deny: [] } },
+    { pub: { allow: [...rights.publish], deny: [] }, sub: { allow: [...rights.subscribe], deny: [] }, ...tags },
     {
-      ...(system || keys.space === undefined ? {} : { signer: keys.space.signing }),
+      ...(issuer === undefined ? {} : { signer: issuer.signing }),
       ...(life === undefined ? {} : { exp: Math.floor(Date.now() / 1000) + life }),
     },
   );

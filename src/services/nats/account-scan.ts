@@ -2,6 +2,7 @@
 import { createInbox, type NatsConnection } from '@nats-io/nats-core';
 import type { ToldOfCluster } from '../../domain/known-servers.ts';
 import { readJson } from '../../domain/message.ts';
+import { connectionsSubject } from '../../domain/subjects.ts';
 import type { AccountScan, ScanResult, SweepNumbers } from '../../domain/sweep.ts';
 
 /** A connection that may list the connections of an account. */
@@ -64,7 +65,7 @@ function askPage<T>(
       },
     });
     void connection.closed().then(() => lose('the connection of the observer was lost'));
-    connection.publish(`$SYS.REQ.ACCOUNT.${account}.CONNZ`, JSON.stringify(scan.question()), {
+    connection.publish(connectionsSubject(account), JSON.stringify(scan.question()), {
       reply: subscription.getSubject(),
     });
   });

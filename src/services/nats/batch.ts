@@ -4,7 +4,7 @@
  *
  * A batch is stored completely or not at all. One duplicate id is enough to refuse all of it.
  */
-import { type MsgHdrs, type NatsConnection, nuid } from '@nats-io/nats-core';
+import { type Msg, type MsgHdrs, type NatsConnection, nuid } from '@nats-io/nats-core';
 import { z } from 'zod';
 import { inBatches } from '../../domain/batches.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -129,18 +129,26 @@ export async function publishEach(asked: {
   return outcomes;
 }
 
+export type Request = (
+  subject: string,
+  data: Uint8Array,
+  options: { headers: MsgHdrs; timeout: number },
+) => Promise<Msg>;
+
 /** Publishes one message and waits for the broker's acknowledgement. */
 export async function publishOne(asked: {
   connection: NatsConnection;
   message: Outgoing;
   timeoutMs: number;
+  /** In place of the connection's own. */
+  request?: Request;
 }): Promise<EachOutcome> {
-  const { connection, message, timeoutMs } = asked;
+  const { connection, message, timeoutMs, request = connection.request.bind(connection) } = asked;
   const head = headersOf(message);
   const tooLarge = sizeRefusal(connection, { ...message, head });
   if (tooLarge !== undefined) return tooLarge;
   try {
-    const reply = await connection.request(message.subject, message.data, {
+    const reply = await request(message.subject, message.data, {
       headers: asHeaders(head),
       timeout: timeoutMs,
     });

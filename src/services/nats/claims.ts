@@ -1,4 +1,4 @@
-/** Pushes a new account JWT to the broker, over a connection of the system account that may do nothing else. */
+/** Pushes new account JWTs to the broker, over a connection of the system account that may do nothing else. */
 import type { NatsConnection } from '@nats-io/nats-core';
 import { z } from 'zod';
 import { readJson } from '../../domain/message.ts';
@@ -17,8 +17,18 @@ const answerSchema = z.union([
 const ACCEPTED = 200;
 const TIMEOUT_MS = 5_000;
 
-export async function pushAccount(asked: { connection: NatsConnection; accountJwt: string }): Promise<PushOutcome> {
-  const { connection, accountJwt } = asked;
+type Signed = { readonly accountJwt: string };
+
+/** Pushes the accounts of a space: that of the plane first, because the other one imports from it. */
+export async function pushAccounts(
+  connection: NatsConnection,
+  keys: Signed & { plane?: Signed },
+): Promise<PushOutcome> {
+  const first = keys.plane === undefined ? undefined : await push(connection, keys.plane);
+  return first === undefined || first.kind === 'accepted' ? push(connection, keys) : first;
+}
+
+async function push(connection: NatsConnection, { accountJwt }: Signed): Promise<PushOutcome> {
   try {
     const reply = await connection.request('$SYS.REQ.CLAIMS.UPDATE', accountJwt, { timeout: TIMEOUT_MS });
     const answer = answerSchema.safeParse(readJson(reply.data));

@@ -24,6 +24,12 @@ export interface PullRequest {
   readonly batch: number;
   /** How long to wait for messages; 0: take only what is there now. */
   readonly waitMs: number;
+  /**
+   * For a pull from another account, where a cluster does not notice that its reader is gone, and the next message would
+   * be stuck until its ack deadline. The request that waits has room for no message, so the broker only ends it when there
+   * is one; a second request takes what is there.
+   */
+  readonly imported?: boolean;
   message(message: Msg): void;
   end(how: PullEnd): void;
 }
@@ -33,7 +39,7 @@ export interface Pull {
   cancel(): Promise<void>;
 }
 
-const HEARTBEAT_MS = 5_000;
+const HEARTBEAT_MS = 2_000;
 /** How long the broker may be silent after the pull should have ended. */
 const GRACE_MS = 5_000;
 const MILLISECOND = 1_000_000;
@@ -60,6 +66,7 @@ export function startPull(asked: PullRequest): Pull {
       }
       if (code === 100) return;
       const words = message.headers?.description ?? '';
+      if (!over && /exceeds maxbytes/i.test(words)) return request({ no_wait: true });
       finish(code === 404 || code === 408 ? 'empty' : /consumer deleted/i.test(words) ? 'gone' : 'lost');
     },
   });
@@ -72,13 +79,16 @@ export function startPull(asked: PullRequest): Pull {
     asked.end(how);
   }
 
-  const query = {
-    batch,
+  function request(query: object): void {
+    const subject = `$JS.API.CONSUMER.MSG.NEXT.${stream}.${durable}`;
+    connection.publish(subject, JSON.stringify({ batch, ...query }), { reply: subscription.getSubject() });
+  }
+
+  request({
     ...(waitMs > 0 ? { expires: waitMs * MILLISECOND } : { no_wait: true }),
+    ...(waitMs > 0 && asked.imported === true ? { max_bytes: 1 } : {}),
     ...(beats ? { idle_heartbeat: HEARTBEAT_MS * MILLISECOND } : {}),
-  };
-  const subject = `$JS.API.CONSUMER.MSG.NEXT.${stream}.${durable}`;
-  connection.publish(subject, JSON.stringify(query), { reply: subscription.getSubject() });
+  });
 
   return {
     cancel: async () => {

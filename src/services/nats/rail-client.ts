@@ -74,7 +74,7 @@ const waiting = new WeakMap<NatsConnection, Set<() => void>>();
  * The reply; rejects if the connection is closed first. The client library then drops the request's subscription and
  * its timeout, so that `asking` never settles.
  */
-function orClosed(connection: NatsConnection, asking: Promise<Msg>): Promise<Msg> {
+export function orClosed(connection: NatsConnection, asking: Promise<Msg>): Promise<Msg> {
   const ends = waiting.get(connection) ?? new Set();
   if (!waiting.has(connection)) {
     waiting.set(connection, ends);

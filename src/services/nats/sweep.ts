@@ -1,12 +1,13 @@
 /**
- * Finds and disconnects connections of an account, with two credentials of the system account: the observer lists them
+ * Finds and disconnects connections of a space, with two credentials of the system account: the observer lists them
  * and the evictor kicks them. Both are read from the daemon's secret store at every use and checked by `admit`, which
- * the daemon also does at its start. The account is that of the daemon's own credential, whatever folder it was started
+ * the daemon also does at its start. The accounts are those of the daemon's own credential, whatever folder it was started
  * in.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { z } from 'zod';
+import { type Accounts, eachAccount } from '../../domain/accounts.ts';
 import { describeError, Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { KnownServers } from '../../domain/known-servers.ts';
 import { readJson, shaped } from '../../domain/message.ts';
@@ -20,6 +21,7 @@ import {
   evictionResults,
   type LiveConnection,
   livenessIn,
+  mergeScans,
   type ScanResult,
   sweepNumbers,
 } from '../../domain/sweep.ts';
@@ -33,8 +35,7 @@ import { whyOf } from './driver-errors.ts';
 
 export interface SweepSource {
   readonly store: Pick<SecretStore, 'read'>;
-  /** Public key of the daemon's account. */
-  readonly account: string;
+  readonly accounts: Accounts;
   /** How to reach the broker. The sweep adds the credential. */
   readonly dial: Omit<Dial, 'credential' | 'name'>;
   nowMs(): number;
@@ -52,16 +53,16 @@ export interface SystemCredentials {
  */
 export async function admit({
   store,
-  account,
+  accounts,
   nowMs,
-}: Pick<SweepSource, 'store' | 'account' | 'nowMs'>): Promise<SystemCredentials> {
+}: Pick<SweepSource, 'store' | 'accounts' | 'nowMs'>): Promise<SystemCredentials> {
   const [observerText, evictorText] = await Promise.all([store.read('observer'), store.read('evictor')]);
   const observer = observerText === undefined ? undefined : readCreds(observerText, 'observer.creds');
   const evictor = evictorText === undefined ? undefined : readCreds(evictorText, 'evictor.creds');
   const reason = refuseObserver({
     observer: observer?.claims,
     evictor: evictor?.claims,
-    account,
+    accounts,
     nowMs: nowMs(),
   });
   if (reason !== undefined || observer === undefined) {
@@ -191,10 +192,14 @@ export class Sweeper {
   async #scan(opened: Opened): Promise<ScanResult> {
     this.#tally.add('sweep.scans');
     const told = toldOfCluster(opened.connection);
-    const scan = AccountScan.ofPrincipals(sweepNumbers, { urls: told.urls, expected: this.#servers.expect(told) });
-    const result = await scanAccount({ ...opened, account: this.#source.account }, scan, sweepNumbers);
-    this.#servers.keep(scan.heard);
-    return result;
+    const awaited = { urls: told.urls, expected: this.#servers.expect(told) };
+    const scans = eachAccount(this.#source.accounts).map(async (account) => {
+      const scan = AccountScan.ofPrincipals(sweepNumbers, awaited);
+      const result = await scanAccount({ ...opened, account }, scan, sweepNumbers);
+      this.#servers.keep(scan.heard);
+      return result;
+    });
+    return mergeScans(await Promise.all(scans));
   }
 
   async #kick(

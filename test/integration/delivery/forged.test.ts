@@ -9,7 +9,10 @@ import { until } from '../../support/until.ts';
 const CHANNEL = 'team.general';
 
 describe('messages steered into the store through reply subjects', () => {
-  const suite = deliverySuite({ env: { COTAL_DELIVERY_SURVEY_MS: '200', COTAL_DELIVERY_LANE_REST_MS: '100' } });
+  const suite = deliverySuite({
+    oneAccount: true,
+    env: { COTAL_DELIVERY_SURVEY_MS: '200', COTAL_DELIVERY_LANE_REST_MS: '100' },
+  });
 
   /** What an agent can make the broker say where it likes: answers of its API, and its own stored copies. */
   async function steer(mallory: Agent, to: string): Promise<void> {

@@ -4,6 +4,7 @@ import { permissionsOf } from '../../../src/domain/permissions.ts';
 import { buckets, FANOUT_CONSUMER, keySubject, LEASE_KEY, streams } from '../../../src/domain/subjects.ts';
 import { createDaemon } from '../../../src/main.ts';
 import { credsText, newPair } from '../../../src/services/credential.ts';
+import { planeOf } from '../../../src/services/local/auth-store.ts';
 import { deleteRow, readRow, writeRow } from '../../../src/services/nats/rows.ts';
 import type { SecretStore } from '../../../src/services/ports.ts';
 import { HOLDER } from '../../../src/system-input.ts';
@@ -113,9 +114,9 @@ describe('the lease: one daemon serves a space', () => {
     const jwt = await encodeUser(
       'local.delivery',
       pair,
-      mesh.keys.account,
+      planeOf(mesh.keys).account,
       { pub: { allow: publish, deny: [] }, sub: { allow: [...rights.subscribe], deny: [] } },
-      { signer: mesh.keys.signing },
+      { signer: planeOf(mesh.keys).signing },
     );
     const { ended } = await overStore(mesh, { creds: credsText({ jwt, pair }) });
     const { end, message, code } = await ended;

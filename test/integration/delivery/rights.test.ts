@@ -1,8 +1,10 @@
 /** A daemon whose credential lacks a permission for its stores, for example because an earlier version issued it. */
+
 import { encodeUser } from '@nats-io/jwt';
 import { expect, it } from 'vitest';
 import { bucketStream, buckets, FANOUT_CONSUMER, streams } from '../../../src/domain/subjects.ts';
 import { createDaemon } from '../../../src/main.ts';
+import { planeOf } from '../../../src/services/local/auth-store.ts';
 import { credsPath, keepCreds } from '../../../src/services/local/mint.ts';
 import { lookAtPlane } from '../../../src/services/nats/serving-probe.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
@@ -27,7 +29,9 @@ it.each([
   const allow = (pub?.allow ?? []).filter((line) => line !== subject);
   expect(allow).toHaveLength((pub?.allow?.length ?? 0) - 1);
   const rights = { pub: { allow, deny: [] }, sub: { allow: [...(sub?.allow ?? [])], deny: [] } };
-  const jwt = await encodeUser('local.delivery', full.pair, keys.account, rights, { signer: keys.signing });
+  const jwt = await encodeUser('local.delivery', full.pair, planeOf(keys).account, rights, {
+    signer: planeOf(keys).signing,
+  });
   keepCreds(credsPath(root, space, 'delivery'), { ...full, jwt });
   const journal = new TestJournal();
   const env = { COTAL_DELIVERY_EFFECT_TIMEOUT_MS: '500' };

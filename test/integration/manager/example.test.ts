@@ -1,9 +1,11 @@
 /** examples/manager.ts as a process of its own, against a real daemon. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
+import { accountsOf } from '../../../src/services/local/auth-store.ts';
 import { deliverySuite } from '../../support/delivery/suite.ts';
 import { until } from '../../support/until.ts';
 
@@ -31,7 +33,7 @@ it('it can be cancelled while it waits for a daemon', async () => {
   const { child, lines, ended } = run(suite.mesh.root, suite.mesh.space, suite.mesh.url);
   // Connected: its signals are armed by then.
   const monitor = await suite.mesh.connect('observer');
-  const subject = `$SYS.REQ.ACCOUNT.${suite.mesh.keys.account.publicKey}.CONNZ`;
+  const subject = `$SYS.REQ.ACCOUNT.${accountsOf(suite.mesh.keys).plane}.CONNZ`;
   await until(
     async () => (await monitor.request(subject, '{"auth":true}', { timeout: 2_000 })).string().includes('manager-rail'),
     () => lines,

@@ -1,4 +1,5 @@
 /** Retirement, attach and the store proof, against a real daemon and a real store. */
+
 import { encodeUser } from '@nats-io/jwt';
 import { expect, it } from 'vitest';
 import { gateKey, headKey } from '../../../src/domain/auth-rows.ts';
@@ -11,6 +12,7 @@ import { attach, proveStore, retire } from '../../../src/manager/embed.ts';
 import { addAgent } from '../../../src/manager/lifecycle.ts';
 import { listAgents } from '../../../src/manager/roster.ts';
 import { credsText, newPair, readCreds } from '../../../src/services/credential.ts';
+import { planeOf } from '../../../src/services/local/auth-store.ts';
 import { fsStore } from '../../../src/services/local/fs-store.ts';
 import { connectOnce } from '../../../src/services/nats/connect.ts';
 import { readRow } from '../../../src/services/nats/rows.ts';
@@ -75,7 +77,7 @@ it('an agent that was added half has no credential and holds its name, until it 
   const rights = permissionsOf({ profile: 'manager', space, principal: 'local.manager' }, pair.publicKey);
   const publish = rights.publish.filter((line) => !line.includes('.CONSUMER.CREATE.DLV_'));
   const permissions = { pub: { allow: publish, deny: [] }, sub: { allow: [...rights.subscribe], deny: [] } };
-  const jwt = await encodeUser('half', pair, keys.account, permissions, { signer: keys.signing });
+  const jwt = await encodeUser('half', pair, planeOf(keys).account, permissions, { signer: planeOf(keys).signing });
   const connection = await connectOnce({
     url,
     name: 'half',

@@ -5,7 +5,7 @@ import type { Member } from '../../../src/domain/names.ts';
 import type { DataOf, DeliveryOp } from '../../../src/domain/rail.ts';
 import { chatSubject, deliveryConsumer, railSubject, replyPrefix, streams } from '../../../src/domain/subjects.ts';
 import type { Credential } from '../../../src/services/credential.ts';
-import type { Mesh } from '../mesh.ts';
+import type { MeshSpace } from '../mesh-space.ts';
 
 /** A copy as the member sees it. */
 export interface Taken {
@@ -29,10 +29,10 @@ export class Agent {
   readonly member: Member;
   readonly credential: Credential;
   readonly connection: NatsConnection;
-  readonly #mesh: Mesh;
+  readonly #mesh: MeshSpace;
 
   private constructor(
-    mesh: Mesh,
+    mesh: MeshSpace,
     name: string,
     added: { member: Member; principal: string; credential: Credential },
     connection: NatsConnection,
@@ -46,7 +46,7 @@ export class Agent {
   }
 
   static async add(
-    mesh: Mesh,
+    mesh: MeshSpace,
     name: string,
     grants: { read?: readonly string[]; post?: readonly string[] } = {},
   ): Promise<Agent> {

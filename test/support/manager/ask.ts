@@ -3,7 +3,7 @@ import type { NatsConnection } from '@nats-io/nats-core';
 import type { AdminOp, ArgsOf } from '../../../src/domain/rail.ts';
 import type { Credential } from '../../../src/services/credential.ts';
 import { revokeUsers } from '../../../src/services/local/auth-store.ts';
-import { pushAccount } from '../../../src/services/nats/claims.ts';
+import { pushAccounts } from '../../../src/services/nats/claims.ts';
 import { GatedBroker } from '../../../src/services/nats/gated-broker.ts';
 import { askRail, type RailAnswer } from '../../../src/services/nats/rail-client.ts';
 import type { Mesh } from '../mesh.ts';
@@ -27,7 +27,7 @@ export async function revoke(mesh: Mesh, ...credentials: readonly Pick<Credentia
     space: mesh.space,
     users: credentials.map(({ publicKey }) => publicKey),
     at: Math.floor(Date.now() / 1000),
-    push: (accountJwt) => pushAccount({ connection, accountJwt }),
+    push: (keys) => pushAccounts(connection, keys),
   });
   if (answer.kind !== 'accepted') throw new Error(JSON.stringify(answer));
 }

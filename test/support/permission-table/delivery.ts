@@ -55,6 +55,7 @@ export const delivery: Part = {
         'cotal.main.ctl.delivery.local.alice.reply.x',
         'cotal.main.ctl.delivery-admin.local.manager.reply.x',
         'cotal.main.live.delivery.local.manager.reply.x',
+        '_R_.x.y',
       ],
     ],
   ],

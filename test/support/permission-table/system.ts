@@ -1,7 +1,12 @@
 import type { Part } from './words.ts';
 
 export const observer: Part = {
-  publish: [['connections of the account', (facts) => [`$SYS.REQ.ACCOUNT.${facts.account}.CONNZ`]]],
+  publish: [
+    [
+      'connections of both accounts',
+      (facts) => [`$SYS.REQ.ACCOUNT.${facts.planeAccount}.CONNZ`, `$SYS.REQ.ACCOUNT.${facts.account}.CONNZ`],
+    ],
+  ],
   subscribe: [],
   neverPublish: [
     ['connections of another account', (facts) => [`$SYS.REQ.ACCOUNT.${facts.systemAccount}.CONNZ`]],

@@ -8,8 +8,9 @@ import type { Member } from '../../../src/domain/names.ts';
 export interface Facts {
   readonly alice: Member;
   readonly bob: Member;
-  /** Public keys of the space's account and of the system account. */
+  /** Public keys of the space's accounts and of the system account. */
   readonly account: string;
+  readonly planeAccount: string;
   readonly systemAccount: string;
 }
 /** One line of the table: what it is, and subjects that stand for it. */
