@@ -16,11 +16,20 @@ const HOSTED = 'hosted';
 const DIRECT = 'dm';
 const LONGEST = 64;
 
-const data = z.looseObject({
-  channel: z.string().optional(),
-  text: z.string().optional(),
-  from: z.union([z.string(), z.looseObject({ name: z.string() })]).optional(),
-});
+/** Reads both dialects of a payload. */
+const data = z
+  .looseObject({
+    channel: z.string().optional(),
+    text: z.string().optional(),
+    from: z.union([z.string(), z.looseObject({ name: z.string() })]).optional(),
+    channel_name: z.string().optional().catch(undefined),
+    agent_name: z.string().optional().catch(undefined),
+  })
+  .transform((read) => ({
+    text: read.text,
+    channel: read.channel ?? read.channel_name,
+    from: read.from ?? read.agent_name,
+  }));
 
 export interface Arrived {
   readonly msgId: string;
