@@ -27,7 +27,7 @@ export default defineConfig({
       project('unit', ['domain', 'contract', 'scripts'], { testTimeout: 240_000, shared: true }),
       project('paths', ['paths'], { testTimeout: 240_000, shared: true }),
       project('integration', ['integration'], { testTimeout: 120_000 }),
-      project('cli', ['cli'], { testTimeout: 240_000 }),
+      project('cli', ['cli', 'released'], { testTimeout: 240_000 }),
       project('torture', ['torture'], { testTimeout: 240_000 }),
       project('worker', ['worker'], { testTimeout: 120_000 }),
       project('browser', ['browser'], { testTimeout: 120_000 }),
