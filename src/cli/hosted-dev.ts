@@ -1,6 +1,5 @@
 /**
- * `cotal hosted dev`: runs the real Worker in a local workerd, and keeps its databases in a directory. Needs a source
- * checkout.
+ * `cotal hosted dev`: runs the real Worker in a local workerd, and keeps its databases in a directory. Needs wrangler.
  */
 import { resolve } from 'node:path';
 import { devHosted } from '../provider/server/dev.ts';

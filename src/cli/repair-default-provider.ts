@@ -44,7 +44,7 @@ export const define: Define = (command, frame) => {
     .option('--results <file>', 'with --emit: read the output of that command from this file')
     .option('--snapshot <id>', 'id of the snapshot, printed by --step snapshot')
     .option('--confirm <text>', 'approval in advance: "apply ID COUNT" or "rollback ID COUNT" (default: ask for it)')
-    .option('--include-used', 'also roll back agents that have confirmed messages since')
+    .option('--include-used', 'also roll back agents that have been used since the repair')
     .option('--audit <file>', 'log file for all steps (default: next to the database, or in the --emit directory)')
     .option(
       '--now <seconds>',

@@ -8,24 +8,31 @@ import { parseLimits } from '../domain/provider/limits.ts';
 import { type Engine, randomId } from '../provider/engine/engine.ts';
 import type { Dispatcher } from '../provider/engine/messages.ts';
 import { nodeCaller } from '../provider/http/callers.ts';
+import { Health } from '../provider/http/health.ts';
 import { answer, guarded, SOCKET_PATH } from '../provider/http/routes.ts';
 import { d1Storage } from './d1-storage.ts';
-import { CONNECT_URL, type Env, NODE_HEADER, objectName, SEND_URL, WORKSPACE_HEADER } from './env.ts';
+import { CONNECT_URL, type Env, objectName, SEND_URL } from './env.ts';
+import { workerJournal } from './journal.ts';
+
+const health = new Health(workerJournal);
+
+export const engineOf = (env: Env): Engine => ({
+  storage: d1Storage(env.DB),
+  limits: parseLimits({ ...env }),
+  now: () => Date.now(),
+  newId: randomId,
+});
 
 export async function serveEdge(request: Request, env: Env): Promise<Response> {
-  const engine: Engine = {
-    storage: d1Storage(env.DB),
-    limits: parseLimits({ ...env }),
-    now: () => Date.now(),
-    newId: randomId,
-  };
+  const engine = engineOf(env);
   const isUpgrade = request.headers.get('upgrade')?.toLowerCase() === 'websocket';
-  if (new URL(request.url).pathname !== SOCKET_PATH || !isUpgrade) return answer(engine, dispatcher(env), request);
-  return guarded(async () => {
+  if (new URL(request.url).pathname !== SOCKET_PATH || !isUpgrade)
+    return answer({ engine, dispatcher: dispatcher(env), health }, request);
+  return guarded(health, async () => {
     const { workspace, node } = await nodeCaller(engine, request);
-    return env.NODES.getByName(objectName(workspace, node)).fetch(CONNECT_URL, {
-      headers: { upgrade: 'websocket', [WORKSPACE_HEADER]: workspace, [NODE_HEADER]: node },
-    });
+    // In the query, because a header loses the blanks around an id.
+    const url = `${CONNECT_URL}?${new URLSearchParams({ workspace, node })}`;
+    return env.NODES.getByName(objectName(workspace, node)).fetch(url, { headers: { upgrade: 'websocket' } });
   });
 }
 

@@ -11,5 +11,3 @@ export const objectName = (workspace: string, node: string): string => `${worksp
 /** Paths of the Durable Object, which only this worker can reach. */
 export const CONNECT_URL = 'https://node/connect';
 export const SEND_URL = 'https://node/send';
-export const WORKSPACE_HEADER = 'x-plane3-workspace';
-export const NODE_HEADER = 'x-plane3-node';

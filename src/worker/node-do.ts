@@ -18,7 +18,7 @@ import { NodeRegistry } from '../provider/registry/registry.ts';
 import type { Storage } from '../provider/storage/port.ts';
 import { d1Storage } from './d1-storage.ts';
 import { objectSocket } from './do-socket.ts';
-import { type Env, NODE_HEADER, objectName, WORKSPACE_HEADER } from './env.ts';
+import { type Env, objectName } from './env.ts';
 import { workerJournal } from './journal.ts';
 
 const deliver = z.strictObject({
@@ -74,8 +74,8 @@ export class NodeDO extends DurableObject<Env> {
   }
 
   override async fetch(request: Request): Promise<Response> {
-    const { pathname } = new URL(request.url);
-    if (pathname === '/connect') return this.#connect(request);
+    const { pathname, searchParams } = new URL(request.url);
+    if (pathname === '/connect') return this.#connect(searchParams);
     if (pathname === '/send' && request.method === 'POST') return this.#send(request);
     return Response.json({ error: 'not_found' }, { status: 404 });
   }
@@ -84,7 +84,9 @@ export class NodeDO extends DurableObject<Env> {
     return this.#registry?.received(this.#socket(socket), data) ?? Promise.resolve();
   }
 
-  override webSocketClose(socket: WebSocket): Promise<void> {
+  override webSocketClose(socket: WebSocket, code: number, reason: string): Promise<void> {
+    // The peer waits for our half of the closing handshake. 1005 and 1006 stand for "no code" and cannot be sent.
+    this.#socket(socket).close(code === 1005 || code === 1006 ? 1000 : code, reason);
     return this.#gone(socket);
   }
 
@@ -101,9 +103,9 @@ export class NodeDO extends DurableObject<Env> {
     this.#sockets.delete(socket);
   }
 
-  async #connect(request: Request): Promise<Response> {
-    const workspace = request.headers.get(WORKSPACE_HEADER);
-    const node = request.headers.get(NODE_HEADER);
+  async #connect(query: URLSearchParams): Promise<Response> {
+    const workspace = query.get('workspace');
+    const node = query.get('node');
     if (workspace === null || node === null || !this.#isOurs(workspace, node))
       return Response.json({ error: 'another node' }, { status: 403 });
     const registry = this.#registry ?? this.#open(workspace, node, true);

@@ -1,9 +1,15 @@
 /** The entry point of the Cloudflare Worker. */
-import { serveEdge } from './edge.ts';
+import { applyRetention } from '../provider/engine/retention.ts';
+import { engineOf, serveEdge } from './edge.ts';
 import type { Env } from './env.ts';
+import { workerJournal } from './journal.ts';
 
 export { NodeDO } from './node-do.ts';
 
+/** With three statements each, these fit into the 50 queries that an invocation has on the free plan. */
+const RETENTION_BATCHES = 16;
+
 export default {
   fetch: (request, env) => serveEdge(request, env),
+  scheduled: (_, env) => applyRetention(engineOf(env), workerJournal, (batches) => batches < RETENTION_BATCHES),
 } satisfies ExportedHandler<Env>;

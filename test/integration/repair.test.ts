@@ -186,6 +186,17 @@ describe('the repair', () => {
     expect((await run('rollback', { snapshot, includeUsed: true })).report.changed).toEqual(['agent_c']);
   });
 
+  it('spares and lists an agent that recovered, and one that was sent a message and has not acknowledged it', async () => {
+    changed(file, `UPDATE agents SET last_seen_at = ${NOW - 1}; UPDATE deliveries SET delivered_at = ${NOW - 1}`);
+    const snapshot = await applied();
+    changed(file, `UPDATE agents SET last_seen_at = ${NOW} WHERE id = 'agent_a'`);
+    changed(file, `UPDATE deliveries SET status = 'delivered', delivered_at = ${NOW} WHERE id = 'd_agent_b_5'`);
+    expect((await run('rollback', { snapshot })).report).toMatchObject({
+      changed: ['agent_c'],
+      leftAlone: ['agent_a', 'agent_b'].map((agent_id) => ({ agent_id, why: 'used_since' })),
+    });
+  });
+
   it.each(['', 'yes', 'apply snap_1 2', 'rollback snap_1 3', 'APPLY snap_1 3'])(
     'changes nothing when "%s" is typed',
     async (typed) => {

@@ -43,7 +43,8 @@ it('finds, snapshots, applies and rolls back an agent, and what it applied is re
     const again = { ...run, run: 'run_2', now: seconds() };
     expect((await asWritten(statements.apply(again)))[1]).toEqual([]);
     const back = { ...run, run: 'run_3', approvedAs: 'rollback snap_1 1' };
-    expect((await asWritten(statements.rollBack(back, false)))[1]).toEqual([{ agent_id: ann }]);
+    expect((await asWritten(statements.rollBack({ ...back, run: 'run_sparing' }, false)))[1]).toEqual([]);
+    expect((await asWritten(statements.rollBack(back, true)))[1]).toEqual([{ agent_id: ann }]);
     expect(await site.rows('SELECT provider_name FROM agents WHERE id = ?', ann)).toEqual([
       { provider_name: 'default' },
     ]);

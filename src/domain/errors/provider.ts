@@ -17,8 +17,13 @@ export const providerErrors = defineErrors({
   'hosted.which': {
     kind: 'refuse',
     exit: 64,
-    template: 'use either --db or --persist-to to say where the data is',
-    help: 'Nothing was changed. --db is the file of "cotal hosted serve", --persist-to the directory of "cotal hosted dev".',
+    template: 'use one of --db, --persist-to and --emit to say where the data is',
+    help: 'Nothing was changed. --db is the file of "cotal hosted serve", --persist-to the directory of "cotal hosted dev"; --emit prints SQL for D1.',
+  },
+  'hosted.project': {
+    kind: 'refuse',
+    template: '{file} exists and was not written by "cotal hosted init"',
+    help: 'Nothing was changed. Choose another directory.',
   },
   'hosted.listen': {
     kind: 'refuse',
@@ -27,8 +32,8 @@ export const providerErrors = defineErrors({
   },
   'hosted.no-wrangler': {
     kind: 'refuse',
-    template: 'wrangler or the source code of the worker is missing',
-    help: 'Nothing was started. Run this in a checkout after "npm install", or use "cotal hosted serve".',
+    template: 'wrangler is not installed',
+    help: 'Nothing was started. Install it beside plane3 ("npm install wrangler"), or use "cotal hosted serve".',
   },
   'hosted.wrangler-failed': {
     kind: 'fatal',

@@ -22,6 +22,8 @@ export const providerEvents = defineEvents({
   'replay.failed': { level: 'warn', meaning: 'Messages could not be read or recorded. The alarm tries again.' },
   'sweep.failed': { level: 'error', meaning: 'The clean-up of the node failed. The alarm tries again.' },
   'storage.failed': { level: 'error', meaning: 'The database failed or did not answer in time.' },
+  'http.failed': { level: 'error', meaning: 'A request failed in an unexpected way and was answered with 500.' },
+  'messages.removed': { level: 'info', meaning: 'Retention removed old messages that everybody had acknowledged.' },
   'object.woke': { level: 'debug', meaning: 'The node came back from hibernation or from a reset.' },
   'hosted.listening': {
     level: 'info',

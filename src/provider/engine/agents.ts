@@ -124,12 +124,12 @@ export async function recoverAgent(
 
 /**
  * Releases an agent of this provider: it goes offline, its binding becomes inactive, its pending deliveries are
- * dead-lettered, and its name is free again.
+ * dead-lettered, and its name is free again. With `again`, one that is released already is no error.
  */
 export async function deregisterAgent(
   engine: Engine,
   at: ProviderAt,
-  { agent, name }: { readonly agent: string; readonly name: string | undefined },
+  { agent, name, again }: { readonly agent: string; readonly name: string | undefined; readonly again: boolean },
 ): Promise<{ readonly outcome: 'done' } | { readonly outcome: 'refused'; readonly code: FrameErrorCode }> {
   const [row] = await engine.storage.query(
     sql(
@@ -138,13 +138,13 @@ export async function deregisterAgent(
       at.workspace,
     ),
   );
-  if (row === undefined || numberIn(row, 'released_at') !== undefined)
-    return { outcome: 'refused', code: 'agent_not_found' };
+  const isReleased = numberIn(row, 'released_at') !== undefined;
+  if (row === undefined || (isReleased && !again)) return { outcome: 'refused', code: 'agent_not_found' };
   if (name !== undefined && textIn(row, 'name') !== name)
     return { outcome: 'refused', code: 'agent_identity_mismatch' };
   if (textIn(row, 'location_node_id') !== at.node) return { outcome: 'refused', code: 'agent_location_conflict' };
   if (textIn(row, 'provider_name') !== at.provider) return { outcome: 'refused', code: 'agent_provider_conflict' };
-  await engine.storage.batch(releases(engine, at.workspace, agent));
+  if (!isReleased) await engine.storage.batch(releases(engine, at.workspace, agent));
   return { outcome: 'done' };
 }
 

@@ -25,9 +25,13 @@ export interface Wanted {
 // Unary plus keeps SQLite from using the provider's index, so that it starts with the wanted agents.
 const place = `+a.workspace_id = ? AND +a.location_node_id = ? AND +a.provider_name = ? AND a.released_at IS NULL`;
 
+/** The due rows of one agent. Undefined if it has some, but the page had no room for them. */
+export type Page = readonly DueRow[] | undefined;
+
 /**
- * Reads the due rows of each wanted agent in ascending order, at most `rows` in all, in one round trip. The same batch
- * first runs the `riding` statements (waiting acknowledgements) and marks the previous page (`written`) as delivered.
+ * Reads the due rows of each wanted agent in ascending order, in one round trip: at most `rows` in all, and none after
+ * the one that reaches `pageBytes`. The same batch first runs the `riding` statements (waiting acknowledgements) and
+ * marks the previous page (`written`) as delivered.
  */
 export async function duePage(
   engine: Engine,
@@ -38,54 +42,35 @@ export async function duePage(
     readonly written: readonly string[];
     readonly riding: readonly Statement[];
   },
-): Promise<{ readonly pages: readonly (readonly DueRow[])[]; readonly riding: readonly (readonly Row[])[] }> {
+): Promise<{ readonly pages: readonly Page[]; readonly riding: readonly (readonly Row[])[] }> {
   const { wanted, rows, written } = asked;
   const share = Math.max(1, Math.floor(rows / wanted.length));
-  const reads = share > 1 ? wanted.map((each) => pageOf(at, each, share)) : [nextOf(at, wanted)];
+  const read = sql(DUE, engine.limits.pageBytes, listed(wanted), share, at.workspace, at.node, at.provider);
   const writes = [...asked.riding, ...(written.length > 0 ? [deliveredMark(engine, written)] : [])];
-  const [only] = reads;
   const results =
-    reads.length === 1 && writes.length === 0 && only !== undefined
-      ? [await engine.storage.query(only)]
-      : await engine.storage.batch([...writes, ...reads]);
-  const riding = results.slice(0, asked.riding.length);
-  const pages = results.slice(writes.length).map((page) => page.map(dueRow));
-  if (share > 1) return { pages, riding };
-  const next = new Map(pages[0]?.map((row) => [row.agent, [row]]));
-  return { pages: wanted.map(({ agent }) => next.get(agent) ?? []), riding };
+    writes.length === 0 ? [await engine.storage.query(read)] : await engine.storage.batch([...writes, read]);
+  const pages = new Map<string, DueRow[] | undefined>(wanted.map(({ agent }) => [agent, []]));
+  for (const row of results.at(-1) ?? []) {
+    const agent = String(row.agent_id);
+    if (row.data !== null) pages.get(agent)?.push(dueRow(row));
+    else if (pages.get(agent)?.length === 0) pages.set(agent, undefined);
+  }
+  return { pages: [...pages.values()], riding: results.slice(0, asked.riding.length) };
 }
 
-const columns = `d.id, d.seq, d.status, d.mode, d.message_id, d.agent_id, a.name AS agent_name, m.type, m.data`;
-
-/** Reads only the next row of each agent, for many agents at once. */
-const nextOf = (at: ProviderAt, wanted: readonly Wanted[]): Statement =>
-  sql(
-    `SELECT ${columns} FROM json_each(?) j JOIN agents a ON a.id = j.value ->> 'agent'
-       JOIN deliveries d ON d.id = (SELECT d.id FROM deliveries d WHERE d.agent_id = a.id
-         AND d.seq > max(a.delivery_ack_seq, j.value ->> 'after') AND d.status IN ('queued', 'delivered')
-         AND (j.value ->> 'again' = 1 OR d.status = 'queued') ORDER BY d.seq LIMIT 1)
-       JOIN messages m ON m.id = d.message_id
-     WHERE ${place}`,
-    listed(wanted),
-    at.workspace,
-    at.node,
-    at.provider,
-  );
-
-const pageOf = (at: ProviderAt, { agent, after, again }: Wanted, limit: number): Statement =>
-  sql(
-    `SELECT ${columns}
-     FROM agents a JOIN deliveries d ON d.agent_id = a.id AND d.seq > max(a.delivery_ack_seq, ?)
-       JOIN messages m ON m.id = d.message_id
-     WHERE a.id = ? AND ${place} AND d.status IN ('queued', 'delivered') ${again ? '' : "AND d.status = 'queued'"}
-     ORDER BY d.seq LIMIT ?`,
-    after,
-    agent,
-    at.workspace,
-    at.node,
-    at.provider,
-    limit,
-  );
+/** Rows beyond the byte limit come without `data`. `octet_length` does not load the text that it measures. */
+const DUE = `SELECT id, seq, status, mode, message_id, agent_id, agent_name, type,
+    CASE WHEN ahead < ? THEN (SELECT data FROM messages WHERE rowid = message_row) END AS data
+  FROM (SELECT *, sum(bytes) OVER (ORDER BY turn, seq) - bytes AS ahead FROM (
+    SELECT j.key AS turn, d.id, d.seq, d.status, d.mode, d.message_id, d.agent_id, a.name AS agent_name, m.type,
+      m.rowid AS message_row, octet_length(m.data) AS bytes
+    FROM json_each(?) j CROSS JOIN agents a ON a.id = j.value ->> 'agent'
+      CROSS JOIN deliveries d ON d.rowid IN (SELECT d.rowid FROM deliveries d WHERE d.agent_id = a.id
+        AND d.seq > max(a.delivery_ack_seq, j.value ->> 'after') AND d.status IN ('queued', 'delivered')
+        AND (j.value ->> 'again' = 1 OR d.status = 'queued') ORDER BY d.seq LIMIT ?)
+      CROSS JOIN messages m ON m.id = d.message_id
+    WHERE ${place}))
+  ORDER BY turn, seq`;
 
 const dueRow = (row: Row): DueRow => {
   const agent = textIn(row, 'agent_id') ?? '';
@@ -208,7 +193,8 @@ export async function unacknowledged(
 ): Promise<readonly Unacknowledged[]> {
   const rows = await engine.storage.query(
     sql(
-      `SELECT d.agent_id, d.seq, length(m.data) + 300 AS bytes FROM json_each(?) j JOIN agents a ON a.id = j.value ->> 'agent'
+      `SELECT d.agent_id, d.seq, octet_length(m.data) + 300 AS bytes
+       FROM json_each(?) j JOIN agents a ON a.id = j.value ->> 'agent'
          JOIN deliveries d ON d.agent_id = a.id AND d.seq > a.delivery_ack_seq AND d.seq <= j.value ->> 'upTo'
            AND d.status IN ('queued', 'delivered')
          JOIN messages m ON m.id = d.message_id

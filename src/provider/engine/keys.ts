@@ -1,5 +1,5 @@
 /** Keys and tokens. They are created here, returned once, and stored only as SHA-256 hashes. */
-import { type Row, sql, textIn } from '../storage/port.ts';
+import { type Row, type Statement, sql, textIn } from '../storage/port.ts';
 import { type Engine, randomHex, seconds } from './engine.ts';
 
 const digits = { rk_live: 48, at_live: 32, nt_live: 48 } as const;
@@ -49,18 +49,24 @@ export async function callerOf(engine: Engine, token: string): Promise<Caller | 
 const first = async (engine: Engine, text: string, hash: string): Promise<Row | undefined> =>
   (await engine.storage.query(sql(text, hash)))[0];
 
-/** Creates a workspace and its key. The key is returned only here. */
-export async function addWorkspace(engine: Engine, { name }: { name: string }): Promise<{ id: string; key: string }> {
+/** Makes the id and key of a workspace, and the statement that stores it with the hash of the key. */
+export async function newWorkspace(
+  engine: Pick<Engine, 'newId' | 'now'>,
+  name: string,
+): Promise<{ id: string; key: string; insert: Statement }> {
   const id = engine.newId('ws');
   const key = newToken('rk_live');
-  await engine.storage.batch([
-    sql(
-      'INSERT INTO workspaces (id, name, key_hash, created_at) VALUES (?, ?, ?, ?)',
-      id,
-      name,
-      await hashToken(key),
-      seconds(engine),
-    ),
-  ]);
-  return { id, key };
+  const values = [id, name, await hashToken(key), seconds(engine)];
+  return {
+    id,
+    key,
+    insert: sql('INSERT INTO workspaces (id, name, key_hash, created_at) VALUES (?, ?, ?, ?)', ...values),
+  };
+}
+
+/** Creates a workspace and its key. The key is returned only here. */
+export async function addWorkspace(engine: Engine, { name }: { name: string }): Promise<{ id: string; key: string }> {
+  const { insert, ...made } = await newWorkspace(engine, name);
+  await engine.storage.batch([insert]);
+  return made;
 }

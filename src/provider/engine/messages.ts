@@ -5,9 +5,11 @@
  * Then each row is offered to the registry of its agent's node. A row changes from `queued` to `delivered` only if the
  * registry wrote the frame. Otherwise it stays queued and records the reason.
  */
+
 import type { SendResult } from '../../domain/provider/codes.ts';
+import { byteLength } from '../../domain/provider/names.ts';
 import type { DeliverFrame, DeliveryMode, SendableFrame } from '../../domain/provider/server-frames.ts';
-import { isConflict, numberIn, type Row, sql, textIn } from '../storage/port.ts';
+import { isConflict, numberIn, type Row, type Statement, sql, textIn } from '../storage/port.ts';
 import { deliveredMark, deliverFrame, refusedMark } from './deliveries.ts';
 import { type Engine, type ProviderAt, seconds } from './engine.ts';
 import { invoke, returnPending, takeInvocation } from './invocations.ts';
@@ -20,16 +22,18 @@ export interface Dispatcher {
   send(request: ProviderAt & { readonly frames: readonly SendableFrame[] }): Promise<readonly SendResult[]>;
 }
 
-export interface Post {
+/** The name of a channel, or of the agent that a direct message is for. */
+export type Address = { readonly channel: string } | { readonly to: string };
+
+export type Post = Address & {
   readonly workspace: string;
-  readonly channel: string;
   readonly text: string;
   readonly mode: DeliveryMode;
   /** Who posts: an agent, or a name given by a caller with the workspace key. */
   readonly sender: { readonly id?: string; readonly name: string };
-  /** Identifies a post of this sender on this channel, so that sending it again does not post it twice. */
+  /** Identifies a post of this sender to this address, so that sending it again does not post it twice. */
   readonly idempotencyKey?: string | undefined;
-}
+};
 
 export interface Recipient {
   readonly agent: string;
@@ -40,14 +44,27 @@ export interface Recipient {
   readonly reason?: string;
 }
 
-export type PostOutcome =
-  | { readonly outcome: 'posted'; readonly id: string; readonly recipients: readonly Recipient[] }
-  /** The sender already used this key on this channel: returns that post and the current state of its rows. */
-  | { readonly outcome: 'repeated'; readonly id: string; readonly recipients: readonly Recipient[] }
-  | { readonly outcome: 'no_channel' };
+export interface Posted {
+  /** `repeated`: the sender already used this key at this address. This is that post, with the state of its rows now. */
+  readonly outcome: 'posted' | 'repeated';
+  readonly id: string;
+  readonly text: string;
+  /** Unix seconds. */
+  readonly createdAt: number;
+  readonly recipients: readonly Recipient[];
+}
+
+export type PostOutcome = Posted | { readonly outcome: 'no_address' };
+
+interface Audience {
+  /** Null for a direct message. */
+  readonly channelId: string | null;
+  /** Selects the ids of the recipients. */
+  readonly recipients: Statement;
+}
 
 /** Size of the messages in one request to a registry. A Durable Object has to hold all of it in memory. */
-const OFFERED_CHARACTERS = 4 * 1024 * 1024;
+const OFFERED_BYTES = 4 * 1024 * 1024;
 
 const rowsOf = (message: string) =>
   sql(
@@ -58,43 +75,68 @@ const rowsOf = (message: string) =>
   );
 
 export async function postMessage(engine: Engine, dispatcher: Dispatcher, post: Post): Promise<PostOutcome> {
-  const [channel] = await engine.storage.query(
-    sql('SELECT id FROM channels WHERE workspace_id = ? AND name = ?', post.workspace, post.channel),
-  );
-  const channelId = textIn(channel, 'id');
-  if (channelId === undefined) return { outcome: 'no_channel' };
-  const known = await repeated(engine, post, channelId);
+  const audience = await audienceOf(engine, post);
+  if (audience === undefined) return { outcome: 'no_address' };
+  const known = await repeated(engine, post, audience);
   if (known !== undefined) return known;
   const id = engine.newId('msg');
-  const data = JSON.stringify({ channel: post.channel, from: post.sender.name, text: post.text });
+  const now = seconds(engine);
+  const address = 'channel' in post ? { channel: post.channel } : { to: post.to };
+  const data = JSON.stringify({ ...address, from: post.sender.name, text: post.text });
   try {
-    const rows = await write(engine, post, { id, channelId, data });
+    const rows = await write(engine, post, { ...audience, id, data, now });
     const recipients = await dispatch(engine, dispatcher, { workspace: post.workspace, data, rows });
-    return { outcome: 'posted', id, recipients };
+    return { outcome: 'posted', id, text: post.text, createdAt: now, recipients };
   } catch (error) {
-    const winner = isConflict(error) ? await repeated(engine, post, channelId) : undefined;
+    const winner = isConflict(error) ? await repeated(engine, post, audience) : undefined;
     if (winner === undefined) throw error;
     return winner;
   }
 }
 
-/** The query must use the same expression as the index `messages_by_key`. */
-async function repeated(engine: Engine, post: Post, channelId: string): Promise<PostOutcome | undefined> {
+/** Returns undefined if there is no such channel or agent. */
+async function audienceOf(engine: Engine, post: Post): Promise<Audience | undefined> {
+  if ('to' in post) {
+    const recipients = sql(
+      'SELECT id FROM agents WHERE workspace_id = ? AND name = ? AND released_at IS NULL',
+      post.workspace,
+      post.to,
+    );
+    const [agent] = await engine.storage.query(recipients);
+    return agent && { channelId: null, recipients };
+  }
+  const [channel] = await engine.storage.query(
+    sql('SELECT id FROM channels WHERE workspace_id = ? AND name = ?', post.workspace, post.channel),
+  );
+  const channelId = textIn(channel, 'id');
+  if (channelId === undefined) return undefined;
+  const members = `SELECT m.agent_id FROM channel_members m JOIN agents r ON r.id = m.agent_id
+    WHERE m.channel_id = ? AND m.muted = 0 AND r.released_at IS NULL AND r.id IS NOT ?`;
+  return { channelId, recipients: sql(members, channelId, post.sender.id ?? null) };
+}
+
+/** The query must use the same expressions as the indexes `messages_by_key` and `direct_messages_by_key`. */
+async function repeated(engine: Engine, post: Post, { channelId }: Audience): Promise<Posted | undefined> {
   if (post.idempotencyKey === undefined) return undefined;
+  const address =
+    'to' in post
+      ? sql("channel_id IS NULL AND json_extract(data, '$.to') = ?", post.to)
+      : sql('channel_id = ?', channelId);
   const [row] = await engine.storage.query(
     sql(
-      `SELECT id FROM messages WHERE workspace_id = ? AND channel_id = ?
+      `SELECT id, data, created_at FROM messages WHERE workspace_id = ? AND ${address.sql}
          AND coalesce(sender_id, 'name:' || json_extract(data, '$.from')) = ? AND idempotency_key = ?`,
       post.workspace,
-      channelId,
+      ...address.params,
       post.sender.id ?? `name:${post.sender.name}`,
       post.idempotencyKey,
     ),
   );
-  const id = textIn(row, 'id');
-  if (id === undefined) return undefined;
+  if (row === undefined) return undefined;
+  const id = String(row.id);
+  const { text } = JSON.parse(String(row.data)) as { text: string };
   const recipients = (await engine.storage.query(rowsOf(id))).map((each) => recipientOf(each, standing(each)));
-  return { outcome: 'repeated', id, recipients };
+  return { outcome: 'repeated', id, text, createdAt: Number(row.created_at), recipients };
 }
 
 const standing = (row: Row): SendResult =>
@@ -106,12 +148,8 @@ const standing = (row: Row): SendResult =>
 async function write(
   engine: Engine,
   post: Post,
-  { id, channelId, data }: { id: string; channelId: string; data: string },
+  { id, channelId, recipients, data, now }: Audience & { id: string; data: string; now: number },
 ): Promise<readonly Row[]> {
-  const now = seconds(engine);
-  const recipients = `SELECT m.agent_id FROM channel_members m JOIN agents r ON r.id = m.agent_id
-    WHERE m.channel_id = ? AND m.muted = 0 AND r.released_at IS NULL AND r.id IS NOT ?`;
-  const sender = post.sender.id ?? null;
   const results = await engine.storage.batch([
     sql(
       `INSERT INTO messages (id, workspace_id, channel_id, sender_id, type, data, idempotency_key, created_at)
@@ -119,21 +157,20 @@ async function write(
       id,
       post.workspace,
       channelId,
-      sender,
+      post.sender.id ?? null,
       data,
       post.idempotencyKey ?? null,
       now,
     ),
-    sql(`UPDATE agents SET delivery_seq = delivery_seq + 1 WHERE id IN (${recipients})`, channelId, sender),
+    sql(`UPDATE agents SET delivery_seq = delivery_seq + 1 WHERE id IN (${recipients.sql})`, ...recipients.params),
     sql(
       `INSERT INTO deliveries (id, workspace_id, message_id, agent_id, seq, mode, created_at)
        SELECT 'dlv_' || lower(hex(randomblob(12))), workspace_id, ?, id, delivery_seq, ?, ? FROM agents
-       WHERE id IN (${recipients})`,
+       WHERE id IN (${recipients.sql})`,
       id,
       post.mode,
       now,
-      channelId,
-      sender,
+      ...recipients.params,
     ),
     rowsOf(id),
   ]);
@@ -166,7 +203,7 @@ async function dispatch(
         return;
       }
       const [node = '', provider = ''] = JSON.parse(route) as string[];
-      const atOnce = Math.ceil(OFFERED_CHARACTERS / data.length);
+      const atOnce = Math.ceil(OFFERED_BYTES / byteLength(data));
       for (let from = 0; from < routed.length; from += atOnce) {
         const some = routed.slice(from, from + atOnce);
         const frames = some.map((row) => frameOf(row, data));

@@ -2,7 +2,8 @@
  * Creates nodes and binds agents to them. A node id belongs to one workspace; reusing it requires the node's token. If
  * the caller proposes a token for a new node, the node gets that one, so a creation whose answer was lost can be repeated.
  */
-import { isConflict, sql, textIn } from '../storage/port.ts';
+import { DEFAULT_PROVIDER } from '../../domain/provider/names.ts';
+import { isConflict, type Row, sql, textIn } from '../storage/port.ts';
 import { type Engine, seconds } from './engine.ts';
 import { callerOf, hashToken, isNodeToken, newToken } from './keys.ts';
 
@@ -62,16 +63,37 @@ async function existing(
   return { outcome: 'known', token: proof };
 }
 
+/** The public fields of a node that is known to exist; nodes are never removed. */
+export async function findNode(engine: Engine, id: string): Promise<Row> {
+  const [row = {}] = await engine.storage.query(
+    sql(
+      'SELECT name, kind, role, status, handlers_live, load, active_agents, max_agents, created_at FROM nodes WHERE id = ?',
+      id,
+    ),
+  );
+  return row;
+}
+
+export interface Bound {
+  readonly outcome: 'bound';
+  readonly agent: string;
+  readonly node: string;
+  readonly provider: string;
+  /** Its `id`, `status` and `created_at`. */
+  readonly binding: Row;
+}
+
 export type BindOutcome =
-  | { readonly outcome: 'bound'; readonly agent: string; readonly node: string; readonly provider: string }
+  | Bound
   | {
       readonly outcome: 'refused';
       readonly code: 'node_not_found' | 'agent_not_found' | 'agent_location_conflict' | 'agent_provider_conflict';
     };
 
 /**
- * Binds an agent to a provider of a node: the one that asks, or else its only provider other than `default`, or else
- * `broker`. An agent that is on another node or under another provider stays there; none is adopted from `default`.
+ * Binds an agent to a provider of a node: the one that asks, or else its only provider, or else `broker`. `default`
+ * counts only on a node that never had another provider. An agent that is on another node or under another provider
+ * stays there; none is adopted from `default`.
  *
  * `only` is the id of the calling node, if the caller is one: it may bind agents only to itself.
  */
@@ -82,11 +104,12 @@ export async function bindAgent(
     readonly node: string;
     readonly agent: string;
     readonly provider?: string | undefined;
+    readonly session?: string | undefined;
     readonly only: string | undefined;
   },
 ): Promise<BindOutcome> {
   const { workspace, node: name, agent, only } = request;
-  const [nodes, agents, providers] = await engine.storage.batch([
+  const [nodes, agents, providers = []] = await engine.storage.batch([
     sql('SELECT id FROM nodes WHERE workspace_id = ? AND name = ?', workspace, name),
     sql(
       `SELECT id, location_type, location_node_id, provider_name FROM agents
@@ -96,7 +119,7 @@ export async function bindAgent(
     ),
     sql(
       `SELECT p.name FROM node_providers p JOIN nodes n ON n.id = p.node_id
-       WHERE n.workspace_id = ? AND n.name = ? AND p.name <> 'default' ORDER BY p.status DESC, p.name`,
+       WHERE n.workspace_id = ? AND n.name = ?`,
       workspace,
       name,
     ),
@@ -107,7 +130,8 @@ export async function bindAgent(
   if (node === undefined || (only !== undefined && only !== node))
     return { outcome: 'refused', code: 'node_not_found' };
   if (row === undefined || id === undefined) return { outcome: 'refused', code: 'agent_not_found' };
-  const single = providers?.length === 1 ? textIn(providers[0], 'name') : undefined;
+  const eligible = providers.length > 1 ? providers.filter((each) => each.name !== DEFAULT_PROVIDER) : providers;
+  const single = eligible.length === 1 ? textIn(eligible[0], 'name') : undefined;
   const provider = request.provider ?? single ?? 'broker';
   const isLocated = textIn(row, 'location_type') === 'via_node';
   if (isLocated && textIn(row, 'location_node_id') !== node)
@@ -118,11 +142,12 @@ export async function bindAgent(
   const [, bound] = await engine.storage.batch([
     sql(
       `UPDATE agents SET location_type = 'via_node', location_node_id = ?, provider_name = ?,
-         origin_node_id = coalesce(origin_node_id, ?)
+         origin_node_id = coalesce(origin_node_id, ?), session_ref = coalesce(?, session_ref)
        WHERE id = ? AND released_at IS NULL AND location_type = 'self_connected'`,
       node,
       provider,
       node,
+      request.session ?? null,
       id,
     ),
     sql(
@@ -130,7 +155,7 @@ export async function bindAgent(
        SELECT ?, workspace_id, id, location_node_id, 'active', ?, ? FROM agents
        WHERE id = ? AND location_node_id = ? AND provider_name = ? AND released_at IS NULL
        ON CONFLICT (agent_id, node_id) DO UPDATE SET status = 'active', updated_at = excluded.updated_at
-       RETURNING agent_id`,
+       RETURNING id, status, created_at`,
       engine.newId('bind'),
       now,
       now,
@@ -139,7 +164,8 @@ export async function bindAgent(
       provider,
     ),
   ]);
+  const binding = bound?.[0];
   // Another node was faster, or the agent was released in the meantime.
-  if (bound?.length !== 1) return { outcome: 'refused', code: 'agent_location_conflict' };
-  return { outcome: 'bound', agent: id, node, provider };
+  if (binding === undefined) return { outcome: 'refused', code: 'agent_location_conflict' };
+  return { outcome: 'bound', agent: id, node, provider, binding };
 }

@@ -1,7 +1,10 @@
 /** HTTP handlers for agents. */
+
 import { z } from 'zod';
 import { name } from '../../domain/provider/names.ts';
-import { changeAgent, createAgent, findAgent, releaseAgent } from '../engine/directory.ts';
+import { dialectOfRelease, releasesTwice } from '../dialect/dialect.ts';
+import { viewsOf } from '../dialect/views.ts';
+import { type Agent, changeAgent, createAgent, findAgent, releaseAgent, rotateToken } from '../engine/directory.ts';
 import { dispatchInvocation } from '../engine/messages.ts';
 import { bodyOf, ok, Refused } from './answers.ts';
 import { callerByHeader, workspaceCaller } from './callers.ts';
@@ -14,15 +17,45 @@ const metadata = z
 
 const creation = z.strictObject({
   name,
-  type: name,
+  type: name.default('agent'),
   metadata: metadata.optional(),
   auto_join_general: z.boolean().optional(),
 });
-const change = z.strictObject({ type: name.optional(), metadata: metadata.optional() });
+const change = z.strictObject({
+  type: name.optional(),
+  metadata: metadata.optional(),
+  status: z.enum(['online', 'offline']).optional(),
+});
+const remark = z.string().max(2_000).nullish();
+const takeover = z.strictObject({
+  expected_agent_id: name,
+  actor: remark,
+  reason: remark,
+  session_ref: remark,
+  node_id: remark,
+});
+const release = z.strictObject({
+  name,
+  reason: remark,
+  /** A release always frees the name. */
+  delete_agent: z.boolean().nullish(),
+  expected_token_hash: z
+    .string()
+    .regex(/^[0-9a-f]{64}$/, 'must be a SHA-256 in lower-case hexadecimal')
+    .optional(),
+});
 
 const absent = () => new Refused(404, 'agent_not_found', 'there is no such agent');
 
-export async function postAgents({ engine, request }: Exchange): Promise<Response> {
+const another = (field: string): Refused =>
+  new Refused(409, 'agent_identity_mismatch', `${field}: is not that of the agent with this name`);
+
+function present(agent: Agent | undefined): Agent {
+  if (agent === undefined) throw absent();
+  return agent;
+}
+
+export async function postAgents({ engine, views, request }: Exchange): Promise<Response> {
   const workspace = await workspaceCaller(engine, request);
   const body = await bodyOf(request, creation);
   const made = await createAgent(engine, {
@@ -33,46 +66,60 @@ export async function postAgents({ engine, request }: Exchange): Promise<Respons
     joinGeneral: body.auto_join_general !== false,
   });
   if (made.outcome === 'taken') throw new Refused(409, 'agent_already_exists', 'the name is taken');
-  return ok({ ...(await findAgent(engine, { workspace, name: body.name })), token: made.token }, 201);
+  const agent = present(await findAgent(engine, { workspace, name: body.name }));
+  return ok({ ...(await views.agent(agent, workspace)), token: made.token }, 201);
 }
 
-export async function getAgent({ engine, request, name: agent }: Exchange): Promise<Response> {
+export async function getAgent({ engine, views, request, name: agent }: Exchange): Promise<Response> {
   const { workspace } = await callerByHeader(engine, request);
   const found = await findAgent(engine, { workspace, name: agent });
-  if (found === undefined) throw absent();
-  return ok(found);
+  return ok(await views.agent(present(found), workspace));
 }
 
-export async function getSelf({ engine, request }: Exchange): Promise<Response> {
+export async function getSelf({ engine, views, request }: Exchange): Promise<Response> {
   const caller = await callerByHeader(engine, request);
   if (caller.kind !== 'agent') throw new Refused(403, 'forbidden', 'this takes the token of an agent');
   const found = await findAgent(engine, caller);
-  if (found === undefined) throw absent();
-  return ok(found);
+  return ok(await views.agent(present(found), caller.workspace));
 }
 
-export async function patchAgent({ engine, request, name: agent }: Exchange): Promise<Response> {
+export async function patchAgent({ engine, views, request, name: agent }: Exchange): Promise<Response> {
   const caller = await callerByHeader(engine, request);
   if (caller.kind === 'node' || (caller.kind === 'agent' && caller.name !== agent))
     throw new Refused(403, 'forbidden', 'an agent changes itself only');
   const body = await bodyOf(request, change);
-  const found = await changeAgent(engine, {
-    workspace: caller.workspace,
-    name: agent,
-    type: body.type,
-    metadata: body.metadata,
-  });
-  if (found === undefined) throw absent();
-  return ok(found);
+  const found = await changeAgent(engine, { ...body, workspace: caller.workspace, name: agent });
+  return ok(await views.agent(present(found), caller.workspace));
+}
+
+/** Gives an agent a new token, if it is the one that the caller expects under that name. */
+export const postTakeover = (exchange: Exchange): Promise<Response> => rotate(exchange, takeover);
+
+export const postRotateToken = (exchange: Exchange): Promise<Response> => rotate(exchange, z.strictObject({}));
+
+async function rotate(
+  { engine, request, name: agent }: Exchange,
+  schema: z.ZodType<{ expected_agent_id?: string }>,
+): Promise<Response> {
+  const workspace = await workspaceCaller(engine, request);
+  const { expected_agent_id: expected, ...detail } = await bodyOf(request, schema);
+  const { id } = present(await findAgent(engine, { workspace, name: agent }));
+  if (expected !== undefined && expected !== id) throw another('expected_agent_id');
+  const rotated = await rotateToken(engine, { agent: id, detail });
+  if (rotated === undefined) throw absent();
+  return ok({ agent_id: id, name: agent, token: rotated.token, audit_id: rotated.event });
 }
 
 /** Releases an agent. If the agent is on a node that serves the action `release`, that action is invoked too. */
 export async function postRelease({ engine, dispatcher, request }: Exchange): Promise<Response> {
   const workspace = await workspaceCaller(engine, request);
-  const body = await bodyOf(request, z.strictObject({ name }));
-  const released = await releaseAgent(engine, { workspace, name: body.name });
-  if (released === undefined) throw absent();
-  if (released.node !== undefined)
+  const body = await bodyOf(request, release);
+  const dialect = dialectOfRelease(request, body);
+  const released = await releaseAgent(engine, { workspace, name: body.name, tokenHash: body.expected_token_hash });
+  if (released.outcome === 'other_token') throw another('expected_token_hash');
+  if (released.outcome === 'unknown' || (released.outcome === 'released_before' && !releasesTwice(dialect)))
+    throw absent();
+  if (released.outcome === 'released' && released.node !== undefined)
     await dispatchInvocation(engine, dispatcher, {
       workspace,
       node: released.node,
@@ -80,5 +127,5 @@ export async function postRelease({ engine, dispatcher, request }: Exchange): Pr
       input: { name: body.name },
       agent: { id: released.id, name: body.name },
     });
-  return ok({ id: released.id, name: body.name });
+  return ok(viewsOf(dialect, engine).release({ id: released.id, name: body.name }));
 }

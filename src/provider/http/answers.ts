@@ -1,5 +1,6 @@
 /** The response format of the HTTP API: `{ok: true, data}` or `{ok: false, error: {code, message}}`. */
 import type { z } from 'zod';
+import { exceedsBytes } from '../../domain/provider/names.ts';
 
 export const ok = (data: unknown, status = 200): Response => Response.json({ ok: true, data }, { status });
 
@@ -29,7 +30,7 @@ export async function bodyOf<T>(request: Request, schema: z.ZodType<T>): Promise
   const declared = Number(request.headers.get('content-length') ?? 0);
   if (declared > BODY_BYTES) throw tooLarge();
   const text = await request.text();
-  if (text.length > BODY_BYTES) throw tooLarge();
+  if (exceedsBytes(text, BODY_BYTES)) throw tooLarge();
   let value: unknown;
   try {
     value = text === '' ? {} : JSON.parse(text);

@@ -1,11 +1,19 @@
 /** An HTTP request together with what its handler needs. */
+import type { Views } from '../dialect/views.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { Dispatcher } from '../engine/messages.ts';
+import type { Health } from './health.ts';
 
-export interface Exchange {
+/** What the HTTP API runs on. */
+export interface Api {
   readonly engine: Engine;
   readonly dispatcher: Dispatcher;
+  readonly health: Health;
+}
+
+export interface Exchange extends Api {
   readonly request: Request;
+  readonly views: Views;
   /** The variable part of the path, decoded. */
   readonly name: string;
 }

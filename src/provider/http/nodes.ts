@@ -22,7 +22,7 @@ const messages = {
   node_name_conflict: 'another node of this workspace has that name',
 } as const;
 
-export async function postNodes({ engine, request }: Exchange): Promise<Response> {
+export async function postNodes({ engine, views, request }: Exchange): Promise<Response> {
   const workspace = await workspaceCaller(engine, request);
   const body = await bodyOf(request, creation);
   const made = await createNode(engine, {
@@ -35,16 +35,18 @@ export async function postNodes({ engine, request }: Exchange): Promise<Response
   });
   if (made.outcome === 'refused') throw new Refused(409, made.code, messages[made.code]);
   const { node_id: id, ...rest } = body;
-  return ok({ id, ...rest, token: made.token }, 201);
+  return ok(await views.node({ id, ...rest, token: made.token }), 201);
 }
 
+/** An agent is on one node, so a `priority` among its nodes decides nothing. */
+const binding = z.strictObject({ agent_name: name, session_ref: name.nullish(), priority: z.int().nullish() });
 const notFound = ['node_not_found', 'agent_not_found'];
 
 /** `?provider=` names the provider that asks. It is not in the body, where a server that does not know it refuses it. */
-export async function postNodeAgents({ engine, request, name: node }: Exchange): Promise<Response> {
+export async function postNodeAgents({ engine, views, request, name: node }: Exchange): Promise<Response> {
   const caller = await callerByHeader(engine, request);
   if (caller.kind === 'agent') throw new Refused(403, 'forbidden', 'this takes the key of a workspace or of a node');
-  const { agent_name: agent } = await bodyOf(request, z.strictObject({ agent_name: name }));
+  const { agent_name: agent, session_ref: session } = await bodyOf(request, binding);
   const provider = new URL(request.url).searchParams.get('provider') ?? undefined;
   if (provider !== undefined && (!isName(provider) || provider === DEFAULT_PROVIDER))
     throw new Refused(400, 'invalid_request', 'provider: is not valid');
@@ -53,14 +55,15 @@ export async function postNodeAgents({ engine, request, name: node }: Exchange):
     node,
     agent,
     provider,
+    session: session ?? undefined,
     only: caller.kind === 'node' ? caller.node : undefined,
   });
   if (bound.outcome === 'refused')
     throw new Refused(notFound.includes(bound.code) ? 404 : 409, bound.code, 'the agent was not bound');
-  return ok({ agent_id: bound.agent, agent_name: agent, node_id: bound.node, provider: bound.provider });
+  return ok(await views.binding(bound, agent));
 }
 
-export async function getWorkspace({ engine, request }: Exchange): Promise<Response> {
+export async function getWorkspace({ engine, views, request }: Exchange): Promise<Response> {
   const { workspace } = await callerByHeader(engine, request);
-  return ok(await findWorkspace(engine, workspace));
+  return ok(views.workspace(await findWorkspace(engine, workspace)));
 }

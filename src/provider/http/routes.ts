@@ -4,12 +4,14 @@
  * may retry.
  */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import type { Engine } from '../engine/engine.ts';
-import type { Dispatcher } from '../engine/messages.ts';
-import { getAgent, getSelf, patchAgent, postAgents, postRelease } from './agents.ts';
+import { dialectOfRequest } from '../dialect/dialect.ts';
+import { viewsOf } from '../dialect/views.ts';
+import { getAgent, getSelf, patchAgent, postAgents, postRelease, postRotateToken, postTakeover } from './agents.ts';
 import { fault, ok, Refused } from './answers.ts';
-import { getChannels, getMembers, postChannels, postJoin, postMessages, postMute } from './channels.ts';
-import type { Exchange } from './exchange.ts';
+import { getChannels, getMembers, postChannels, postJoin, postMute } from './channels.ts';
+import type { Api, Exchange } from './exchange.ts';
+import type { Health } from './health.ts';
+import { postDirect, postMessages } from './messages.ts';
 import { getWorkspace, postNodeAgents, postNodes } from './nodes.ts';
 
 type Handler = (exchange: Exchange) => Promise<Response>;
@@ -19,6 +21,8 @@ const table: readonly (readonly [method: string, path: RegExp, handler: Handler]
   ['POST', /^\/v1\/agents\/release$/, postRelease],
   ['GET', /^\/v1\/agents\/([^/]+)$/, getAgent],
   ['PATCH', /^\/v1\/agents\/([^/]+)$/, patchAgent],
+  ['POST', /^\/v1\/agents\/([^/]+)\/takeover$/, postTakeover],
+  ['POST', /^\/v1\/agents\/([^/]+)\/rotate-token$/, postRotateToken],
   ['GET', /^\/v1\/agent$/, getSelf],
   ['POST', /^\/v1\/nodes$/, postNodes],
   ['POST', /^\/v1\/nodes\/([^/]+)\/agents$/, postNodeAgents],
@@ -28,13 +32,14 @@ const table: readonly (readonly [method: string, path: RegExp, handler: Handler]
   ['POST', /^\/v1\/channels\/([^/]+)\/mute$/, postMute],
   ['GET', /^\/v1\/channels\/([^/]+)\/members$/, getMembers],
   ['POST', /^\/v1\/channels\/([^/]+)\/messages$/, postMessages],
+  ['POST', /^\/v1\/dm$/, postDirect],
   ['GET', /^\/v1\/workspace$/, getWorkspace],
-  ['GET', /^\/health$/, async () => ok({ status: 'ok' })],
+  ['GET', /^\/health$/, ({ engine, health }) => health.check(engine).then(() => ok({ status: 'ok' }))],
 ];
 
 export const SOCKET_PATH = '/v1/node/ws';
 
-export async function answer(engine: Engine, dispatcher: Dispatcher, request: Request): Promise<Response> {
+export async function answer(api: Api, request: Request): Promise<Response> {
   const { pathname } = new URL(request.url);
   if (pathname === SOCKET_PATH) return fault(426, 'upgrade_required', 'this path takes a WebSocket');
   const matches = table.flatMap(([method, path, handler]) => {
@@ -46,19 +51,21 @@ export async function answer(engine: Engine, dispatcher: Dispatcher, request: Re
   if (route === undefined) return fault(405, 'method_not_allowed', `${request.method} is not served at this path`);
   const name = decoded(route.part);
   if (name === undefined) return fault(400, 'invalid_request', 'the path is not well encoded');
-  return guarded(() => route.handler({ engine, dispatcher, request, name }));
+  const views = viewsOf(dialectOfRequest(request), api.engine);
+  return guarded(api.health, () => route.handler({ ...api, request, name, views }));
 }
 
-/** Turns a handler's refusals and storage errors into responses. Anything else is rethrown. */
-export async function guarded(work: () => Promise<Response>): Promise<Response> {
+/** Turns a handler's refusals and failures into responses. Failures are logged. */
+export async function guarded(health: Health, work: () => Promise<Response>): Promise<Response> {
   try {
     return await work();
   } catch (error) {
     if (error instanceof Refused) return error.response;
     if (error instanceof Plane3Error && error.code === 'storage.conflict')
       return fault(409, 'conflict', 'another request came first');
+    health.failed(error);
     if (error instanceof Plane3Error) return fault(503, 'storage_failed', 'the database did not carry it out');
-    throw error;
+    return fault(500, 'unexpected', 'the request failed in a way nobody expected');
   }
 }
 

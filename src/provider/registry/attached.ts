@@ -2,6 +2,7 @@
  * One socket of a node (rules 2, 6 and 8). It holds the socket's machine, which alone decides its lifecycle, its last
  * sign of life, the size of its queued frames, and its window of unacknowledged frames.
  */
+
 import { initialTransition, type SnapshotFrom, transition } from 'xstate';
 import type { ProviderLimits } from '../../domain/provider/limits.ts';
 import type { Projection } from '../../domain/provider/liveness.ts';
@@ -13,6 +14,7 @@ import {
   type SocketEvent,
   type SocketInput,
 } from '../../machines/provider-socket.machine.ts';
+import type { Dialect } from '../dialect/dialect.ts';
 import type { Look, NodeSocket, SocketRecord } from './ports.ts';
 import { Window } from './window.ts';
 
@@ -31,6 +33,7 @@ export class Attached {
   #snapshot: SocketSnapshot;
   #lastSeen: number;
   #projection: Projection | null;
+  #dialect: Dialect;
   #queuedFrames = 0;
   #queuedBytes = 0;
   #pagesToProbe = 0;
@@ -43,6 +46,7 @@ export class Attached {
     this.#snapshot = providerSocketMachine.resolveState({ value: record.value, context: record.context });
     this.#lastSeen = record.lastSeen;
     this.#projection = record.projection;
+    this.#dialect = record.dialect ?? 'native';
   }
 
   /** Creates the state of a socket that was just accepted. */
@@ -104,6 +108,15 @@ export class Attached {
 
   get projection(): Projection | null {
     return this.#projection;
+  }
+
+  get dialect(): Dialect {
+    return this.#dialect;
+  }
+
+  set dialect(dialect: Dialect) {
+    this.#dialect = dialect;
+    this.#write();
   }
 
   /** When the reaper should check this socket next, in milliseconds. */
@@ -180,6 +193,13 @@ export class Attached {
 
   #write(): void {
     const { value, context } = this.#snapshot;
-    this.socket.writeRecord({ v: 1, value, context, lastSeen: this.#lastSeen, projection: this.#projection });
+    this.socket.writeRecord({
+      v: 1,
+      value,
+      context,
+      lastSeen: this.#lastSeen,
+      projection: this.#projection,
+      dialect: this.#dialect,
+    });
   }
 }

@@ -2,11 +2,13 @@
  * Handles the frames of bound connections (rules 5, 7, 8 and 11). Every handler runs in the node's queue, for a socket
  * that was open and current when its turn came. The answer is written only if that is still true.
  */
+
 import type { FrameErrorCode } from '../../domain/provider/codes.ts';
 import type { ClientFrame, FrameOf, HeartbeatFrame } from '../../domain/provider/frames.ts';
 import { isProjectionDue, type Projection } from '../../domain/provider/liveness.ts';
 import type { ProviderId } from '../../domain/provider/names.ts';
 import type { AgentReply, InventoryReply } from '../../domain/provider/server-frames.ts';
+import { releasesTwice } from '../dialect/dialect.ts';
 import { type AgentOutcome, deregisterAgent, recoverAgent, registerAgent } from '../engine/agents.ts';
 import { type Certificate, certify } from '../engine/certify.ts';
 import { syncInventory } from '../engine/inventory.ts';
@@ -116,7 +118,11 @@ function answerAgent(turn: Turn, outcome: AgentOutcome, certificate: Certificate
 export async function agentDeregister(turn: Turn<FrameOf<'agent.deregister'>>): Promise<void> {
   const { node, attached, frame, id } = turn;
   const outcome = await node.bounded(
-    deregisterAgent(node.engine, at(turn), { agent: frame.agent_id, name: frame.name }),
+    deregisterAgent(node.engine, at(turn), {
+      agent: frame.agent_id,
+      name: frame.name,
+      again: releasesTwice(attached.dialect),
+    }),
   );
   if (outcome.outcome === 'refused') return refuse(turn, outcome.code, `the agent was not released: ${outcome.code}`);
   forget(node, attached, frame.agent_id);

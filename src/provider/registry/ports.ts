@@ -1,7 +1,9 @@
 /** What a node's registry needs from its host, which is either the in-process server or a Durable Object. */
+
 import type { AnyEventObject, AnyMachineSnapshot, StateValue } from 'xstate';
 import type { Projection } from '../../domain/provider/liveness.ts';
 import type { SocketContext } from '../../machines/provider-socket.machine.ts';
+import type { Dialect } from '../dialect/dialect.ts';
 import type { Value } from '../storage/port.ts';
 
 /**
@@ -16,6 +18,8 @@ export interface SocketRecord {
   readonly lastSeen: number;
   /** The provider's liveness as last written to the database. */
   readonly projection: Projection | null;
+  /** Of the last accepted register; `native` if absent. */
+  readonly dialect?: Dialect;
 }
 
 export interface NodeSocket {

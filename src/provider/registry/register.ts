@@ -5,6 +5,7 @@
  * If anything fails in between, the half-finished binding must not receive deliveries. A rollback is therefore recorded
  * before the batch. It applies only while the database row has our instance.
  */
+
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import { type Arbitration, arbitrate } from '../../domain/provider/arbitration.ts';
 import { advertises, GUIDANCE_CAPABILITY, judgeCapabilities } from '../../domain/provider/capabilities.ts';
@@ -13,6 +14,7 @@ import type { RegisterFrame } from '../../domain/provider/frames.ts';
 import type { ProviderId } from '../../domain/provider/names.ts';
 import { keepsReadiness, modeOf, providerOf } from '../../domain/provider/readiness.ts';
 import { conflictFrame, type RegisterReply } from '../../domain/provider/server-frames.ts';
+import { dialectOfRegister } from '../dialect/dialect.ts';
 import { seconds } from '../engine/engine.ts';
 import {
   describeNode,
@@ -172,6 +174,7 @@ function bind(
   const at = node.host.now();
   attached.step({ type: 'register.accepted', at, provider, mode });
   attached.project(null);
+  attached.dialect = dialectOfRegister(frame);
   node.records.bind({ connection: attached.connection, provider: provider.name, instance: provider.instance });
   node.records.discharge(written.owed);
   for (const owed of node.records.owed()) {

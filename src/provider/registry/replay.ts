@@ -6,15 +6,18 @@
  * writing of its frames. A pump stops at the first frame that cannot be written, when no waiting identity has room in
  * the window, and after the maximum number of pages per wake-up. The alarm continues it.
  */
+
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import { type Delivery, passedEmpty, wrote } from '../../domain/provider/delivery.ts';
 import { byteLength } from '../../domain/provider/names.ts';
+import { deliveryText } from '../dialect/dialect.ts';
 import { agentsOf, certify } from '../engine/certify.ts';
 import {
   agentsWithRows,
   type DueRow,
   duePage,
   markDelivered,
+  type Page,
   unacknowledged,
   type Wanted,
 } from '../engine/deliveries.ts';
@@ -179,16 +182,16 @@ function write(
   node: NodeState,
   attached: Attached,
   taken: readonly Entry[],
-  pages: readonly (readonly DueRow[])[],
+  pages: readonly Page[],
 ): { readonly sent: readonly string[]; readonly ended: 'more' | 'stopped' } {
   const sent: string[] = [];
   const kept: Entry[] = [];
   let isClosed = false;
   let isMoving = false;
   for (const [index, [agent]] of taken.entries()) {
-    const rows = pages[index] ?? [];
+    const rows = pages[index];
     let delivery = node.ready.of(attached.connection, agent);
-    if (delivery.phase === 'NotReady' || isClosed) continue;
+    if (rows === undefined || delivery.phase === 'NotReady' || isClosed) continue;
     for (const row of rows) {
       if (row.seq > delivery.sent) {
         const given = give(node, attached, row);
@@ -206,12 +209,14 @@ function write(
     kept.push([agent, delivery]);
   }
   node.ready.keep(attached.connection, kept);
+  // An identity that filled the page and has no room is left out of the next one, which then holds the others' rows.
+  isMoving ||= pages.includes(undefined) && kept.some(([agent]) => attached.window.holdsBack(node.limits, agent));
   return { sent, ended: isMoving && !isClosed ? 'more' : 'stopped' };
 }
 
 /** Writes one frame if the window has room for it. */
 function give(node: NodeState, attached: Attached, row: DueRow): 'written' | 'no_room' | 'closed' {
-  const text = JSON.stringify(row.frame);
+  const text = deliveryText(attached.dialect, row.frame);
   const bytes = byteLength(text);
   if (!attached.window.has(node.limits, row.agent, bytes)) return 'no_room';
   if (!attached.socket.send(text)) return 'closed';

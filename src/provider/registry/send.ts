@@ -3,10 +3,12 @@
  * fresh socket that currently holds the provider. A `deliver` frame also requires that its identity is live there.
  * Refused frames are not kept in the node.
  */
+
 import type { SendReason, SendResult } from '../../domain/provider/codes.ts';
 import { type Delivery, offered, wrote } from '../../domain/provider/delivery.ts';
 import { byteLength } from '../../domain/provider/names.ts';
 import type { DeliverFrame, SendableFrame } from '../../domain/provider/server-frames.ts';
+import { deliveryText } from '../dialect/dialect.ts';
 import type { Attached } from './attached.ts';
 import { drain, pump } from './replay.ts';
 import type { NodeState } from './state.ts';
@@ -73,7 +75,7 @@ function afterDrain(node: NodeState, attached: Attached, frame: DeliverFrame): S
 }
 
 function write(node: NodeState, attached: Attached, frame: DeliverFrame): SendResult {
-  const text = JSON.stringify(frame);
+  const text = deliveryText(attached.dialect, frame);
   const bytes = byteLength(text);
   const { connection } = attached;
   if (!attached.window.isKnown || !attached.window.has(node.limits, frame.agent_id, bytes)) {

@@ -27,6 +27,8 @@ export const stateSchema = rowSchema.extend({
   taken_cursor: count,
   applied: z.string().nullable(),
   restored: z.string().nullable(),
+  /** Absent from the output of SQL that an earlier version wrote. */
+  used: count.optional(),
 });
 export type StateRow = z.infer<typeof stateSchema>;
 
@@ -82,7 +84,8 @@ export function leftByRollback(rows: readonly StateRow[], run: string): LeftAlon
     if (row.applied === null || row.restored === run) return [];
     if (row.restored !== null) return [{ agent_id, why: 'restored_before' }];
     const why = whyNot(row, 'broker');
-    return [{ agent_id, why: why ?? (row.cursor === row.taken_cursor ? 'no_candidate_now' : 'used_since') }];
+    const isUsed = row.used === 1 || row.cursor !== row.taken_cursor;
+    return [{ agent_id, why: why ?? (isUsed ? 'used_since' : 'no_candidate_now') }];
   });
 }
 

@@ -153,6 +153,13 @@ export function snapshotRows(snapshot: string): Statement {
   );
 }
 
+/**
+ * Whether the agent `a` was used since the change `c` repaired it: it acknowledged something, its provider recovered or
+ * listed it, or it was sent a message. Times are whole seconds, and the second of the repair counts as after it.
+ */
+const used = `(a.delivery_ack_seq <> s.delivery_ack_seq OR coalesce(a.last_seen_at, 0) >= c.changed_at
+  OR ${among('d.delivered_at >= c.changed_at')} > 0)`;
+
 /** Reads the snapshot's rows with their current state: which run changed them, or why they were left alone. */
 export const state = (snapshot: string, now: JudgedAt): Statement =>
   sql(
@@ -161,7 +168,9 @@ export const state = (snapshot: string, now: JudgedAt): Statement =>
        (SELECT run_id FROM repair_changes c WHERE c.snapshot_id = s.snapshot_id AND c.agent_id = s.agent_id
           AND c.kind = 'applied') AS applied,
        (SELECT run_id FROM repair_changes c WHERE c.snapshot_id = s.snapshot_id AND c.agent_id = s.agent_id
-          AND c.kind = 'restored') AS restored
+          AND c.kind = 'restored') AS restored,
+       EXISTS (SELECT 1 FROM repair_changes c WHERE c.snapshot_id = s.snapshot_id AND c.agent_id = s.agent_id
+          AND c.kind = 'applied' AND ${used}) AS used
      FROM repair_snapshots s JOIN agents a ON a.id = s.agent_id WHERE s.snapshot_id = ? ORDER BY a.workspace_id, a.id`,
     now,
     snapshot,
@@ -214,7 +223,7 @@ const asLeft = `repair_changes c JOIN repair_snapshots s ON s.snapshot_id = c.sn
     AND a.location_node_id = s.node_id AND a.released_at IS NULL
   WHERE c.snapshot_id = ? AND c.kind = 'applied' AND NOT EXISTS (SELECT 1 FROM repair_changes r
     WHERE r.snapshot_id = c.snapshot_id AND r.agent_id = c.agent_id AND r.kind = 'restored')`;
-const unused = (includeUsed: boolean): string => (includeUsed ? '' : ' AND a.delivery_ack_seq = s.delivery_ack_seq');
+const unused = (includeUsed: boolean): string => (includeUsed ? '' : ` AND NOT ${used}`);
 
 /** The rows that a rollback would restore now. */
 export const restorable = (snapshot: string, includeUsed: boolean): Statement =>
@@ -247,8 +256,7 @@ export const rollBack = (of: ApprovedRun, includeUsed: boolean): readonly Statem
 /** Writes a statement's values into its text, so that it can be run elsewhere. */
 export function written({ sql: text, params }: Statement): string {
   let next = 0;
-  const whole = text.replaceAll('?', () => literal(params[next++] ?? null));
-  return `${whole.replaceAll(/\s+/g, ' ')};`;
+  return `${text.replaceAll(/\s+/g, ' ').replaceAll('?', () => literal(params[next++] ?? null))};`;
 }
 
 const literal = (value: Value): string =>

@@ -1,15 +1,15 @@
 /**
  * Implements `cotal hosted dev`: runs the real worker on local workerd, with D1 and the SQLite of the Durable Objects
- * in a folder. It needs a checkout, because wrangler and the worker's sources are not part of the published package.
+ * in a folder. It needs wrangler, which the package does not install.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { limitVariables, parseLimits } from '../../domain/provider/limits.ts';
 import { randomId } from '../engine/engine.ts';
-import { hashToken, newToken } from '../engine/keys.ts';
+import { newWorkspace } from '../engine/keys.ts';
+import { written } from '../repair/statements.ts';
 
 const CONFIG = join(import.meta.dirname, '..', '..', 'worker', 'wrangler.jsonc');
 
@@ -32,7 +32,7 @@ export interface DevServer {
 
 /**
  * Applies the migrations, then runs the worker.
- * @throws Plane3Error `hosted.no-wrangler` outside of a checkout, `hosted.wrangler-failed`, `hosted.limit`.
+ * @throws Plane3Error `hosted.no-wrangler` without wrangler, `hosted.wrangler-failed`, `hosted.limit`.
  */
 export async function devHosted({ port, persistTo, env, say }: DevOptions): Promise<DevServer> {
   parseLimits(env);
@@ -67,16 +67,18 @@ export async function addDevWorkspace(options: {
   readonly name: string;
   readonly say: (line: string) => void;
 }): Promise<{ readonly id: string; readonly key: string }> {
-  const id = randomId('ws');
-  const key = newToken('rk_live');
+  const { id, key, sql } = await emitWorkspace(options.name);
   await applyMigrations(options);
-  const text = options.name.replaceAll("'", "''");
-  const now = Math.floor(Date.now() / 1_000);
-  const statement =
-    'INSERT INTO workspaces (id, name, key_hash, created_at) ' +
-    `VALUES ('${id}', '${text}', '${await hashToken(key)}', ${now})`;
-  await succeeds(['d1', 'execute', 'DB', '--local', ...common(options.persistTo), '--command', statement], options.say);
+  await succeeds(['d1', 'execute', 'DB', '--local', ...common(options.persistTo), '--command', sql], options.say);
   return { id, key };
+}
+
+/** Makes a workspace's key, and the SQL that adds the workspace to a D1 database. The SQL does not contain the key. */
+export async function emitWorkspace(
+  name: string,
+): Promise<{ readonly id: string; readonly key: string; readonly sql: string }> {
+  const { insert, ...made } = await newWorkspace({ newId: randomId, now: Date.now }, name);
+  return { ...made, sql: written(insert) };
 }
 
 /** Runs SQL on the local D1 of `hosted dev` as one transaction, and returns wrangler's JSON output. */
@@ -140,9 +142,8 @@ const exitOf = (child: ChildProcess): Promise<number> =>
 function wrangler(): string {
   try {
     const folder = dirname(createRequire(import.meta.url).resolve('wrangler/package.json'));
-    if (existsSync(CONFIG)) return join(folder, 'bin', 'wrangler.js');
+    return join(folder, 'bin', 'wrangler.js');
   } catch {
-    // Reported by the throw below.
+    throw new Plane3Error('hosted.no-wrangler', {});
   }
-  throw new Plane3Error('hosted.no-wrangler', {});
 }

@@ -1,13 +1,17 @@
 /** Implements `cotal hosted serve` and `cotal hosted workspace add`: the provider plane on one SQLite file. */
+import { setTimeout as pause, setImmediate as turn } from 'node:timers/promises';
 import { parseLimits } from '../../domain/provider/limits.ts';
 import type { Journal } from '../../services/ports.ts';
 import { type Engine, randomId } from '../engine/engine.ts';
 import { addWorkspace } from '../engine/keys.ts';
+import { applyRetention } from '../engine/retention.ts';
 import type { Look } from '../registry/ports.ts';
 import { openSqlite, sqliteStorage } from '../storage/sqlite.ts';
 import { sqliteObjectStore } from './object-store.ts';
 import { Registries } from './registries.ts';
 import { listen } from './server.ts';
+
+const RETENTION_EVERY_MS = 600_000;
 
 export interface ServeOptions {
   /** 0 picks a free port. */
@@ -41,15 +45,30 @@ export async function serveHosted(options: ServeOptions): Promise<HostedServer> 
     journal: options.journal,
     look: options.look,
   });
-  const listening = await listen(engine, registries, { host: options.host ?? '127.0.0.1', port: options.port });
+  const listening = await listen(engine, registries, {
+    host: options.host ?? '127.0.0.1',
+    port: options.port,
+    journal: options.journal,
+  });
   options.journal.tell('hosted.listening', { url: listening.url });
+  const stopping = new AbortController();
+  const retaining = retain(engine, options.journal, stopping.signal);
   return {
     url: listening.url,
     async stop() {
-      await listening.stop();
+      stopping.abort();
+      await Promise.all([retaining, listening.stop()]);
       database.close();
     },
   };
+}
+
+/** Applies retention now and at intervals, until `signal`. Requests are served between its batches. */
+async function retain(engine: Engine, journal: Journal, signal: AbortSignal): Promise<void> {
+  while (!signal.aborted) {
+    await applyRetention(engine, journal, () => turn().then(() => !signal.aborted));
+    await pause(RETENTION_EVERY_MS, undefined, { signal, ref: false }).catch(() => undefined);
+  }
 }
 
 /** Creates a workspace in a database file. The key is returned only here; the database has its hash. */

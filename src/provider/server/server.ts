@@ -2,14 +2,18 @@
  * The in-process server of the provider plane: the HTTP API and the nodes' WebSockets on `node:http` and `ws`, with the
  * registries and the database in the same process.
  */
+
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import type { Journal } from '../../services/ports.ts';
 import type { Engine } from '../engine/engine.ts';
 import { BODY_BYTES, fault, Refused, tooLarge } from '../http/answers.ts';
 import { nodeCaller } from '../http/callers.ts';
+import type { Api } from '../http/exchange.ts';
+import { Health } from '../http/health.ts';
 import { answer, guarded, SOCKET_PATH } from '../http/routes.ts';
 import type { Registries } from './registries.ts';
 import { wsSocket } from './ws-socket.ts';
@@ -25,8 +29,9 @@ export interface Listening {
 export async function listen(
   engine: Engine,
   registries: Registries,
-  { host, port }: { host: string; port: number },
+  { host, port, journal }: { host: string; port: number; journal: Journal },
 ): Promise<Listening> {
+  const api: Api = { engine, dispatcher: registries, health: new Health(journal) };
   const sockets = new WebSocketServer({
     noServer: true,
     perMessageDeflate: false,
@@ -34,7 +39,7 @@ export async function listen(
     maxPayload: engine.limits.frameBytes * 4,
   });
   const server = createServer((incoming, outgoing) => {
-    void serve(engine, registries, incoming, outgoing);
+    void serve(api, incoming, outgoing);
   });
   // Node's HTTP server no longer tracks a connection once it asks for an upgrade, so we do.
   const upgrades = new Set<Duplex>();
@@ -42,7 +47,7 @@ export async function listen(
     upgrades.add(stream);
     stream.once('close', () => upgrades.delete(stream));
     // A failure after the handshake only costs this connection.
-    upgrade(engine, registries, sockets, { incoming, stream, head }).catch(() => stream.destroy());
+    upgrade(api, registries, sockets, { incoming, stream, head }).catch(() => stream.destroy());
   });
   await new Promise<void>((resolve, reject) => {
     server.once('error', ({ code, message }: NodeJS.ErrnoException) =>
@@ -61,37 +66,33 @@ export async function listen(
   };
 }
 
-async function serve(
-  engine: Engine,
-  registries: Registries,
-  incoming: IncomingMessage,
-  outgoing: ServerResponse,
-): Promise<void> {
-  const response = await guarded(async () =>
-    answer(engine, registries, requestOf(incoming, await collected(incoming))),
-  ).catch(unexpected);
+async function serve(api: Api, incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> {
+  const response = await guarded(api.health, async () => answer(api, requestOf(incoming, await collected(incoming))));
   // Do not wait for the rest of a body that was not read to its end.
   if (!incoming.complete) outgoing.setHeader('connection', 'close');
   outgoing.writeHead(response.status, Object.fromEntries(response.headers));
   outgoing.end(await response.text());
 }
 
-const unexpected = (): Response => fault(500, 'unexpected', 'the request failed in a way nobody expected');
-
 /**
  * Reads a body up to the size limit, because the sender has not shown a token yet.
- * @throws Refused 413 as soon as the body exceeds the limit.
+ * @throws Refused 413 as soon as the body exceeds the limit; 400 if the sender leaves before its end.
  */
 async function collected(incoming: IncomingMessage): Promise<Buffer> {
   if (Number(incoming.headers['content-length'] ?? 0) > BODY_BYTES) throw tooLarge();
   const chunks: Buffer[] = [];
   let bytes = 0;
-  // Keep the connection open: the refusal must still be written to it.
-  for await (const chunk of incoming.iterator({ destroyOnReturn: false })) {
-    bytes += (chunk as Buffer).length;
-    if (bytes > BODY_BYTES) throw tooLarge();
-    chunks.push(chunk as Buffer);
+  try {
+    // Keep the connection open: the refusal must still be written to it.
+    for await (const chunk of incoming.iterator({ destroyOnReturn: false })) {
+      bytes += (chunk as Buffer).length;
+      if (bytes > BODY_BYTES) break;
+      chunks.push(chunk as Buffer);
+    }
+  } catch {
+    throw new Refused(400, 'invalid_request', 'the body is incomplete');
   }
+  if (bytes > BODY_BYTES) throw tooLarge();
   return Buffer.concat(chunks);
 }
 
@@ -113,19 +114,19 @@ function requestOf({ method = 'GET', url = '/', headers }: IncomingMessage, body
 
 /** Refuses an invalid request, such as one with a bad token, before the upgrade. A body is not read. */
 async function upgrade(
-  engine: Engine,
+  { engine, health }: Api,
   registries: Registries,
   sockets: WebSocketServer,
   { incoming, stream, head }: { incoming: IncomingMessage; stream: Duplex; head: Buffer },
 ): Promise<void> {
   stream.on('error', () => stream.destroy());
   let caller: Awaited<ReturnType<typeof nodeCaller>> | undefined;
-  const refusal = await guarded(async () => {
+  const refusal = await guarded(health, async () => {
     const request = requestOf(incoming);
     if (new URL(request.url).pathname !== SOCKET_PATH) return fault(404, 'not_found', 'there is nothing at this path');
     caller = await nodeCaller(engine, request);
     return new Response();
-  }).catch(unexpected);
+  });
   if (caller === undefined) return refuse(stream, refusal, engine.limits.unboundMs);
   const { workspace, node } = caller;
   sockets.handleUpgrade(incoming, stream, head, (socket) => attach(registries, workspace, node, socket));

@@ -11,6 +11,9 @@ import { assertParameters, type Row, type Statement, type Storage, storageError 
 const MIGRATIONS = join(import.meta.dirname, '..', 'migrations');
 const KEPT_STATEMENTS = 500;
 
+/** A pragma, because Node.js ignores the option `timeout` before 22.16. */
+export const WAIT_FOR_LOCKS = 'PRAGMA busy_timeout = 5000';
+
 /** Opens a database file, or `:memory:`, and applies the missing migrations. */
 export function openSqlite(file: string, folder: string = MIGRATIONS): DatabaseSync {
   const database = opened(file);
@@ -32,7 +35,8 @@ export function sqliteFor(file: string): typeof import('node:sqlite') {
 function opened(file: string): DatabaseSync {
   const { DatabaseSync } = sqliteFor(file);
   try {
-    const database = new DatabaseSync(file, { enableForeignKeyConstraints: true, timeout: 5_000 });
+    const database = new DatabaseSync(file, { enableForeignKeyConstraints: true });
+    database.exec(WAIT_FOR_LOCKS);
     database.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;');
     return database;
   } catch (error) {
@@ -72,7 +76,11 @@ function inTransaction<T>(database: DatabaseSync, work: () => T): T {
     database.exec('COMMIT');
     return result;
   } catch (error) {
-    if (database.isTransaction) database.exec('ROLLBACK');
+    try {
+      database.exec('ROLLBACK');
+    } catch {
+      // After some errors SQLite has rolled back by itself. Node.js cannot tell before 22.16.
+    }
     throw error;
   }
 }

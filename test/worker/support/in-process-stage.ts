@@ -50,7 +50,7 @@ async function live(db: string, port: number, { fault, bounds = divided }: Stage
     policy: faulty(fault),
     steps: parking,
   });
-  const listening = await listen(engine, registries, { host: '127.0.0.1', port });
+  const listening = await listen(engine, registries, { host: '127.0.0.1', port, journal: quiet });
   return {
     listening,
     registries,

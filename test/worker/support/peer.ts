@@ -103,9 +103,9 @@ export class Peer {
     );
   }
 
-  close(): void {
+  close(code?: number): void {
     this.quiet();
-    this.#socket.close();
+    this.#socket.close(code);
   }
 
   cut(): void {

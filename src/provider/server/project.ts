@@ -1,0 +1,51 @@
+/** Implements `cotal hosted init`: a wrangler project of the Worker that needs nothing installed but wrangler. */
+import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+
+/** In a checkout, the Worker's source. In the package, the project that this command wrote when it was packed. */
+const WORKER = join(import.meta.dirname, '..', '..', 'worker');
+const MIGRATIONS = join(import.meta.dirname, '..', 'migrations');
+const BANNER = '// The provider plane of plane3. "cotal hosted init" writes and replaces this file.';
+
+/**
+ * Writes the project. In one that it wrote before, it replaces the worker, adds migrations and keeps the configuration.
+ * @throws Plane3Error `hosted.project` if files of another project are in the way.
+ */
+export async function writeProject(folder: string): Promise<{ readonly updated: boolean }> {
+  const at = (name: string): string => join(folder, name);
+  const updated = existsSync(at('worker.js')) && readFileSync(at('worker.js'), 'utf8').startsWith(BANNER);
+  const file = ['worker.js', 'migrations', 'wrangler.jsonc', 'wrangler.json', 'wrangler.toml'].map(at).find(existsSync);
+  if (!updated && file !== undefined) throw new Plane3Error('hosted.project', { file });
+  const packed = join(WORKER, 'worker.js');
+  const worker = existsSync(packed) ? readFileSync(packed, 'utf8') : await bundled();
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(at('worker.js'), worker);
+  cpSync(MIGRATIONS, at('migrations'), { recursive: true });
+  if (!existsSync(at('wrangler.jsonc'))) writeFileSync(at('wrangler.jsonc'), configuration());
+  return { updated };
+}
+
+const configuration = (): string =>
+  readFileSync(join(WORKER, 'wrangler.jsonc'), 'utf8')
+    .replace('"worker.ts"', '"worker.js"')
+    .replace('"../provider/migrations"', '"migrations"');
+
+/** The Worker and its libraries as one module, with their licences. Only a checkout has esbuild. */
+async function bundled(): Promise<string> {
+  const { build } = await import('esbuild');
+  const root = join(WORKER, '..', '..');
+  const licences = ['xstate', 'zod'].map(
+    (name) => `/*! ${name}\n${readFileSync(join(root, 'node_modules', name, 'LICENSE'), 'utf8')}*/`,
+  );
+  const { outputFiles } = await build({
+    absWorkingDir: root,
+    entryPoints: [join(WORKER, 'worker.ts')],
+    bundle: true,
+    format: 'esm',
+    target: 'es2024',
+    external: ['cloudflare:*'],
+    write: false,
+  });
+  return [BANNER, ...outputFiles.map(({ text }) => text), ...licences, ''].join('\n');
+}

@@ -1,0 +1,99 @@
+/** The engine on a real SQLite: the size of pages, retention, and a database that cannot be written. */
+import type { DatabaseSync } from 'node:sqlite';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { parseLimits } from '../../../src/domain/provider/limits.ts';
+import { duePage } from '../../../src/provider/engine/deliveries.ts';
+import { type Engine, randomId } from '../../../src/provider/engine/engine.ts';
+import { addWorkspace } from '../../../src/provider/engine/keys.ts';
+import { applyRetention } from '../../../src/provider/engine/retention.ts';
+import { Health } from '../../../src/provider/http/health.ts';
+import { answer } from '../../../src/provider/http/routes.ts';
+import { openSqlite, sqliteStorage } from '../../../src/provider/storage/sqlite.ts';
+import type { Journal } from '../../../src/services/ports.ts';
+
+const DAY_MS = 86_400_000;
+let database: DatabaseSync;
+let engine: Engine;
+let workspace: { id: string; key: string };
+let health: Health;
+let now: number;
+let logged: string[];
+const journal: Journal = { tell: (event) => void logged.push(event) };
+
+async function call(path: string, body?: object): Promise<number> {
+  const headers = { authorization: `Bearer ${workspace.key}` };
+  const request = new Request(`http://hosted${path}`, body && { method: 'POST', headers, body: JSON.stringify(body) });
+  return (await answer({ engine, health, dispatcher: { send: async () => [] } }, request)).status;
+}
+const post = (text: string) => call('/v1/channels/general/messages', { text });
+const column = (sql: string) => database.prepare(sql).all().flatMap(Object.values);
+
+async function addAgents(count: number): Promise<void> {
+  for (let n = 0; n < count; n += 1) {
+    await call('/v1/agents', { name: `a${n}` });
+    await call('/v1/nodes/n1/agents', { agent_name: `a${n}` });
+  }
+}
+
+beforeEach(async () => {
+  database = openSqlite(':memory:');
+  now = 1_000 * DAY_MS;
+  logged = [];
+  health = new Health(journal);
+  engine = { storage: sqliteStorage(database), limits: parseLimits({}), now: () => now, newId: randomId };
+  workspace = await addWorkspace(engine, { name: 'test' });
+  await call('/v1/nodes', { node_id: 'n1', name: 'n1', kind: 'ws', role: 'broker', version: '1' });
+});
+afterEach(() => database.close());
+
+it.each([
+  [1, 10],
+  [5, 2],
+  [50, 1],
+])('a page for %i agents with %i large posts each is bounded in bytes', async (agents, posts) => {
+  await addAgents(agents);
+  for (let n = 0; n < posts; n += 1) await post('世'.repeat(262_144));
+  const wanted = column('SELECT id FROM agents').map((agent) => ({ agent, after: 0, again: true }));
+  const at = { workspace: workspace.id, node: 'n1', provider: 'broker' };
+  const { pages } = await duePage(engine, at, { wanted, rows: 50, written: [], riding: [] });
+  // The third post of 768 KiB reaches the limit of 2 MiB. Nobody is told that nothing waits.
+  expect(pages.flatMap((page) => page ?? []).length).toBe(3);
+  expect(pages.filter((page) => page?.length === 0)).toEqual([]);
+});
+
+it('retention is off unless set, and removes only old messages that everybody has acknowledged', async () => {
+  await addAgents(2);
+  const unacknowledged = ['queued', 'delivered', 'dead_lettered'];
+  for (const text of [...unacknowledged, ...Array(600).fill('read')]) await post(text);
+  now += 2 * DAY_MS;
+  await post('young');
+  database.exec("UPDATE deliveries SET status = 'acked'");
+  const set = database.prepare(
+    'UPDATE deliveries SET status = ? WHERE seq = ? AND agent_id = (SELECT min(id) FROM agents)',
+  );
+  for (const [index, status] of unacknowledged.entries()) set.run(status, index + 1);
+  now += 6 * DAY_MS;
+  const texts = () => column("SELECT data ->> 'text' FROM messages ORDER BY rowid");
+
+  await applyRetention(engine, journal, () => true);
+  expect(texts()).toHaveLength(604);
+  await applyRetention({ ...engine, limits: parseLimits({ HOSTED_RETAIN_DAYS: '7' }) }, journal, () => true);
+  expect(texts()).toEqual([...unacknowledged, 'young']);
+  expect(logged).toEqual(['messages.removed']);
+  await post('next');
+  expect(column('SELECT DISTINCT seq FROM deliveries ORDER BY seq')).toEqual([1, 2, 3, 604, 605]);
+});
+
+it.each([
+  ['read-only', 'query_only = 1', 'query_only = 0'],
+  ['full', 'max_page_count = 1', 'max_page_count = 100000'],
+])('a %s database is unhealthy and logged, until it can be written again', async (_, harm, cure) => {
+  await addAgents(1);
+  expect(await call('/health')).toBe(200);
+  database.exec(`PRAGMA ${harm}`);
+  const statuses = [];
+  for (let n = 0; n < 20; n += 1) statuses.push(await post('x'.repeat(10_000)));
+  expect([statuses.at(-1), logged.at(-1), await call('/health')]).toEqual([503, 'storage.failed', 503]);
+  database.exec(`PRAGMA ${cure}`);
+  expect([await call('/health'), await post('again')]).toEqual([200, 201]);
+});

@@ -1,0 +1,178 @@
+/** The HTTP API and the sockets of both servers, as the relay SDK and raw peers of either dialect see them. */
+import { RelayCast } from '@relaycast/sdk';
+import { describe, expect, it } from 'vitest';
+import { hashToken } from '../../src/provider/engine/keys.ts';
+import { roomy } from './support/bounds.ts';
+import { openInProcess } from './support/in-process-stage.ts';
+import { Peer } from './support/peer.ts';
+import type { Site } from './support/site.ts';
+import { siteEach } from './support/site-each.ts';
+import { openWorkerd } from './support/workerd-stage.ts';
+
+const RELAY = { 'x-relaycast-origin-client': 'test' };
+const as = (token: unknown) => ({ authorization: `Bearer ${token}` });
+/** No alarm comes to the help of a replay. One large post fills a page and an agent's share of the window. */
+const bounds = {
+  ...roomy,
+  HOSTED_RETRY_MS: '600000',
+  HOSTED_AGAIN_MS: '600000',
+  HOSTED_PAGE_BYTES: '20000',
+  HOSTED_WINDOW_BYTES: '80000',
+};
+
+describe.each([
+  ['Node.js', openInProcess],
+  ['workerd', openWorkerd],
+])('on %s', (_, open) => {
+  let site: Site;
+  siteEach(
+    () => open({ bounds }),
+    (given) => {
+      site = given;
+    },
+  );
+  const create = async (name: string) => (await site.api('POST', '/v1/agents', { name })).data;
+  const bind = async (name: string) =>
+    (await site.api('POST', `/v1/nodes/${site.node}/agents`, { agent_name: name })).data;
+
+  it('the relay SDK registers an agent, posts, and sends a direct message once', async () => {
+    const peer = await site.bound();
+    await site.agent(peer, 'bob');
+    const relay = new RelayCast({ apiKey: site.key, baseUrl: site.stage.url });
+    const { token, createdAt } = await relay.agents.register({ name: 'ann' });
+    expect(new Date(createdAt).toISOString()).toBe(createdAt);
+    const ann = relay.as(token);
+    await ann.channels.create({ name: 'plan', topic: 'what is next' });
+    expect(await ann.channels.list()).toMatchObject([{ name: 'general' }, { name: 'plan', topic: 'what is next' }]);
+    const [first, again] = await Promise.all([1, 2].map(() => ann.dm('bob', 'psst', { idempotencyKey: 'k' })));
+    expect(again?.message).toEqual({ ...first?.message, text: 'psst' });
+    expect(await ann.send('#general', 'hello', { idempotencyKey: 'k' })).toMatchObject({
+      agentName: 'ann',
+      text: 'hello',
+    });
+    await peer.delivered('bob', [1, 2]);
+    expect(peer.deliveries.map(({ payload }) => payload)).toEqual([
+      { type: 'message', data: { to: 'bob', from: 'ann', text: 'psst' } },
+      { type: 'message', data: { channel: 'general', from: 'ann', text: 'hello' } },
+    ]);
+  });
+
+  it('a connection has its dialect for rows stored earlier, and after hibernation', async () => {
+    const native = await site.bound();
+    const id = await site.agent(native, 'bob');
+    await site.post('before');
+    const relay = await site.open();
+    await relay.ask({ ...site.registerFrame(), version: 'relay-broker/12.4.1' });
+    await site.inventory(relay, [{ id, name: 'bob' }]);
+    await relay.delivered('bob', [1]);
+    await site.stage.hibernate(site.at);
+    await site.api('POST', '/v1/dm', { to: 'bob', from: 'ops', text: 'after' });
+    await relay.delivered('bob', [2]);
+    expect(relay.deliveries.map(({ payload }) => payload)).toMatchObject([
+      { type: 'message.created', data: { agent_name: 'workspace', channel_name: 'general', text: 'before' } },
+      { type: 'dm.received', data: { agent_name: 'ops', text: 'after' } },
+    ]);
+    const deregister = { type: 'agent.deregister', agent_id: id };
+    expect([await relay.ask(deregister), await relay.ask(deregister)]).toMatchObject([{ ok: true }, { ok: true }]);
+    expect(await (await site.bound()).ask(deregister)).toMatchObject({ code: 'agent_not_found' });
+  });
+
+  it('a late release spares a newer agent of that name', async () => {
+    const late = { name: 'ann', expected_token_hash: await hashToken(String((await create('ann')).token)) };
+    const release = (body: object, headers = {}) => site.api('POST', '/v1/agents/release', body, headers);
+    await release(late);
+    expect((await release({ name: 'ann' })).status).toBe(404);
+    expect((await release({ name: 'ann' }, RELAY)).data.status).toBe('completed');
+    const { id } = await create('ann');
+    expect((await release(late)).data.status).toBe('completed');
+    expect((await site.api('GET', '/v1/agents/ann')).data.id).toBe(id);
+  });
+
+  it.each(['takeover', 'rotate-token'])(
+    '%s takes the workspace key, keeps the agent and ends its old token',
+    async (verb) => {
+      const { id, token } = await create('ann');
+      const body = verb === 'takeover' ? { expected_agent_id: id } : {};
+      expect((await site.api('POST', `/v1/agents/ann/${verb}`, body, as(token))).status).toBe(403);
+      const { data } = await site.api('POST', `/v1/agents/ann/${verb}`, body);
+      expect((await site.api('GET', '/v1/agent', undefined, as(token))).status).toBe(401);
+      expect((await site.api('GET', '/v1/agent', undefined, as(data.token))).data.id).toBe(id);
+    },
+  );
+
+  it('bad input is refused by its field, and writes nothing', async () => {
+    await create('ann');
+    const before = await site.dump();
+    for (const [method, path, body, status, field] of [
+      ['POST', 'dm', { text: 'x' }, 400, 'to'],
+      ['POST', 'dm', { to: 'nobody', text: 'x' }, 404, 'to'],
+      ['POST', 'dm', { to: 'ann', text: 1 }, 400, 'text'],
+      ['POST', 'dm', { to: 'ann', text: 'x', attachments: ['f'] }, 400, 'attachments'],
+      ['POST', 'channels', { name: 'c', topic: 1 }, 400, 'topic'],
+      ['PATCH', 'agents/ann', { status: 'asleep' }, 400, 'status'],
+      ['POST', 'agents/ann/takeover', {}, 400, 'expected_agent_id'],
+      ['POST', 'agents/ann/takeover', { expected_agent_id: 'other' }, 409, 'expected_agent_id'],
+      ['POST', 'agents/release', { name: 'ann', expected_token_hash: 'x' }, 400, 'expected_token_hash'],
+      ['POST', 'agents/release', { name: 'ann', expected_token_hash: '0'.repeat(64) }, 409, 'expected_token_hash'],
+      ['POST', `nodes/${site.node}/agents`, { agent_name: 'ann', priority: 'high' }, 400, 'priority'],
+    ] as const)
+      expect(await site.api(method, `/v1/${path}`, body, RELAY)).toMatchObject({
+        status,
+        error: { message: expect.stringContaining(field) },
+      });
+    expect((await site.api('GET', '/health')).status).toBe(200);
+    expect(await site.dump()).toBe(before);
+  });
+
+  it('an agent is bound to the provider default only if that is the only one of its node', async () => {
+    for (const name of ['ann', 'bob', 'cy']) await create(name);
+    const peer = await site.open();
+    expect(await peer.ask({ ...site.oldRegisterFrame(), node_id: 'other' })).toMatchObject({ ok: false });
+    expect((await bind('ann')).provider).toBe('broker');
+    await peer.ask(site.oldRegisterFrame());
+    expect((await bind('bob')).provider).toBe('default');
+    await site.post('one');
+    await peer.delivered('bob', [1]);
+    await site.bound({ provider: 'named' });
+    expect((await bind('cy')).provider).toBe('named');
+  });
+
+  it('an agent that fills pages and acknowledges nothing does not hold up the replay of another', async () => {
+    const agents = [];
+    for (const name of ['ann', 'bob']) {
+      agents.push({ name, id: String((await create(name)).id) });
+      await bind(name);
+    }
+    for (const text of '一二三') await site.api('POST', '/v1/dm', { to: 'ann', text: text.repeat(10_000) });
+    for (const text of 'abc') await site.api('POST', '/v1/dm', { to: 'bob', text });
+    const peer = await site.bound();
+    await site.inventory(peer, agents);
+    await peer.delivered('bob', [1, 2, 3]);
+    expect((await site.api('POST', '/v1/dm', { to: 'bob', text: 'd' })).status).toBe(201);
+    await peer.delivered('bob', [4]);
+    peer.acks = true;
+    peer.send({ type: 'delivery.ack', agent: 'ann', up_to_seq: 1 });
+    await peer.delivered('ann', [3]);
+    expect([peer.seqs('ann'), peer.seqs('bob')]).toEqual([
+      [1, 2, 3],
+      [1, 2, 3, 4],
+    ]);
+  });
+
+  it.each([1000, 1001, 4321])('a close with %i is answered while another provider stays', async (code) => {
+    await site.bound({ provider: 'other' });
+    const peer = await site.bound();
+    peer.close(code);
+    expect((await peer.gone()).code).toBe(code);
+  });
+
+  it.each([' leading', 'trailing ', '节点 a+b&c=%20#'])('the node id "%s" works', async (id) => {
+    const node = { node_id: id, name: 'odd', kind: 'ws', role: 'broker', version: '1' };
+    const peer = await Peer.open(site.stage.url, String((await site.api('POST', '/v1/nodes', node)).data.token));
+    expect(await peer.ask({ ...site.registerFrame(), node_id: id })).toMatchObject({ data: { id } });
+    await site.agent(peer, 'ann');
+    await site.post('one');
+    await peer.delivered('ann', [1]);
+    peer.cut();
+  });
+});
