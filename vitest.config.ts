@@ -1,11 +1,16 @@
 import { defineConfig } from 'vitest/config';
 
+const exclude = process.platform === 'linux' && process.arch === 'x64' ? [] : ['test/worker/relay/brokers.test.ts'];
+for (const file of exclude)
+  process.stderr.write(`! ${file} is not run: the relay brokers are installed on linux-x64 only\n`);
+
 /** A group of tests by what it needs: nothing, a real nats-server, real processes, a real browser. */
 const project = (name: string, folders: string[], limits: { testTimeout: number; shared?: boolean }) => ({
   resolve: { conditions: ['plane3-source', 'node', 'import', 'module', 'default'] },
   test: {
     name,
     include: folders.map((folder) => `test/${folder}/**/*.test.ts`),
+    exclude,
     testTimeout: limits.testTimeout,
     hookTimeout: limits.testTimeout,
     pool: 'forks' as const,

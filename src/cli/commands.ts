@@ -94,6 +94,11 @@ const providers: readonly CommandEntry[] = [
         load: () => import('./hosted-dev.ts'),
       },
       {
+        name: 'init',
+        summary: 'write a wrangler project that deploys the provider plane to Cloudflare',
+        load: () => import('./hosted-init.ts'),
+      },
+      {
         name: 'workspace',
         summary: 'manage the workspaces of a provider plane',
         commands: [
