@@ -79,7 +79,7 @@ export async function startCluster(): Promise<Cluster> {
   }
   const at = (server: ServerName): MeshSpace => {
     const url = () => brokers.find(server).url;
-    const pid = () => brokers.find(server).child?.pid ?? 0;
+    const pid = () => brokers.find(server).pid;
     return spaceOf({ root, space: SPACE, keys: space, operator, url, pid, connectAs: (as) => dial(url(), as) });
   };
   for (const name of ['delivery', 'observer', 'evictor'] as const) {

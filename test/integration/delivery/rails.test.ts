@@ -1,6 +1,7 @@
 import { NoRespondersError, nuid, RequestError, TimeoutError } from '@nats-io/nats-core';
 import { describe, expect, it } from 'vitest';
 import { railSubject, replyPrefix } from '../../../src/domain/subjects.ts';
+import { connectAsAccount } from '../../support/agents.ts';
 import { deliverySuite } from '../../support/delivery/suite.ts';
 import { until } from '../../support/until.ts';
 
@@ -75,10 +76,11 @@ describe('ctl.delivery', () => {
   });
 
   it('drops a request whose reply subject lies outside its own subtree', async () => {
-    const bob = await suite.agent('bob');
-    const subject = railSubject(suite.mesh.space, 'delivery', bob.principal);
+    // From the agents' account, no reply subject reaches the daemon at all.
+    const inside = await connectAsAccount(suite.mesh);
+    const subject = railSubject(suite.mesh.space, 'delivery', 'local.bob');
     await expect(
-      bob.connection.request(subject, JSON.stringify({ op: 'pendingCount', args: {} }), { timeout: 500 }),
+      inside.request(subject, JSON.stringify({ op: 'pendingCount', args: {} }), { timeout: 500 }),
     ).rejects.toThrow(TimeoutError);
     const { journal } = suite.running;
     await until(

@@ -1,11 +1,13 @@
 /**
  * The life of the daemon's credential on a real broker. Longer than 300 lines: one set-up serves renewal, reload and expiry.
  */
+
 import { encodeUser } from '@nats-io/jwt';
 import { describe, expect, it, vi } from 'vitest';
 import { inboxPrefix, permissionsOf } from '../../../src/domain/permissions.ts';
 import type { ArgsOf } from '../../../src/domain/rail.ts';
 import { type Credential, credsText, fingerprintOf, newPair } from '../../../src/services/credential.ts';
+import { planeOf } from '../../../src/services/local/auth-store.ts';
 import { GatedBroker } from '../../../src/services/nats/gated-broker.ts';
 import { askRail } from '../../../src/services/nats/rail-client.ts';
 import { Agent, texts } from '../../support/delivery/agent.ts';
@@ -63,7 +65,7 @@ async function forged(mesh: Mesh): Promise<Credential> {
   const jwt = await encodeUser(
     'local.delivery',
     good.pair,
-    mesh.keys.account,
+    planeOf(mesh.keys).account,
     { pub: { allow: [...rights.publish], deny: [] }, sub: { allow: [...rights.subscribe], deny: [] } },
     { signer: newPair('account'), exp: Math.floor(Date.now() / 1000) + 3600 },
   );

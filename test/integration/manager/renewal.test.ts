@@ -1,4 +1,5 @@
 /** Renewal of standing credentials against a real daemon and a real broker, over files and over an injected store. */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,7 +8,7 @@ import type { RenewalPorts } from '../../../src/manager/bind-renewal.ts';
 import { proveStore, renewCredentials, standingCredentials } from '../../../src/manager/embed.ts';
 import { type ManagerOptions, openManager } from '../../../src/manager/process.ts';
 import { type Credential, credsText, fingerprintOf, newPair, readCreds } from '../../../src/services/credential.ts';
-import { operatorKeys, spaceKeys } from '../../../src/services/local/auth-store.ts';
+import { operatorKeys, planeOf, spaceKeys } from '../../../src/services/local/auth-store.ts';
 import { fsStore } from '../../../src/services/local/fs-store.ts';
 import { credsPath, keepCreds, mint } from '../../../src/services/local/mint.ts';
 import type { WritableStore } from '../../../src/services/ports.ts';
@@ -54,7 +55,7 @@ const makeDue = async (store: WritableStore): Promise<void> => {
 
 /** The daemon's credential, signed by a key that the broker does not know; `sign` puts it into the store. */
 async function strangelySigned(store: WritableStore) {
-  const strange = { ...keys(), space: { ...mesh.keys, signing: newPair('account') } };
+  const strange = { ...keys(), space: { ...mesh.keys, plane: { ...planeOf(mesh.keys), signing: newPair('account') } } };
   const profile = { profile: 'delivery', space: mesh.space } as const;
   const { pair } = await deliveryIn(store);
   const credential = await mint(strange, { profile, name: 'local.delivery', pair });
