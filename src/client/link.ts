@@ -3,11 +3,10 @@
  * All requests of the agent go through it; while it is down, they fail at once.
  */
 import type { NatsConnection } from '@nats-io/nats-core';
-import { connect } from '@nats-io/transport-node';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { inboxPrefix } from '../domain/permissions.ts';
 import type { Credential } from '../services/credential.ts';
-import { lastingOptions } from '../services/nats/connect.ts';
+import { connectLasting } from '../services/nats/connect.ts';
 import { whyOf } from '../services/nats/driver-errors.ts';
 import { GatedBroker } from '../services/nats/gated-broker.ts';
 
@@ -53,8 +52,7 @@ export class Link {
   /** @throws Plane3Error `broker.unreachable` with the URL and the reason. */
   static async open(options: LinkOptions): Promise<Link> {
     try {
-      const connection = await connect({
-        ...lastingOptions(options),
+      const connection = await connectLasting(options, {
         pingInterval: PING_INTERVAL_MS,
       });
       return new Link(connection, options);

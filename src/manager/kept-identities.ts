@@ -4,7 +4,6 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { NatsConnection } from '@nats-io/nats-core';
-import { connect } from '@nats-io/transport-node';
 import { ledgerSchema } from '../domain/auth-rows.ts';
 import type { ManagerNumbers } from '../domain/manager-numbers.ts';
 import type { Credential } from '../services/credential.ts';
@@ -16,7 +15,7 @@ import {
   type ManagerIdentity,
 } from '../services/local/manager-identity.ts';
 import { mint } from '../services/local/mint.ts';
-import { authenticatorOf, lastingOptions } from '../services/nats/connect.ts';
+import { authenticatorOf, connectLasting } from '../services/nats/connect.ts';
 import type { Clock } from '../services/ports.ts';
 import { isTrouble } from './auth-rows.ts';
 import { activeRow, type Family, rowKeyOf } from './bind-family.ts';
@@ -98,12 +97,14 @@ export class KeptIdentities {
   async #openOne(name: KeptIdentity): Promise<void> {
     const { station, numbers } = this.#of;
     const presents = { credential: await this.#issue(name) };
-    const connection = await connect({
-      ...lastingOptions({ ...station.dial, name: `manager-${name}`, credential: presents.credential }),
-      authenticator: authenticatorOf(() => presents.credential),
-      pingInterval: numbers.pingIntervalMs,
-      maxPingOut: numbers.maxPingOut,
-    });
+    const connection = await connectLasting(
+      { ...station.dial, name: `manager-${name}`, credential: presents.credential },
+      {
+        authenticator: authenticatorOf(() => presents.credential),
+        pingInterval: numbers.pingIntervalMs,
+        maxPingOut: numbers.maxPingOut,
+      },
+    );
     this.#open.set(name, { presents, connection, losses: new Losses(connection) });
   }
 }

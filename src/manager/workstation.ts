@@ -3,7 +3,6 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { NatsConnection } from '@nats-io/nats-core';
-import { connect } from '@nats-io/transport-node';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { type ManagerNumbers, managerNumbers } from '../domain/manager-numbers.ts';
 import type { Credential } from '../services/credential.ts';
@@ -11,7 +10,7 @@ import { type MeshKeys, meshKeys } from '../services/local/auth-store.ts';
 import { systemClock } from '../services/local/clock.ts';
 import { fsStore } from '../services/local/fs-store.ts';
 import { mint } from '../services/local/mint.ts';
-import { authenticatorOf, type Dial, lastingOptions } from '../services/nats/connect.ts';
+import { authenticatorOf, connectLasting, type Dial } from '../services/nats/connect.ts';
 import { parseDriverError, whyOf } from '../services/nats/driver-errors.ts';
 import type { Clock, WritableStore } from '../services/ports.ts';
 import { type EmbeddedPorts, managerPorts } from './ports.ts';
@@ -67,14 +66,16 @@ export async function openWorkstation(of: WorkstationOptions): Promise<Workstati
     timeoutMs: numbers.effectTimeoutMs,
     ...(tls === undefined ? {} : { tls }),
   };
-  const connection = await connect({
-    ...lastingOptions({ ...dial, name: 'manager', credential }),
-    authenticator: authenticatorOf(() => credential),
-    reconnectJitter: 100,
-    reconnectJitterTLS: 100,
-    pingInterval: numbers.pingIntervalMs,
-    maxPingOut: numbers.maxPingOut,
-  }).catch((error: unknown) => {
+  const connection = await connectLasting(
+    { ...dial, name: 'manager', credential },
+    {
+      authenticator: authenticatorOf(() => credential),
+      reconnectJitter: 100,
+      reconnectJitterTLS: 100,
+      pingInterval: numbers.pingIntervalMs,
+      maxPingOut: numbers.maxPingOut,
+    },
+  ).catch((error: unknown) => {
     const { kind } = parseDriverError(error);
     if (kind !== 'unauthorized' && kind !== 'expired') throw error;
     throw new Plane3Error('manager.unauthorized', { url, root, space, reason: whyOf(error) }, { cause: error });

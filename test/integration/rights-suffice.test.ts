@@ -133,7 +133,8 @@ describe('the agent credential', () => {
   it('reads the class of a channel and the lease row, and tells its presence', async () => {
     const agent = await mesh.connect(alice.credential);
     const of = (name: string, key: string) => ({ connection: agent, bucket: name, key });
-    expect(await readRow(of(bucket.channels, '=defaults'))).toEqual({ kind: 'absent', revision: 0 });
+    const defaults = `$JS.API.DIRECT.GET.KV_${bucket.channels}.$KV.${bucket.channels}.=defaults`;
+    expect((await agent.request(defaults, '', { timeout: 10_000 })).headers?.code).toBe(404);
     expect((await readRow(of(bucket.delivery, 'lease.0'))).kind).toBe('absent');
     const presence = { ...of(bucket.presence, alice.principal), value: { status: 'here' } };
     expect((await writeRow(presence)).kind).toBe('stored');

@@ -6,6 +6,8 @@ import { createInbox, type Msg, nuid } from '@nats-io/nats-core';
 import { z } from 'zod';
 import { bucketStream, keySubject } from '../../domain/subjects.ts';
 import type { Stoppable } from '../ports.ts';
+import { ackSubjectV1 } from './acks.ts';
+import { takeDenial, watchDenials } from './denials.ts';
 import { type GatedBroker, silence } from './gated-broker.ts';
 import { listen } from './listening.ts';
 
@@ -18,14 +20,14 @@ export interface SeenRow {
 
 export interface WatchListener {
   row(seen: SeenRow): void;
-  /** Every key that existed when the consumer was created has been reported. */
-  complete(): void;
+  /** The consumer exists. */
+  bound(): void;
   lost(why: string): void;
 }
 
 const HEARTBEAT_MS = 5_000;
 const MISSED = 3;
-const createdSchema = z.looseObject({ num_pending: z.number() });
+const createdSchema = z.looseObject({});
 
 /** @param of `filter`: a key, which may have wildcards. `from: 'new'`: report only what is written from now on. */
 export function watchBucket(
@@ -38,12 +40,10 @@ export function watchBucket(
   const head = keySubject(of.bucket, '');
   const inbox = createInbox(broker.inboxPrefix);
   let expected = 1;
-  let initial: number | undefined;
-  let told = 0;
-  let completed = false;
   let ended = false;
   let alarm = setTimeout(silent, HEARTBEAT_MS * MISSED);
 
+  watchDenials(broker.connection);
   const listening = listen(broker, { to: [{ subject: inbox, message: hear }], lost: lose });
 
   function hear(message: Msg): void {
@@ -53,6 +53,13 @@ export function watchBucket(
     const code = message.headers?.code ?? 0;
     if (code === 100) {
       if (message.reply !== undefined && message.reply !== '') message.respond();
+      // A heartbeat names the flow-control request whose answer the broker still waits for.
+      const stalled = message.headers?.get('Nats-Consumer-Stalled') ?? '';
+      if (stalled.startsWith('$JS.FC.')) {
+        if (takeDenial(broker.connection, new Set([stalled])) !== undefined)
+          return lose(`publish on ${stalled} was denied`);
+        broker.publish(stalled);
+      }
       // Only a heartbeat has the last consumer sequence; a flow-control request, sent when much is delivered, does not.
       const last = message.headers?.get('Nats-Last-Consumer') ?? '';
       return last === '' || Number(last) === expected - 1 ? undefined : lose('messages were missed');
@@ -64,18 +71,6 @@ export function watchBucket(
     expected++;
     const header = (name: string) => message.headers?.get(name) ?? '';
     listener.row({ key: message.subject.slice(head.length), revision: place.streamSeq, data: message.data, header });
-    told++;
-    complete(place.pending);
-  }
-  /**
-   * The initial values are complete once as many rows arrived as the consumer had pending at its creation, or once the
-   * broker has no more waiting.
-   */
-  function complete(pending: number | undefined): void {
-    const all = pending === 0 || (initial !== undefined && told >= initial);
-    if (completed || ended || !all) return;
-    completed = true;
-    listener.complete();
   }
   function silent(): void {
     lose('no heartbeat');
@@ -109,8 +104,7 @@ export function watchBucket(
     (created) => {
       // With `*` for the random name, a denied subject is the missing permission, and the reason is the same each time.
       if (created.kind !== 'reply') return lose(silence(created).why.replace(name, '*'));
-      initial = created.value.num_pending;
-      complete(undefined);
+      if (!ended) listener.bound();
     },
     (error: Error) => lose(error.message),
   );
@@ -124,17 +118,10 @@ export function watchBucket(
   };
 }
 
-/**
- * Reads the stream sequence, the consumer sequence and the number of pending messages from a delivery's reply subject.
- */
-function placeOf(reply: string): { streamSeq: number; consumerSeq: number; pending: number } | undefined {
-  const tokens = reply.split('.');
-  if (tokens[0] !== '$JS' || tokens[1] !== 'ACK') return undefined;
-  // The subject has nine tokens, or at least eleven when it names a domain and an account.
-  const at = tokens.length >= 11 ? 7 : 5;
-  const streamSeq = Number(tokens[at]);
-  const consumerSeq = Number(tokens[at + 1]);
-  const pending = Number(tokens[at + 3]);
-  const numbers = [streamSeq, consumerSeq, pending];
-  return numbers.every(Number.isSafeInteger) ? { streamSeq, consumerSeq, pending } : undefined;
+/** Reads the stream sequence and the consumer sequence from a delivery's reply subject. */
+function placeOf(reply: string): { streamSeq: number; consumerSeq: number } | undefined {
+  if (!reply.startsWith('$JS.ACK.')) return undefined;
+  const tokens = ackSubjectV1(reply).split('.');
+  const place = { streamSeq: Number(tokens[5]), consumerSeq: Number(tokens[6]) };
+  return Object.values(place).every(Number.isSafeInteger) ? place : undefined;
 }

@@ -3,6 +3,7 @@ import type { Authenticator, NatsConnection } from '@nats-io/nats-core';
 import { connect, type NodeConnectionOptions } from '@nats-io/transport-node';
 import { inboxPrefix } from '../../domain/permissions.ts';
 import type { Credential } from '../credential.ts';
+import { parseDriverError } from './driver-errors.ts';
 
 export interface Dial {
   readonly url: string;
@@ -39,13 +40,44 @@ export function connectOptions({ url, name, credential, tls, timeoutMs = 5_000 }
   };
 }
 
-/** Options for a connection that reconnects until it is closed. */
-export const lastingOptions = (dial: Dial): NodeConnectionOptions => ({
-  ...connectOptions(dial),
-  reconnect: true,
-  maxReconnectAttempts: -1,
-  reconnectTimeWait: 250,
-});
+/** Refusals in a row that end a connection. The first may be of a credential that has been renewed since. */
+const REFUSALS = 2;
+
+/**
+ * Opens a connection that reconnects until it is closed, or until the broker refuses its credential twice in a row. The
+ * client's own rule would also count authentication timeouts, and refusals that lie days apart.
+ */
+export async function connectLasting(
+  dial: Dial,
+  more: NodeConnectionOptions & { authenticator?: Authenticator } = {},
+): Promise<NatsConnection> {
+  const { credential } = dial;
+  const authenticate = more.authenticator ?? (credential && authenticatorOf(() => credential));
+  let refusals: Error[] = [];
+  const connection = await connect({
+    ...connectOptions(dial),
+    reconnect: true,
+    maxReconnectAttempts: -1,
+    reconnectTimeWait: 250,
+    ...more,
+    ignoreAuthErrorAbort: true,
+    authenticator: (nonce) => {
+      // The client closes the connection with the error that an authenticator throws.
+      if (refusals.length >= REFUSALS) throw refusals.at(-1);
+      return authenticate?.(nonce);
+    },
+  });
+  void (async () => {
+    for await (const status of connection.status()) {
+      if (status.type === 'reconnect') refusals = [];
+      if (status.type !== 'error') continue;
+      const { kind } = parseDriverError(status.error);
+      if (kind === 'unauthorized' || kind === 'expired') refusals.push(status.error);
+      else refusals = [];
+    }
+  })();
+  return connection;
+}
 
 /** Opens a connection for a single task. It does not reconnect. */
 export const connectOnce = (dial: Dial): Promise<NatsConnection> =>

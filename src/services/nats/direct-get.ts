@@ -8,6 +8,8 @@ import type { GatedBroker } from './gated-broker.ts';
 import { listen } from './listening.ts';
 
 const NOT_FOUND = 404;
+const TOO_MANY = 413;
+const STORE_ERROR = 500;
 const END_OF_BATCH = 204;
 
 export type Single = { kind: 'found'; message: StoredMessage } | { kind: 'absent' } | Refused | Denied | Silent;
@@ -20,11 +22,26 @@ export interface Page {
 /**
  * `upTo`: the last stream sequence of the replica that answered. It is 0 where the replica does not say: only a
  * `multi_last` request that found something has it.
+ *
+ * `end`: only if it is `counted` does `pending` say how many more there are. `unread`: the next message is missing or
+ * cannot be read. `too-many`: a `multi_last` request matches more subjects than the broker allows.
  */
-export type Collected = (Page & { readonly upTo: number }) | Silent;
+type Collected = (Page & { readonly upTo: number; readonly end: 'counted' | 'unread' | 'too-many' }) | Silent;
 
-/** Collects the replies to a batched direct get. The last one has a status and no message. */
-export function collect(broker: GatedBroker, subject: string, query: object): Promise<Collected> {
+/** The broker ends its answer with the message that reaches `max_bytes`. */
+type BatchQuery = { readonly max_bytes: number; readonly batch?: number } & Readonly<Record<string, unknown>>;
+
+/** Collects the replies to a batched direct get, which is sent once the connection has room for them. */
+export function collect(broker: GatedBroker, stream: string, query: BatchQuery): Promise<Collected> {
+  const { max_bytes, batch = Number.POSITIVE_INFINITY } = query;
+  return broker.inTurn(
+    async () => broker.shut() ?? replies(broker, `$JS.API.DIRECT.GET.${stream}`, query),
+    Math.min(max_bytes + broker.maxPayload, batch * broker.maxPayload),
+  );
+}
+
+/** The last reply has a status and no message. */
+function replies(broker: GatedBroker, subject: string, query: BatchQuery): Promise<Collected> {
   const { connection, timeoutMs, inboxPrefix } = broker;
   const inbox = createInbox(inboxPrefix);
   watchDenials(connection);
@@ -46,11 +63,19 @@ export function collect(broker: GatedBroker, subject: string, query: object): Pr
         messages.push(stored(message));
         clearTimeout(timer);
         timer = setTimeout(late, timeoutMs);
-      } else if (code === NOT_FOUND) {
-        finish({ kind: 'read', messages, pending: 0, upTo: 0 });
+      } else if (code === NOT_FOUND || code === TOO_MANY || code === STORE_ERROR) {
+        const end =
+          code === TOO_MANY ? 'too-many' : message.headers?.description === 'No Results' ? 'counted' : 'unread';
+        finish({ kind: 'read', messages, pending: 0, upTo: 0, end });
       } else if (code === END_OF_BATCH) {
         const count = (name: string) => Number(message.headers?.get(name) ?? 0);
-        finish({ kind: 'read', messages, pending: count('Nats-Num-Pending'), upTo: count('Nats-UpTo-Sequence') });
+        finish({
+          kind: 'read',
+          messages,
+          pending: count('Nats-Num-Pending'),
+          upTo: count('Nats-UpTo-Sequence'),
+          end: 'counted',
+        });
       } else {
         finish({ kind: 'silent', why: `status ${code} ${message.headers?.description ?? ''}` });
       }
@@ -67,7 +92,7 @@ export function collect(broker: GatedBroker, subject: string, query: object): Pr
   });
 }
 
-/** Reads the reply to a direct get of one message. */
+/** Reads the reply to a direct get of one message. `absent` is also the answer for a damaged one. */
 export function single(reply: { kind: 'reply'; message: Msg } | Refused | Denied | Silent): Single {
   if (reply.kind !== 'reply') return reply;
   const code = reply.message.headers?.code ?? 0;

@@ -88,7 +88,10 @@ export function parseDriverError(error: unknown): DriverFailure {
   if (error instanceof JetStreamError) return { kind: 'refused', code: statusOf(error), message: error.message };
   if (error instanceof TimeoutError) return { kind: 'timeout' };
   if (error instanceof UserAuthenticationExpiredError) return { kind: 'expired' };
-  if (error instanceof AuthorizationError) return { kind: 'unauthorized' };
+  if (error instanceof AuthorizationError) {
+    // After an authentication timeout, the broker has not even seen the credential.
+    return { kind: /authentication timeout/i.test(error.message) ? 'timeout' : 'unauthorized' };
+  }
   if (
     error instanceof ClosedConnectionError ||
     error instanceof DrainingConnectionError ||

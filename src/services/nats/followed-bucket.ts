@@ -7,7 +7,9 @@ import { bucketStream, keySubject } from '../../domain/subjects.ts';
 import type { Silent } from '../ports.ts';
 import { type SeenRow, watchBucket } from './bucket-watch.ts';
 import { type GatedBroker, silence } from './gated-broker.ts';
+import { isDamaged } from './last-messages.ts';
 import { readByLeader } from './leader-reads.ts';
+import { StreamStore } from './stream-store.ts';
 
 export interface FollowedBucket {
   /**
@@ -27,10 +29,12 @@ export function followBucket(
   let told = 0;
   let waiting: { readonly revision: number; pass(): void }[] = [];
   let alarm: NodeJS.Timeout | undefined;
-  let completed = () => {};
-  const complete = new Promise<void>((resolve) => {
-    completed = resolve;
+  let bind = () => {};
+  const bound = new Promise<void>((resolve) => {
+    bind = resolve;
   });
+  /** The keys that were reported, until they have been compared with those of the bucket. */
+  let reported: Set<string> | undefined = new Set();
   let over: Silent | undefined;
   /** Ends the calls of `caughtUp` that have no answer yet. */
   const asking = new Set<(answer: Silent) => void>();
@@ -41,12 +45,13 @@ export function followBucket(
     {
       row: (seen) => {
         listener.row(seen);
+        reported?.add(seen.key);
         told = Math.max(told, seen.revision);
         for (const { revision, pass } of waiting) if (revision <= told) pass();
         waiting = waiting.filter(({ revision }) => revision > told);
         wake();
       },
-      complete: completed,
+      bound: bind,
       lost,
     },
   );
@@ -80,6 +85,31 @@ export function followBucket(
         wake();
       });
     }
+    return reported === undefined ? { kind: 'told' } : reportSkipped(reported);
+  }
+
+  /** A consumer silently skips a row that the broker cannot read. It is reported without data, and so as unreadable. */
+  async function reportSkipped(keys: ReadonlySet<string>): Promise<{ kind: 'told' } | Silent> {
+    const store = new StreamStore(broker, stream);
+    const count = keys.size;
+    const info = await store.info();
+    if (info.kind !== 'reply') return silence(info);
+    if (info.value.state.messages > count) {
+      const head = keySubject(bucket, '');
+      const listed = await store.subjects(`${head}>`);
+      if (listed.kind !== 'read') return silence(listed);
+      const skipped = [...listed.subjects.keys()]
+        .map((subject) => subject.slice(head.length))
+        .filter((key) => !keys.has(key));
+      const reads = await Promise.all(skipped.map(async (key) => ({ key, read: await store.last(head + key) })));
+      for (const { key, read } of reads) {
+        if (over !== undefined || keys.has(key) || read.kind === 'absent') continue;
+        if (read.kind === 'found') listener.row({ ...read.message, key, revision: read.message.seq });
+        else if (isDamaged(read)) listener.row({ key, revision: 0, data: new Uint8Array(), header: () => '' });
+        else return silence(read);
+      }
+    }
+    reported = undefined;
     return { kind: 'told' };
   }
 
@@ -89,7 +119,7 @@ export function followBucket(
       new Promise((answer, fail) => {
         if (over !== undefined) return answer(over);
         asking.add(answer);
-        void complete
+        void bound
           .then(reached)
           .then(answer, fail)
           .finally(() => asking.delete(answer));

@@ -21,12 +21,14 @@ import { isLeaderless } from './leaderless.ts';
 
 const errorSchema = z.looseObject({ error: z.looseObject({ err_code: z.number(), description: z.string() }) });
 
+/** Bytes of answers that may be on their way. The broker cuts a connection on which 64 MiB are pending. */
+const IN_FLIGHT_BYTES = 32 * 1024 * 1024;
 /** Requests in flight at a time. More would only wait in the broker until they time out. */
 const AT_ONCE = 32;
 
 export class GatedBroker {
-  #running = 0;
-  readonly #turns: (() => void)[] = [];
+  #freeBytes = IN_FLIGHT_BYTES;
+  readonly #turns: { readonly bytes: number; start(): void }[] = [];
 
   readonly connection: NatsConnection;
   readonly timeoutMs: number;
@@ -86,16 +88,23 @@ export class GatedBroker {
     return why.kind === 'refused' ? { kind: 'silent', why: why.code } : why;
   }
 
-  /** Runs `work` once fewer than `AT_ONCE` others are running. Its time limit starts only then. */
-  async inTurn<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#running >= AT_ONCE) await new Promise<void>((turn) => this.#turns.push(turn));
-    else this.#running++;
+  /**
+   * Runs `work`, in the order of the calls, once there is room for its answer. Its time limit starts only then.
+   * @param answerBytes How large the answer can be.
+   */
+  async inTurn<T>(work: () => Promise<T>, answerBytes = this.maxPayload): Promise<T> {
+    const bytes = Math.min(IN_FLIGHT_BYTES, Math.max(answerBytes, IN_FLIGHT_BYTES / AT_ONCE));
+    if (this.#turns.length === 0 && bytes <= this.#freeBytes) this.#freeBytes -= bytes;
+    else await new Promise<void>((start) => this.#turns.push({ bytes, start }));
     try {
       return await work();
     } finally {
-      const next = this.#turns.shift();
-      if (next === undefined) this.#running--;
-      else next();
+      this.#freeBytes += bytes;
+      for (let next = this.#turns[0]; next !== undefined && next.bytes <= this.#freeBytes; next = this.#turns[0]) {
+        this.#turns.shift();
+        this.#freeBytes -= next.bytes;
+        next.start();
+      }
     }
   }
 

@@ -14,6 +14,7 @@ import type { Rows, Silent } from '../ports.ts';
 import { GatedBroker, silence } from './gated-broker.ts';
 import { readByLeader } from './leader-reads.ts';
 import { natsRows } from './stored-rows.ts';
+import { StreamStore } from './stream-store.ts';
 
 export interface HostedEntriesSetting {
   readonly space: string;
@@ -93,14 +94,20 @@ export class HostedEntries {
     if ('kind' in open) return open;
     const { broker } = open;
     const { inbox } = streams(this.#setting.space);
+    const store = new StreamStore(broker, inbox);
+    const hosted = `cotal.${this.#setting.space}.dinbox.*.*.*.hosted.>`;
     const gone: number[] = [];
     for (const seq of entrySeqs) {
       const read = await broker.inTurn(() => broker.request(`$JS.API.DIRECT.GET.${inbox}`, { seq }));
       if (read.kind !== 'reply') return silence(read);
       if (read.message.headers?.code !== NOT_FOUND) continue;
       const known = await readByLeader(broker, inbox, { seq });
-      if (known.kind === 'absent') gone.push(seq);
-      else if (known.kind !== 'found') return silence(known);
+      if (known.kind === 'found') continue;
+      if (known.kind !== 'absent') return silence(known);
+      // Neither finds an entry that cannot be read.
+      const holds = await store.holds([hosted], { from: seq, upTo: seq });
+      if (holds === false) gone.push(seq);
+      else if (holds !== true) return holds;
     }
     return { kind: 'read', entrySeqs: gone } as const;
   }

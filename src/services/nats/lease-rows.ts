@@ -71,7 +71,7 @@ export function natsLeaseRows(of: {
             if (isMarker(header)) listener.gone({ revision });
             else listener.row({ row: shaped(leaseRowSchema, readJson(data)), revision });
           },
-          complete: () => listener.bound(),
+          bound: () => listener.bound(),
           lost: (why) => listener.lost(why),
         },
       );

@@ -5,6 +5,7 @@ import { z } from 'zod';
 import type { StoredMessage } from '../../domain/held.ts';
 import { chatOfChannel, FANOUT_CONSUMER, streams } from '../../domain/subjects.ts';
 import type { DeliveredPost, Place, Posts, Silent, StoredPost } from '../ports.ts';
+import { ackDenial } from './acks.ts';
 import { CONSUMER_NOT_FOUND } from './driver-errors.ts';
 import { type GatedBroker, silence } from './gated-broker.ts';
 import { type Pull, startPull } from './pull.ts';
@@ -44,6 +45,8 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
     async open({ floor }) {
       const info = await broker.api(`CONSUMER.INFO.${consumer}`, {}, consumerSchema);
       if (info.kind === 'reply') {
+        const denied = await ackDenial(broker, stream, FANOUT_CONSUMER);
+        if (denied !== undefined) return silence(denied);
         // INFO does not need the permission to pull. Without it, no post would ever arrive.
         const answered = await broker.request(`$JS.API.CONSUMER.MSG.NEXT.${consumer}`, INVALID_PULL);
         return answered.kind === 'reply' ? { kind: 'opened', ...placeIn(info.value), made: false } : silence(answered);

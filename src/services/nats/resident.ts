@@ -5,11 +5,10 @@
  * good.
  */
 import { type Authenticator, type NatsConnection, UserAuthenticationExpiredError } from '@nats-io/nats-core';
-import { connect } from '@nats-io/transport-node';
 import { inboxPrefix } from '../../domain/permissions.ts';
 import type { Credential } from '../credential.ts';
 import type { Clock } from '../ports.ts';
-import { authenticatorOf, type Dial, lastingOptions } from './connect.ts';
+import { authenticatorOf, connectLasting, type Dial } from './connect.ts';
 
 export type ResidentNews =
   | { type: 'broker.disconnected'; connection: number; at: number }
@@ -59,8 +58,7 @@ export class Resident {
   static async open(dial: Dial, setting: ResidentSetting, number: number): Promise<Resident> {
     const resident = new Resident(dial, setting, number);
     const { credential } = dial;
-    resident.#connection = await connect({
-      ...lastingOptions(dial),
+    resident.#connection = await connectLasting(dial, {
       ...(credential === undefined ? {} : { authenticator: resident.#authenticator(credential) }),
       reconnectJitter: 100,
       reconnectJitterTLS: 100,

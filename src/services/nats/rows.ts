@@ -1,14 +1,14 @@
 /**
- * Reads, writes and lists rows of a bucket with plain requests. Reading or writing a row needs no permission beyond
- * that row: neither a consumer nor stream info is used.
+ * Reads, writes and lists rows of a bucket with plain requests. No consumer is used.
  */
 import type { NatsConnection } from '@nats-io/nats-core';
 import { z } from 'zod';
 import { readJson } from '../../domain/message.ts';
 import { isMarker } from '../../domain/rows.ts';
-import { bucketStream, keySubject } from '../../domain/subjects.ts';
+import { bucketStream, keySubject, LEASE_KEY } from '../../domain/subjects.ts';
 import { type NotStored, publishOne } from './batch.ts';
 import { type DriverFailure, MESSAGE_NOT_FOUND, parseDriverError } from './driver-errors.ts';
+import { damaged, READ_ATTEMPTS } from './last-messages.ts';
 import { isLeaderless } from './leaderless.ts';
 import { headersIn } from './stored-headers.ts';
 
@@ -31,8 +31,30 @@ const NOT_FOUND_STATUS = 404;
 /** Nanoseconds in a millisecond. */
 const NANOSECONDS = 1_000_000;
 
-/** Reads a row by direct get. */
-export async function readRow({ connection, bucket, key, timeoutMs = TIMEOUT_MS }: RowAddress): Promise<RowRead> {
+/**
+ * Reads a row by direct get. The absence of a lease is not proven: its readers may not list the bucket, and its holder
+ * rewrites it every few seconds.
+ */
+export const readRow = (address: RowAddress): Promise<RowRead> =>
+  address.key === LEASE_KEY ? getDirect(address) : readProven(address, getDirect);
+
+/** Reads a row from the stream's leader, for a bucket that does not allow direct gets (the auth bucket). */
+export const readGuardedRow = (address: RowAddress): Promise<RowRead> => readProven(address, getFromLeader);
+
+/** The broker also finds no row if it cannot read it. A row is absent only if the bucket does not list its key. */
+async function readProven(address: RowAddress, get: (address: RowAddress) => Promise<RowRead>): Promise<RowRead> {
+  for (let attempt = 0; attempt < READ_ATTEMPTS; attempt++) {
+    const read = await get(address);
+    if (read.kind !== 'absent' || read.revision > 0) return read;
+    const listed = await listKeys({ ...address, filter: address.key });
+    if (listed.kind === 'failed') return listed;
+    if (listed.keys.length === 0) return read;
+  }
+  const { message } = damaged(address.bucket, address.key);
+  return { kind: 'failed', failure: { kind: 'refused', code: MESSAGE_NOT_FOUND, message } };
+}
+
+async function getDirect({ connection, bucket, key, timeoutMs = TIMEOUT_MS }: RowAddress): Promise<RowRead> {
   const subject = `$JS.API.DIRECT.GET.${bucketStream(bucket)}.${keySubject(bucket, key)}`;
   try {
     const reply = await connection.request(subject, undefined, { timeout: timeoutMs });
@@ -53,8 +75,7 @@ const storedSchema = z.union([
   z.object({ message: z.object({ seq: z.number(), data: z.base64().optional(), hdrs: z.base64().optional() }) }),
 ]);
 
-/** Reads a row from the stream's leader, for a bucket that does not allow direct gets (the auth bucket). */
-export async function readGuardedRow(address: RowAddress): Promise<RowRead> {
+async function getFromLeader(address: RowAddress): Promise<RowRead> {
   const { connection, bucket, key, timeoutMs = TIMEOUT_MS } = address;
   const query = JSON.stringify({ last_by_subj: keySubject(bucket, key) });
   try {

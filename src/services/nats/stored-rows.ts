@@ -17,6 +17,7 @@ import {
 import { bucketStream, buckets, keySubject, memberRowKey } from '../../domain/subjects.ts';
 import type { Denied, Refused, Rows, Silent } from '../ports.ts';
 import { type GatedBroker, silence } from './gated-broker.ts';
+import { isDamaged } from './last-messages.ts';
 import { Press } from './press.ts';
 import { StreamStore } from './stream-store.ts';
 
@@ -37,6 +38,8 @@ export function natsRows({ broker, space }: { broker: GatedBroker; space: string
     const found = await from.last(subject);
     if (found.kind === 'found')
       return { kind: 'row', marker: isMarker(found.message.header), message: found.message } as const;
+    // Marks and the floor only save work: without them, posts are handed off again. Waiting for them would stop delivery.
+    if (from === lanes && isDamaged(found)) return { kind: 'absent' } as const;
     return found.kind === 'absent' ? found : silence(found);
   };
   const aclOf = async (member: Member): Promise<{ kind: 'read'; acl: AclState; revision: number } | Silent> => {

@@ -5,14 +5,13 @@
 import { z } from 'zod';
 import type { StoredMessage } from '../../domain/held.ts';
 import type { Denied, Refused, Silent } from '../ports.ts';
-import { type Collected, collect, type Page, type Single, single } from './direct-get.ts';
+import { collect, type Page, type Single, single } from './direct-get.ts';
 import { type GatedBroker, silence } from './gated-broker.ts';
+import { damaged, LASTS, READ_ATTEMPTS, readLasts } from './last-messages.ts';
 import { readByLeader } from './leader-reads.ts';
 
 /** Largest page in bytes. It limits what one lane holds in memory. */
 const PAGE_BYTES = 4 * 1024 * 1024;
-/** Subjects in one request for last messages. The broker allows 1024. */
-const LASTS = 512;
 /**
  * Average distance between wanted sequences above which each message is requested singly. A page would have to search
  * through everything in between.
@@ -22,8 +21,13 @@ const SPARSE = 100;
 const AT_ONCE = 8;
 /** Deletes in flight at a time. */
 const PIPELINE = 128;
-/** Error codes for a sequence that has no message (any more): 10037 no message, 10043 deleted or never used. */
-const GONE: readonly string[] = ['10037', '10043', '10057', '10151'];
+
+/**
+ * Whether a refused delete proves that the sequence has no message. 10057 wraps every error of the store, a full disk
+ * too, so only its text can tell.
+ */
+const provesAbsence = ({ code, message }: Refused): boolean =>
+  code === '10043' || (code === '10057' && ['no message found', 'stream store EOF'].includes(message));
 
 const infoSchema = z.object({
   total: z.number().optional(),
@@ -35,7 +39,7 @@ const infoSchema = z.object({
   }),
   config: z.looseObject({ max_msgs_per_subject: z.number(), num_replicas: z.int().default(1) }),
 });
-const doneSchema = z.looseObject({ success: z.boolean(), purged: z.number().optional() });
+const doneSchema = z.looseObject({ success: z.literal(true), purged: z.number().optional() });
 
 interface Waiting {
   settle(outcome: Single): void;
@@ -87,8 +91,7 @@ export class StreamStore {
    * confirmed by the leader.
    */
   async page(of: { filter: string; after: number; limit: number }): Promise<Page | Silent> {
-    const query = { seq: of.after + 1, next_by_subj: of.filter, batch: of.limit, max_bytes: PAGE_BYTES };
-    const page = await this.#get(query);
+    const page = await this.#pageOfReplica(of);
     if (page.kind === 'silent' || page.pending > 0) return page;
     const replicated = await this.#replicated();
     if (replicated !== true) return replicated === false ? page : replicated;
@@ -98,6 +101,43 @@ export class StreamStore {
     if (next.kind !== 'found') return silence(next);
     const isFull = page.messages.length >= of.limit;
     return { ...page, messages: isFull ? page.messages : [...page.messages, next.message], pending: 1 };
+  }
+
+  async #pageOfReplica({
+    filter,
+    after,
+    limit,
+  }: {
+    filter: string;
+    after: number;
+    limit: number;
+  }): Promise<Page | Silent> {
+    const query = { seq: after + 1, next_by_subj: filter, batch: limit, max_bytes: PAGE_BYTES };
+    for (let attempt = 0; attempt < READ_ATTEMPTS; attempt++) {
+      const page = await collect(this.#broker, this.stream, query);
+      if (page.kind === 'silent' || page.end === 'counted') return page;
+      const holds = await this.holds([filter], { from: after + 1 });
+      if (holds !== true) return holds === false ? page : holds;
+    }
+    return silence(damaged(this.stream, filter));
+  }
+
+  /** Whether a replica may have a message on these filters in a range of sequences, readable or not. False is proven. */
+  async holds(filters: readonly string[], range: { from: number; upTo?: number }): Promise<boolean | Silent> {
+    for (let at = 0; at < filters.length; at += LASTS) {
+      const part = filters.slice(at, at + LASTS);
+      const query = { multi_last: part, seq: range.from, up_to_seq: range.upTo, batch: 1, max_bytes: 1 };
+      const read = await collect(this.#broker, this.stream, query);
+      if (read.kind === 'silent') return read;
+      if (read.end === 'unread' || read.messages.length > 0) return true;
+      if (read.end === 'counted') continue;
+      for (const filter of part) {
+        const listed = await this.subjects(filter);
+        const holds = listed.kind === 'read' ? await this.holds([...listed.subjects.keys()], range) : silence(listed);
+        if (holds !== false) return holds;
+      }
+    }
+    return false;
   }
 
   /**
@@ -119,7 +159,7 @@ export class StreamStore {
     let [readTo, bytes] = [0, 0];
     for (let from = 0; from < seqs.length && bytes < PAGE_BYTES; from += AT_ONCE) {
       const part = seqs.slice(from, from + AT_ONCE);
-      for (const found of await Promise.all(part.map((seq) => this.#one(seq)))) {
+      for (const found of await Promise.all(part.map((seq) => this.#one(filter, seq)))) {
         if (found.kind === 'absent') continue;
         if (found.kind !== 'found') return silence(found);
         messages.push(found.message);
@@ -130,13 +170,14 @@ export class StreamStore {
     return { kind: 'read', messages, readTo };
   }
 
-  async #one(seq: number): Promise<Single> {
+  async #one(filter: string, seq: number): Promise<Single> {
     const subject = `$JS.API.DIRECT.GET.${this.stream}`;
     const read = single(await this.#broker.inTurn(() => this.#broker.request(subject, { seq })));
     if (read.kind !== 'absent') return read;
-    const replicated = await this.#replicated();
-    if (replicated === false) return read;
-    return replicated === true ? readByLeader(this.#broker, this.stream, { seq }) : replicated;
+    const page = await this.page({ filter, after: seq - 1, limit: 1 });
+    if (page.kind === 'silent') return page;
+    const [message] = page.messages;
+    return message?.seq === seq ? { kind: 'found', message } : read;
   }
 
   async #replicated(): Promise<boolean | Silent> {
@@ -171,7 +212,10 @@ export class StreamStore {
     }
   }
 
-  /** Like `last`, but sent at once and in a request of its own, which also reports a missing permission. */
+  /**
+   * Like `last`, but sent at once and in a request of its own, which also reports a missing permission. It takes a
+   * damaged message for absent, so nothing may be removed or overwritten on its word.
+   */
   async lastAlone(subject: string): Promise<Single> {
     return single(await this.#broker.request(`$JS.API.DIRECT.GET.${this.stream}.${subject}`));
   }
@@ -181,32 +225,27 @@ export class StreamStore {
     if (typeof replicated === 'object') return () => replicated;
     // Asked in parallel: a replica's answer that reaches the leader's last sequence is then no older than this call.
     const [read, leader] = await Promise.all([
-      this.#get({ multi_last: subjects }),
+      readLasts(this.#broker, this.stream, subjects),
       replicated ? this.info() : undefined,
     ]);
-    if (read.kind === 'silent') return () => read;
     if (leader !== undefined && leader.kind !== 'reply') return () => silence(leader);
-    if (leader !== undefined && read.upTo < leader.value.state.last_seq) return this.#lastsByLeader(subjects);
-    const found = new Map(read.messages.map((message) => [message.subject, message]));
-    return (subject) => {
-      const message = found.get(subject);
-      return message === undefined ? { kind: 'absent' } : { kind: 'found', message };
-    };
+    const { outcomes, upTo } = read;
+    if (leader !== undefined && upTo < leader.value.state.last_seq) {
+      await Promise.all(subjects.map(async (subject) => outcomes.set(subject, await this.#lastByLeader(subject))));
+    }
+    return (subject) => outcomes.get(subject) ?? { kind: 'silent', why: 'no outcome' };
   }
 
-  async #lastsByLeader(subjects: readonly string[]): Promise<(subject: string) => Single> {
-    const read = (subject: string) => readByLeader(this.#broker, this.stream, { last_by_subj: subject });
-    const outcomes = new Map(
-      await Promise.all(subjects.map(async (subject) => [subject, await read(subject)] as const)),
-    );
-    return (subject) => outcomes.get(subject) ?? { kind: 'absent' };
-  }
-
-  async #get(query: object): Promise<Collected> {
-    return this.#broker.inTurn(async () => {
-      const shut = this.#broker.shut();
-      return shut ?? collect(this.#broker, `$JS.API.DIRECT.GET.${this.stream}`, query);
-    });
+  /** The leader also finds no message if it cannot read it, so its index has to agree. */
+  async #lastByLeader(subject: string): Promise<Single> {
+    for (let attempt = 0; attempt < READ_ATTEMPTS; attempt++) {
+      const read = await readByLeader(this.#broker, this.stream, { last_by_subj: subject });
+      if (read.kind !== 'absent') return read;
+      const listed = await this.subjects(subject);
+      if (listed.kind !== 'read') return listed;
+      if (listed.subjects.size === 0) return read;
+    }
+    return damaged(this.stream, subject);
   }
 
   /** Removes messages by sequence. One that is already gone counts as removed. */
@@ -218,7 +257,7 @@ export class StreamStore {
           .map((seq) => this.#broker.api(`STREAM.MSG.DELETE.${this.stream}`, { seq, no_erase: true }, doneSchema)),
       );
       for (const outcome of outcomes) {
-        if (outcome.kind === 'reply' || (outcome.kind === 'refused' && GONE.includes(outcome.code))) continue;
+        if (outcome.kind === 'reply' || (outcome.kind === 'refused' && provesAbsence(outcome))) continue;
         return outcome;
       }
     }

@@ -20,6 +20,7 @@ import {
 import type { Gate } from '../fence.ts';
 import type { Journal, Stoppable } from '../ports.ts';
 import type { Tally } from '../tally.ts';
+import { ackDenial } from './acks.ts';
 import type { EachOutcome, Outgoing } from './batch.ts';
 import { connectOnce, type Dial } from './connect.ts';
 import { whyOf } from './driver-errors.ts';
@@ -109,6 +110,7 @@ class TimerWork {
   }
 
   async #pump(broker: GatedBroker, running: () => void): Promise<never> {
+    const { space } = this.#asked;
     let told = false;
     for (;;) {
       this.#stopped.throwIfAborted();
@@ -116,6 +118,8 @@ class TimerWork {
         await pause(SHUT_MS, undefined, { signal: this.#stopped });
         continue;
       }
+      const denied = told ? undefined : await ackDenial(broker, streams(space).timerRequests, timerConsumer(space));
+      if (denied !== undefined) throw new Lost(`publish on ${denied.subject} was denied`);
       const taken = await this.#take(broker, told ? { batch: 1, waitMs: WAIT_MS } : { batch: BATCH, waitMs: 0 });
       if (!told) running();
       told = true;

@@ -48,7 +48,7 @@ export class Timers {
       ['armed', 'armed'],
       ['fire', 'fired'],
     ] as const) {
-      const read = await store.lastAlone(timerSubject(this.#space, name, verb));
+      const read = await store.last(timerSubject(this.#space, name, verb));
       if (read.kind === 'found' && (readTimer(read.message.data)?.generation ?? 0) >= generation) return state;
     }
     return undefined;
