@@ -88,11 +88,24 @@ const keepConsumer = (stream: string, name: string, filter?: string) => [
   consumer('INFO', stream, name),
   consumer('DELETE', stream, name),
 ];
-const pull = (stream: string, name: string) => [consumer('MSG.NEXT', stream, name), `$JS.ACK.${stream}.${name}.>`];
+/**
+ * Pull from a consumer, and acknowledge in either format. The line for v2 demands eleven tokens: with fewer, its
+ * wildcards for domain and account would match the v1 subject of somebody else's consumer.
+ */
+const pull = (stream: string, name: string) => [
+  consumer('MSG.NEXT', stream, name),
+  `$JS.ACK.${stream}.${name}.>`,
+  `$JS.ACK.*.*.${stream}.${name}.*.*.*.*.>`,
+];
 /** Watch a bucket and list its keys: an ordered consumer with flow control. */
 const watch = (bucket: string) => {
   const stream = bucketStream(bucket);
-  return [streamInfo(stream), ...keepConsumer(stream, '*', keySubject(bucket, '>')), `$JS.FC.${stream}.>`];
+  return [
+    streamInfo(stream),
+    ...keepConsumer(stream, '*', keySubject(bucket, '>')),
+    `$JS.FC.${stream}.>`,
+    `$JS.FC.*.*.${stream}.*.*`,
+  ];
 };
 
 function delivery(space: string): Permissions {

@@ -12,8 +12,10 @@ export async function startMeshWith(options: object): Promise<Mesh> {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-options-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const wrapper = join(folder, 'nats-server');
-  const line = JSON.stringify(options).slice(1, -1);
-  writeFileSync(wrapper, `#!/bin/sh\n[ "$1" = -c ] && sed -i '1a ${line},' "$2"\nexec '${path}' "$@"\n`, { mode: 0o755 });
+  const line = JSON.stringify({ debug: false, ...options }).slice(1, -1);
+  writeFileSync(wrapper, `#!/bin/sh\n[ "$1" = -c ] && sed -i '1a ${line},' "$2"\nexec '${path}' "$@"\n`, {
+    mode: 0o755,
+  });
   vi.stubEnv('COTAL_NATS_SERVER', wrapper);
   const mesh = await startMesh().finally(() => vi.unstubAllEnvs());
   onTestFinished(() => mesh.dispose());

@@ -46,6 +46,8 @@ export interface BrokerSettings {
 const LOOPBACK = '127.0.0.1';
 /** Longest protocol line in bytes: a subject with a channel name of 4096 characters, or a CONNECT with its JWT. */
 const MAX_CONTROL_LINE = 16 * 1024;
+/** More than any disk, so that only the disk limits the store. The default is 75 % of what is free at the start. */
+const MAX_FILE_STORE = 2 ** 52;
 
 export function renderConfig(settings: BrokerSettings): string {
   const folder = brokerFolder(settings.root);
@@ -58,6 +60,7 @@ export function renderConfig(settings: BrokerSettings): string {
       max_control_line: MAX_CONTROL_LINE,
       jetstream: {
         store_dir: join(folder, 'store'),
+        max_file_store: MAX_FILE_STORE,
         ...(settings.durability === 'strict' ? { sync_interval: 'always' } : {}),
       },
       ...(settings.auth === undefined ? {} : authOf(folder, settings.auth)),

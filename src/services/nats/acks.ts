@@ -16,9 +16,9 @@ export const ackSubjectV1 = (reply: string): string => reply.replace(V2, '$$JS.A
 
 /**
  * Finds out whether acknowledgements to a consumer are denied. They are sent without waiting for an answer, so their
- * sender would never notice. The probe is no kind of acknowledgement, and names no message.
+ * sender would never notice. The probe's body is no kind of acknowledgement: the broker answers it and does nothing.
  */
 export async function ackDenial(broker: GatedBroker, stream: string, durable: string): Promise<Denied | undefined> {
-  const answer = await broker.request(`$JS.ACK.${stream}.${durable}.1.0.0.0.0`, {});
+  const answer = await broker.request(`$JS.ACK.${stream}.${durable}.1.1.1.0.0`, {});
   return answer.kind === 'denied' ? answer : undefined;
 }

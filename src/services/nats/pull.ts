@@ -3,10 +3,11 @@
  * loses nothing: messages that the broker sent before it knew of the cancellation are still passed to `message`.
  */
 import { createInbox, type Msg } from '@nats-io/nats-core';
+import { ackSubjectV1 } from './acks.ts';
 import type { GatedBroker } from './gated-broker.ts';
 
 export type PullEnd =
-  /** All requested messages arrived. */
+  /** All requested messages arrived, or as many bytes as one pull may bring. */
   | 'full'
   /** There are no (more) messages now, or none arrived in time. */
   | 'empty'
@@ -30,6 +31,7 @@ export interface PullRequest {
    * is one; a second request takes what is there.
    */
   readonly imported?: boolean;
+  /** `reply` is in the v1 format, whichever the server uses. */
   message(message: Msg): void;
   end(how: PullEnd): void;
 }
@@ -42,6 +44,8 @@ export interface Pull {
 const HEARTBEAT_MS = 2_000;
 /** How long the broker may be silent after the pull should have ended. */
 const GRACE_MS = 5_000;
+/** A pull brings at most this much and one message. The broker cuts a connection on which 64 MiB are pending. */
+const PULL_BYTES = 16 * 1024 * 1024;
 const MILLISECOND = 1_000_000;
 
 export function startPull(asked: PullRequest): Pull {
@@ -51,7 +55,6 @@ export function startPull(asked: PullRequest): Pull {
   let over = false;
   const beats = waitMs > 2 * HEARTBEAT_MS;
   const patience = beats ? 2 * HEARTBEAT_MS + GRACE_MS : waitMs + GRACE_MS;
-  let alarm = setTimeout(() => finish('lost'), patience);
 
   const subscription = connection.subscribe(createInbox(broker.inboxPrefix), {
     callback: (error, message) => {
@@ -60,16 +63,17 @@ export function startPull(asked: PullRequest): Pull {
       if (!over) alarm = setTimeout(() => finish('lost'), patience);
       const code = message.headers?.code ?? 0;
       if (code === 0) {
-        asked.message(message);
+        asked.message(Object.defineProperty(message, 'reply', { value: ackSubjectV1(message.reply ?? '') }));
         if (++taken >= batch) finish('full');
         return;
       }
       if (code === 100) return;
       const words = message.headers?.description ?? '';
-      if (!over && /exceeds maxbytes/i.test(words)) return request({ no_wait: true });
+      if (!over && /exceeds maxbytes/i.test(words)) return taken === 0 ? request({ no_wait: true }) : finish('full');
       finish(code === 404 || code === 408 ? 'empty' : /consumer deleted/i.test(words) ? 'gone' : 'lost');
     },
   });
+  let alarm = setTimeout(() => finish('lost'), patience);
 
   function finish(how: PullEnd): void {
     if (over) return;
@@ -81,7 +85,8 @@ export function startPull(asked: PullRequest): Pull {
 
   function request(query: object): void {
     const subject = `$JS.API.CONSUMER.MSG.NEXT.${stream}.${durable}`;
-    connection.publish(subject, JSON.stringify({ batch, ...query }), { reply: subscription.getSubject() });
+    const body = { batch, max_bytes: PULL_BYTES + broker.maxPayload, ...query };
+    connection.publish(subject, JSON.stringify(body), { reply: subscription.getSubject() });
   }
 
   request({

@@ -26,7 +26,12 @@ beforeEach(async () => {
   const credential = await mesh.credsFor('delivery');
   ({ publicKey } = credential);
   const connection = await mesh.connect(credential);
-  broker = new GatedBroker({ connection, inboxPrefix: inboxPrefix(publicKey), gate: () => undefined, timeoutMs: 10_000 });
+  broker = new GatedBroker({
+    connection,
+    inboxPrefix: inboxPrefix(publicKey),
+    gate: () => undefined,
+    timeoutMs: 10_000,
+  });
 });
 afterEach(async () => {
   await running?.stop();
@@ -46,25 +51,34 @@ async function flipBit(stream: string, text: string): Promise<void> {
   await mesh.startBroker();
 }
 
-it.each(['first', 'last'])('the %s membership row is damaged: the others get their posts, its member after the repair', async (which) => {
-  running = await startInProcess(mesh);
-  const [sender, hurt, healthy] = [await Agent.add(mesh, 'sender'), await Agent.add(mesh, 'hurt'), await Agent.add(mesh, 'healthy')];
-  for (const agent of which === 'first' ? [hurt, healthy] : [healthy, hurt]) await agent.join('news');
-  const flip = () => flipBit(bucketStream(bucket.members), `"lifecycleUid":"${hurt.member.uid}`);
-  await flip();
+it.each(['first', 'last'])(
+  'the %s membership row is damaged: the others get their posts, its member after the repair',
+  async (which) => {
+    running = await startInProcess(mesh);
+    const [sender, hurt, healthy] = [
+      await Agent.add(mesh, 'sender'),
+      await Agent.add(mesh, 'hurt'),
+      await Agent.add(mesh, 'healthy'),
+    ];
+    for (const agent of which === 'first' ? [hurt, healthy] : [healthy, hurt]) await agent.join('news');
+    const flip = () => flipBit(bucketStream(bucket.members), `"lifecycleUid":"${hurt.member.uid}`);
+    await flip();
 
-  running = await startInProcess(mesh);
-  await sender.post('news', { text: 'one' });
-  expect(texts(await healthy.read(1, 30_000))).toEqual(['one']);
-  const rows = natsRows({ broker, space });
-  const reads = await Promise.all([hurt, healthy, sender].map(({ member }) => rows.membership({ channel: 'news', member })));
-  expect(reads.map(({ kind }) => kind)).toEqual(['silent', 'row', 'absent']);
-  expect(reads[0]).toMatchObject({ why: expect.stringContaining(memberRowKey('news', hurt.member)) });
+    running = await startInProcess(mesh);
+    await sender.post('news', { text: 'one' });
+    expect(texts(await healthy.read(1, 30_000))).toEqual(['one']);
+    const rows = natsRows({ broker, space });
+    const reads = await Promise.all(
+      [hurt, healthy, sender].map(({ member }) => rows.membership({ channel: 'news', member })),
+    );
+    expect(reads.map(({ kind }) => kind)).toEqual(['silent', 'row', 'absent']);
+    expect(reads[0]).toMatchObject({ why: expect.stringContaining(memberRowKey('news', hurt.member)) });
 
-  await flip();
-  running = await startInProcess(mesh);
-  expect(texts(await hurt.read(1, 30_000))).toEqual(['one']);
-});
+    await flip();
+    running = await startInProcess(mesh);
+    expect(texts(await hurt.read(1, 30_000))).toEqual(['one']);
+  },
+);
 
 it.each([
   [bucket.acl, readRow],
@@ -80,7 +94,8 @@ it.each([
 it('a damaged entry is not the end of a list, nor settled, nor removed', async () => {
   const { member } = await mesh.addAgent({ name: 'hurt' });
   const filter = `cotal.main.dinbox.${memberKey(member)}.hosted.node.dm`;
-  for (const text of ['removed', 'whole', 'damage here']) await broker.connection.request(filter, text, { timeout: 10_000 });
+  for (const text of ['removed', 'whole', 'damage here'])
+    await broker.connection.request(filter, text, { timeout: 10_000 });
   const store = new StreamStore(broker, inbox);
   expect(await store.remove([1, 1, 99])).toEqual({ kind: 'removed' });
   await flipBit(inbox, 'damage');
@@ -98,7 +113,8 @@ it('the end of a list is also proven over more subjects than one request may nam
   const data = new TextEncoder().encode('damage here');
   await broker.each(Array.from({ length: 1100 }, (_, n) => ({ subject: `cotal.main.dinbox.c${n}`, data })));
   await flipBit(inbox, 'damage');
-  const page = (after: number) => new StreamStore(broker, inbox).page({ filter: 'cotal.main.dinbox.>', after, limit: 1 });
+  const page = (after: number) =>
+    new StreamStore(broker, inbox).page({ filter: 'cotal.main.dinbox.>', after, limit: 1 });
   expect(await page(1099)).toMatchObject({ kind: 'silent' });
   expect(await page(1100)).toMatchObject({ kind: 'read', messages: [] });
 });

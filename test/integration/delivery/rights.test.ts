@@ -20,6 +20,7 @@ it.each([
   ['count the entries', `$JS.API.STREAM.INFO.${streams('main').inbox}`],
   ['open the posts', `$JS.API.CONSUMER.INFO.${streams('main').chat}.${FANOUT_CONSUMER}`],
   ['pull the posts', `$JS.API.CONSUMER.MSG.NEXT.${streams('main').chat}.${FANOUT_CONSUMER}`],
+  ['acknowledge the posts', `$JS.ACK.${streams('main').chat}.${FANOUT_CONSUMER}.>`],
 ])('may not %s: log and liveness name the subject', async (_what, subject) => {
   const mesh = await startMesh();
   process.env.COTAL_HOME = mesh.root;
@@ -38,7 +39,7 @@ it.each([
   const daemon = createDaemon({ space, root, server: mesh.url, journal, env, signals: false });
   const ended = daemon.run();
   try {
-    const said = `publish on ${subject} was denied`;
+    const said = `publish on ${subject.replace(`${FANOUT_CONSUMER}.>`, `${FANOUT_CONSUMER}.1.1.1.0.0`)} was denied`;
     await until(
       () =>
         journal.lines().some((line) => line.startsWith('! delivery: cannot open its stores (') && line.includes(said)),

@@ -11,6 +11,7 @@ export const agent: Part = {
         api(`CONSUMER.INFO.DLV_main.${own(facts)}`),
         api(`CONSUMER.MSG.NEXT.DLV_main.${own(facts)}`),
         `$JS.ACK.DLV_main.${own(facts)}.1.1.1.1.0`,
+        `$JS.ACK._.hash.DLV_main.${own(facts)}.1.1.1.1.0`,
       ],
     ],
     ['direct get of the lease row', () => [api(`DIRECT.GET.${kvStream('delivery')}.${kv('delivery', 'lease.0')}`)]],
@@ -80,6 +81,8 @@ export const agent: Part = {
         api(`CONSUMER.INFO.DLV_main.${other(facts)}`),
         api(`CONSUMER.MSG.NEXT.DLV_main.${other(facts)}`),
         `$JS.ACK.DLV_main.${other(facts)}.1.1.1.1.0`,
+        `$JS.ACK.DLV_main.${other(facts)}.DLV_main.${own(facts)}.1.1.0`,
+        `$JS.ACK._.hash.DLV_main.${other(facts)}.1.1.1.1.0`,
       ],
     ],
     [

@@ -18,6 +18,7 @@ export const delivery: Part = {
         api('CONSUMER.MSG.NEXT.CHAT_main.fanout'),
         api('CONSUMER.DELETE.CHAT_main.fanout'),
         '$JS.ACK.CHAT_main.fanout.1.1.1.1.0',
+        '$JS.ACK._.hash.CHAT_main.fanout.1.1.1.1.0',
       ],
     ],
     [
@@ -30,6 +31,7 @@ export const delivery: Part = {
         byLeader('EPT_main'),
         api('CONSUMER.MSG.NEXT.EPT_REQ_main.timerw_main'),
         '$JS.ACK.EPT_REQ_main.timerw_main.1.1.1.1.0',
+        '$JS.ACK._.hash.EPT_REQ_main.timerw_main.1.1.1.1.0',
       ],
     ],
     ['watching the buckets it reads', () => ['members', 'acl', 'lanes', 'channels', 'delivery'].flatMap(watching)],
@@ -95,6 +97,7 @@ export const delivery: Part = {
         api('CONSUMER.MSG.NEXT.CHAT_main.cu_1'),
         api('CONSUMER.DELETE.CHAT_main.cu_1'),
         '$JS.ACK.CHAT_main.cu_1.1.1.1.1.0',
+        '$JS.ACK._.hash.CHAT_main.cu_1.1.1.1.1.0',
       ],
     ],
     ['purging CHAT', () => [api('STREAM.PURGE.CHAT_main'), api('STREAM.MSG.DELETE.CHAT_main')]],
@@ -105,6 +108,7 @@ export const delivery: Part = {
         api(`CONSUMER.MSG.NEXT.DLV_main.${own(facts)}`),
         api(`CONSUMER.DELETE.DLV_main.${own(facts)}`),
         `$JS.ACK.DLV_main.${own(facts)}.1.1.1.1.0`,
+        `$JS.ACK._.hash.DLV_main.${own(facts)}.1.1.1.1.0`,
       ],
     ],
     [

@@ -37,6 +37,7 @@ export const watching = (bucket: string) => [
   api(`CONSUMER.INFO.${kvStream(bucket)}.oc_x_1`),
   api(`CONSUMER.DELETE.${kvStream(bucket)}.oc_x_1`),
   `$JS.FC.${kvStream(bucket)}.oc_x_1.abc`,
+  `$JS.FC._.hash.${kvStream(bucket)}.oc_x_1.abc`,
 ];
 export const direct = (stream: string) => [api(`DIRECT.GET.${stream}`), api(`DIRECT.GET.${stream}.some.subject`)];
 /** The same by the stream's leader. */
