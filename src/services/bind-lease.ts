@@ -34,11 +34,23 @@ export function bindLease({ rows, fence, clock, numbers, proof }: LeaseServices)
     acquiredAt ||= now;
     return { holder: us.holder, incarnation: us.incarnation, since: acquiredAt, acquiredAt, ready, ...proof() };
   };
+  /**
+   * The broker removes an expired row up to two seconds late, after its own start for example. That is waited for. The
+   * row is not replaced, because our clock may be ahead; then its holder renews it, and the wait ends.
+   */
+  let overdueRevision: number | undefined;
+  const isOverdue = ({ ageMs, revision }: { ageMs: number; revision: number }): boolean => {
+    if (ageMs < numbers.leaseTtlMs) return false;
+    overdueRevision ??= revision;
+    return revision === overdueRevision;
+  };
   /** Finds out who holds the lease. An unreadable row counts as held by somebody else. */
   const look = async (
     us: Claimant,
   ): Promise<InquiryFact | { type: 'write.denied'; subject: string; operation: string }> => {
     const read = await rows().read();
+    const isForeign = read.kind === 'unreadable' || (read.kind === 'row' && !isOurs(read.row, us));
+    if (isForeign && isOverdue(read)) return { type: 'inquiry.unanswered' };
     switch (read.kind) {
       case 'absent':
         return { type: 'row.absent' };
