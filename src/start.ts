@@ -2,10 +2,12 @@
  * The steps of the daemon's start (D1). Each step keeps its result for the next ones, or throws an error that says what
  * is wrong. Nothing is written to the broker before the lease is held (D2).
  */
+import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { accountsIn } from './domain/claims.ts';
 import { Plane3Error } from './domain/errors/catalogue.ts';
 import { unfitForLease } from './domain/lease.ts';
+import { reachableHost } from './domain/mesh-settings.ts';
 import type { Numbers } from './domain/numbers.ts';
 import { storeName } from './domain/store-proof.ts';
 import { bucketStream, buckets } from './domain/subjects.ts';
@@ -13,7 +15,8 @@ import { CredentialKeeper } from './services/credential-keeper.ts';
 import { readIfThere } from './services/local/files.ts';
 import { fsStore } from './services/local/fs-store.ts';
 import { findMesh } from './services/local/mesh-registry.ts';
-import { workspaceRoot } from './services/local/workspace.ts';
+import { readSettings } from './services/local/saved-settings.ts';
+import { authFolder, brokerFolder, workspaceRoot } from './services/local/workspace.ts';
 import type { Dial } from './services/nats/connect.ts';
 import { connectOnce } from './services/nats/connect.ts';
 import { parseDriverError, unresolvedName, whyOf } from './services/nats/driver-errors.ts';
@@ -90,11 +93,20 @@ export class Start {
     }
     const demanded = tls === undefined ? record?.tls : { ...record?.tls, ...tls };
     this.#broker = {
-      url: record?.url ?? server ?? LOCAL_DEFAULT,
+      url: record?.url ?? server ?? this.#localBroker(),
       name: 'delivery',
       timeoutMs: numbers.dialTimeoutMs,
       ...(demanded === undefined ? {} : { tls: demanded.caFile === undefined ? {} : { caFile: demanded.caFile } }),
     };
+  }
+
+  /** The specified default is for a daemon that was only given credentials. A workspace with a broker uses that one. */
+  #localBroker(): string {
+    const root = this.#root;
+    if (root === undefined || ![brokerFolder(root), authFolder(root)].some(existsSync)) return LOCAL_DEFAULT;
+    const saved = readSettings(root);
+    if (saved === undefined) throw new Plane3Error('place.no-broker', { root, space: this.#asked.space });
+    return `nats://${reachableHost(saved.host)}:${saved.port}`;
   }
 
   /**

@@ -50,6 +50,12 @@ const TAIL_BYTES = 64;
 export const encodeCopy = (post: Uint8Array, { channel, seq, generation }: CopyEnvelope): Uint8Array =>
   joined([headOf(channel), post, encoder.encode(`,"seq":${seq},"generation":${generation}}`)]);
 
+/** The bytes of the post in a copy that has this envelope. */
+export function postOfCopy(data: Uint8Array, envelope: CopyEnvelope): Uint8Array {
+  const head = headOf(envelope.channel).length;
+  return data.subarray(head, head + data.length - encodeCopy(new Uint8Array(), envelope).length);
+}
+
 /** Headers of a copy. It has no `Nats-Msg-Id`, because the broker would then refuse a new copy after a withdrawal. */
 export const copyHeaders = (of: { member: Member; entrySeq: number; incarnation: string }): Record<string, string> => ({
   [COPY_FRAME_HEADER]: COPY_FRAME,

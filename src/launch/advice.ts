@@ -2,6 +2,7 @@
 import { brokerLog } from '../services/local/broker.ts';
 import { logPath } from '../services/local/process-record.ts';
 import type { Fact, FactOptions } from './fact.ts';
+import { lossesPath } from './rebuild/losses.ts';
 
 interface Advice {
   readonly about: RegExp;
@@ -35,8 +36,13 @@ const adviceAt = ({ root, space }: FactOptions): readonly Advice[] => {
       say: 'once there is free space on the disk, restart the mesh with "cotal down" and "cotal up --detach": a stopped stream accepts writes again only after that',
     },
     {
-      about: /^store\.layout$/,
-      say: 'run "cotal up" to create what is missing; settings that differ are never changed automatically: use the original options, or a new workspace',
+      about: /^store\.(layout|content)$/,
+      say: 'run "cotal up" to create what is missing and rebuild its content (if one runs in the foreground, restart it); settings that differ are never changed automatically: use the original options, or a new workspace',
+    },
+    {
+      about: /^store\.lost$/,
+      say: `this could not be rebuilt; it is reported for 24 hours, or until you delete ${lossesPath({ root, space })}`,
+      after: /^store\.content$/,
     },
     {
       about: /^credential\.delivery$/,

@@ -12,12 +12,14 @@ import { readJson, shaped } from '../domain/message.ts';
 import type { RecordedProcess } from '../domain/process-record.ts';
 import type { Profile } from '../domain/profiles.ts';
 import { managerSubject, railSubject, streams } from '../domain/subjects.ts';
+import type { Credential } from '../services/credential.ts';
 import { accountsOf, type MeshKeys, meshKeys } from '../services/local/auth-store.ts';
 import { portsOf } from '../services/local/broker.ts';
 import { authorityPath } from '../services/local/certificates.ts';
 import { credsPath, mint } from '../services/local/mint.ts';
 import { isStopped, knownProcesses } from '../services/local/process-record.ts';
 import { holderNow } from '../services/local/reservation.ts';
+import { readSettings } from '../services/local/saved-settings.ts';
 import { connectOnce } from '../services/nats/connect.ts';
 import { parseDriverError, whyOf, wordsOfFailure } from '../services/nats/driver-errors.ts';
 import { isLeaderless } from '../services/nats/leaderless.ts';
@@ -27,7 +29,7 @@ import { brokerOfRoot } from './broker-of-root.ts';
 import { findCredential } from './credentials.ts';
 import { type Fact, type FactOptions, fact, type Opened } from './fact.ts';
 import { leaseFact } from './lease-fact.ts';
-import { readSettings } from './mesh.ts';
+import { lossFacts } from './rebuild/losses.ts';
 import { recordFact } from './record-fact.ts';
 import { layoutFact, shortfallFacts, spaceFact, writesFact } from './store-facts.ts';
 import { accountsFact } from './two-accounts.ts';
@@ -88,6 +90,9 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
         provisioner: () => open({ address: address ?? '', tls, keys, space, profile: 'provisioner' }),
       }),
     );
+    const dial = (credential: Credential) =>
+      connectOnce({ url: address ?? '', name: 'doctor', timeoutMs: ASK_MS, credential, ...(tls && { tls }) });
+    facts.push(...(await lossFacts(options, canAsk && keys ? { root, keys, dial, timeoutMs: ASK_MS } : undefined)));
     facts.push(accountsFact(keys), ...credentialFacts(options, keys));
     return facts;
   } finally {
@@ -103,6 +108,8 @@ async function open(of: {
   profile?: 'manager' | 'operator' | 'provisioner' | 'health';
 }): Promise<Opened | string> {
   const { address, tls, keys, space, profile = 'manager' } = of;
+  // The driver would dial its default address.
+  if (address === '') return 'the address of the broker is unknown';
   try {
     const credential =
       keys === undefined

@@ -5,7 +5,6 @@
  * Longer than 300 lines, because each step uses the results of the one before and they read best in order.
  */
 import type { ChildProcess } from 'node:child_process';
-import { join } from 'node:path';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { wordsOfDifference } from '../domain/layout.ts';
@@ -15,7 +14,6 @@ import {
   type MeshSettings,
   planSettings,
   reachableHost,
-  settingsSchema,
 } from '../domain/mesh-settings.ts';
 import type { Numbers } from '../domain/numbers.ts';
 import type { RecordedIdentity } from '../domain/process-record.ts';
@@ -32,21 +30,21 @@ import {
 import { brokerLog, portsOf, startBroker } from '../services/local/broker.ts';
 import type { BrokerTls } from '../services/local/broker-config.ts';
 import { authorityPath, keepCertificates } from '../services/local/certificates.ts';
-import { readJsonFile, writeAtomic } from '../services/local/files.ts';
 import { findMesh, recordMesh } from '../services/local/mesh-registry.ts';
 import { mint } from '../services/local/mint.ts';
 import { findNatsServer } from '../services/local/nats-binary.ts';
 import { clearStopped, recordOther } from '../services/local/process-record.ts';
 import { startOf } from '../services/local/processes.ts';
-import { brokerFolder } from '../services/local/workspace.ts';
+import { readSettings, saveSettings } from '../services/local/saved-settings.ts';
 import { pushAccounts } from '../services/nats/claims.ts';
 import { connectOnce } from '../services/nats/connect.ts';
 import { parseDriverError, whyOf, wordsOfFailure } from '../services/nats/driver-errors.ts';
-import { provision } from '../services/nats/provision.ts';
+import { compareStore, type ProvisionOutcome, provision } from '../services/nats/provision.ts';
 import { askStoreHealth } from '../services/nats/store-health.ts';
 import type { Journal } from '../services/ports.ts';
 import { brokerOfRoot } from './broker-of-root.ts';
 import { keepCredentials } from './credentials.ts';
+import { createOrRebuild } from './rebuild/rebuild.ts';
 import { wordsOfStopped } from './store-facts.ts';
 import { moveToTwoAccounts } from './two-accounts.ts';
 
@@ -58,10 +56,6 @@ export interface MeshOptions {
   /** Receives one short line for each step that takes time. */
   readonly progress: (line: string) => void;
 }
-
-const settingsPath = (root: string): string => join(brokerFolder(root), 'mesh.json');
-export const readSettings = (root: string): MeshSettings | undefined =>
-  readJsonFile(settingsPath(root), settingsSchema);
 
 export class Mesh {
   readonly #options: MeshOptions;
@@ -125,6 +119,7 @@ export class Mesh {
     const url = portsOf(root, running.pid);
     if (url === undefined) throw new Plane3Error('up.broker-silent', { why: 'its port is not known yet', log });
     this.#url = this.#reachable(url);
+    this.#settings = { ...this.settings, port: Number(new URL(url).port) };
     try {
       await this.#answered();
     } catch (error) {
@@ -188,26 +183,39 @@ export class Mesh {
   }
 
   /**
-   * Creates the streams and buckets of the space. If existing ones differ, this throws and changes nothing. The
-   * settings are saved only once they are in effect.
+   * Creates the streams and buckets of the space, and rebuilds lost ones. If existing ones differ, this throws and
+   * changes nothing. The settings are saved only once they are in effect.
    */
   async provision(): Promise<void> {
-    const { root, numbers, progress } = this.#options;
-    if (this.#keys !== undefined) {
-      progress(`preparing space ${this.#space}`);
-      const space = this.#space;
-      const layout = { space, ...this.settings.spaces[space], leaseTtlMs: numbers.leaseTtlMs };
-      const outcome = await this.#over(await this.#provisioner(), (connection) => provision({ connection, ...layout }));
-      if (outcome.kind === 'differs') {
-        // Every stream has the replicas, so that option differs many times.
-        const differences = [...new Set(outcome.differences.map(wordsOfDifference))].join('; ');
-        throw new Plane3Error('up.differs', { space, differences });
-      }
-      if (outcome.kind === 'failed') {
-        throw new Plane3Error('up.provision', { what: outcome.what, reason: wordsOfFailure(outcome.failure) });
-      }
+    const { root, numbers, journal, progress } = this.#options;
+    const [space, keys] = [this.#space, this.#keys];
+    if (keys !== undefined) {
+      progress(`preparing space ${space}`);
+      await this.#over(await this.#provisioner(), async (connection) => {
+        const layout = { connection, space, ...this.settings.spaces[space], leaseTtlMs: numbers.leaseTtlMs };
+        const seen = await compareStore(layout);
+        if (seen.kind === 'failed') return this.#mustBeReady({ ...seen, created: [] });
+        if (seen.differences.length > 0) return this.#mustBeReady({ ...seen, kind: 'differs' });
+        await createOrRebuild({
+          ...{ root, keys, numbers, journal, missing: seen.missing, timeoutMs: STORE_MS },
+          wasCreated: Object.hasOwn(readSettings(root)?.spaces ?? {}, space),
+          dial: (credential) => this.#dial(this.#url, credential),
+          create: async () => this.#mustBeReady(await provision(layout)),
+        });
+      });
     }
-    writeAtomic(settingsPath(root), `${JSON.stringify(this.settings, undefined, 2)}\n`);
+    saveSettings(root, this.settings);
+  }
+
+  #mustBeReady(outcome: ProvisionOutcome): void {
+    if (outcome.kind === 'differs') {
+      // Every stream has the replicas, so that option differs many times.
+      const differences = [...new Set(outcome.differences.map(wordsOfDifference))].join('; ');
+      throw new Plane3Error('up.differs', { space: this.#space, differences });
+    }
+    if (outcome.kind === 'failed') {
+      throw new Plane3Error('up.provision', { what: outcome.what, reason: wordsOfFailure(outcome.failure) });
+    }
   }
 
   /** Issues delivery, observer and evictor credentials as needed. Called again before every start of a daemon. */
@@ -319,3 +327,5 @@ export class Mesh {
 }
 
 const COMMAND_LIFE_S = 600;
+/** Time limit of a request to a store that may have just been opened. */
+const STORE_MS = 30_000;

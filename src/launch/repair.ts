@@ -6,9 +6,9 @@ import { existsSync } from 'node:fs';
 import { meshKeys } from '../services/local/auth-store.ts';
 import { credsPath, keepCreds, mint } from '../services/local/mint.ts';
 import { clearStale, knownProcesses, restoreRecord } from '../services/local/process-record.ts';
+import { readSettings } from '../services/local/saved-settings.ts';
 import type { Journal } from '../services/ports.ts';
 import { keepCredentials } from './credentials.ts';
-import { readSettings } from './mesh.ts';
 
 /** @returns One line for each repair. */
 export async function repair({ root, space }: { root: string; space: string }): Promise<string[]> {

@@ -11,11 +11,12 @@ import type { LauncherEnd, Standing } from '../machines/launcher.facts.ts';
 import { bindLauncher } from '../services/bind-launcher.ts';
 import { isStopped, logPath, readProcess } from '../services/local/process-record.ts';
 import { type Reservation, reserve } from '../services/local/reservation.ts';
+import { readSettings } from '../services/local/saved-settings.ts';
 import { cotalFolder, hideFromGit } from '../services/local/workspace.ts';
 import type { Journal } from '../services/ports.ts';
 import { refuseStrayBroker, watchBroker } from './broker-of-root.ts';
 import { childServices } from './children.ts';
-import { Mesh, readSettings } from './mesh.ts';
+import { Mesh } from './mesh.ts';
 import { planeProbe } from './plane-probe.ts';
 import { stopper } from './stopper.ts';
 

@@ -44,6 +44,8 @@ it('without their records, up adopts the processes and down stops them, one by o
   await ran(0, 'down', 'manager');
   await ran(0, 'down');
   expect(pids()).toEqual([]);
+  rmSync(join(ws.home, 'meshes'), { recursive: true });
+  expect((await ran(1, 'doctor')).stdout).toMatch(/store\.layout +unknown: the address of the broker is unknown/);
 });
 
 it('a copy of the workspace stops nothing; a link to its store and a move start no second broker', async () => {
@@ -66,7 +68,7 @@ it('git stages nothing of .cotal; without the registry no address is guessed; wi
   remove(/^\.gitignore$/);
   rmSync(join(ws.home, 'meshes'), { recursive: true });
   remove(/^mesh\.json$/);
-  for (const words of [['agent', 'list'], ['post', 'team.a', 'hello', '--as', 'alice'], ['manager']]) {
+  for (const words of [['agent', 'list'], ['post', 'team.a', 'hello', '--as', 'alice'], ['manager'], ['deliver']]) {
     expect((await ran(1, ...words)).stderr).toContain('the address of the broker of space main is not recorded');
   }
   expect(git('add', '-A', '--dry-run')).toBe('');

@@ -33,6 +33,16 @@ export const launcherErrors = defineErrors({
       'nats-server (process {pid}) has the store of this workspace open, but was started with {config}, which was moved, deleted or belongs to another workspace',
     help: 'Nothing was started. Stop that broker with "cotal down", then run "cotal up" again.',
   },
+  'up.store-unread': {
+    kind: 'fatal',
+    template: 'cannot check or rebuild the store: {reason}',
+    help: 'Correct the cause, then run "cotal up" again: it continues an unfinished rebuild.',
+  },
+  'up.rebuild-served': {
+    kind: 'refuse',
+    template: 'cannot rebuild the store while another delivery daemon of space {space} is connected',
+    help: 'The store was not changed. Stop the daemons outside this workspace, standbys too, then run "cotal up" again.',
+  },
   'up.differs': {
     kind: 'refuse',
     template: 'space {space} was created with other settings: {differences}',

@@ -38,6 +38,21 @@ export const launcherEvents = defineEvents({
     line: '! manager (pid {pid}) is running, but does not serve yet: until it does, agents cannot be added or retired; log: {log}',
     meaning: 'The manager is running but does not serve yet.',
   },
+  'up.rebuilding': {
+    level: 'warn',
+    line: '! up: the store has lost {parts}; rebuilding from what is left. Confirmed posts may be delivered again',
+    meaning: 'Daemon and manager are stopped meanwhile. A further line names each thing that cannot be rebuilt.',
+  },
+  'up.unchecked': {
+    level: 'warn',
+    line: '! up: {reason}; whether its content is complete is unknown',
+    meaning: 'The mesh starts and serves what it can read. `cotal doctor` repeats the check.',
+  },
+  'up.lost': {
+    level: 'warn',
+    line: '! up: lost for good with {part}: {what}',
+    meaning: '`cotal doctor` reports it for 24 hours.',
+  },
   'up.child-left': {
     level: 'warn',
     line: '! up: {name} (pid {pid}) could not be stopped: {reason}. Run "cotal down" to try again',

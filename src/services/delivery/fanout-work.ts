@@ -441,7 +441,8 @@ export class FanoutWork {
 const isSame = (one: StoredPost, other: StoredPost): boolean =>
   one.seq === other.seq && Buffer.compare(one.data, other.data) === 0;
 
-function toEntry(
+/** @param bodies The entries of this post that are encoded already. */
+export function toEntry(
   post: StoredPost,
   sender: string,
   channel: string,

@@ -261,10 +261,11 @@ export class LaneWork {
 
   async markHandedOff(key: string) {
     const desk = this.#desks.of(key);
-    const { last, withheld } = desk.batch;
+    const { last, withheld, release } = desk.batch;
     desk.after = Math.max(desk.after, last);
     const handedTo = Math.max(desk.mark.handedTo, last);
-    desk.mark = withheld.length === 0 ? { handedTo } : { handedTo, withheld };
+    const post = release.at(-1)?.entry?.seq ?? desk.mark.post;
+    desk.mark = withheld.length === 0 ? { handedTo, post } : { handedTo, withheld };
     desk.batch = NO_BATCH;
     return this.#mark(key, desk);
   }

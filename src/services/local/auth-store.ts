@@ -13,7 +13,7 @@ import { isPublicKey, type KeyKind, readSeed } from '../../domain/nkeys.ts';
 import { newPair, pairFromSeed, type SigningPair } from '../credential.ts';
 import { withFileLock } from './file-lock.ts';
 import { namesIn, readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';
-import { cotalFolder } from './workspace.ts';
+import { authFolder } from './workspace.ts';
 
 const seedOf = (kind: KeyKind) => z.string().refine((text) => readSeed(text)?.kind === kind);
 const jwt = z.string().regex(/^[\w-]+\.[\w-]+\.[\w-]+$/);
@@ -97,7 +97,6 @@ const LIMITS = {
 } as const;
 const STORE_LIMITS = { mem_storage: -1, disk_storage: -1, streams: -1, consumer: -1 } as const;
 
-const authFolder = (root: string): string => join(cotalFolder(root), 'auth');
 const operatorPath = (root: string): string => join(authFolder(root), 'operator.json');
 const spacePath = (root: string, space: string): string => join(authFolder(root), `space.${spaceKey(space)}.json`);
 

@@ -7,6 +7,7 @@ import { dirname, join, resolve } from 'node:path';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 
 export const cotalFolder = (root: string): string => join(root, '.cotal');
+export const authFolder = (root: string): string => join(cotalFolder(root), 'auth');
 export const brokerFolder = (root: string): string => join(cotalFolder(root), 'broker');
 export const configPath = (root: string): string => join(brokerFolder(root), 'nats-server.conf');
 

@@ -56,7 +56,7 @@ async function piecesOf(asked: Asked, timeoutMs: number): Promise<Piece[][]> {
     (wanted): Piece => ({
       what: `stream ${wanted.name}`,
       wanted,
-      look: async () => (await unless(STREAM_NOT_FOUND, () => manager.streams.info(wanted.name)))?.config,
+      look: async () => (await unless([STREAM_NOT_FOUND], () => manager.streams.info(wanted.name)))?.config,
       make: async () => (await manager.streams.add(wanted)).config,
     }),
   );
@@ -68,10 +68,13 @@ async function piecesOf(asked: Asked, timeoutMs: number): Promise<Piece[][]> {
 
 function consumerPiece(manager: JetStreamManager, stream: string, wanted: ConsumerLayout): Piece {
   const name = wanted.durable_name;
+  // A consumer that replaces a lost one starts where that one was.
+  const { deliver_policy: _, ...compared } = wanted;
   return {
     what: `consumer ${name} on ${stream}`,
-    wanted,
-    look: async () => (await unless(CONSUMER_NOT_FOUND, () => manager.consumers.info(stream, name)))?.config,
+    wanted: compared,
+    look: async () =>
+      (await unless([CONSUMER_NOT_FOUND, STREAM_NOT_FOUND], () => manager.consumers.info(stream, name)))?.config,
     make: async () => (await manager.consumers.add(stream, wanted)).config,
   };
 }
@@ -121,13 +124,13 @@ async function attempt(
   }
 }
 
-/** The result of `work`, or undefined if JetStream refused it with this code. */
-async function unless<T>(code: number, work: () => Promise<T>): Promise<T | undefined> {
+/** The result of `work`, or undefined if JetStream refused it with one of these codes. */
+async function unless<T>(codes: readonly number[], work: () => Promise<T>): Promise<T | undefined> {
   try {
     return await work();
   } catch (error) {
     const failure = parseDriverError(error);
-    if (failure.kind === 'refused' && failure.code === code) return undefined;
+    if (failure.kind === 'refused' && codes.includes(failure.code)) return undefined;
     throw error;
   }
 }

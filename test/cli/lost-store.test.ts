@@ -1,0 +1,248 @@
+/**
+ * Every stream, bucket and consumer is lost twice: deleted while the mesh runs, and removed from the disk while it is
+ * down. All losses hit one mesh, so each start is also the start after the one before.
+ */
+import { globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { jetstreamManager } from '@nats-io/jetstream';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { type Agent, connectAgent } from '../../src/client/client.ts';
+import { standingConsumers, streamLayouts } from '../../src/domain/layout.ts';
+import { numbers } from '../../src/domain/numbers.ts';
+import { factsOf } from '../../src/launch/facts.ts';
+import { stopOf } from '../../src/launch/stopper.ts';
+import { createUp } from '../../src/launch/up.ts';
+import { spaceKeys } from '../../src/services/local/auth-store.ts';
+import { findMesh } from '../../src/services/local/mesh-registry.ts';
+import { answerLiveness } from '../../src/services/nats/liveness.ts';
+import { TestJournal } from '../support/delivery/daemon.ts';
+import { connectAsAnybody } from '../support/lease-history.ts';
+import { until } from '../support/until.ts';
+import { type Ran, Workstation } from '../support/workstation.ts';
+
+const CHANNEL = 'team.a';
+const WINDOW = 3;
+const ENV = { COTAL_DELIVERY_WINDOW_SIZE: String(WINDOW), COTAL_DELIVERY_REMOVAL_DELAY_MS: '1' };
+const ws = new Workstation(ENV, { manager: true, scaled: false });
+const place = { root: ws.root, space: 'main', numbers };
+
+interface Part {
+  readonly stream: string;
+  /** The start of the names of consumers. */
+  readonly consumer?: string;
+}
+const PARTS: Part[] = [
+  ...streamLayouts(place).map(({ name }) => ({ stream: name })),
+  ...standingConsumers('main').map(({ stream, config }) => ({ stream, consumer: config.durable_name })),
+  { stream: 'DLV_main', consumer: 'dlv_local-bob' },
+];
+/** What is lost for good with a stream. With any other part, nothing is. */
+const LOST: Readonly<Record<string, string>> = {
+  CHAT_main: 'the history of the channels',
+  EPT_REQ_main: 'timers that were requested',
+  EPT_main: 'all armed timers',
+  KV_cotal_channels_main: 'the classes and descriptions of channels',
+  KV_cotal_members_main: 'memberships that had no pending post',
+  KV_cotal_auth_main: 'the records of sessions',
+};
+
+const url = (): string => findMesh(place)?.url ?? expect.fail('the mesh is not recorded');
+const credsOf = (name: string): string => ws.file(`space.KEY/agents/local.${name}.creds`);
+const anybody = async () => connectAsAnybody({ url: url(), keys: await spaceKeys({ ...place, create: false }) });
+const failing = async () => (await factsOf(place)).filter(({ ok }) => ok !== true);
+
+async function ran(code: number, ...words: string[]): Promise<Ran> {
+  const done = await ws.run(words);
+  expect(done.code, `${words.join(' ')}: ${done.stdout}${done.stderr}`).toBe(code);
+  return done;
+}
+
+/** `cotal up --detach --no-manager` in this process, which saves its start. Returns the warnings. */
+async function up(): Promise<string[]> {
+  const journal = new TestJournal();
+  const asked = {
+    space: 'main',
+    open: false,
+    tls: false,
+    layout: {},
+    port: 0,
+    durability: 'relaxed',
+    manager: false,
+  } as const;
+  const ended = await createUp({
+    ...place,
+    asked,
+    manager: false,
+    isForeground: false,
+    journal,
+    progress: () => {},
+    onUp: () => {},
+  }).run();
+  expect(ended, ws.log()).toMatchObject({ code: 0, message: 'everything serves' });
+  return journal.lines().filter((line) => /^! up: .*lost/.test(line));
+}
+
+async function as<T>(name: string, work: (agent: Agent) => Promise<T>): Promise<T> {
+  const agent = await connectAgent({ url: url(), creds: readFileSync(credsOf(name), 'utf8') });
+  return work(agent).finally(() => agent.close());
+}
+
+let posted = 0;
+const post = (count: number): Promise<string[]> =>
+  as('alice', async (alice) => {
+    const ids = Array.from({ length: count }, () => `post-${++posted}`);
+    for (const id of ids) await alice.post({ channel: CHANNEL, text: id, id });
+    return ids;
+  });
+
+const bobHas = (pending: number) =>
+  as('bob', (bob) =>
+    until(
+      async () => {
+        const count = await bob.pendingCount();
+        return count.pending === pending && count.handedOff === Math.min(pending, WINDOW);
+      },
+      () => bob.pendingCount(),
+    ),
+  );
+
+/** Leaves bob with posts that are handed off, and with others that wait behind them. */
+async function backlog(): Promise<string[]> {
+  rmSync(ws.file('space.KEY/losses.json'), { force: true });
+  const ids = await post(WINDOW + 2);
+  await bobHas(ids.length);
+  return ids;
+}
+
+/** Posts once more, and expects the pending posts and that one, in order. */
+async function expectDelivery(pending: readonly string[], { mayRepeat = false } = {}): Promise<void> {
+  const wanted = [...pending, ...(await post(1))];
+  const got: string[] = [];
+  await as('bob', async (bob) => {
+    for await (const each of bob.read({ follow: true, signal: AbortSignal.timeout(30_000) })) {
+      expect(each.message.parts).toMatchObject([{ text: each.message.id }]);
+      got.push(each.message.id);
+      await each.confirm();
+      if (each.message.id === wanted.at(-1)) break;
+    }
+  });
+  expect(mayRepeat ? got.filter((id) => wanted.includes(id)) : got).toEqual(wanted);
+  await bobHas(0);
+}
+
+async function loseRunning({ stream, consumer }: Part): Promise<void> {
+  const connection = await anybody();
+  const { streams, consumers } = await jetstreamManager(connection);
+  if (consumer === undefined) await streams.delete(stream);
+  else
+    for await (const { name } of consumers.list(stream))
+      if (name.startsWith(consumer)) await consumers.delete(stream, name);
+  await connection.close();
+}
+
+/** Stops the mesh and removes folders of its streams. Returns their number. */
+async function loseFolders(pattern: string): Promise<number> {
+  for (const what of ['delivery', 'manager', 'broker'] as const)
+    await stopOf({ ...place, journal: new TestJournal() }, what);
+  const folders = globSync(`*/streams/${pattern}`, { cwd: ws.file('broker/store/jetstream') });
+  for (const folder of folders) rmSync(ws.file(`broker/store/jetstream/${folder}`), { recursive: true });
+  return folders.length;
+}
+
+beforeAll(async () => {
+  for (const [name, value] of Object.entries({ ...ENV, COTAL_HOME: ws.home })) vi.stubEnv(name, value);
+  expect(await up()).toEqual([]);
+  for (const name of ['alice', 'bob']) await ran(0, 'agent', 'add', name, '--read', 'team.>', '--post', 'team.>');
+  await post(20);
+  await as('bob', (bob) => bob.join(CHANNEL));
+});
+afterAll(async () => {
+  vi.unstubAllEnvs();
+  await ws.dispose();
+});
+
+describe.each(PARTS.map((part) => [part.consumer ?? part.stream, part] as const))('%s', (name, part) => {
+  it.each(['down', 'running'])(
+    'lost while %s: pending and later posts arrive, and what is lost is said',
+    async (when) => {
+      const { stream, consumer } = part;
+      const pending = await backlog();
+      if (when === 'down') {
+        expect(await loseFolders(consumer === undefined ? stream : `${stream}/obs/${consumer}*`)).toBe(
+          name.includes('presence') ? 0 : 1,
+        );
+      } else {
+        await loseRunning(part);
+        if (name === 'CHAT_main' || name === 'DLV_main') await expect(post(1)).rejects.toThrow();
+        else pending.push(...(await post(1)));
+        // The daemon replaces the writer's consumer by itself, and that of the timers.
+        if (name === 'fanout') await bobHas(pending.length);
+        else if (name !== 'timerw_main')
+          expect(await failing()).toContainEqual(
+            expect.objectContaining({ ok: false, words: expect.stringContaining(name) }),
+          );
+      }
+      const said = LOST[name] === undefined ? [] : [expect.stringContaining(LOST[name])];
+      expect((await up()).slice(1)).toEqual(said);
+      await expectDelivery(pending, { mayRepeat: name === 'fanout' });
+      expect(await up()).toEqual([]);
+      await until(async () => (await failing()).every((fact) => fact.name === 'store.lost'), failing);
+      expect((await failing()).map(({ words }) => words)).toEqual(said);
+    },
+  );
+});
+
+it.each([
+  ['INBOX_main', 'KV_cotal_acl_main', 'KV_cotal_auth_main'],
+  ['CHAT_main', 'DLV_main', 'KV_cotal_members_main'],
+])('%s, %s and %s are rebuilt if they still exist, without their messages', async (...names) => {
+  const pending = await backlog();
+  expect(await loseFolders(`{${names.join()}}/msgs`)).toBe(names.length);
+  const [warning] = await up();
+  for (const name of names) expect(warning).toContain(name);
+  await expectDelivery(pending);
+});
+
+it('nothing is rebuilt beside a daemon that up cannot stop, and an interrupted rebuild is finished', async () => {
+  const pending = await backlog();
+  const connection = await anybody();
+  onTestFinished(() => connection.close());
+  const { streams } = await jetstreamManager(connection);
+  const { config } = await streams.info('DLV_main');
+  const elsewhere = answerLiveness({
+    connection,
+    space: 'main',
+    instance: 'other',
+    responder: () => ({ responder: 'unbound' }),
+    lost: () => {},
+  });
+  await streams.delete('DLV_main');
+  expect((await ran(1, 'up', '--detach')).stderr).toContain('another delivery daemon');
+  await elsewhere.stop();
+  // With this sequence, the stream does not show that it is new.
+  await streams.add({ ...config, first_seq: 1_000 });
+  expect((await ran(1, 'doctor')).stdout).toContain('stream DLV_main has to be rebuilt');
+  await ran(0, 'up', '--detach');
+  await expectDelivery(pending);
+});
+
+it('a revoked credential restores no permission; after the loss of everything, agents still read and can be retired', async () => {
+  await ran(0, 'join', CHANNEL, '--as', 'bob');
+  await ran(0, 'agent', 'add', 'carol', '--read', 'team.>');
+  const wider = readFileSync(credsOf('carol'));
+  await ran(0, 'agent', 'grant', 'carol', '--read', 'team.b');
+  writeFileSync(credsOf('carol'), wider);
+  await loseRunning({ stream: 'KV_cotal_acl_main' });
+  await loseRunning({ stream: 'KV_cotal_manager_main' });
+  expect((await ran(0, 'up', '--detach')).stderr).toContain(
+    'the permissions of local.carol; retire and add them again',
+  );
+  await ran(0, 'agent', 'retire', 'carol');
+  await loseFolders('*');
+  expect((await ran(0, 'up', '--detach', '--port', '0')).stderr).toContain(
+    'lost for good with stream INBOX_main: pending posts',
+  );
+  await expectDelivery([]);
+  const creds = readFileSync(credsOf('bob'), 'utf8');
+  await ran(0, 'agent', 'retire', 'bob');
+  await expect(connectAgent({ url: url(), creds })).rejects.toThrow(/authorization|refuse|accept/i);
+});
