@@ -64,7 +64,7 @@ const applied = async (): Promise<string> => {
 };
 
 describe('the repair', () => {
-  it('finds exactly the poisoned agents, with what lies above their cursors, and writes nothing (REP-01)', async () => {
+  it('finds exactly the poisoned agents, with what lies above their cursors, and writes nothing', async () => {
     const before = dumpOf(file);
     const { end, rows, report } = await run('dry-run');
     expect({ end, rows }).toEqual({ end: 'surveyed', rows: 3 });
@@ -83,7 +83,7 @@ describe('the repair', () => {
     expect(dumpOf(file)).toBe(before);
   });
 
-  it('changes exactly the provider of exactly what the dry-run named (REP-01)', async () => {
+  it('changes exactly the provider of exactly what the dry-run named', async () => {
     const before = dumpOf(file, REPAIRS);
     const survey = (await run('dry-run')).report.rows?.map((row) => row.agent_id);
     const snapshot = await taken();
@@ -95,7 +95,7 @@ describe('the repair', () => {
     expect(dumpOf(file, REPAIRS)).toBe(before);
   });
 
-  it('applied twice changes nothing more, and a third run neither (REP-05)', async () => {
+  it('applied twice changes nothing more, and a third run neither', async () => {
     const snapshot = await applied();
     const after = dumpOf(file, ['repair_audit']);
     for (const _ of [2, 3]) {
@@ -107,7 +107,7 @@ describe('the repair', () => {
     expect(dumpOf(file, ['repair_audit'])).toBe(after);
   });
 
-  it('keeps the first snapshot, however often one is taken (REP-05)', async () => {
+  it('keeps the first snapshot, however often one is taken', async () => {
     const first = await taken();
     changed(file, "UPDATE agents SET delivery_ack_seq = 4 WHERE id = 'agent_a'");
     const after = dumpOf(file);
@@ -233,7 +233,7 @@ describe('the repair', () => {
     ]);
   });
 
-  it('interrupted after each statement of each step, it leaves nothing half-done, and a repeat finishes it (REP-04, REP-05)', async () => {
+  it('interrupted after each statement of each step, it leaves nothing half-done, and a repeat finishes it', async () => {
     /** Fails after so many statements of the next change: the whole of it is undone by the database. */
     const interrupted = (after: number): RepairDatabase & { readonly met: () => boolean } => {
       let isMet = false;

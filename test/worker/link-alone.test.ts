@@ -73,7 +73,7 @@ describe('the provider link', () => {
     ['a million million', { retry_after_ms: 1e12 }, 10, 20],
     ['a text', { retry_after_ms: 'soon' }, 10, 20],
     ['nothing', {}, 10, 20],
-  ])('believes guidance that makes sense and nothing else: %s (PRV-06)', async (_, more, least, most) => {
+  ])('believes guidance that makes sense and nothing else: %s', async (_, more, least, most) => {
     peer.answer = refusing('provider_instance_conflict', more);
     const link = linked();
     const waiting = await until(
@@ -201,7 +201,7 @@ describe('the provider link', () => {
     expect(link.told.find(({ event }) => event === 'link.skipped')?.facts).toMatchObject({ from: 1, to: 3 });
   });
 
-  it('lets its back-off start over only after an answered inventory (PRV-05)', async () => {
+  it('lets its back-off start over only after an answered inventory', async () => {
     peer.upgrade = (count) => (count <= 4 || count === 6 ? 503 : undefined);
     const link = linked({ numbers: { backOffMs: 20, backOffLimitMs: 10_000 } });
     await until(
@@ -219,7 +219,7 @@ describe('the provider link', () => {
     expect(after.slice(4)).toEqual([1, 2]);
   });
 
-  it('dials again after a 503 and after no answer at all, each try within its bound (ENG-04)', async () => {
+  it('dials again after a 503 and after no answer at all, each try within its bound', async () => {
     peer.upgrade = (count) => (count <= 2 ? 503 : undefined);
     const link = linked();
     await link.certified('Ann');
@@ -309,7 +309,7 @@ describe('the provider link', () => {
     await link.certified('Ann');
   });
 
-  it('takes a peer for gone that answers nothing, however open its socket is and whatever it sends (PRV-04)', async () => {
+  it('takes a peer for gone that answers nothing, however open its socket is and whatever it sends', async () => {
     const link = linked({ numbers: { deadMs: 3_000, inventoryMs: 100 } });
     await link.certified('Ann');
     const before = Number(link.health.counters['failures{no_reply}'] ?? 0);
@@ -321,7 +321,7 @@ describe('the provider link', () => {
   });
 
   it.each(['BackingOff', 'Registering'] as const)(
-    'is over at once when it is stopped in %s, and dials no more (PRV-10)',
+    'is over at once when it is stopped in %s, and dials no more',
     async (state) => {
       peer.answer =
         state === 'BackingOff' ? refusing('provider_instance_conflict', { retry_after_ms: 300 }) : () => undefined;

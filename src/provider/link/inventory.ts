@@ -5,8 +5,8 @@
  * - A cursor is applied synchronously when its reply arrives, so that the next frame is checked against it.
  * - If the reply's cursor is below one that we had already acknowledged, that acknowledgement was not stored and is
  *   sent again.
- * - While the directory does not answer, no inventory is sent: a list that lacks an agent would take it offline
- *   (PRV-11). Agents that the peer has refused are not ours, so nothing waits for them.
+ * - While the directory does not answer, no inventory is sent: a list that lacks an agent would take it offline.
+ *   Agents that the peer has refused are not ours, so nothing waits for them.
  */
 import { readAgentReply, readInventoryReply } from '../../domain/provider/link-frames.ts';
 import type { InventoryFact } from '../../machines/provider-link.facts.ts';

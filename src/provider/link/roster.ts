@@ -1,6 +1,6 @@
 /**
  * The agents that this link provides, by name and, once known, by id. It outlives connections. Heartbeats and
- * inventories list exactly these agents (PRV-11).
+ * inventories list exactly these agents.
  */
 export interface RosterMember {
   readonly agentId: string;

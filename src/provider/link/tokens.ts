@@ -1,7 +1,7 @@
 /**
  * Sources for a node's token: a text, a file that is read again for each attempt, or the HTTP API with the workspace
  * key. A created token is stored under the server's address and the node's id, so that it is never sent to another
- * server (PRV-08).
+ * server.
  *
  * We propose the token of a new node and store it first. So if the answer is lost, the token is not: without it, the
  * server would never accept that node id again. A server that chooses the token itself ignores the proposal.

@@ -16,7 +16,7 @@ import { cotalFolder } from './workspace.ts';
 
 const tokensSchema = z.object({ version: z.literal(1), tokens: z.record(z.string(), z.string()) });
 
-/** Tokens by origin and node id, so that a token is never sent to another address (PRV-08). */
+/** Tokens by origin and node id, so that a token is never sent to another address. */
 export function hostedTokens() {
   const path = join(cotalHome(), 'hosted-tokens.json');
   const read = () => readJsonFile(path, tokensSchema)?.tokens ?? {};

@@ -18,7 +18,7 @@ let workspace: { id: string; key: string };
 let health: Health;
 let now: number;
 let logged: string[];
-const journal: Journal = { tell: (event) => void logged.push(event) };
+const journal: Journal = { tell: (event, ..._) => void logged.push(event) };
 
 async function call(path: string, body?: object): Promise<number> {
   const headers = { authorization: `Bearer ${workspace.key}` };

@@ -36,7 +36,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
         async () => ({ agent, wanted: cursor, is: await site.cursor(await idOf(agent)) }),
       );
 
-    it('registers, takes its cursors, surfaces what is posted, and acknowledges what was confirmed and no more (PRV-14)', async () => {
+    it('registers, takes its cursors, surfaces what is posted, and acknowledges what was confirmed and no more', async () => {
       const link = linked({ confirms: false });
       await link.certified('Ann');
       for (let index = 1; index <= 3; index += 1) await site.post(`post ${index}`);
@@ -83,7 +83,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       expect(link.healths.filter((health) => health.connected !== (health.state === 'Ready'))).toEqual([]);
     });
 
-    it('takes its cursor from the server after a restart: after 7 acknowledged, 8 surfaces (PRV-12)', async () => {
+    it('takes its cursor from the server after a restart: after 7 acknowledged, 8 surfaces', async () => {
       const first = linked({ instance: 'one' });
       await first.certified('Ann');
       for (let index = 1; index <= 7; index += 1) await site.post(`post ${index}`);
@@ -97,7 +97,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       await cursorIs('Ann', 8);
     });
 
-    it('gets what it had not confirmed again, marked as a repeat; 11 and 12 come after a connection that ended at 10 (PRV-16, PRV-19)', async () => {
+    it('gets what it had not confirmed again, marked as a repeat; 11 and 12 come after a connection that ended at 10', async () => {
       const link = linked({ confirms: false });
       await link.certified('Ann');
       for (let index = 1; index <= 3; index += 1) await site.post(`post ${index}`);
@@ -114,7 +114,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
         { seq: 2, isRepeat: true },
         { seq: 3, isRepeat: true },
       ]);
-      // A confirmation of the connection that is gone closes nothing that is open on this one (PRV-17).
+      // A confirmation of the connection that is gone closes nothing that is open on this one.
       link.deliveries[1]?.confirm();
       expect(link.health.counters['confirmations{late}']).toBe(1);
       expect(link.health.cursors).toMatchObject([{ acked: 1 }]);
@@ -123,7 +123,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       await cursorIs('Ann', 3);
     });
 
-    it('finds out that a peer behind a half-open connection is gone, and is ready again with nobody’s help (PRV-04)', async () => {
+    it('finds out that a peer behind a half-open connection is gone, and is ready again with nobody’s help', async () => {
       const proxy = await TcpProxy.to(stage.url);
       // The address of the link leads through a proxy that holds once; then a dial goes through.
       const link = linked({ url: proxy.urlOf('http'), numbers: { deadMs: 3_000, connectMs: 3_000, inventoryMs: 300 } });
@@ -149,7 +149,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       }
     });
 
-    it('converges on a conflict by the guidance it is told, and says so meanwhile (PRV-01, PRV-06)', async () => {
+    it('converges on a conflict by the guidance it is told, and says so meanwhile', async () => {
       const { peer, proxy } = await site.openThroughProxy();
       await peer.ask(site.registerFrame({ instance: 'incumbent' }));
       await site.agent(peer, 'Ann');
@@ -170,7 +170,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       expect(await site.providerRow('broker')).toMatchObject({ status: 'online', instance_id: 'challenger' });
     });
 
-    it('has every agent routable again after a reconnect: heartbeat and inventory are of one list (PRV-11)', async () => {
+    it('has every agent routable again after a reconnect: heartbeat and inventory are of one list', async () => {
       const names = ['Ann', 'Bob', 'Cay', 'Dan', 'Eve'];
       const link = linked({ agents: names });
       await link.certified(...names);
@@ -274,7 +274,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       expect(link.told.filter(({ event }) => event === 'link.waiting').length).toBe(3);
     });
 
-    it('has a token made for this address, and sends it to no other (PRV-08)', async () => {
+    it('has a token made for this address, and sends it to no other', async () => {
       const kept = new Map<string, string>([[`http://127.0.0.1:9 node_x`, 'nt_live_of_another_place']]);
       const store = {
         read: ({ origin, nodeId }: { origin: string; nodeId: string }) => kept.get(`${origin} ${nodeId}`),
