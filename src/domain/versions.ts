@@ -23,6 +23,16 @@ export function isAtLeast(version: string, need: string): boolean {
   return true;
 }
 
+/** What it risks to run this nats-server, and what to do about it. Undefined from the recommended version on. */
+export function riskOfServer(version: string | undefined): string | undefined {
+  if (version === undefined || isAtLeast(version, NATS_SERVER_RECOMMENDED)) return undefined;
+  const crashes = isAtLeast(version, '2.14.3') ? '' : ', and may lack fixes for crashes that a remote client can cause';
+  return (
+    `nats-server ${version} may lose acknowledged posts in a power cut, even with strict durability${crashes}; ` +
+    `restart the mesh with ${NATS_SERVER_RECOMMENDED} or later, which is downloaded unless COTAL_NATS_SERVER is set`
+  );
+}
+
 /** Reads the output of `nats-server --version`; undefined if it is something else. */
 export const readServerVersion = (output: string): string | undefined =>
   /^nats-server:? v?(\d+\.\d+\.\d+[^\s]*)\s*$/m.exec(output)?.[1];

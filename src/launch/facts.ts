@@ -12,6 +12,7 @@ import { readJson, shaped } from '../domain/message.ts';
 import type { RecordedProcess } from '../domain/process-record.ts';
 import type { Profile } from '../domain/profiles.ts';
 import { managerSubject, railSubject, streams } from '../domain/subjects.ts';
+import { riskOfServer } from '../domain/versions.ts';
 import type { Credential } from '../services/credential.ts';
 import { accountsOf, type MeshKeys, meshKeys } from '../services/local/auth-store.ts';
 import { portsOf } from '../services/local/broker.ts';
@@ -62,7 +63,9 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
     facts.push(fact('broker.answers', false, null, `no answer: ${opened}`));
   } else {
     const { version } = opened.connection.info ?? {};
-    facts.push(fact('broker.answers', true, { url: address, version }, `answers at ${address} (${version ?? ''})`));
+    const risk = riskOfServer(version);
+    const words = `answers at ${address} (${version ?? ''})${risk === undefined ? '' : `\n! ${risk}`}`;
+    facts.push(fact('broker.answers', true, { url: address, version, risk }, words));
   }
   try {
     if (settings?.mode === 'open') {

@@ -17,6 +17,7 @@ import {
 } from '../domain/mesh-settings.ts';
 import type { Numbers } from '../domain/numbers.ts';
 import type { RecordedIdentity } from '../domain/process-record.ts';
+import { riskOfServer } from '../domain/versions.ts';
 import type { StartFact } from '../machines/launcher.facts.ts';
 import type { Credential } from '../services/credential.ts';
 import {
@@ -160,6 +161,7 @@ export class Mesh {
     });
     switch (outcome.kind) {
       case 'started': {
+        this.#warnIfOld(binary.version);
         this.#url = this.#reachable(outcome.url);
         this.#process = outcome.child;
         this.#settings = { ...this.settings, port: Number(new URL(outcome.url).port) };
@@ -258,7 +260,12 @@ export class Mesh {
   }
 
   async #answered(): Promise<void> {
-    await this.#over(await this.#provisioner(), async () => {});
+    await this.#over(await this.#provisioner(), async ({ info }) => this.#warnIfOld(info?.version));
+  }
+
+  #warnIfOld(version: string | undefined): void {
+    const risk = riskOfServer(version);
+    if (risk !== undefined) this.#options.journal.tell('up.old-broker', { risk });
   }
 
   /** Runs `work` on a temporary connection. */

@@ -103,6 +103,11 @@ export const launcherEvents = defineEvents({
     line: '! up: commands for space {space} now use {root}; until now they used {recorded}',
     meaning: 'A machine has one mesh for each space name. To go back, run "cotal up" in the other workspace.',
   },
+  'up.old-broker': {
+    level: 'warn',
+    line: '! up: {risk}',
+    meaning: 'The mesh runs on a nats-server that is supported, but older than the recommended one.',
+  },
   'up.live-only': {
     level: 'info',
     line: '• up: open mesh: there is no delivery daemon, and agents get posts only while they are connected',
