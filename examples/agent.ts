@@ -1,5 +1,5 @@
 /**
- * A complete agent in thirty lines: joins a channel, says hello, and prints new posts until it is stopped.
+ * A complete agent in forty lines: joins a channel, says hello, and prints new posts until it is stopped.
  *
  *   cotal agent add bob --read "team.>" --post "team.>"
  *   npx node --conditions=plane3-source examples/agent.ts nats://127.0.0.1:4222 <path of bob's creds> team.general
@@ -23,9 +23,16 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => 
 await agent.join(channel);
 await agent.post({ channel, text: `${agent.name} is here` });
 for await (const post of agent.read({ follow: true, signal: stop.signal })) {
-  const [part] = post.message.parts;
-  say(`${post.message.from.name}: ${part !== undefined && 'text' in part ? String(part.text) : '…'}`);
-  // Confirm a post after showing it. Posts that are not confirmed are delivered again.
-  await post.confirm();
+  try {
+    // The agent's work. It may take minutes, and it may throw.
+    const part = post.message.parts.find(({ kind }) => kind === 'text');
+    if (part === undefined || !('text' in part)) throw new Error('the post has no text');
+    say(`${post.message.from.name}: ${part.text}`);
+    await post.confirm();
+  } catch (error) {
+    say(`attempt ${post.attempt} failed: ${error}`);
+    // Later posts go ahead meanwhile. Give up in the end: 256 unconfirmed posts block all later ones.
+    await (post.attempt < 5 ? post.retryLater() : post.confirm());
+  }
 }
 await agent.close();

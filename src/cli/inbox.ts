@@ -2,6 +2,8 @@
  * `cotal inbox`: prints the pending posts of an agent, and confirms each one after printing it. Posts that were pulled
  * but not printed go back to the broker, however the command ends.
  */
+import { fstatSync } from 'node:fs';
+import { setTimeout as pause } from 'node:timers/promises';
 import type { Agent, Surfaced } from '../client/client.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { asAgent, JoinedChannels, warningsOf } from './as-agent.ts';
@@ -26,8 +28,16 @@ const ASK_EVERY_MS = 100;
 const WINDOW = 256;
 /** How many confirmations may be in progress at a time. */
 const CONFIRMING = 64;
-/** How long a live post of a durable channel waits for its durable copy. */
-const PREFER_DURABLE_MS = 1_000;
+/**
+ * A pipe accepts posts until its reader has closed it. So that `head` has the time for that, the n-th of the first posts
+ * is followed by a pause of `PIPE_PAUSE_MS / n`.
+ */
+const PIPE_PAUSE_MS = 100;
+const PIPE_PAUSES = 20;
+
+const PIPES = `
+A post is confirmed once stdout has accepted it, and a pipe accepts more than
+its reader may use. To take only some posts, use --limit instead of "| head".`;
 
 export const define: Define = (command, frame) => {
   command
@@ -38,11 +48,10 @@ export const define: Define = (command, frame) => {
     .option('--wait <ms>', 'if nothing is pending, wait this long for a post (milliseconds)', whole('--wait', 0))
     .action(
       frame.action<[options: Options]>(async (call, options) => {
+        if (process.env.COTAL_STDOUT_CLOSED === '1') throw new Plane3Error('client.output-closed', {});
         const stop = call.stopped();
         const follow = options.follow === true;
-        const more = follow
-          ? { journal: warningsOf(call.out, true), presence: { kind: 'agent' }, preferDurableMs: PREFER_DURABLE_MS }
-          : {};
+        const more = follow ? { journal: warningsOf(call.out, true), presence: { kind: 'agent' } } : {};
         return asAgent(
           call,
           options.as,
@@ -64,6 +73,7 @@ export const define: Define = (command, frame) => {
         );
       }),
     );
+  command.addHelpText('after', PIPES);
   examples(
     command,
     'cotal inbox --as bob',
@@ -78,6 +88,7 @@ class Reader {
   readonly #options: Options;
   readonly #stop: AbortSignal;
   readonly #confirming = new Set<Promise<void>>();
+  readonly #isPipe = fstatSync(process.stdout.fd).isFIFO();
   #printed = 0;
   #unanswered = 0;
   #lost = false;
@@ -142,6 +153,7 @@ class Reader {
     });
     this.#confirming.add(confirming);
     if (this.#confirming.size >= CONFIRMING) await Promise.race(this.#confirming);
+    if (this.#isPipe && this.#printed <= PIPE_PAUSES && !this.#over) await pause(PIPE_PAUSE_MS / this.#printed);
   }
 
   /**

@@ -63,10 +63,11 @@ async function readOwed({ connection, credential }: Opened, space: string, princ
   }
 }
 
-function textOf({ pending, handedOff, oldestAgeMs, givenUp, shortfall }: Omit<Owed, 'member'>): string {
+function textOf({ pending, handedOff, oldestAgeMs, givenUp, shortfall, blocked }: Omit<Owed, 'member'>): string {
   const waiting = pending === handedOff ? '' : `, ${pending - handedOff} of them not handed off yet`;
   const age = oldestAgeMs === null ? '' : `, the oldest for ${Math.round(oldestAgeMs / 1000)} s`;
   const given = givenUp === 0 ? '' : `; ${givenUp} kept until its permissions can be found`;
   const short = shortfall === undefined ? '' : `; ${shortfall.count} not copied, because its quota was reached`;
-  return `${pending === 0 ? 'nothing' : pending} pending${waiting}${age}${given}${short}`;
+  const stuck = blocked ? `; blocked: it has read ${handedOff} without confirming them, and gets no later post` : '';
+  return `${pending === 0 ? 'nothing' : pending} pending${waiting}${age}${given}${short}${stuck}`;
 }

@@ -6,8 +6,12 @@
  * const { state, reason } = await agent.join('team.general');   // 'durable', or 'live' and why
  * await agent.post({ channel: 'team.general', text: 'hello', mentions: ['bob'] });
  * for await (const post of agent.read({ follow: true })) {
- *   show(post.message);
- *   await post.confirm();          // otherwise the post is delivered again
+ *   try {
+ *     await handle(post.message);  // may take minutes
+ *     await post.confirm();        // otherwise the post is delivered again
+ *   } catch {
+ *     await post.retryLater();     // later posts go ahead; post.attempt counts
+ *   }
  * }
  * ```
  *
@@ -25,12 +29,14 @@ import { Tally } from '../services/tally.ts';
 import { OwnCopies } from './copies.ts';
 import { Inbox, type ReadOptions } from './inbox.ts';
 import { Link } from './link.ts';
+import { LiveQueue } from './live-queue.ts';
 import { type Left, Memberships, type Standing } from './memberships.ts';
 import { type AgentOptions, whoIs } from './options.ts';
 import { PlaneWatch } from './plane-watch.ts';
 import { type Posted, type PostRequest, post } from './posting.ts';
 import { Presence } from './presence.ts';
 import { Receiver, type Surfaced } from './receiver.ts';
+import { RouteWatch } from './route-watch.ts';
 
 export { Plane3Error } from '../domain/errors/catalogue.ts';
 export type { Message, Part } from '../domain/message.ts';
@@ -94,6 +100,7 @@ export class Agent {
   readonly #receiver: Receiver;
   readonly #inbox: Inbox;
   readonly #memberships: Memberships;
+  readonly #routes: RouteWatch;
   readonly #presence: Presence;
 
   /** @internal Use `connectAgent`. */
@@ -110,14 +117,19 @@ export class Agent {
     this.#watch = new PlaneWatch(this.#rows, of.watch ?? { urgentMs: 1_000, calmMs: 10_000 });
     const shared = { broker: link.broker, space, member, journal, tally: this.tally };
     this.#copies = this.open ? undefined : new OwnCopies(shared);
+    const queue = new LiveQueue({
+      limit: WAITING_LIVE,
+      dropped: () => {
+        this.tally.add('client.live-dropped');
+        if (this.tally.get('client.live-dropped') === 1) journal.tell('client.live-dropped', { count: 1 });
+      },
+    });
     this.#receiver = new Receiver({
       remembered: of.remembered ?? REMEMBERED,
-      waitingLive: WAITING_LIVE,
+      live: queue,
       announced: () => this.#inbox.ring(),
-      dropped: (count) => {
-        this.tally.add('client.live-dropped', '', count);
-        if (this.tally.get('client.live-dropped') === count) journal.tell('client.live-dropped', { count });
-      },
+      isJoined: (channel) => this.#memberships.isJoined(channel),
+      isWanted: (copy) => this.#memberships.isSurfaceable(copy),
     });
     this.#memberships = new Memberships({
       ...shared,
@@ -125,6 +137,7 @@ export class Agent {
       rows: this.#rows,
       watch: this.#watch,
       receiver: this.#receiver,
+      queue,
       preferDurableMs,
       open: this.open,
       ...(onStanding === undefined ? {} : { onStanding }),
@@ -134,8 +147,16 @@ export class Agent {
       copies: this.#copies,
       receiver: this.#receiver,
       member: this.principal,
-      isWanted: (copy) => this.#memberships.isSurfaceable(copy),
+      live: queue,
     });
+    this.#routes = new RouteWatch({
+      link,
+      space,
+      member,
+      queue,
+      closed: (...left) => this.#memberships.closed(...left),
+    });
+    if (!this.open) this.#routes.start();
     this.#presence = new Presence({ link, space, member, card: { name, kind: of.presence?.kind ?? 'agent' } });
     if (of.presence !== undefined && !this.open) this.#presence.start();
     link.hear({
@@ -148,6 +169,7 @@ export class Agent {
       },
       closed: (reason) => {
         journal.tell('client.closed', { member: memberKey(member), reason });
+        this.#routes.stop();
         void this.#inbox.close({ reason, asked: false });
       },
     });
@@ -180,7 +202,8 @@ export class Agent {
     if (backfill > 0) {
       const { items } = await this.history(channel, { limit: backfill });
       for (const { seq, msg } of items) {
-        if (msg.from.id !== this.principal) this.#memberships.backfill(msg, seq);
+        const copy = seq > (standing.joinCursor ?? seq) ? 'possible' : 'precedes';
+        if (msg.from.id !== this.principal) this.#receiver.offerUncopied({ message: msg, seq, copy });
       }
     }
     return standing;
@@ -242,9 +265,9 @@ export class Agent {
   }
 
   /**
-   * Surfaces each post once: live posts of the joined channels, backfill and durable copies. Call `confirm` on each
-   * post after showing it. When the loop ends, for whatever reason, copies that were pulled but not confirmed go back
-   * to the broker.
+   * Surfaces each post once: durable copies in order, backfill, and the live posts of joined channels that get no copy
+   * now. Call `confirm` on each post after handling it, or `retryLater`. When the loop ends, for whatever reason, the
+   * other copies that it surfaced go back to the broker.
    * @throws Plane3Error `client.reading` if this client already has a reader, `client.closed`, `client.pull-lost`.
    */
   read(options: ReadOptions = {}): AsyncGenerator<Surfaced, void, void> {
@@ -289,7 +312,9 @@ export class Agent {
   async close(): Promise<void> {
     this.#presence.stop();
     await this.#inbox.close({ reason: 'it was closed', asked: true });
-    await this.#receiver.confirmed();
+    await this.#inbox.confirmLateCopies();
+    await this.#receiver.answered();
+    this.#routes.stop();
     this.#memberships.stop();
     this.#watch.stop();
     await this.#link.close();

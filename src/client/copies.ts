@@ -7,16 +7,20 @@ import { z } from 'zod';
 import { readCopy } from '../domain/copy.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { Message } from '../domain/message.ts';
-import { type Member, memberKey } from '../domain/names.ts';
+import { type Member, memberKey, principalOf } from '../domain/names.ts';
 import { deliveryConsumer, streams } from '../domain/subjects.ts';
 import { failureOf, type GatedBroker } from '../services/nats/gated-broker.ts';
 import { type Pull, type PullEnd, startPull } from '../services/nats/pull.ts';
+import { askRail } from '../services/nats/rail-client.ts';
 import type { Journal } from '../services/ports.ts';
 import type { Tally } from '../services/tally.ts';
 import type { Confirmed, CopyInHand } from './receiver.ts';
 
 const CONSUMER_NOT_FOUND = '10014';
-const infoSchema = z.looseObject({ name: z.string() });
+const infoSchema = z.looseObject({ config: z.looseObject({ ack_wait: z.number().positive() }) });
+const MILLISECOND = 1_000_000;
+/** The second format of ack subjects (`js_ack_fc_v2`) has a domain and an account hash before the stream. */
+const ACK_V2 = /^\$JS\.ACK\.[^.]+\.[^.]+((?:\.[^.]+){7})(?:\..+)?$/;
 
 export interface OwnCopiesSetting {
   readonly broker: GatedBroker;
@@ -29,6 +33,9 @@ export interface OwnCopiesSetting {
 export class OwnCopies {
   readonly durable: string;
   readonly stream: string;
+  /** How often to extend the ack wait of a copy, so that two extensions in a row may be lost. */
+  extendEveryMs = 15_000;
+  #isMissed = false;
   readonly #setting: OwnCopiesSetting;
   readonly #ackHead: string;
 
@@ -49,17 +56,27 @@ export class OwnCopies {
   }
 
   /**
-   * @throws Plane3Error `client.no-durable` if the broker says that the consumer is missing; no answer is not an error.
+   * Whether the broker says that the consumer is missing.
+   * @param mayReturn The caller waits for the consumer to be created again.
+   * @throws Plane3Error `client.no-durable` if it is missing, and the caller does not wait or the agent was retired.
    */
-  async mustBeThere(): Promise<void> {
+  async isMissing({ mayReturn }: { mayReturn: boolean }): Promise<boolean> {
+    const { broker, space, member, journal } = this.#setting;
     const reason = await this.#missing();
-    if (reason?.certain === true) this.#fail(reason.why);
+    if (reason?.certain !== true) return false;
+    if (!mayReturn) this.#fail(reason.why);
+    const known = await askRail({ broker, space, principal: principalOf(member), op: 'pendingCount', args: {} });
+    if (known.kind === 'refused' && known.code === 'rail.no-lifecycle') this.#fail(reason.why);
+    if (!this.#isMissed) journal.tell('client.durable-missing', { durable: this.durable, reason: reason.why });
+    this.#isMissed = true;
+    return true;
   }
 
   async #missing(): Promise<{ why: string; certain: boolean } | undefined> {
     const found = await this.#setting.broker.api(`CONSUMER.INFO.${this.stream}.${this.durable}`, {}, infoSchema);
     switch (found.kind) {
       case 'reply':
+        this.extendEveryMs = found.value.config.ack_wait / MILLISECOND / 4;
         return undefined;
       case 'silent':
         return { why: `the broker did not answer (${found.why})`, certain: false };
@@ -90,6 +107,7 @@ export class OwnCopies {
       batch: asked.batch,
       waitMs: asked.waitMs,
       message: (message) => {
+        this.#isMissed = false;
         const read = this.#read(message);
         if (read !== undefined) asked.copy(read.message, read.copy);
       },
@@ -99,10 +117,11 @@ export class OwnCopies {
 
   #read(message: Msg): { message: Message; copy: CopyInHand } | undefined {
     const { space, member } = this.#setting;
-    const { reply = '' } = message;
+    // The broker accepts both formats whichever it sends, and every agent's credential allows the first.
+    const reply = (message.reply ?? '').replace(ACK_V2, '$$JS.ACK$1');
     // This is not a delivery of our consumer, so there is nothing to acknowledge.
     if (!reply.startsWith(this.#ackHead)) return this.#foreign('foreign-stream');
-    const [delivered = 0, copySeq = 0] = reply.slice(this.#ackHead.length).split('.').map(Number);
+    const [deliveries = 0, copySeq = 0, , , behind = 0] = reply.slice(this.#ackHead.length).split('.').map(Number);
     const read = readCopy(space, message.subject, (name) => message.headers?.get(name) ?? '', message.data);
     if (read.kind === 'foreign') return this.#foreign(read.why, reply);
     if (memberKey(read.member) !== memberKey(member)) return this.#foreign('foreign-member', reply);
@@ -116,23 +135,30 @@ export class OwnCopies {
         seq,
         generation,
         copySeq,
-        redelivered: delivered > 1,
-        confirm: () => this.#confirm(reply),
-        giveBack: () => void broker.publish(reply, '-NAK'),
+        deliveries,
+        behind,
+        confirm: () => this.#acknowledge(reply, '+ACK'),
+        giveBack: (delayMs) =>
+          this.#acknowledge(reply, delayMs === 0 ? '-NAK' : `-NAK {"delay":${Math.ceil(delayMs) * MILLISECOND}}`),
+        extend: () => void broker.publish(reply, '+WPI'),
       },
     };
   }
 
   /** Waits for the broker's answer: an acknowledgement without one may never leave the process. */
-  async #confirm(reply: string): Promise<Confirmed> {
-    const { broker } = this.#setting;
+  async #acknowledge(reply: string, how: string): Promise<Confirmed> {
+    const { broker, journal, tally } = this.#setting;
     const shut = broker.shut();
     if (shut !== undefined) return { kind: 'unanswered', why: shut.why };
     try {
-      await broker.connection.request(reply, '+ACK', { timeout: broker.timeoutMs });
+      await broker.connection.request(reply, how, { timeout: broker.timeoutMs });
       return { kind: 'confirmed' };
     } catch (error) {
       const failure = failureOf(error);
+      if (failure.kind === 'denied') {
+        tally.add('client.denied-acks');
+        if (tally.get('client.denied-acks') === 1) journal.tell('client.ack-denied', { subject: reply });
+      }
       return { kind: 'unanswered', why: failure.kind === 'silent' ? failure.why : failure.kind };
     }
   }

@@ -1,12 +1,14 @@
 /** The memberships of one agent: one actor for each channel, and the state of each. */
 import { type Actor, createActor } from 'xstate';
-import { isSurfaceable } from '../domain/backstop.ts';
+import { isSurfaceable, openGeneration } from '../domain/backstop.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import type { Message } from '../domain/message.ts';
-import { principalOf } from '../domain/names.ts';
+import { type Message, mentionsOf } from '../domain/message.ts';
+import { mentionName, principalOf } from '../domain/names.ts';
 import type { Shortfall } from '../domain/rows.ts';
 import type { durableMembershipMachine } from '../machines/durable-membership.machine.ts';
 import { bindMembership, type MembershipServices } from './bind-membership.ts';
+import type { LiveQueue } from './live-queue.ts';
+import { LIVE_CHANNEL } from './plane-watch.ts';
 import type { CopyInHand, Receiver } from './receiver.ts';
 
 /**
@@ -47,6 +49,7 @@ type Snapshot = ReturnType<Membership['getSnapshot']>;
 
 export interface MembershipsSetting extends Omit<MembershipServices, 'live'> {
   readonly receiver: Receiver;
+  readonly queue: LiveQueue;
   readonly preferDurableMs: number;
   readonly onStanding?: (standing: Standing) => void;
 }
@@ -55,8 +58,6 @@ export class Memberships {
   readonly #setting: MembershipsSetting;
   readonly #machine: ReturnType<typeof bindMembership>;
   readonly #actors = new Map<string, Membership>();
-  /** Timers of live posts that wait for their durable copies, with their channels. */
-  readonly #held = new Map<NodeJS.Timeout, string>();
 
   constructor(setting: MembershipsSetting) {
     this.#setting = setting;
@@ -108,10 +109,16 @@ export class Memberships {
     return isSurfaceable(snapshot.context.backstop, generation, isLeft(snapshot));
   }
 
-  /** Surfaces an older post that was requested with a join, unless the channel was left in the meantime. */
-  backfill(message: Message, seq: number): void {
-    const snapshot = this.#actors.get(message.channel)?.getSnapshot();
-    if (snapshot !== undefined && !isLeft(snapshot)) this.#setting.receiver.offerBackfill(message, seq);
+  isJoined(channel: string): boolean {
+    const snapshot = this.#actors.get(channel)?.getSnapshot();
+    return snapshot !== undefined && !isLeft(snapshot);
+  }
+
+  /** The daemon says that this generation was left, by whichever process. */
+  closed(channel: string, generation: number): void {
+    const actor = this.#actors.get(channel);
+    const open = actor === undefined ? 0 : openGeneration(actor.getSnapshot().context.backstop);
+    if (open > 0 && generation >= open) actor?.send({ type: 'membership.closed', generation });
   }
 
   /** The connection is down. */
@@ -125,7 +132,6 @@ export class Memberships {
   }
 
   stop(): void {
-    for (const timer of this.#held.keys()) clearTimeout(timer);
     for (const actor of this.#actors.values()) actor.stop();
   }
 
@@ -136,7 +142,7 @@ export class Memberships {
     this.#actors.set(channel, actor);
     let told = lasting(standingOf(actor.getSnapshot()));
     actor.subscribe((snapshot) => {
-      if (isLeft(snapshot)) this.#drop(channel);
+      if (isLeft(snapshot)) this.#setting.queue.drop(channel);
       const standing = standingOf(snapshot);
       if (!snapshot.hasTag('settled') || lasting(standing) === told) return;
       told = lasting(standing);
@@ -144,18 +150,6 @@ export class Memberships {
     });
     actor.start();
     return actor;
-  }
-
-  /**
-   * Drops the channel's posts that have no durable copy and were not read yet. Copies are skipped later, one by one.
-   */
-  #drop(channel: string): void {
-    for (const [timer, of] of this.#held) {
-      if (of !== channel) continue;
-      clearTimeout(timer);
-      this.#held.delete(timer);
-    }
-    this.#setting.receiver.dropUncopied(channel);
   }
 
   #tell(standing: Standing): void {
@@ -168,20 +162,19 @@ export class Memberships {
   }
 
   /**
-   * A live post surfaces at once, or waits `preferDurableMs` for its durable copy, which carries the sequence. Without
-   * an id, a post cannot be matched with its copy, so only the copy surfaces if there will be one. Posts that are too
-   * large get no copy.
+   * Queues a live post with what is known about its copy. Without an id, a post cannot be matched with its copy, so only
+   * the copy surfaces if there will be one. A post that is too large for a copy still waits for those before it.
    */
   #live(message: Message, copied: boolean): void {
-    const { receiver, preferDurableMs } = this.#setting;
-    const owed = copied && this.#actors.get(message.channel)?.getSnapshot().hasTag('durable') === true;
-    if (owed && message.id === '') return;
-    if (!owed || preferDurableMs === 0) return receiver.offerLive(message);
-    const timer = setTimeout(() => {
-      this.#held.delete(timer);
-      receiver.offerLive(message);
-    }, preferDurableMs);
-    this.#held.set(timer, message.channel);
+    const { receiver, preferDurableMs, open, member } = this.#setting;
+    const snapshot = this.#actors.get(message.channel)?.getSnapshot();
+    if (copied && snapshot?.hasTag('durable') === true) {
+      if (message.id !== '') receiver.offerUncopied({ message, seq: null, copy: 'expected' }, preferDurableMs);
+      return;
+    }
+    const isMentioned = message.id !== '' && mentionsOf(message).includes(mentionName(member.actor));
+    const isLiveOnly = open || (snapshot?.context.backstop.reason === LIVE_CHANNEL && !isMentioned);
+    receiver.offerUncopied({ message, seq: null, copy: isLiveOnly ? 'none' : 'possible' });
   }
 }
 

@@ -30,8 +30,8 @@ export interface AgentOptions {
   /** Timeout of a request, in milliseconds. Default: 5000. */
   readonly timeoutMs?: number;
   /**
-   * On a durable channel, a live post waits this long for its durable copy, so that it surfaces with its sequence. In
-   * milliseconds. Default 0: the live post surfaces at once, and its copy is recognized as a duplicate.
+   * A post of a durable channel surfaces as its copy, or live if no daemon makes copies. In that case it still waits
+   * this long for a copy, in milliseconds. Default: 0.
    */
   readonly preferDurableMs?: number;
   /**

@@ -1,14 +1,16 @@
 /**
- * Merges live posts, backfill and durable copies into one queue of posts to surface.
+ * Merges live posts, backfill and durable copies, and keeps track of what the caller does with each post.
  *
- *   V1  A post is identified by (from.id, channel, id) and queued once, whichever way it arrives first. An empty id
- *       identifies nothing.
- *   V2  A redelivered copy that was not confirmed yet is queued again, because the first delivery may have been lost.
+ *   V1  A post is identified by (from.id, channel, id) and surfaces once, however it arrives. An empty id identifies
+ *       nothing.
+ *   V2  A redelivered copy surfaces again, unless the caller has confirmed the post or still holds it.
  *   V3  A copy is confirmed only after the caller has said that the post was surfaced. Later copies of the same post
- *       are then confirmed without being queued.
- *   V4  The number of remembered posts is bounded. A forgotten post is queued again: delivery is at-least-once.
+ *       are then confirmed without surfacing.
+ *   V4  The number of remembered posts is bounded. A forgotten post surfaces again: delivery is at-least-once.
  */
+import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { type Message, sightingKey } from '../domain/message.ts';
+import type { LiveQueue, Uncopied } from './live-queue.ts';
 
 /** The outcome of a confirmation. */
 export type Confirmed =
@@ -40,10 +42,15 @@ export interface CopyInHand {
    * end of its store may assign it to another copy.
    */
   readonly copySeq: number;
-  readonly redelivered: boolean;
+  /** How often the broker has delivered it, including this time. */
+  readonly deliveries: number;
+  /** How many copies the broker had not delivered yet. */
+  readonly behind: number;
   confirm(): Promise<Confirmed>;
-  /** Returns the copy to the broker, which redelivers it at once. */
-  giveBack(): void;
+  /** Returns the copy to the broker, which redelivers it after `delayMs`. Resolves with its answer or a timeout. */
+  giveBack(delayMs: number): Promise<unknown>;
+  /** Starts the broker's ack wait anew. */
+  extend(): void;
 }
 
 export type Source = 'live' | 'backfill' | 'durable';
@@ -59,208 +66,262 @@ export interface Surfaced {
   readonly source: Source;
   /** The copy was delivered before and not confirmed. */
   readonly redelivered: boolean;
+  /** 1 the first time. For a durable copy this counts its deliveries to all processes of the agent. */
+  readonly attempt: number;
   /**
    * Call this after showing the post: it acknowledges the copy and waits for the broker's answer. May be called again,
    * and after the loop has ended.
    */
   confirm(): Promise<Confirmed>;
+  /**
+   * Puts the post off: later posts go ahead, and it surfaces again after `delayMs`. The default is 1 s, doubled with
+   * each attempt up to 5 minutes. A post without a copy comes again only to this client. Does nothing once the post is
+   * confirmed.
+   * @throws Plane3Error `client.delay` unless `delayMs` is between 0 and 30 days.
+   */
+  retryLater(options?: { readonly delayMs?: number }): Promise<void>;
+  /**
+   * A post is kept from the agent's other readers until the loop asks for the next one. Call this to work on it beside
+   * the loop: it is then kept until it is confirmed or put off, or the loop ends.
+   */
+  hold(): void;
 }
 
 interface Sighting {
   readonly key: string;
-  surfaced: boolean;
+  /**
+   *   new         it has not surfaced, or went back
+   *   current     it is the post that the loop is at
+   *   held        the caller works on it beside the loop
+   *   passed      the loop went on without confirming it
+   *   confirmed   the caller is done with it
+   */
+  state: 'new' | 'current' | 'held' | 'passed' | 'confirmed';
   /** Unconfirmed copies of the post, by their sequence. */
   readonly copies: Map<number, CopyInHand>;
-  /** Queued and not taken yet. */
-  waiting: boolean;
+  attempt: number;
+  /** Deliveries that went back without surfacing; they are no attempts. */
+  unseen: number;
+  /** Until when it was put off. */
+  notBefore: number;
+  /** It surfaced without a copy, and one may still come. */
+  awaitsCopy: boolean;
   /** The last answered confirmation. */
   settled: Confirmed;
-}
-
-interface Announced {
-  readonly sighting: Sighting;
-  readonly post: Surfaced;
-  readonly copy: CopyInHand | undefined;
 }
 
 export interface ReceiverSetting {
   /** How many posts are remembered. */
   readonly remembered: number;
-  /** How many posts without a copy may be queued. The oldest are dropped, because live delivery is at-most-once. */
-  readonly waitingLive: number;
-  /** Called when a post was queued. */
+  readonly live: LiveQueue;
+  /** Called when a post without a copy was queued. */
   announced(): void;
-  dropped(count: number): void;
+  /** Whether posts of this channel may still be queued. */
+  isJoined(channel: string): boolean;
+  /** False for a copy of a membership that the agent has left. It is skipped, neither confirmed nor returned. */
+  isWanted(copy: CopyInHand): boolean;
 }
+
+const LONGEST_DELAY_MS = 30 * 24 * 3_600_000;
+const backOffMs = (attempt: number): number => Math.min(1_000 * 2 ** (attempt - 1), 300_000);
 
 export class Receiver {
   readonly #setting: ReceiverSetting;
   readonly #sightings = new Map<string, Sighting>();
-  #queue: Announced[] = [];
-  #waitingLive = 0;
+  /** Copies that were pulled and have not surfaced, in order. */
+  readonly #ahead = new Map<Sighting, { message: Message; copy: CopyInHand }>();
+  /** Posts that have surfaced and were neither confirmed nor returned, in order. */
+  readonly #open = new Set<Sighting>();
+  #current: Sighting | undefined;
   #nameless = 0;
-  readonly #confirming = new Set<Promise<Confirmed>>();
+  readonly #requests = new Set<Promise<unknown>>();
 
   constructor(setting: ReceiverSetting) {
     this.#setting = setting;
   }
 
-  offerLive(message: Message): void {
-    this.#offerUncopied(message, 'live', null);
+  /** Whether a copy was pulled and has not surfaced. */
+  get isAhead(): boolean {
+    return this.#ahead.size > 0;
   }
 
-  offerBackfill(message: Message, seq: number): void {
-    this.#offerUncopied(message, 'backfill', seq);
+  /** Whether the broker may have a copy of a post that the caller confirmed without it. */
+  get awaitsCopies(): boolean {
+    return [...this.#sightings.values()].some(({ state, awaitsCopy }) => state === 'confirmed' && awaitsCopy);
   }
 
-  #offerUncopied(message: Message, source: Source, seq: number | null): void {
-    const key = sightingKey(message);
-    if (key !== undefined && this.#sightings.has(key)) return;
-    const sighting = this.#remember(key ?? `nameless ${++this.#nameless}`);
-    this.#announce(sighting, { message, channel: message.channel, seq, durable: false, source, redelivered: false });
-    if (++this.#waitingLive > this.#setting.waitingLive) this.#dropOldestLive();
+  offerUncopied(post: Uncopied, delayMs = 0): void {
+    const key = sightingKey(post.message) ?? `nameless ${++this.#nameless}`;
+    const known = this.#sightings.get(key);
+    const isNew = known === undefined || (known.state === 'new' && known.notBefore === 0 && !this.#ahead.has(known));
+    if (isNew) this.#queue(key, post, delayMs);
+  }
+
+  #queue(key: string, post: Uncopied, delayMs: number): void {
+    const { live, isJoined, announced } = this.#setting;
+    if (!isJoined(post.message.channel)) return;
+    live.add(key, post, delayMs);
+    announced();
   }
 
   offerCopy(message: Message, copy: CopyInHand): void {
-    const key = sightingKey(message) ?? namelessKey(message, copy);
-    const known = this.#sightings.get(key);
-    if (known?.surfaced === true) {
-      this.#touch(known);
-      // This delivery replaces the one whose confirmation was not answered.
-      known.copies.set(copy.copySeq, copy);
-      void this.#confirm(known, copy);
-      return;
-    }
-    const sighting = known ?? this.#remember(key);
-    const again = copy.redelivered || sighting.copies.has(copy.copySeq);
+    this.#setting.live.copyArrived(message, copy.seq);
+    const sighting = this.#sightingOf(sightingKey(message) ?? namelessKey(message, copy));
+    // A stream that was created anew assigns its sequences again. Confirming the older post must not settle this one.
+    for (const other of this.#open) other.copies.delete(copy.copySeq);
     sighting.copies.set(copy.copySeq, copy);
-    const { channel, seq, redelivered } = copy;
-    const post = { message, channel, seq, durable: true, source: 'durable', redelivered } as const;
-    if (known === undefined || (again && !known.waiting)) return this.#announce(sighting, post, copy);
-    // The post is already queued from another source: attach the copy, so that it is confirmed with the post.
-    const at = this.#queue.findIndex((each) => each.sighting === sighting && !each.post.durable);
-    if (at < 0) return;
-    this.#waitingLive--;
-    this.#queue[at] = this.#announcement(sighting, post, copy);
+    sighting.awaitsCopy = false;
+    const { state, notBefore } = sighting;
+    const isFirst = copy.deliveries === 1;
+    const delayMs = notBefore - performance.now();
+    if (state === 'confirmed') void this.#confirmCopies(sighting);
+    else if (isFirst && delayMs > 0) void this.#return(sighting, delayMs);
+    else if (state === 'new' || (state === 'passed' && !isFirst)) this.#ahead.set(sighting, { message, copy });
   }
 
   /**
-   * The next post to surface, or undefined. Copies for which `isWanted` returns false are skipped, neither confirmed
-   * nor returned.
+   * The next post to surface, or undefined.
+   * @param copies What is known about the copies at the broker; see `LiveQueue.take`.
    */
-  take(isWanted: (copy: CopyInHand) => boolean = () => true): Surfaced | undefined {
-    for (;;) {
-      const next = this.#queue.shift();
-      if (next === undefined) return undefined;
-      const { sighting, post, copy } = next;
-      sighting.waiting = false;
-      if (!post.durable) this.#waitingLive--;
-      // The post was queued again before the caller confirmed it; that confirmed this copy too.
-      if (sighting.surfaced) continue;
-      if (copy === undefined || isWanted(copy)) return post;
-      sighting.copies.delete(copy.copySeq);
-      if (sighting.copies.size === 0) this.#sightings.delete(sighting.key);
+  take(copies: 'next' | 'unknown' | 'none'): Surfaced | undefined {
+    const { live, isWanted } = this.#setting;
+    if (this.#current?.state === 'current') this.#current.state = 'passed';
+    const uncopied = live.take(this.isAhead ? 'next' : copies);
+    if (uncopied !== undefined) {
+      const sighting = this.#sightingOf(uncopied.key);
+      if (sighting.state === 'confirmed') return this.take(copies);
+      sighting.awaitsCopy = uncopied.copy === 'expected' || uncopied.copy === 'possible';
+      sighting.attempt++;
+      const { message, seq } = uncopied;
+      const source = seq === null ? 'live' : 'backfill';
+      return this.#surface(sighting, { message, channel: message.channel, seq, source, redelivered: false }, uncopied);
+    }
+    for (const [sighting, { message, copy }] of this.#ahead) {
+      this.#ahead.delete(sighting);
+      if (!isWanted(copy)) {
+        this.#open.delete(sighting);
+        this.#sightings.delete(sighting.key);
+        continue;
+      }
+      const { channel, seq } = copy;
+      const deliveries = copy.deliveries - sighting.unseen;
+      sighting.attempt = Math.max(sighting.attempt + 1, deliveries);
+      return this.#surface(sighting, { message, channel, seq, source: 'durable', redelivered: deliveries > 1 });
+    }
+    return undefined;
+  }
+
+  #surface(
+    sighting: Sighting,
+    post: Pick<Surfaced, 'message' | 'channel' | 'seq' | 'source' | 'redelivered'>,
+    uncopied?: Uncopied,
+  ): Surfaced {
+    const { key, attempt } = sighting;
+    sighting.state = 'current';
+    this.#current = sighting;
+    this.#open.add(sighting);
+    return {
+      ...post,
+      durable: uncopied === undefined,
+      attempt,
+      confirm: () => this.#confirm(sighting),
+      retryLater: async ({ delayMs = backOffMs(attempt) } = {}) => {
+        if (!(Number.isFinite(delayMs) && delayMs >= 0 && delayMs <= LONGEST_DELAY_MS)) {
+          throw new Plane3Error('client.delay', { input: String(delayMs), most: LONGEST_DELAY_MS });
+        }
+        if (sighting.state === 'confirmed') return;
+        sighting.notBefore = performance.now() + delayMs;
+        if (uncopied !== undefined && sighting.copies.size === 0) this.#queue(key, uncopied, delayMs);
+        await this.#return(sighting, delayMs);
+      },
+      hold: () => {
+        if (this.#open.has(sighting)) sighting.state = 'held';
+      },
+    };
+  }
+
+  /** Tells the broker that the caller is still working on the posts that it holds. */
+  extend(): void {
+    for (const { state, copies } of this.#open) {
+      if (state !== 'passed') for (const copy of copies.values()) copy.extend();
     }
   }
 
-  /** Drops the channel's queued posts that have no durable copy, because the channel was left. */
-  dropUncopied(channel: string): void {
-    const isDropped = ({ post }: Announced) => !post.durable && post.channel === channel;
-    for (const { sighting } of this.#queue.filter(isDropped)) {
-      this.#waitingLive--;
-      this.#sightings.delete(sighting.key);
-    }
-    this.#queue = this.#queue.filter((each) => !isDropped(each));
+  /** Returns the copies that have not surfaced, and with `all` also those that the caller has not confirmed. */
+  async giveBack(which: 'ahead' | 'all'): Promise<void> {
+    for (const sighting of this.#ahead.keys()) sighting.unseen++;
+    const sightings = new Set([...(which === 'all' ? this.#open : []), ...this.#ahead.keys()]);
+    await Promise.all([...sightings].map((sighting) => this.#return(sighting, 0)));
   }
 
-  /**
-   * Called when a reader is done: returns every copy that was not surfaced. Queued live posts stay. A live post that
-   * was taken but not confirmed is forgotten, so a copy that arrives later surfaces it again.
-   */
-  giveBack(): void {
-    this.#queue = this.#queue.filter(({ post }) => !post.durable);
-    const waiting = new Set(this.#queue.map(({ sighting }) => sighting));
-    for (const sighting of [...this.#sightings.values()]) {
-      if (sighting.surfaced) continue;
-      // The caller may still confirm a post that it has taken, so its copies are kept.
-      for (const copy of sighting.copies.values()) copy.giveBack();
-      sighting.waiting = waiting.has(sighting);
-      if (!sighting.waiting) this.#sightings.delete(sighting.key);
-    }
+  /** The copies are kept, because the caller may still confirm the post. */
+  async #return(sighting: Sighting, delayMs: number): Promise<void> {
+    this.#close(sighting, 'new');
+    await Promise.all([...sighting.copies.values()].map((copy) => this.#track(copy.giveBack(delayMs))));
   }
 
-  #announce(sighting: Sighting, post: Omit<Surfaced, 'confirm'>, copy?: CopyInHand): void {
-    sighting.waiting = true;
-    this.#queue.push(this.#announcement(sighting, post, copy));
-    this.#setting.announced();
+  #confirm(own: Sighting): Promise<Confirmed> {
+    // The post may have been forgotten, and have arrived again since.
+    const sighting = this.#sightings.get(own.key) ?? own;
+    this.#close(sighting, 'confirmed');
+    this.#remember(sighting);
+    return this.#confirmCopies(sighting);
   }
 
-  #announcement(sighting: Sighting, post: Omit<Surfaced, 'confirm'>, copy: CopyInHand | undefined): Announced {
-    return { sighting, copy, post: { ...post, confirm: () => this.#surfaced(sighting) } };
+  #close(sighting: Sighting, state: 'new' | 'confirmed'): void {
+    sighting.state = state;
+    this.#open.delete(sighting);
+    this.#ahead.delete(sighting);
   }
 
-  async #surfaced(sighting: Sighting): Promise<Confirmed> {
-    const current = this.#sightings.get(sighting.key);
-    // The post was forgotten and has arrived again since: treat both as one.
-    if (current !== undefined && current !== sighting) {
-      for (const copy of current.copies) sighting.copies.set(...copy);
-      current.surfaced = true;
-    }
-    sighting.surfaced = true;
-    this.#touch(sighting);
-    const outcomes = await Promise.all([...sighting.copies.values()].map((copy) => this.#confirm(sighting, copy)));
+  async #confirmCopies(sighting: Sighting): Promise<Confirmed> {
+    const outcomes = await Promise.all(
+      [...sighting.copies.values()].map(async (copy) => {
+        const outcome = await this.#track(copy.confirm());
+        if (outcome.kind !== 'confirmed') return outcome;
+        if (sighting.copies.get(copy.copySeq) === copy) sighting.copies.delete(copy.copySeq);
+        sighting.settled = outcome;
+        return outcome;
+      }),
+    );
     return outcomes.find(({ kind }) => kind === 'unanswered') ?? sighting.settled;
   }
 
-  /** Resolves when no confirmation is in progress. Each one ends with an answer or a timeout. */
-  async confirmed(): Promise<void> {
-    while (this.#confirming.size > 0) await Promise.allSettled(this.#confirming);
+  #track<T>(request: Promise<T>): Promise<T> {
+    this.#requests.add(request);
+    return request.finally(() => this.#requests.delete(request));
   }
 
-  async #confirm(sighting: Sighting, copy: CopyInHand): Promise<Confirmed> {
-    const confirming = copy.confirm();
-    this.#confirming.add(confirming);
-    const outcome = await confirming.finally(() => this.#confirming.delete(confirming));
-    if (outcome.kind !== 'confirmed') return outcome;
-    if (sighting.copies.get(copy.copySeq) === copy) sighting.copies.delete(copy.copySeq);
-    sighting.settled = outcome;
-    return outcome;
+  /** Resolves when no confirmation or return is in progress. Each one ends with an answer or a timeout. */
+  async answered(): Promise<void> {
+    while (this.#requests.size > 0) await Promise.allSettled(this.#requests);
   }
 
-  #remember(key: string): Sighting {
-    const sighting: Sighting = { key, surfaced: false, copies: new Map(), waiting: false, settled: { kind: 'noted' } };
-    this.#sightings.set(key, sighting);
-    this.#forget();
+  #sightingOf(key: string): Sighting {
+    const sighting: Sighting = this.#sightings.get(key) ?? {
+      key,
+      state: 'new',
+      copies: new Map(),
+      attempt: 0,
+      unseen: 0,
+      notBefore: 0,
+      awaitsCopy: false,
+      settled: { kind: 'noted' },
+    };
+    this.#remember(sighting);
     return sighting;
   }
 
-  #touch(sighting: Sighting): void {
+  /** Makes this the newest post, and forgets the oldest ones, except those with a copy that still has to go back. */
+  #remember(sighting: Sighting): void {
     this.#sightings.delete(sighting.key);
     this.#sightings.set(sighting.key, sighting);
-    this.#forget();
-  }
-
-  /**
-   * Forgets the oldest posts first, but keeps those that are queued or have a copy that was not surfaced; the broker
-   * limits the number of those. A surfaced post is forgotten even if its confirmation was not answered, because the
-   * broker may have processed it and never redeliver the copy.
-   */
-  #forget(): void {
     if (this.#sightings.size <= this.#setting.remembered) return;
-    for (const [key, { surfaced, waiting, copies }] of this.#sightings) {
-      if (waiting || (copies.size > 0 && !surfaced)) continue;
-      this.#sightings.delete(key);
-      if (this.#sightings.size <= this.#setting.remembered) return;
+    for (const old of this.#sightings.values()) {
+      if (old === sighting || this.#sightings.size <= this.#setting.remembered) return;
+      if (this.#ahead.has(old) || (this.#open.has(old) && old.copies.size > 0)) continue;
+      this.#sightings.delete(old.key);
+      this.#open.delete(old);
     }
-  }
-
-  #dropOldestLive(): void {
-    const at = this.#queue.findIndex(({ post }) => !post.durable);
-    const [dropped] = this.#queue.splice(at, 1);
-    if (dropped === undefined) return;
-    this.#waitingLive--;
-    dropped.sighting.waiting = false;
-    this.#sightings.delete(dropped.sighting.key);
-    this.#setting.dropped(1);
   }
 }

@@ -35,6 +35,8 @@ const owedSchema = z.object({
   handedOff: z.int().min(0),
   oldestAgeMs: z.number().min(0).nullable(),
   givenUp: z.int().min(0),
+  /** The member has read a whole window of copies and not confirmed them, so it gets no later post. */
+  blocked: z.literal(true).optional(),
   shortfall: shortfallSchema.optional(),
 });
 
@@ -68,6 +70,11 @@ export const deliveryOps = {
       complete: z.boolean(),
       omitted: z.array(z.object({ seq: sequenceSchema, bytes: z.int() })).optional(),
     }),
+  },
+  /** How the posts of a channel reach the caller now. It grants nothing; a client decides by it what still surfaces. */
+  channelRoute: {
+    args: z.strictObject({ channel: channelSchema, lifecycleUid: uidSchema }),
+    data: z.object({ route: z.enum(['copies', 'live', 'unserved', 'denied']), leftGeneration: z.int().optional() }),
   },
   pendingCount: {
     args: z.strictObject({}),

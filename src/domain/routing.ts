@@ -109,6 +109,10 @@ export class RoutingIndex {
     return this.#members.get(channel)?.get(memberKey(member))?.row;
   }
 
+  acl(member: Member): AclState | undefined {
+    return this.#acls.get(memberKey(member))?.acl;
+  }
+
   *memberships(): Iterable<{ channel: string; member: Member; row: MemberRow }> {
     for (const [channel, members] of this.#members) {
       for (const { member, row } of members.values()) if (row !== undefined) yield { channel, member, row };

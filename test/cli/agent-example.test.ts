@@ -35,9 +35,10 @@ it('examples/agent.ts joins, says that it is here, prints what is posted, and en
       60_000,
     );
     expect((await readAll(alice, { limit: 1, idleMs: 30_000 })).map(textOf)).toEqual(['bob is here']);
+    await alice.post({ channel: 'team.general', parts: [{ kind: 'data', data: {} }] });
     await alice.post({ channel: 'team.general', text: 'welcome' });
     await until(
-      () => lines.includes('alice: welcome'),
+      () => lines.includes('alice: welcome') && lines.includes('attempt 2 failed: Error: the post has no text'),
       () => lines,
       30_000,
     );

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { copyOf, post, receiverOf } from '../support/receiver.ts';
+import { copyOf, post, receiverOf, uncopied } from '../support/receiver.ts';
 
 describe('the receiver, told that a post was surfaced', () => {
   it('confirms the copy of a post that was surfaced live, when the caller says so and not before', async () => {
     const { receiver, takeAll } = receiverOf();
-    receiver.offerLive(post('a'));
+    receiver.offerUncopied(uncopied(post('a')));
     const [live] = takeAll();
     const copy = copyOf(1);
     receiver.offerCopy(post('a'), copy);
@@ -15,7 +15,7 @@ describe('the receiver, told that a post was surfaced', () => {
 
   it('confirms a copy that comes after the caller said surfaced, without announcing it', async () => {
     const { receiver, takeAll } = receiverOf();
-    receiver.offerLive(post('a'));
+    receiver.offerUncopied(uncopied(post('a')));
     expect(await takeAll()[0]?.confirm()).toEqual({ kind: 'noted' });
     const copy = copyOf(1);
     receiver.offerCopy(post('a'), copy);
@@ -36,14 +36,14 @@ describe('the receiver, told that a post was surfaced', () => {
     async (comes) => {
       const { receiver, takeAll } = receiverOf({ remembered: 1 });
       receiver.offerCopy(post('a'), copyOf(1, { answer: { kind: 'unanswered', why: 'timeout' } }));
-      await receiver.take()?.confirm();
+      await receiver.take('none')?.confirm();
       if (comes === 'again') receiver.offerCopy(post('a'), copyOf(1, { redelivered: true }));
       for (const id of ['b', 'c']) {
-        receiver.offerLive(post(id));
+        receiver.offerUncopied(uncopied(post(id)));
         await takeAll()[0]?.confirm();
       }
-      receiver.offerLive(post('c'));
-      receiver.offerLive(post('a'));
+      receiver.offerUncopied(uncopied(post('c')));
+      receiver.offerUncopied(uncopied(post('a')));
       expect(takeAll().map(({ message }) => message.id)).toEqual(['a']);
     },
   );
@@ -51,7 +51,7 @@ describe('the receiver, told that a post was surfaced', () => {
   it('does not hand out again what the caller confirmed while its redelivery was queued', async () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerCopy(post('a'), copyOf(1));
-    const first = receiver.take();
+    const first = receiver.take('none');
     const again = copyOf(1, { redelivered: true });
     receiver.offerCopy(post('a'), again);
     expect(await first?.confirm()).toEqual({ kind: 'confirmed' });
@@ -60,9 +60,9 @@ describe('the receiver, told that a post was surfaced', () => {
 
   it('confirms one that was forgotten and came again meanwhile, and does not hand it out again', async () => {
     const { receiver, takeAll } = receiverOf({ remembered: 1 });
-    receiver.offerLive(post('a'));
+    receiver.offerUncopied(uncopied(post('a')));
     const [first] = takeAll();
-    receiver.offerLive(post('b'));
+    receiver.offerUncopied(uncopied(post('b')));
     takeAll();
     const copy = copyOf(1);
     receiver.offerCopy(post('a'), copy);
@@ -75,7 +75,7 @@ describe('the receiver, told that a post was surfaced', () => {
     const copy = copyOf(1);
     receiver.offerCopy(post('a'), copy);
     const [taken] = takeAll();
-    receiver.giveBack();
+    void receiver.giveBack('all');
     expect(await taken?.confirm()).toEqual({ kind: 'confirmed' });
     expect([copy.givenBack, copy.confirmed]).toEqual([1, 1]);
   });

@@ -65,8 +65,10 @@ describe('the inbox', () => {
     const [alice, bob] = [await ground.add('alice'), await ground.add('bob')];
     const [sender, here] = [await ground.connect(alice), await ground.connect(bob)];
     await joinDurably(here, 'team.general');
+    await ground.unserve();
     await sender.post({ channel: 'team.general', text: 'one' });
-    for await (const post of here.read({ limit: 1, idleMs: 5_000 })) expect(post.source).toBe('live');
+    for await (const post of here.read({ limit: 1, idleMs: 60_000 })) expect(post.source).toBe('live');
+    await ground.serve();
     await untilHandedOff(here, 1);
     const again = await readAll(here, { idleMs: 500 });
     expect(again.map(textOf)).toEqual(['one']);
@@ -222,7 +224,7 @@ describe('the inbox', () => {
   it('is refused where the durable is gone; it is never made by the agent', async () => {
     const { bob, back } = await owed([]);
     const manager = await jetstreamManager(await ground.mesh.connect('manager'), { checkAPI: false });
-    const refused = expect(back.read({ follow: true }).next()).rejects.toMatchObject({ code: 'client.no-durable' });
+    const refused = expect(back.read({ idleMs: 60_000 }).next()).rejects.toMatchObject({ code: 'client.no-durable' });
     await until(async () => (await consumerOf(bob)).num_waiting > 0, 'nobody pulls');
     await manager.consumers.delete(streams('main').dlv, deliveryConsumer(bob.member));
     await refused;

@@ -89,7 +89,7 @@ describe('a membership', () => {
     expect(await agent.memberships()).toEqual([]);
   });
 
-  it('surfaces a post once to a member that is here, live first and the copy recognized', async () => {
+  it('surfaces a post once to a member that is here, as its copy', async () => {
     await ground.serve();
     const [alice, bob] = [
       await ground.connect(await ground.add('alice')),
@@ -100,9 +100,9 @@ describe('a membership', () => {
     await untilHandedOff(bob, 3);
     const read = await readAll(bob, { idleMs: 0 });
     expect(read.map((post) => [textOf(post), post.source])).toEqual([
-      ['one', 'live'],
-      ['two', 'live'],
-      ['three', 'live'],
+      ['one', 'durable'],
+      ['two', 'durable'],
+      ['three', 'durable'],
     ]);
     await until(async () => (await bob.pendingCount()).pending === 0, 'a copy was not confirmed');
   });

@@ -1,4 +1,5 @@
 /** Posts, copies that count what is done with them, and a receiver for both. */
+import { LiveQueue, type Uncopied } from '../../src/client/live-queue.ts';
 import { type Confirmed, type CopyInHand, Receiver, type ReceiverSetting } from '../../src/client/receiver.ts';
 import type { Message } from '../../src/domain/message.ts';
 
@@ -10,6 +11,8 @@ export const post = (id: string, { from = 'local.alice', channel = 'team' } = {}
   channel,
   parts: [{ kind: 'text', text: id }],
 });
+
+export const uncopied = (message: Message, seq: number | null = null): Uncopied => ({ message, seq, copy: 'none' });
 
 export interface TestCopy extends CopyInHand {
   confirmed: number;
@@ -24,37 +27,37 @@ export const copyOf = (
     seq: more.seq ?? 100 + copySeq,
     generation: more.generation ?? 1,
     copySeq,
-    redelivered: more.redelivered ?? false,
+    deliveries: more.redelivered === true ? 2 : 1,
+    behind: 0,
+    extend: () => {},
     confirmed: 0,
     givenBack: 0,
     confirm: async () => {
       copy.confirmed++;
       return more.answer ?? { kind: 'confirmed' };
     },
-    giveBack: () => {
+    giveBack: async () => {
       copy.givenBack++;
     },
   };
   return copy;
 };
 
-export function receiverOf(more: Partial<ReceiverSetting> = {}) {
-  const seen = { announced: 0, dropped: 0 };
+export function receiverOf({ waitingLive = 100, ...more }: Partial<ReceiverSetting> & { waitingLive?: number } = {}) {
+  const seen = { dropped: 0 };
+  const live = new LiveQueue({ limit: waitingLive, dropped: () => void seen.dropped++ });
   const receiver = new Receiver({
     remembered: 100,
-    waitingLive: 100,
-    announced: () => {
-      seen.announced++;
-    },
-    dropped: (count) => {
-      seen.dropped += count;
-    },
+    live,
+    announced: () => {},
+    isJoined: () => true,
+    isWanted: () => true,
     ...more,
   });
   const takeAll = () => {
     const all = [];
-    for (let next = receiver.take(); next !== undefined; next = receiver.take()) all.push(next);
+    for (let next = receiver.take('none'); next !== undefined; next = receiver.take('none')) all.push(next);
     return all;
   };
-  return { receiver, seen, takeAll };
+  return { receiver, live, seen, takeAll };
 }

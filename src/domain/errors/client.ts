@@ -22,6 +22,16 @@ export const clientErrors = defineErrors({
     template: 'this client is already reading the inbox of {member}',
     help: 'End the other read() first, or share its posts.',
   },
+  'client.delay': {
+    kind: 'refuse',
+    template: 'delayMs must be a number from 0 to {most}, not {input}',
+    help: 'The post was not put off.',
+  },
+  'client.output-closed': {
+    kind: 'refuse',
+    template: 'stdout is closed, so nobody would see the posts',
+    help: 'Nothing was confirmed. To discard posts, redirect stdout to /dev/null.',
+  },
   'client.pull-lost': {
     kind: 'retry',
     template: 'the broker stopped answering while posts were read from {durable}',

@@ -24,6 +24,16 @@ export const clientEvents = defineEvents({
     line: '! client: discarded a message from {durable} that is not a copy for this member ({why}); further ones are only counted',
     meaning: 'Somebody redirected a message to the subject of the inbox. The agent never sees it.',
   },
+  'client.ack-denied': {
+    level: 'error',
+    line: '✗ client: the broker denied the acknowledgement {subject}; further ones are only counted',
+    meaning: 'The credential lacks a permission. Posts stay pending, and delivery stops once the window is full.',
+  },
+  'client.durable-missing': {
+    level: 'warn',
+    line: '! client: cannot read from {durable} ({reason}); waiting until it is back. Check the mesh with "cotal doctor"',
+    meaning: 'The consumer of the agent or its stream was lost. The reader goes on once it has been created again.',
+  },
   'client.poison-post': {
     level: 'warn',
     meaning: 'A message on a channel is not a valid post. Further ones are only counted.',

@@ -15,6 +15,8 @@ export interface OwedPorts {
   readonly copies: Copies;
   readonly index: RoutingIndex;
   readonly clock: Clock;
+  /** The copies that a member may have at a time. */
+  readonly window: number;
 }
 
 type Owed = DataOf<'pendingCount'>;
@@ -69,11 +71,17 @@ async function owedOf(
   const first = await ports.entries.page({ member, after: givenUp?.upTo ?? 0, limit: 1 });
   if (first.kind === 'silent') return 'silent';
   const oldest = first.entries[0];
+  const handedOff = held.counts.get(key) ?? 0;
+  // A member that is away has a full window too, but has not read it.
+  const place = handedOff >= ports.window ? await ports.copies.place({ member }) : undefined;
+  if (place?.kind === 'silent') return 'silent';
+  const isBlocked = place?.kind === 'read' && place.unconfirmed >= ports.window;
   return {
     pending: Math.max(0, (owed.counts.get(key) ?? 0) - (givenUp?.count ?? 0)),
-    handedOff: held.counts.get(key) ?? 0,
+    handedOff,
     oldestAgeMs: oldest === undefined ? null : Math.max(0, ports.clock.now().wallMs - oldest.storedAt),
     givenUp: givenUp?.count ?? 0,
+    ...(isBlocked ? { blocked: true } : {}),
     ...(shortfall === undefined ? {} : { shortfall }),
   };
 }

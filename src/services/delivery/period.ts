@@ -149,6 +149,7 @@ export class ServingPeriod {
         space,
         clock,
         index: this.index,
+        window: this.#setting.window,
         uncopied: () => this.fanout.uncopied,
         ask: (key, ask) => this.#ask(key, ask),
         channelSeen: (channel, revision) => this.#sightings.wait(channel, revision),

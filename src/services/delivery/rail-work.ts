@@ -37,6 +37,7 @@ export interface RailPorts {
   readonly copies: Copies;
   readonly index: RoutingIndex;
   readonly clock: Clock;
+  readonly window: number;
   maxPayload(): number;
   /** Number of posts that the writer currently fails to copy; undefined if it cannot even see them. */
   uncopied(): number | undefined;
@@ -124,6 +125,16 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       if (!mayRead(lifecycle.acl, channel)) throw new Plane3Error('rail.not-readable', { principal, channel });
       const read = await posts.last({ channel, limit });
       return read.kind === 'silent' ? 'silent' : fitted(space, read.posts, ports.maxPayload());
+    },
+
+    channelRoute: async ({ principal, args: { channel, lifecycleUid } }) => {
+      const member = memberOf(principal, lifecycleUid);
+      const [acl, row] = [index.acl(member), index.membership(channel, member)];
+      if (acl !== undefined && acl.kind !== 'unknown' && !mayRead(acl, channel)) return { route: 'denied' };
+      const left = row?.state === 'left' ? { leftGeneration: row.generation } : {};
+      if (index.classOf(channel) === 'live') return { route: 'live', ...left };
+      const isCopied = row !== undefined && row.state !== 'left' && ports.uncopied() === 0;
+      return { route: isCopied ? 'copies' : 'unserved', ...left };
     },
 
     pendingCount: async ({ principal }) => {

@@ -1,0 +1,161 @@
+/**
+ * The posts that arrived without a copy, live or as backfill, until they surface or their copies replace them.
+ *
+ *   Q1  The posts of a channel surface in the order in which they were queued, except for those that were put off.
+ *   Q2  A post that gets a copy surfaces from here only while no daemon makes copies, and only when no copy is waiting.
+ *   Q3  A post that may get a copy waits until a later copy, or a second without any, shows that it does not.
+ *   Q4  The queue is bounded. The oldest posts are dropped, because live delivery is at-most-once.
+ */
+import { type Message, sightingKey } from '../domain/message.ts';
+
+/**
+ * What is known about the copy of a post.
+ *
+ *   expected   the membership is durable
+ *   possible   the membership may have been durable, or the post mentions the agent on a live channel
+ *   none       it has none
+ *   precedes   it has none, and is older than the channel's copies
+ */
+export type CopyOutlook = 'expected' | 'possible' | 'none' | 'precedes';
+
+/**
+ * How a channel's posts reach the agent now.
+ *
+ *   copies     a daemon copies them
+ *   live       the channel is live; a daemon copies only mentions
+ *   unserved   nobody copies them
+ */
+export type Route = 'copies' | 'live' | 'unserved';
+
+export interface Uncopied {
+  readonly message: Message;
+  /** Sequence in the stream CHAT, which is known for backfill only. */
+  readonly seq: number | null;
+  readonly copy: CopyOutlook;
+}
+
+interface Queued extends Uncopied {
+  readonly key: string;
+  readonly queuedAt: number;
+  readonly notBefore: number;
+  copy: CopyOutlook;
+  /** The route that was last found since the post was queued, and since when it has been that. */
+  route?: { readonly is: Route; readonly since: number };
+}
+
+interface Channel {
+  readonly posts: Map<string, Queued>;
+  lastCopyAt: number;
+}
+
+const QUIET_MS = 1_000;
+
+export class LiveQueue {
+  readonly #channels = new Map<string, Channel>();
+  /** The posts of all channels, oldest first. */
+  readonly #all = new Set<Queued>();
+  readonly #limit: number;
+  readonly #dropped: () => void;
+
+  constructor(of: { limit: number; dropped(): void }) {
+    this.#limit = of.limit;
+    this.#dropped = of.dropped;
+  }
+
+  get isEmpty(): boolean {
+    return this.#all.size === 0;
+  }
+
+  /** Whether a post is about to surface or to be replaced by its copy, so that a reader should not end yet. */
+  get isUndecided(): boolean {
+    const now = performance.now();
+    return [...this.#all].some(
+      ({ copy, route, notBefore }) => notBefore <= now || (copy === 'expected' && route === undefined),
+    );
+  }
+
+  add(key: string, { message, seq, copy }: Uncopied, delayMs: number): void {
+    const channel = this.#channels.get(message.channel) ?? { posts: new Map(), lastCopyAt: 0 };
+    if (channel.posts.has(key)) return;
+    const queuedAt = performance.now();
+    const post: Queued = { key, message, seq, copy, queuedAt, notBefore: queuedAt + delayMs };
+    this.#channels.set(message.channel, channel);
+    channel.posts.set(key, post);
+    this.#all.add(post);
+    if (this.#all.size <= this.#limit) return;
+    // A post that has a copy is not lost, so it goes first.
+    for (const each of this.#all) if (each.copy === 'expected') return this.#remove(each);
+    const [oldest = post] = this.#all;
+    this.#remove(oldest);
+    this.#dropped();
+  }
+
+  /** A copy replaces its post. Copies come in order, so older posts that were in doubt have none. */
+  copyArrived(message: Message, seq: number): void {
+    const channel = this.#channels.get(message.channel);
+    if (channel === undefined) return;
+    channel.lastCopyAt = performance.now();
+    const own = channel.posts.get(sightingKey(message) ?? '');
+    for (const post of channel.posts.values()) {
+      if (post === own) return this.#remove(post);
+      if (post.copy === 'expected') continue;
+      // A live post has no sequence. Unless both were queued, only the clocks of their senders can order them.
+      const isOlder = post.seq === null ? own?.seq === null || post.message.ts < message.ts : post.seq < seq;
+      if (isOlder) post.copy = 'precedes';
+    }
+  }
+
+  /** The channels with a post that was queued before this time. */
+  channelsWaiting(since: number): string[] {
+    return [...this.#channels].flatMap(([name, { posts }]) => {
+      const [oldest] = posts.values();
+      return oldest !== undefined && oldest.queuedAt <= since ? [name] : [];
+    });
+  }
+
+  /** Applies a route to the posts that were queued before this time. */
+  routed(channel: string, route: Route, before: number): void {
+    for (const post of this.#channels.get(channel)?.posts.values() ?? []) {
+      if (post.queuedAt > before) return;
+      if (post.route?.is !== route) post.route = { is: route, since: performance.now() };
+      if (post.copy !== 'expected') continue;
+      if (route === 'copies') this.#remove(post);
+      if (route === 'live') post.copy = 'none';
+    }
+  }
+
+  drop(channel: string): void {
+    for (const post of this.#channels.get(channel)?.posts.values() ?? []) this.#remove(post);
+  }
+
+  /**
+   * The oldest post that may surface.
+   * @param copies Whether a copy is to surface `next`, it is `unknown` if there is one, or the broker has `none`.
+   */
+  take(copies: 'next' | 'unknown' | 'none'): (Uncopied & { readonly key: string }) | undefined {
+    const now = performance.now();
+    const isDue = ({ copy, route }: Queued, { lastCopyAt }: Channel): boolean => {
+      if (copy === 'precedes') return true;
+      if (copy === 'none') return copies !== 'next';
+      if (copies !== 'none' || route === undefined) return false;
+      return route.is === 'unserved' || now - Math.max(route.since, lastCopyAt) >= QUIET_MS;
+    };
+    let oldest: Queued | undefined;
+    for (const channel of this.#channels.values()) {
+      for (const post of channel.posts.values()) {
+        if (post.notBefore > now) continue;
+        if (isDue(post, channel) && (oldest === undefined || post.queuedAt < oldest.queuedAt)) oldest = post;
+        break;
+      }
+    }
+    if (oldest !== undefined) this.#remove(oldest);
+    return oldest;
+  }
+
+  #remove(post: Queued): void {
+    const posts = this.#channels.get(post.message.channel)?.posts;
+    posts?.delete(post.key);
+    if (posts?.size === 0) this.#channels.delete(post.message.channel);
+    this.#all.delete(post);
+  }
+}

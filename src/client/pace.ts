@@ -1,0 +1,33 @@
+/**
+ * Decides how many copies a reader pulls at a time: one, unless it has shown that it works through a backlog in
+ * milliseconds. Then a round trip for each post would be most of its time.
+ */
+import type { CopyInHand } from './receiver.ts';
+
+/** A reader is fast after so many posts in a row, none of which took longer than this. */
+const FAST_POSTS = 16;
+const FAST_MS = 50;
+/** It then pulls what it handles in this time, at most a page. */
+const BATCH_MS = 100;
+const PAGE = 64;
+
+export class Pace {
+  #posts = 0;
+  #meanMs = 0;
+  #behind = 0;
+
+  get batch(): number {
+    if (this.#posts < FAST_POSTS) return 1;
+    return Math.max(1, Math.min(PAGE, this.#behind, Math.floor(BATCH_MS / this.#meanMs)));
+  }
+
+  /** Redeliveries are pulled one by one: a copy that went back a second time would queue behind the others. */
+  pulled({ deliveries, behind }: CopyInHand): void {
+    this.#behind = deliveries === 1 ? behind : 0;
+  }
+
+  handled(ms: number): void {
+    this.#posts = ms > FAST_MS ? 0 : this.#posts + 1;
+    if (this.#posts > 0) this.#meanMs += (ms - this.#meanMs) / Math.min(this.#posts, FAST_POSTS);
+  }
+}

@@ -1,0 +1,61 @@
+/**
+ * Asks the daemon about every channel whose live posts or backfill wait in the client: whether copies replace them, and
+ * whether the agent has left the channel or lost its grant meanwhile. A reader that keeps up causes no request.
+ */
+import { type Member, principalOf } from '../domain/names.ts';
+import { askRail } from '../services/nats/rail-client.ts';
+import type { Link } from './link.ts';
+import type { LiveQueue } from './live-queue.ts';
+
+/** A post that has waited this long is asked about, and again at this interval. */
+const EVERY_MS = 250;
+
+export interface RouteWatchSetting {
+  readonly link: Link;
+  readonly space: string;
+  readonly member: Member;
+  readonly queue: LiveQueue;
+  /** The daemon says that this generation of the membership was left. */
+  closed(channel: string, generation: number): void;
+}
+
+export class RouteWatch {
+  readonly #setting: RouteWatchSetting;
+  readonly #asking = new Set<string>();
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(setting: RouteWatchSetting) {
+    this.#setting = setting;
+  }
+
+  start(): void {
+    this.#timer = setInterval(() => {
+      const before = performance.now() - EVERY_MS;
+      for (const channel of this.#setting.queue.channelsWaiting(before)) {
+        if (this.#asking.has(channel)) continue;
+        this.#asking.add(channel);
+        // After any failure, the next round asks again.
+        const done = (): void => void this.#asking.delete(channel);
+        this.#ask(channel, before).then(done, done);
+      }
+    }, EVERY_MS).unref();
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+  }
+
+  async #ask(channel: string, before: number): Promise<void> {
+    const { link, space, member, queue, closed } = this.#setting;
+    const question = { broker: link.broker, space, principal: principalOf(member) };
+    const answer = await askRail({ ...question, op: 'channelRoute', args: { channel, lifecycleUid: member.uid } });
+    if (!link.isUp()) return;
+    // A daemon that is too busy to answer still copies. One that does not know the question cannot say so.
+    if (answer.kind === 'refused' && answer.code !== 'rail.unknown-op') return;
+    if (answer.kind !== 'answered') return queue.routed(channel, 'unserved', before);
+    const { route, leftGeneration } = answer.data;
+    if (leftGeneration !== undefined) closed(channel, leftGeneration);
+    if (route === 'denied') queue.drop(channel);
+    else queue.routed(channel, route, before);
+  }
+}
