@@ -91,6 +91,8 @@ class Reader {
   readonly #isPipe = fstatSync(process.stdout.fd).isFIFO();
   #printed = 0;
   #unanswered = 0;
+  /** Why the last of them failed. */
+  #why = '';
   #lost = false;
   /** Why the last request for the number of pending posts failed. */
   #unknown: Error | undefined;
@@ -149,7 +151,9 @@ class Reader {
     if (!this.#options.confirm) return;
     const confirming = post.confirm().then((outcome) => {
       this.#confirming.delete(confirming);
-      if (outcome.kind === 'unanswered') this.#unanswered++;
+      if (outcome.kind !== 'unanswered') return;
+      this.#unanswered++;
+      this.#why = outcome.why;
     });
     this.#confirming.add(confirming);
     if (this.#confirming.size >= CONFIRMING) await Promise.race(this.#confirming);
@@ -192,7 +196,7 @@ class Reader {
     await Promise.all(this.#confirming);
     if (this.#unanswered > 0) {
       out.remark(
-        `! the broker did not answer ${counted(this.#unanswered, 'confirmation')}; these posts may come again`,
+        `! the broker did not answer ${counted(this.#unanswered, 'confirmation')}; these posts may come again (${this.#why})`,
       );
       return 1;
     }

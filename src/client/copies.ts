@@ -9,7 +9,7 @@ import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { Message } from '../domain/message.ts';
 import { type Member, memberKey, principalOf } from '../domain/names.ts';
 import { deliveryConsumer, streams } from '../domain/subjects.ts';
-import { failureOf, type GatedBroker } from '../services/nats/gated-broker.ts';
+import { failureOf, type GatedBroker, silence } from '../services/nats/gated-broker.ts';
 import { type Pull, type PullEnd, startPull } from '../services/nats/pull.ts';
 import { askRail } from '../services/nats/rail-client.ts';
 import type { Journal } from '../services/ports.ts';
@@ -19,8 +19,6 @@ import type { Confirmed, CopyInHand } from './receiver.ts';
 const CONSUMER_NOT_FOUND = '10014';
 const infoSchema = z.looseObject({ config: z.looseObject({ ack_wait: z.number().positive() }) });
 const MILLISECOND = 1_000_000;
-/** The second format of ack subjects (`js_ack_fc_v2`) has a domain and an account hash before the stream. */
-const ACK_V2 = /^\$JS\.ACK\.[^.]+\.[^.]+((?:\.[^.]+){7})(?:\..+)?$/;
 
 export interface OwnCopiesSetting {
   readonly broker: GatedBroker;
@@ -106,6 +104,7 @@ export class OwnCopies {
       durable: this.durable,
       batch: asked.batch,
       waitMs: asked.waitMs,
+      imported: true,
       message: (message) => {
         this.#isMissed = false;
         const read = this.#read(message);
@@ -117,8 +116,7 @@ export class OwnCopies {
 
   #read(message: Msg): { message: Message; copy: CopyInHand } | undefined {
     const { space, member } = this.#setting;
-    // The broker accepts both formats whichever it sends, and every agent's credential allows the first.
-    const reply = (message.reply ?? '').replace(ACK_V2, '$$JS.ACK$1');
+    const { reply = '' } = message;
     // This is not a delivery of our consumer, so there is nothing to acknowledge.
     if (!reply.startsWith(this.#ackHead)) return this.#foreign('foreign-stream');
     const [deliveries = 0, copySeq = 0, , , behind = 0] = reply.slice(this.#ackHead.length).split('.').map(Number);
@@ -159,7 +157,7 @@ export class OwnCopies {
         tally.add('client.denied-acks');
         if (tally.get('client.denied-acks') === 1) journal.tell('client.ack-denied', { subject: reply });
       }
-      return { kind: 'unanswered', why: failure.kind === 'silent' ? failure.why : failure.kind };
+      return { kind: 'unanswered', why: silence(failure).why };
     }
   }
 

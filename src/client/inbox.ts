@@ -5,12 +5,13 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
+import type { Message } from '../domain/message.ts';
 import type { Pull, PullEnd } from '../services/nats/pull.ts';
 import type { OwnCopies } from './copies.ts';
 import type { Link } from './link.ts';
 import type { LiveQueue } from './live-queue.ts';
 import { Pace } from './pace.ts';
-import type { Receiver, Surfaced } from './receiver.ts';
+import type { CopyInHand, Receiver, Surfaced } from './receiver.ts';
 
 export interface ReadOptions {
   /** The maximum number of posts. */
@@ -82,13 +83,18 @@ export class Inbox {
 
   /**
    * Confirms the copies of posts that were confirmed before their copies came, which the next client would surface
-   * again. Stops at the first copy of another post.
+   * again. Stops at the first new copy of another post: redeliveries keep their order only if all of them go back.
    */
   async confirmLateCopies(): Promise<void> {
     const { link, copies, receiver } = this.#setting;
-    while (copies !== undefined && link.isUp() && receiver.awaitsCopies && !receiver.isAhead) {
+    let isRedelivery = false;
+    const copy = (message: Message, pulled: CopyInHand): void => {
+      isRedelivery = pulled.deliveries > 1;
+      receiver.offerCopy(message, pulled);
+    };
+    while (copies !== undefined && link.isUp() && (receiver.isAhead ? isRedelivery : receiver.awaitsCopies)) {
       const how = await new Promise<PullEnd>((end) => {
-        copies.pull({ batch: 1, waitMs: TURN_MS, copy: (message, copy) => receiver.offerCopy(message, copy), end });
+        copies.pull({ batch: 1, waitMs: TURN_MS, copy, end });
       });
       if (how !== 'full') break;
     }
@@ -157,7 +163,7 @@ export class Inbox {
           void giveBack('ahead');
           continue;
         }
-        isDry ||= follow && pull !== undefined && now - pullAt > TURN_MS;
+        isDry ||= follow && pace.isCaughtUp && pull !== undefined && now - pullAt > TURN_MS;
         const isCopiesTurn = now - (this.#liveSince ?? now) > TURN_MS && now - quietSince < TURN_MS;
         // Without a connection nothing surfaces: the broker may have cut it because the grant was narrowed.
         const mayTake = copies === undefined || link.isUp();
@@ -196,8 +202,8 @@ export class Inbox {
           rest = Math.max(1, left);
         } else if (pull === undefined && link.isUp() && now >= pullAt) {
           pullAt = now;
-          // If it matters whether anything is there, first ask without waiting.
-          const mayWait = lastEnd === 'empty' || (follow && live.isEmpty);
+          // If something may be there, or it matters whether anything is, first ask without waiting.
+          const mayWait = lastEnd === 'empty' || (follow && live.isEmpty && pace.isCaughtUp);
           const batch = lastEnd === 'empty' ? 1 : Math.min(pace.batch, limit - taken);
           let found = 0;
           pull = copies.pull({

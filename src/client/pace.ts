@@ -14,16 +14,21 @@ const PAGE = 64;
 export class Pace {
   #posts = 0;
   #meanMs = 0;
-  #behind = 0;
+  /** The copies that the broker still had at the last delivery; undefined if that is unknown. */
+  #behind: number | undefined;
+
+  get isCaughtUp(): boolean {
+    return this.#behind === 0;
+  }
 
   get batch(): number {
     if (this.#posts < FAST_POSTS) return 1;
-    return Math.max(1, Math.min(PAGE, this.#behind, Math.floor(BATCH_MS / this.#meanMs)));
+    return Math.max(1, Math.min(PAGE, this.#behind ?? 0, Math.floor(BATCH_MS / this.#meanMs)));
   }
 
   /** Redeliveries are pulled one by one: a copy that went back a second time would queue behind the others. */
   pulled({ deliveries, behind }: CopyInHand): void {
-    this.#behind = deliveries === 1 ? behind : 0;
+    this.#behind = deliveries === 1 ? behind : undefined;
   }
 
   handled(ms: number): void {

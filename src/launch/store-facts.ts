@@ -112,10 +112,11 @@ export async function shortfallFacts(of: {
   principal: string;
   timeoutMs: number;
 }): Promise<Fact[]> {
-  const names = ['delivery.shortfall', 'delivery.discarded'] as const;
+  const names = ['delivery.shortfall', 'delivery.discarded', 'delivery.blocked'] as const;
   const { connection, publicKey, space, principal, timeoutMs } = of;
   const broker = new GatedBroker({ connection, inboxPrefix: inboxPrefix(publicKey), gate: () => undefined, timeoutMs });
   const short: { member: string; count: number }[] = [];
+  const stuck: string[] = [];
   let discarded: Discarded | undefined;
   for (let after = ''; ; ) {
     const answer = await askRail({ broker, space, principal, op: 'owed', args: after === '' ? {} : { after } });
@@ -130,7 +131,8 @@ export async function shortfallFacts(of: {
     }
     const { members, more } = answer.data;
     discarded = answer.data.discarded;
-    for (const { member, shortfall } of members) {
+    for (const { member, shortfall, blocked } of members) {
+      if (blocked) stuck.push(member);
       if (shortfall !== undefined) short.push({ member, count: shortfall.count });
     }
     const last = members.at(-1)?.member;
@@ -147,6 +149,14 @@ export async function shortfallFacts(of: {
       total === 0 ? 'no member has reached its quota' : `posts not copied because a quota was reached: ${words}`,
     ),
     discardedFact(names[1], discarded),
+    fact(
+      names[2],
+      stuck.length === 0,
+      stuck,
+      stuck.length === 0
+        ? 'no member is blocked by unconfirmed posts'
+        : `blocked by posts that were read and not confirmed: ${stuck.join(', ')}`,
+    ),
   ];
 }
 

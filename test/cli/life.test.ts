@@ -114,6 +114,7 @@ describe('a mesh over time', () => {
       'delivery.owed',
       'delivery.shortfall',
       'delivery.discarded',
+      'delivery.blocked',
       'store.writes',
       'store.space',
       'store.layout',
