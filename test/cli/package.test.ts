@@ -1,4 +1,5 @@
 /** The package, packed and put beside another program, on the oldest Node.js that it supports. */
+
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -8,6 +9,7 @@ import { delimiter, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
+import { createTestHarness } from 'wrangler';
 import { until } from '../support/until.ts';
 import { SCALED, Workstation } from '../support/workstation.ts';
 
@@ -25,13 +27,13 @@ let node: string;
 let ws: Workstation;
 
 /** The node of that version on PATH, or else one that npm keeps in its cache. */
-function findNode(): string {
-  const isOldest = (file: string) =>
-    spawnSync(file, ['--version'], { encoding: 'utf8' }).stdout?.startsWith(`v${oldest}.`);
+function findNode(release: string): string {
+  const isIt = (file: string) =>
+    spawnSync(file, ['--version'], { encoding: 'utf8' }).stdout?.startsWith(`v${release}.`);
   const onPath = (process.env.PATH ?? '').split(delimiter).map((path) => join(path, 'node'));
-  const wanted = `node-${process.platform}-${process.arch}@${oldest}`;
+  const wanted = `node-${process.platform}-${process.arch}@${release}`;
   return (
-    onPath.find(isOldest) ??
+    onPath.find(isIt) ??
     execFileSync('npm', ['exec', '--yes', `--package=${wanted}`, '--', 'node', '-p', 'process.execPath'], {
       cwd: folder,
       encoding: 'utf8',
@@ -40,7 +42,7 @@ function findNode(): string {
 }
 
 beforeAll(() => {
-  node = findNode();
+  node = findNode(oldest);
   execFileSync('npm', ['pack', '--pack-destination', folder], { cwd: home, stdio: 'pipe' });
   execFileSync('tar', ['xzf', `plane3-${version}.tgz`], { cwd: folder });
   mkdirSync(join(folder, 'node_modules'));
@@ -156,4 +158,63 @@ it('loads every command, and says which Node.js a database needs', async () => {
   const { code, stderr } = await ws.run(['hosted', 'serve', '--db', db]);
   expect([code, stderr]).toEqual([1, expect.stringContaining('it needs Node.js 22.13 or later, not v20.')]);
   expect(existsSync(db)).toBe(false);
+});
+
+const postJson = async (url: string, key: string, body: object): Promise<number> =>
+  (await fetch(url, { method: 'POST', headers: { authorization: `Bearer ${key}` }, body: JSON.stringify(body) }))
+    .status;
+
+it('keeps writing after a conflict on Node.js 22.13, the oldest with a database', async () => {
+  const env = { PATH: `${dirname(findNode('22.13'))}${delimiter}${process.env.PATH}` };
+  const flags = ['--db', 'hosted.db', '--json'];
+  const { key } = (await ws.run(['hosted', 'workspace', 'add', 'acme', ...flags], { env })).json<{ key: string }>();
+  const server = ws.start(['hosted', 'serve', '--port', 0, ...flags], { env });
+  const { url } = await until(() => JSON.parse(server.stdout()) as { url: string }, server.stderr);
+  const statuses = [];
+  for (const name of ['ann', 'ann', 'bob']) statuses.push(await postJson(`${url}/v1/agents`, key, { name }));
+  server.kill('SIGTERM');
+  await server.ended;
+  expect(statuses).toEqual([201, 409, 201]);
+});
+
+it('writes a wrangler project that builds, takes an emitted key, and applies retention on workerd', async () => {
+  Object.assign(process.env, { CLOUDFLARE_CF_FETCH_ENABLED: 'false', WRANGLER_SEND_METRICS: 'false' });
+  const root = join(ws.folder, 'project');
+  const configPath = join(root, 'wrangler.jsonc');
+  expect((await ws.run(['hosted', 'init', root])).code).toBe(0);
+  writeFileSync(configPath, readFileSync(configPath, 'utf8').replace('{', '{ "vars": { "HOSTED_RETAIN_DAYS": "1" },'));
+  expect((await ws.run(['hosted', 'init', root, '--json'])).json()).toMatchObject({ updated: true });
+  const wrangler = join(home, 'node_modules', '.bin', 'wrangler');
+  const built = execFileSync(wrangler, ['deploy', '--dry-run'], { cwd: root, encoding: 'utf8' });
+  expect(built).toContain('HOSTED_RETAIN_DAYS');
+
+  const server = createTestHarness({ root, workers: [{ configPath }] });
+  try {
+    const { url } = await server.listen();
+    const worker = server.getWorker<{ DB: { prepare(sql: string): { raw(): Promise<unknown[][]> } } }>();
+    await server.getWorker().applyD1Migrations('DB');
+    const { DB } = await worker.getEnv();
+    const run = async (sql: string) => (await DB.prepare(sql).raw()).flat();
+    const emitted = await ws.run(['hosted', 'workspace', 'add', "Ann's  team?", '--emit']);
+    const key = /rk_live_\w+/.exec(emitted.stderr)?.[0] ?? '';
+    expect(emitted.stdout).not.toContain(key);
+    await run(emitted.stdout);
+    expect(await run('SELECT name FROM workspaces')).toEqual(["Ann's  team?"]);
+
+    await postJson(`${url}v1/agents`, key, { name: 'ann' });
+    for (const text of ['read', 'unread']) expect(await postJson(`${url}v1/dm`, key, { to: 'ann', text })).toBe(201);
+    await run("UPDATE deliveries SET status = 'acked' WHERE seq = 1");
+    await run('UPDATE messages SET created_at = created_at - 2 * 86400');
+    await worker.scheduled({});
+    expect(await run("SELECT data ->> 'text' FROM messages")).toEqual(['unread']);
+  } finally {
+    await server.close();
+  }
+
+  writeFileSync(join(root, 'worker.js'), 'mine');
+  expect(await ws.run(['hosted', 'init', root])).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('worker.js exists'),
+  });
+  expect(readFileSync(join(root, 'worker.js'), 'utf8')).toBe('mine');
 });
