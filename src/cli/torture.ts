@@ -43,7 +43,10 @@ export const define: Define = (command, frame) => {
       whole('--shrink', 1),
     )
     .option('--drain <seconds>', 'longest time to wait at the end for all posts to arrive', whole('--drain', 1), 120)
-    .option('--plant <fault>', `run a daemon with a deliberate bug, to test the checker: ${plants.join(', ')}`)
+    .option(
+      '--plant <fault>',
+      `run daemons or clients with a deliberate bug, to test the checker: ${plants.join(', ')}`,
+    )
     .action(frame.action(torture));
   examples(
     command,
@@ -118,6 +121,7 @@ async function torture(call: Call, options: Options): Promise<0 | 1> {
       lost: charges.lost,
       unauthorized: charges.unauthorized,
       doubleServing: charges['double-serving'],
+      misordered: charges.misordered,
       unexplained: charges.unexplained + charges.duplicate,
       unsettled: charges.unsettled,
       ...counts,

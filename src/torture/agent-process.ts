@@ -20,7 +20,11 @@ const TOLD = 3;
 /** A post that is not to be confirmed is held this long and then given back. */
 const HELD_MS = 400;
 let carelessUntil = 0;
+let throwingUntil = 0;
+let busy = { until: 0, postMs: 0 };
 let ending = false;
+const reopening = new AbortController();
+const handlerFailure = new Error('the handler failed');
 
 function refused(op: string, channel: string, since: number, error: unknown): void {
   const code = error instanceof Plane3Error ? error.code : 'unexpected';
@@ -89,10 +93,16 @@ async function leave(agent: Agent, channel: string): Promise<void> {
   }
 }
 
-async function surface(post: Surfaced, asked: number): Promise<'confirmed' | 'kept'> {
+async function surface(post: Surfaced, asked: number): Promise<'confirmed' | 'put off' | 'kept'> {
   const { channel, seq, source, redelivered, message } = post;
   const what = { channel, seq, from: message.from.id, id: message.id };
   file.write({ kind: 'surfaced', ...me(), life, asked, limit, ...what, source, redelivered });
+  if (Date.now() < busy.until) await pause(busy.postMs);
+  if (Date.now() < throwingUntil) {
+    if (post.attempt === 1) throw handlerFailure;
+    await post.retryLater({ delayMs: HELD_MS });
+    return 'put off';
+  }
   if (Date.now() < carelessUntil) {
     await pause(HELD_MS);
     return 'kept';
@@ -103,14 +113,16 @@ async function surface(post: Surfaced, asked: number): Promise<'confirmed' | 'ke
 }
 
 async function read(agent: Agent): Promise<void> {
-  while (!ending) {
+  const { signal } = reopening;
+  while (!ending && !signal.aborted) {
     const asked = Date.now();
     try {
-      for await (const post of agent.read({ limit, follow: true })) {
+      for await (const post of agent.read({ limit, follow: true, signal })) {
         if ((await surface(post, asked)) === 'kept') break;
       }
     } catch (error) {
       if (ending) return;
+      if (error === handlerFailure) continue;
       refused('read', '', asked, error);
       if (error instanceof Plane3Error && (error.code === 'client.closed' || error.code === 'client.no-durable')) {
         process.exit(3);
@@ -126,13 +138,17 @@ const inTurn = (channel: string, work: () => Promise<void>): void => {
   turns.set(channel, (turns.get(channel) ?? Promise.resolve()).then(work));
 };
 
+let posting: Promise<unknown> = Promise.resolve();
+
 file.write({ kind: 'life', ...me(), life });
 const agent = await connected();
 createInterface({ input: process.stdin }).on('line', (line) => {
   const order = JSON.parse(line) as Order;
+  if (reopening.signal.aborted) return;
   switch (order.do) {
     case 'post':
-      return void post(agent, order);
+      posting = Promise.all([posting, post(agent, order)]);
+      return;
     case 'join':
       return inTurn(order.channel, () => join(agent, order.channel));
     case 'leave':
@@ -140,6 +156,14 @@ createInterface({ input: process.stdin }).on('line', (line) => {
     case 'careless':
       carelessUntil = Date.now() + order.forMs;
       return;
+    case 'throwing':
+      throwingUntil = Date.now() + order.forMs;
+      return;
+    case 'busy':
+      busy = { until: Date.now() + order.forMs, postMs: order.postMs };
+      return;
+    case 'reopen':
+      return reopening.abort();
     case 'end':
       ending = true;
       return void agent.close().then(() => process.exit(0));
@@ -147,3 +171,9 @@ createInterface({ input: process.stdin }).on('line', (line) => {
 });
 writeSync(TOLD, 'connected\n');
 await read(agent);
+if (reopening.signal.aborted) {
+  await Promise.all([posting, ...turns.values()]);
+  await agent.close();
+  file.write({ kind: 'closed', ...me(), life });
+  process.exit(0);
+}

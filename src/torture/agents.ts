@@ -12,8 +12,9 @@ import { TcpProxy } from './proxy.ts';
 export type Order =
   | { do: 'post'; channel: string; id: string; mentions: readonly string[] }
   | { do: 'join' | 'leave'; channel: string }
-  | { do: 'careless'; forMs: number }
-  | { do: 'end' };
+  | { do: 'careless' | 'throwing'; forMs: number }
+  | { do: 'busy'; forMs: number; postMs: number }
+  | { do: 'reopen' | 'end' };
 
 /** The settings that an agent process is started with. */
 export interface AgentSetting {
@@ -36,6 +37,8 @@ export interface AgentsOptions {
   readonly histories: string;
   readonly file: HistoryFile;
   readonly timeoutMs: number;
+  /** Modules to load first. */
+  readonly preload: readonly string[];
 }
 
 export class TortureAgent {
@@ -93,7 +96,7 @@ export class TortureAgent {
     clearTimeout(this.#again);
     if (this.isRunning || this.isRetired) return;
     this.#wanted = true;
-    const { folder, histories, timeoutMs } = this.#options;
+    const { folder, histories, timeoutMs, preload } = this.#options;
     const setting: AgentSetting = {
       agent: this.name,
       uid: this.member.uid,
@@ -107,6 +110,7 @@ export class TortureAgent {
     const child = new Child({
       file: ownFile('./agent-process'),
       words: [JSON.stringify(setting)],
+      preload,
       log: join(folder, `${this.name}.log`),
     });
     this.#child = child;

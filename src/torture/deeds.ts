@@ -13,9 +13,7 @@ import { writeRow } from '../services/nats/rows.ts';
 import type { TortureAgent } from './agents.ts';
 import { type Ground, MANAGER, SPACE } from './ground.ts';
 import type { HistoryFile } from './history-file.ts';
-import type { Step } from './schedule.ts';
-
-export type DeedStep = Extract<Step, { do: 'post' | 'join' | 'leave' | 'grant' | 'retire' | 'careless' }>;
+import type { DeedStep } from './schedule.ts';
 
 const AGAIN_MS = 500;
 /** How long to try to write a row, and how often to ask for the withdrawal of copies, before giving up. */
@@ -46,7 +44,10 @@ export class Deeds {
       case 'leave':
         return agent.tell({ do: step.do, channel: step.channel });
       case 'careless':
-        return agent.tell({ do: 'careless', forMs: step.forMs });
+      case 'busy':
+      case 'throwing':
+      case 'reopen':
+        return agent.tell(step);
       case 'grant':
         return this.#inTurn(agent, () => this.#grant(agent, step.read));
       case 'retire':

@@ -89,6 +89,8 @@ const broker = [
 /** What an agent did and saw. `life` numbers the agent's processes. */
 const agents = [
   z.object({ kind: z.literal('life'), ...agentRecord, life: z.number() }),
+  /** The process has finished its post, and `close()` has returned. */
+  z.object({ kind: z.literal('closed'), ...agentRecord, life: z.number() }),
   z.object({ kind: z.literal('posting'), ...agentRecord, channel: z.string(), id: z.string() }),
   z.object({
     kind: z.literal('posted'),

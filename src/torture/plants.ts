@@ -1,7 +1,13 @@
-/** Deliberately faulty daemons, which the checker must detect. Each is a module that is loaded before the daemon. */
+/** Deliberately faulty daemons and clients, which the checker must detect. Each is a module that is loaded first. */
 import { ownFile } from './child.ts';
 
-export const plants = ['forgets-the-fence', 'acks-before-confirm', 'acks-before-stored', 'ignores-the-leave'] as const;
+export const plants = [
+  'forgets-the-fence',
+  'acks-before-confirm',
+  'acks-before-stored',
+  'ignores-the-leave',
+  'surfaces-live-first',
+] as const;
 export type Plant = (typeof plants)[number];
 
 export const isPlant = (name: string): name is Plant => (plants as readonly string[]).includes(name);

@@ -53,7 +53,7 @@ export interface RunOptions {
   readonly script: Script;
   /** An empty folder for all files of the run. */
   readonly folder: string;
-  /** Modules to load into every daemon. */
+  /** Modules to load into every daemon and agent. */
   readonly planted?: readonly string[];
   /** Default `strict`. A relaxed broker may lose acknowledged messages when its power is cut. */
   readonly durability?: Durability;
@@ -148,8 +148,15 @@ class Stage {
     }
     const random = new Random(script.seed);
     for (let n = 0; n < script.agents; n++) {
-      const of = { name: agentName(n), limit: random.pick([1, 3, 8, 30]), read: ['>'], post: ['>'] };
-      const options = { ground, folder, histories: this.#histories, file, timeoutMs: AGENT_TIMEOUT_MS };
+      const of = { name: agentName(n), limit: random.pick([1, 3, 8, 1_000]), read: ['>'], post: ['>'] };
+      const options = {
+        ground,
+        folder,
+        histories: this.#histories,
+        file,
+        timeoutMs: AGENT_TIMEOUT_MS,
+        preload: planted,
+      };
       this.#agents.set(of.name, await TortureAgent.make(options, of));
     }
     const daemons = this.#daemons;

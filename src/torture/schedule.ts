@@ -7,6 +7,8 @@ import { Random } from './random.ts';
 
 export const DURABLE_CHANNELS = ['ops', 'ops.night', 'dev'] as const;
 export const LIVE_CHANNEL = 'lobby';
+/** The id that senders use more than once. */
+export const REPEATED_ID = 'again';
 
 const at = z.int().min(0);
 const agent = z.string().regex(/^[a-z]+\d*$/);
@@ -21,6 +23,12 @@ export const stepSchema = z.discriminatedUnion('do', [
   z.object({ at, do: z.literal('retire'), agent }),
   /** The agent surfaces posts without confirming them. */
   z.object({ at, do: z.literal('careless'), agent, forMs }),
+  /** The agent's handler takes `postMs` for each post. */
+  z.object({ at, do: z.literal('busy'), agent, forMs, postMs: z.int().min(0) }),
+  /** The agent's handler throws: out of its loop at a post's first attempt, and later it puts the post off. */
+  z.object({ at, do: z.literal('throwing'), agent, forMs }),
+  /** The agent finishes its post and closes cleanly; a new process takes its place. */
+  z.object({ at, do: z.literal('reopen'), agent }),
   z.object({ at, do: z.literal('kill'), target, forMs }),
   z.object({ at, do: z.literal('stop'), target, forMs }),
   z.object({ at, do: z.literal('restart'), target }),
@@ -56,9 +64,10 @@ export const stepSchema = z.discriminatedUnion('do', [
 ]);
 export type Step = z.infer<typeof stepSchema>;
 export type StepOf<D extends Step['do']> = Extract<Step, { do: D }>;
-export type FaultStep = Exclude<Step, { do: 'post' | 'join' | 'leave' | 'grant' | 'retire' | 'careless' }>;
+export type DeedStep = StepOf<(typeof DEEDS)[number]>;
+export type FaultStep = Exclude<Step, DeedStep>;
 
-const DEEDS = ['post', 'join', 'leave', 'grant', 'retire', 'careless'] as const;
+const DEEDS = ['post', 'join', 'leave', 'grant', 'retire', 'careless', 'busy', 'throwing', 'reopen'] as const;
 export const isFault = (step: Step): step is FaultStep => !(DEEDS as readonly string[]).includes(step.do);
 
 export interface ScheduleOptions {
@@ -74,6 +83,7 @@ export interface ScheduleOptions {
 const PATTERNS = [['>'], ['>'], ['ops', 'lobby'], ['ops', 'ops.night'], ['dev', 'lobby'], []] as const;
 const STEP_GAP_MS = 150;
 const FAULT_GAP_MS = 4_000;
+const HANDLER_GAP_MS = 3_000;
 
 export const agentName = (n: number): string => `agent${n}`;
 
@@ -96,7 +106,19 @@ export function scheduleOf(options: ScheduleOptions): Step[] {
   for (let at = 2_000; at < durationMs; at += 500 + random.below(2 * FAULT_GAP_MS)) {
     steps.push(fault(random, at, { ...options, names }));
   }
+  for (let at = 1_000; at < durationMs; at += random.below(2 * HANDLER_GAP_MS)) {
+    steps.push(...handling(random, at, random.pick(names)).filter((step) => step.at < durationMs));
+  }
   return steps.sort((a, b) => a.at - b.at);
+}
+
+/** A time in which a handler throws or is slow, up to longer than the ack wait. It may end with a clean close. */
+function handling(random: Random, at: number, agent: string): Step[] {
+  const forMs = 2_000 + random.below(10_000);
+  const step: Step = random.chance(0.3)
+    ? { at, do: 'throwing', agent, forMs }
+    : { at, do: 'busy', agent, forMs, postMs: random.pick([300, 1_000, 2_000, 5_000]) };
+  return random.chance(0.4) ? [step, { at: at + forMs, do: 'reopen', agent }] : [step];
 }
 
 function deed(random: Random, at: number, living: readonly string[], n: number): Step {
@@ -113,7 +135,7 @@ function deed(random: Random, at: number, living: readonly string[], n: number):
   switch (what) {
     case 'post': {
       const isLive = random.chance(0.15);
-      const id = random.chance(0.1) ? '' : random.chance(0.05) ? 'again' : `p${n}`;
+      const id = random.chance(0.1) ? '' : random.chance(0.05) ? REPEATED_ID : `p${n}`;
       const mentions = isLive ? [random.pick(living)] : [];
       return { at, do: 'post', agent: who, channel: isLive ? LIVE_CHANNEL : channel, id, mentions };
     }

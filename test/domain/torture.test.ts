@@ -67,6 +67,32 @@ describe('the checker', () => {
     expect(charged([...late, ...left])).toEqual(['unauthorized', 'unauthorized']);
   });
 
+  it.each([
+    ['daemon.1', ['misordered']],
+    ['bob', []],
+    ['broker.2', []],
+  ])('judges a live post that overtakes a stored copy during a fault of %s', (target, charges) => {
+    const later = { ...seen(), id: 'q', seq: 6 };
+    const history: HistoryRecord[] = [
+      ...story.map((record) => (record.at > 1_020 ? { ...record, at: record.at + 5_000 } : record)),
+      { kind: 'fault', at: 2_000, no: 1, verb: 'cut', target },
+      { kind: 'posting', at: 3_000, agent: 'alice', uid: 'a'.repeat(26), channel: 'ops', id: 'q' },
+      { kind: 'post', at: 3_001, ...later, mentions: [] },
+      {
+        kind: 'surfaced',
+        at: 3_002,
+        ...bob,
+        ...later,
+        life: 1,
+        asked: 900,
+        limit: 1,
+        source: 'live',
+        redelivered: false,
+      },
+    ];
+    expect(charged(history)).toEqual(charges);
+  });
+
   it('convicts a hand-off to a lifecycle that was retired', () => {
     expect(charged([...story, { kind: 'tombstone', at: -9_000, seq: 1, member }])).toEqual(['unauthorized']);
   });

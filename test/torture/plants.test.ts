@@ -24,7 +24,7 @@ async function verdictOf(steps: Step[], plant?: Plant, durability: Durability = 
   const all = [...joined, ...steps].sort((a, b) => a.at - b.at);
   const script: Script = { version: 1, found: '', seed: 1, agents: 2, servers: 1, steps: all };
   const planted = plant === undefined ? [] : [plantFile(plant)];
-  const drainMs = plant === undefined && durability === 'strict' ? 120_000 : 4_000;
+  const drainMs = (plant === undefined || plant === 'surfaces-live-first') && durability === 'strict' ? 120_000 : 4_000;
   const { verdict } = await run({ script, folder, planted, durability, drainMs });
   rmSync(folder, { recursive: true, force: true });
   return verdict;
@@ -51,6 +51,12 @@ const scenes = {
     ...posts(1_500, 9_000, 100),
     { at: 2_500, do: 'leave', agent: 'agent1', channel: 'ops' } as const,
   ],
+  'surfaces-live-first': [
+    { at: 0, do: 'busy', agent: 'agent1', forMs: 60_000, postMs: 300 },
+    // Posts without an id surface only as copies, so the live ones overtake them.
+    ...posts(3_000, 6_000, 100).map((step, n) => (n % 3 === 2 ? { ...step, id: '' } : step)),
+    { at: 7_000, do: 'reopen', agent: 'agent1' },
+  ],
 } satisfies Record<Plant, Step[]>;
 
 describe.concurrent('the checker of a torture run', () => {
@@ -70,6 +76,17 @@ describe.concurrent('the checker of a torture run', () => {
 
   it('convicts a daemon that answers a leave and does nothing of it: copies come after it', async () => {
     expect((await verdictOf(scenes['ignores-the-leave'], 'ignores-the-leave')).charges.unauthorized).toBeGreaterThan(0);
+  });
+
+  it('convicts a client that surfaces live posts first: wrong order, and repeats after a clean close', async () => {
+    const { charges } = await verdictOf(scenes['surfaces-live-first'], 'surfaces-live-first');
+    expect(charges.misordered).toBeGreaterThan(0);
+    expect(charges.duplicate).toBeGreaterThan(0);
+  });
+
+  it('finds nothing where the real client is that slow, and throws', async () => {
+    const throwing: Step = { at: 4_000, do: 'throwing', agent: 'agent1', forMs: 1_500 };
+    expect((await verdictOf([...scenes['surfaces-live-first'], throwing])).findings).toEqual([]);
   });
 
   it('convicts a broker that acknowledges posts before they are on disk, once its power is cut: posts are lost', async () => {

@@ -18,7 +18,8 @@ export type Reason =
   | 'another-life'
   /**
    * Its sender sent it again, and it reached a later process of the agent, which does not know the first one. It came
-   * either live, or as a copy after a server had restarted: a restarted server forgets the ids of removed messages.
+   * live, as a copy for another generation of the membership, or after a server had restarted: a restarted server
+   * forgets the ids of removed messages.
    */
   | 'sent-again'
   /** It has no id, so it cannot be recognized. */
@@ -62,7 +63,9 @@ export function duplicates(history: readonly HistoryRecord[]): Duplicates {
       if (since === undefined || (again.id === '' && again.seq === null)) continue;
       count++;
       const handed = copies.get(`${again.uid} ${again.channel}#${again.seq}`) ?? [];
-      const reason = reasonOf({ before: since, again, answers: answered, handed, troubles });
+      const [earlier] = copies.get(`${since.uid} ${since.channel}#${since.seq}`) ?? [];
+      const isRejoined = earlier?.generation !== handed[0]?.generation && handed.length > 0;
+      const reason = reasonOf({ isRejoined, before: since, again, answers: answered, handed, troubles });
       if (reason !== undefined) reasons[reason] = (reasons[reason] ?? 0) + 1;
       else {
         const what = `${again.agent} saw ${again.channel}#${again.seq} "${again.id}" (${again.source}) again`;
@@ -81,6 +84,7 @@ function reasonOf(of: {
   answers: readonly RecordOf<'confirmed'>[];
   handed: readonly RecordOf<'copy'>[];
   troubles: TroubleTimes;
+  isRejoined: boolean;
 }): Reason | undefined {
   const { before, again, answers, handed, troubles } = of;
   if (answers.length === 0) return 'unconfirmed';
@@ -96,7 +100,7 @@ function reasonOf(of: {
   const ends = troubles
     .between(before.at, again.at)
     .filter(({ verb, target }) => ['kill', 'restart', 'power-cut'].includes(verb) && target.startsWith('broker'));
-  if (again.seq !== before.seq && before.life !== again.life && ends.length > 0) return 'sent-again';
+  if (again.seq !== before.seq && before.life !== again.life && (ends.length > 0 || of.isRejoined)) return 'sent-again';
   return ends.some(({ verb }) => verb !== 'restart') ? 'broker-killed' : undefined;
 }
 

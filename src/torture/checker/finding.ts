@@ -10,6 +10,8 @@ export type Charge =
   | 'double-serving'
   /** A post surfaced again for no reason that at-least-once delivery allows. */
   | 'duplicate'
+  /** A post of a durable channel first surfaced after a later one, and no fault explains it. */
+  | 'misordered'
   /** Nothing in the histories explains a refusal or the end of a daemon. */
   | 'unexplained'
   /** After all faults were over, something stayed pending or in the stores. */

@@ -150,11 +150,12 @@ function closedAt(
 }
 
 /** How long the agent may have held a copy before it surfaced. */
-function inHand({ at, asked, agent, limit }: RecordOf<'surfaced'>, { troubles }: Case): number {
-  const held = troubles.between(asked, at, 1_000).filter(({ target }) => target === agent || target === 'broker');
+function inHand({ at, asked, agent }: RecordOf<'surfaced'>, { troubles }: Case): number {
+  const held = troubles
+    .between(asked, at, 1_000)
+    .filter(({ target }) => target === agent || target.startsWith('broker'));
   const since = Math.min(at, ...held.map(({ from }) => from));
-  // Posts that were pulled together surface one after the other.
-  return IN_HAND_MS + (limit > 1 ? at - asked : 0) + (at - since);
+  return IN_HAND_MS + (at - since);
 }
 
 function handOffs({ agent, uid, principal }: RecordOf<'added'>, of: Case): Finding[] {

@@ -4,6 +4,7 @@ import { duplicates, type Reason } from './duplicates.ts';
 import { unexplained } from './explained.ts';
 import { type Charge, type Finding, finding } from './finding.ts';
 import { lost } from './lost.ts';
+import { misread } from './reading.ts';
 import { doubleServing, lateEffects } from './serving.ts';
 import { unauthorized } from './unauthorized.ts';
 
@@ -31,6 +32,7 @@ export function judge(history: readonly HistoryRecord[]): Verdict {
     ...unauthorized(history),
     ...doubleServing(history),
     ...again.findings,
+    ...misread(history),
     ...unexplained(history),
     ...unsettled(history),
   ].sort((a, b) => a.at - b.at);
@@ -43,6 +45,7 @@ export function judge(history: readonly HistoryRecord[]): Verdict {
       unauthorized: count('unauthorized'),
       'double-serving': count('double-serving'),
       duplicate: count('duplicate'),
+      misordered: count('misordered'),
       unexplained: count('unexplained'),
       unsettled: count('unsettled'),
     },
