@@ -263,7 +263,8 @@ export interface Copies extends MemberMessages {
    * denial that is not certain: the broker stores nothing now, but may do so later.
    */
   barrier(): Promise<{ kind: 'stands' } | Refused | Denied | Silent>;
-  held(of: { member: Member }): Promise<{ kind: 'read'; copies: HeldCopy[] } | Silent>;
+  /** `damaged`: there are further copies, which the broker cannot read. A missing copy then proves no confirmation. */
+  held(of: { member: Member }): Promise<{ kind: 'read'; copies: HeldCopy[]; damaged?: true } | Silent>;
   pageOfAll(of: { after: number; limit: number }): Promise<PageOfAll<HeldCopy> | Silent>;
   /** The state of the member's durable consumer; `absent`: it has none. */
   place(of: { member: Member }): Promise<({ kind: 'read' } & DurablePlace) | { kind: 'absent' } | Silent>;

@@ -6,7 +6,7 @@ import { Workstation } from '../support/workstation.ts';
 
 it('runs on an old nats-server that the user names; up and doctor say what that risks', async () => {
   const ws = new Workstation();
-  onTestFinished(() => ws.dispose());
+  onTestFinished(async () => expect(await ws.dispose()).toEqual([]));
   // The real server, with another version number in it.
   const { path, version } = await findNatsServer();
   const older = version.replace(/^2\.\d\d/, '2.13');

@@ -89,6 +89,11 @@ export const deliveryEvents = defineEvents({
     line: '! delivery: removed a message from {store} that the daemon did not write ({why}); further ones are only counted',
     meaning: 'Somebody redirected a message or reply to a subject of the store.',
   },
+  'copies.damaged': {
+    level: 'warn',
+    line: '! delivery: the broker cannot read a copy for {member}; its pending posts are handed off again',
+    meaning: 'A file of the stream DLV is damaged. Check the disk. The member may get posts twice or out of order.',
+  },
   'copies.passed-over': {
     level: 'warn',
     line: '! delivery: the consumer of {member} had skipped {count} copies; handed off again: {again}',

@@ -1,9 +1,9 @@
 /** What the stores hold for one member. Its lane recovers its state from this (`src/domain/lane-plan.ts`). */
 import { encodeCopy } from '../../domain/copy.ts';
 import type { PlannedEntry } from '../../domain/lane-plan.ts';
-import type { Member } from '../../domain/names.ts';
+import { type Member, memberKey } from '../../domain/names.ts';
 import type { LaneMark } from '../../domain/rows.ts';
-import type { Copies, CopyToStore, Entries, HeldCopy, HeldEntry, Rows } from '../ports.ts';
+import type { Copies, CopyToStore, Entries, HeldCopy, HeldEntry, Journal, Rows } from '../ports.ts';
 
 export interface Found {
   readonly copies: readonly HeldCopy[];
@@ -26,7 +26,7 @@ export const handedUpTo = (mark: LaneMark, copies: readonly HeldCopy[]): number 
 
 /** Reads the stores for one member. Undefined: the broker did not answer. */
 export async function askFor(
-  ports: { entries: Entries; copies: Copies; rows: Rows; window: number },
+  ports: { entries: Entries; copies: Copies; rows: Rows; journal: Journal; window: number },
   member: Member,
 ): Promise<Found | undefined> {
   const { copies, rows } = ports;
@@ -35,7 +35,10 @@ export async function askFor(
   if ((await copies.barrier()).kind === 'silent') return undefined;
   const [held, marked] = await Promise.all([copies.held({ member }), rows.mark({ member })]);
   if (held.kind === 'silent' || marked.kind === 'silent') return undefined;
-  const upTo = handedUpTo(marked.mark, held.copies);
+  if (held.damaged) ports.journal.tell('copies.damaged', { member: memberKey(member) });
+  // Any entry without a readable copy may be that of the damaged one, so none counts as handed off.
+  const mark = held.damaged ? { ...marked.mark, handedTo: 0 } : marked.mark;
+  const upTo = handedUpTo(mark, held.copies);
   const entries: PlannedEntry[] = [];
   const foreign: HeldEntry[] = [];
   for (let lookedTo = 0; ; ) {
@@ -50,7 +53,7 @@ export async function askFor(
     lookedTo = met.at(-1)?.seq ?? lookedTo;
     const more = met.length < page.entries.length;
     if (more || !page.more)
-      return { copies: held.copies, mark: marked.mark, markedAt: marked.storedAt, entries, foreign, lookedTo, more };
+      return { copies: held.copies, mark, markedAt: marked.storedAt, entries, foreign, lookedTo, more };
   }
 }
 

@@ -79,13 +79,21 @@ export class Inventory {
     // As in `askFor`. If the barrier does not stand, every lane has to find out for itself.
     if ((await copies.barrier()).kind !== 'stands') return false;
     const isWorthIt = () => this.#round === round && round.shares.size >= inventoryFrom;
+    const read = new Map<string, number>();
     for (let after = 0, more = true; more; ) {
       const page = isWorthIt() ? await copies.pageOfAll({ after, limit: PAGE }) : undefined;
       if (page?.kind !== 'read' || this.#round !== round) return false;
-      for (const { key, held } of page.held) round.takeCopy(key, held);
+      for (const { key, held } of page.held) {
+        round.takeCopy(key, held);
+        read.set(key, (read.get(key) ?? 0) + 1);
+      }
       ({ upTo: after, more } = page);
     }
+    const stored = await copies.counts({});
     const members = [...round.shares];
+    // The broker skips copies that it cannot read. They must not look confirmed.
+    if (stored.kind !== 'read' || members.some(([key]) => (stored.counts.get(key) ?? 0) > (read.get(key) ?? 0)))
+      return false;
     const marks = await Promise.all(members.map(([key]) => rows.mark({ member: memberOf(key) })));
     let wanted = 0;
     for (const [i, [, share]] of members.entries()) {

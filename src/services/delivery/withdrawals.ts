@@ -82,7 +82,7 @@ export class Withdrawals {
     const held = await copies.held({ member });
     if (held.kind === 'silent') return SILENT;
     const there = new Set(held.copies.map((copy) => copy.seq));
-    const missed = [...desk.awaiting.keys()].filter((seq) => !there.has(seq));
+    const missed = held.damaged ? [] : [...desk.awaiting.keys()].filter((seq) => !there.has(seq));
     for (const seq of missed) desk.settle(seq, 'confirmed');
     const judge = await openJudge(rows, member, held.copies.map(asJudged));
     if (judge.kind === 'silent') return SILENT;

@@ -59,11 +59,18 @@ export function natsCopies({
       const copies: HeldCopy[] = [];
       for (let after = 0; ; ) {
         const page = await store.page({ filter: copiesOf(space, member), after, limit: PAGE });
+        if (page.kind !== 'read' && page.damaged === true) break;
         if (page.kind !== 'read') return page;
         copies.push(...page.messages.map((message) => heldCopy(space, member, message)));
+        // A copy that the broker skipped counts as pending, so a single page without any is complete.
+        if (page.pending === 0 && after === 0) return { kind: 'read', copies };
+        if (page.pending === 0 || page.messages.length === 0) break;
         after = page.messages.at(-1)?.seq ?? after;
-        if (page.pending === 0 || page.messages.length === 0) return { kind: 'read', copies };
       }
+      const stored = await countsOf(store, space, 'dlv', member);
+      if (stored.kind !== 'read') return stored;
+      const [count = 0] = stored.counts.values();
+      return count > copies.length ? { kind: 'read', copies, damaged: true } : { kind: 'read', copies };
     },
     pageOfAll: (of) =>
       pageOfAll(store, everybodys(space, 'dlv'), of, (member, message) => heldCopy(space, member, message)),

@@ -41,6 +41,9 @@ const infoSchema = z.object({
 });
 const doneSchema = z.looseObject({ success: z.literal(true), purged: z.number().optional() });
 
+/** `damaged`: there are further messages, but the broker can read none of them. */
+type NoPage = Silent & { readonly damaged?: true };
+
 interface Waiting {
   settle(outcome: Single): void;
   fail(error: unknown): void;
@@ -88,9 +91,9 @@ export class StreamStore {
 
   /**
    * The next messages that match a subject filter, in ascending order. There are at least `pending` more; 0 is
-   * confirmed by the leader.
+   * confirmed by the leader. The broker skips a damaged message that is followed by a readable one.
    */
-  async page(of: { filter: string; after: number; limit: number }): Promise<Page | Silent> {
+  async page(of: { filter: string; after: number; limit: number }): Promise<Page | NoPage> {
     const page = await this.#pageOfReplica(of);
     if (page.kind === 'silent' || page.pending > 0) return page;
     const replicated = await this.#replicated();
@@ -111,7 +114,7 @@ export class StreamStore {
     filter: string;
     after: number;
     limit: number;
-  }): Promise<Page | Silent> {
+  }): Promise<Page | NoPage> {
     const query = { seq: after + 1, next_by_subj: filter, batch: limit, max_bytes: PAGE_BYTES };
     for (let attempt = 0; attempt < READ_ATTEMPTS; attempt++) {
       const page = await collect(this.#broker, this.stream, query);
@@ -119,7 +122,7 @@ export class StreamStore {
       const holds = await this.holds([filter], { from: after + 1 });
       if (holds !== true) return holds === false ? page : holds;
     }
-    return silence(damaged(this.stream, filter));
+    return { ...silence(damaged(this.stream, filter)), damaged: true };
   }
 
   /** Whether a replica may have a message on these filters in a range of sequences, readable or not. False is proven. */

@@ -3,7 +3,7 @@ import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
 import { inboxPrefix } from '../../../src/domain/permissions.ts';
-import { bucketStream, buckets, memberRowKey, streams } from '../../../src/domain/subjects.ts';
+import { bucketStream, buckets, copiesOf, memberRowKey, streams } from '../../../src/domain/subjects.ts';
 import { GatedBroker } from '../../../src/services/nats/gated-broker.ts';
 import { HostedEntries } from '../../../src/services/nats/hosted-entries.ts';
 import { readGuardedRow, readRow, writeRow } from '../../../src/services/nats/rows.ts';
@@ -11,11 +11,13 @@ import { natsRows } from '../../../src/services/nats/stored-rows.ts';
 import { StreamStore } from '../../../src/services/nats/stream-store.ts';
 import { Agent, texts } from '../../support/delivery/agent.ts';
 import { type InProcess, startInProcess } from '../../support/delivery/daemon.ts';
+import { countIn, hasMark } from '../../support/delivery/store.ts';
 import { type Mesh, startMesh } from '../../support/mesh.ts';
+import { until } from '../../support/until.ts';
 
 const space = 'main';
 const bucket = buckets(space);
-const { inbox } = streams(space);
+const { inbox, dlv } = streams(space);
 let mesh: Mesh;
 let broker: GatedBroker;
 let publicKey: string;
@@ -89,6 +91,25 @@ it.each([
   await flipBit(bucketStream(name), 'damage');
   expect(await read(row)).toMatchObject({ kind: 'failed', failure: { message: expect.stringContaining('hurt') } });
   expect(await read({ ...row, key: 'missing' })).toEqual({ kind: 'absent', revision: 0 });
+});
+
+it.each([
+  { text: 'one', by: 'its lane', env: {} },
+  { text: 'two', by: 'its lane', env: {} },
+  { text: 'one', by: 'an inventory', env: { COTAL_DELIVERY_INVENTORY_FROM: '1' } },
+])('the damaged copy "$text" is not taken for confirmed by $by, but handed off again', async ({ text, env }) => {
+  running = await startInProcess(mesh);
+  const [alice, bob] = [await Agent.add(mesh, 'alice'), await Agent.add(mesh, 'bob')];
+  await bob.join('news');
+  for (const text of ['one', 'two']) await alice.post('news', { text });
+  await until(async () => (await countIn(broker.connection, dlv, copiesOf(space, bob.member))) === 2, running.state);
+  await until(() => hasMark(mesh, broker.connection, bob.member), running.state);
+  await flipBit(dlv, `"text":"${text}`);
+
+  running = await startInProcess(mesh, env);
+  await alice.post('news', { text: 'three' });
+  expect(texts(await bob.read(3, 30_000)).sort()).toEqual(['one', 'three', 'two']);
+  expect(running.journal.names()).toContain('copies.damaged');
 });
 
 it('a damaged entry is not the end of a list, nor settled, nor removed', async () => {
