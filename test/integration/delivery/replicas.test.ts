@@ -143,7 +143,7 @@ describe('a replica that is cut off from the others', () => {
       writer: 'test',
       timeoutMs: SILENT_SOON.timeoutMs,
       renewAfterMs: 3_600_000,
-      dial: async () => ({ connection: broker.connection, publicKey: 'test' }),
+      dial: async () => ({ connection: broker.connection, publicKey: broker.inboxPrefix.replace('_INBOX_', '') }),
     });
     const first = await store(entry(3));
     const gone = (entrySeq: number) => entries.gone({ entrySeqs: [entrySeq] });
