@@ -2,7 +2,8 @@
 import type { Standing } from '../client/client.ts';
 import { LIVE_CHANNEL } from '../client/plane-watch.ts';
 import { parseChannel } from '../domain/names.ts';
-import { asAgent, JoinedChannels } from './as-agent.ts';
+import { JoinedChannels } from '../services/local/joined-channels.ts';
+import { asAgent } from './as-agent.ts';
 import { type Define, examples } from './frame.ts';
 import type { Output } from './output.ts';
 import { counted } from './table.ts';

@@ -1,6 +1,7 @@
 /** `cotal leave`: ends a membership, and reports how many pending posts were dropped. */
 import { parseChannel } from '../domain/names.ts';
-import { asAgent, JoinedChannels } from './as-agent.ts';
+import { JoinedChannels } from '../services/local/joined-channels.ts';
+import { asAgent } from './as-agent.ts';
 import { type Define, examples } from './frame.ts';
 import { counted } from './table.ts';
 

@@ -8,10 +8,11 @@
 import { resolve } from 'node:path';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { parseSpace } from '../domain/names.ts';
+import { spacesOf } from '../services/local/auth-store.ts';
 import { defaultSpace } from '../services/local/default-space.ts';
 import { findMesh, type MeshRecord } from '../services/local/mesh-registry.ts';
 import { realFolder } from '../services/local/processes.ts';
-import { hideFromGit, nearestRoot, workspaceRoot } from '../services/local/workspace.ts';
+import { authFolder, hideFromGit, nearestRoot, workspaceRoot } from '../services/local/workspace.ts';
 
 /** The options that all commands share. */
 export interface SharedOptions {
@@ -57,13 +58,15 @@ export interface BrokerAddress {
  * The broker of a space.
  * @param server The address to use if none is recorded.
  * @throws Plane3Error `place.other-root` if the mesh registry has this space in another workspace,
- *   `place.no-broker` if no address is known.
+ *   `place.no-broker` if no address is known, `auth.missing` if the workspace has only other spaces.
  */
 export function brokerOf({ root, space }: Place, server?: string): BrokerAddress {
   const record = findMesh({ space });
   if (record === undefined) {
-    if (server === undefined) throw new Plane3Error('place.no-broker', { space, root });
-    return { url: server, record };
+    if (server !== undefined) return { url: server, record };
+    const spaces = spacesOf(root);
+    if (spaces.length === 0 || spaces.includes(space)) throw new Plane3Error('place.no-broker', { space, root });
+    throw new Plane3Error('auth.missing', { what: `space ${space}`, path: authFolder(root) });
   }
   if (!isSame(record.root, root)) {
     throw new Plane3Error('place.other-root', { space, recorded: record.root, root });

@@ -18,7 +18,7 @@ import { accountsOf, type MeshKeys, meshKeys } from '../services/local/auth-stor
 import { portsOf } from '../services/local/broker.ts';
 import { authorityPath } from '../services/local/certificates.ts';
 import { credsPath, mint } from '../services/local/mint.ts';
-import { isStopped, knownProcesses } from '../services/local/process-record.ts';
+import { isStopped, knownProcesses, unrecordedProcesses } from '../services/local/process-record.ts';
 import { holderNow } from '../services/local/reservation.ts';
 import { readSettings } from '../services/local/saved-settings.ts';
 import { connectOnce } from '../services/nats/connect.ts';
@@ -151,6 +151,17 @@ function processFacts({ root, space }: FactOptions, what: RecordedProcess): Fact
   const { record, starting: known } = knownProcesses(name);
   const starting = known.map(({ pid }) => pid);
   const up = holderNow(`${root}/.cotal/up.lock`);
+  const [unrecorded] = record.kind === 'running' ? [] : unrecordedProcesses(name);
+  if (unrecorded !== undefined) {
+    return [
+      fact(
+        `${what}.process`,
+        false,
+        { record: record.kind, starting },
+        `running (pid ${unrecorded.pid}), but its record is lost`,
+      ),
+    ];
+  }
   const words =
     record.kind === 'running'
       ? `running (pid ${record.pid})`

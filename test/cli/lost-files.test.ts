@@ -32,6 +32,7 @@ afterEach(() => ws.dispose());
 it('without their records, up adopts the processes and down stops them, one by one', async () => {
   const daemon = ws.recorded('delivery');
   remove(/\.pid$/);
+  expect((await ran(1, 'doctor')).stdout).toContain(`running (pid ${daemon}), but its record is lost`);
   await ran(0, ...UP);
   expect(pids()).toEqual(started);
   remove(/\.(pid|ports|log)$/);

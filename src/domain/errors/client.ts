@@ -15,7 +15,7 @@ export const clientErrors = defineErrors({
   'client.no-durable': {
     kind: 'refuse',
     template: 'cannot use the consumer {durable} of this agent in space {space}: {reason}',
-    help: 'Check that the credential belongs to this space. If the consumer is missing, retire the agent and add it again.',
+    help: 'Check that the credential belongs to this space. If the consumer is missing, "cotal up" creates it again.',
   },
   'client.reading': {
     kind: 'refuse',
