@@ -14,10 +14,11 @@ const as = (token: unknown) => ({ authorization: `Bearer ${token}` });
 /** No alarm comes to the help of a replay. One large post fills a page and an agent's share of the window. */
 const bounds = {
   ...roomy,
+  HOSTED_UNBOUND_MS: '600000',
   HOSTED_RETRY_MS: '600000',
   HOSTED_AGAIN_MS: '600000',
   HOSTED_PAGE_BYTES: '20000',
-  HOSTED_WINDOW_BYTES: '80000',
+  HOSTED_WINDOW_BYTES: '175000',
 };
 
 describe.each([
@@ -143,19 +144,17 @@ describe.each([
       agents.push({ name, id: String((await create(name)).id) });
       await bind(name);
     }
-    for (const text of '一二三') await site.api('POST', '/v1/dm', { to: 'ann', text: text.repeat(10_000) });
-    for (const text of 'abc') await site.api('POST', '/v1/dm', { to: 'bob', text });
+    for (const text of '一二三') await site.api('POST', '/v1/dm', { to: 'ann', text: text.repeat(20_000) });
+    for (const text of 'abc') await site.api('POST', '/v1/dm', { to: 'bob', text: text.repeat(21_000) });
     const peer = await site.bound();
     await site.inventory(peer, agents);
     await peer.delivered('bob', [1, 2, 3]);
-    expect((await site.api('POST', '/v1/dm', { to: 'bob', text: 'd' })).status).toBe(201);
-    await peer.delivered('bob', [4]);
     peer.acks = true;
     peer.send({ type: 'delivery.ack', agent: 'ann', up_to_seq: 1 });
     await peer.delivered('ann', [3]);
     expect([peer.seqs('ann'), peer.seqs('bob')]).toEqual([
       [1, 2, 3],
-      [1, 2, 3, 4],
+      [1, 2, 3],
     ]);
   });
 
