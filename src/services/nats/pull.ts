@@ -1,6 +1,9 @@
 /**
  * One pull request to an existing durable consumer. It ends after a number of messages or a time limit. Cancelling
  * loses nothing: messages that the broker sent before it knew of the cancellation are still passed to `message`.
+ *
+ * A cluster sends a message only once its delivery is replicated, so the status that ends a pull can overtake messages.
+ * The pull waits for as many as that status accounts for.
  */
 import { createInbox, type Msg } from '@nats-io/nats-core';
 import { ackSubjectV1 } from './acks.ts';
@@ -53,6 +56,13 @@ export function startPull(asked: PullRequest): Pull {
   const { connection } = broker;
   let taken = 0;
   let over = false;
+  let due: { count: number; how: PullEnd } = { count: batch, how: 'full' };
+  /** Whether the request may wait at the broker. Otherwise its answers are already on their way. */
+  let isWaiting = waitMs > 0;
+  let ended = (): void => {};
+  const end = new Promise<void>((resolve) => {
+    ended = resolve;
+  });
   const beats = waitMs > 2 * HEARTBEAT_MS;
   const patience = beats ? 2 * HEARTBEAT_MS + GRACE_MS : waitMs + GRACE_MS;
 
@@ -64,13 +74,18 @@ export function startPull(asked: PullRequest): Pull {
       const code = message.headers?.code ?? 0;
       if (code === 0) {
         asked.message(Object.defineProperty(message, 'reply', { value: ackSubjectV1(message.reply ?? '') }));
-        if (++taken >= batch) finish('full');
+        if (++taken >= due.count) finish(due.how);
         return;
       }
       if (code === 100) return;
       const words = message.headers?.description ?? '';
-      if (!over && /exceeds maxbytes/i.test(words)) return taken === 0 ? request({ no_wait: true }) : finish('full');
-      finish(code === 404 || code === 408 ? 'empty' : /consumer deleted/i.test(words) ? 'gone' : 'lost');
+      const isFull = /exceeds maxbytes|batch completed/i.test(words);
+      if (!isFull && code !== 404 && code !== 408) return finish(/consumer deleted/i.test(words) ? 'gone' : 'lost');
+      isWaiting = false;
+      const count = Math.max(taken, batch - Number(message.headers?.get('Nats-Pending-Messages') || batch));
+      if (isFull && count === 0 && !over) return request({ no_wait: true });
+      due = { count, how: isFull ? 'full' : 'empty' };
+      if (taken >= count) finish(due.how);
     },
   });
   let alarm = setTimeout(() => finish('lost'), patience);
@@ -80,6 +95,7 @@ export function startPull(asked: PullRequest): Pull {
     over = true;
     clearTimeout(alarm);
     if (how !== 'cancelled') subscription.unsubscribe();
+    ended();
     asked.end(how);
   }
 
@@ -98,6 +114,7 @@ export function startPull(asked: PullRequest): Pull {
   return {
     cancel: async () => {
       if (over) return;
+      if (!isWaiting && broker.shut() === undefined) return end;
       finish('cancelled');
       // Draining tells the broker, and first receives everything that it had already sent.
       if (broker.shut() === undefined) await subscription.drain();
