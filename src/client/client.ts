@@ -242,7 +242,7 @@ export class Agent {
     this.#mustBeOpen();
     const { broker } = this.#link;
     const { space, principal, name, open } = this;
-    return post({ broker, space, principal, name, rows: this.#rows, open }, request);
+    return post({ secret: this.#link.secret, broker, space, principal, name, rows: this.#rows, open }, request);
   }
 
   /**

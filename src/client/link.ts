@@ -34,11 +34,14 @@ const PING_INTERVAL_MS = 5_000;
 export class Link {
   readonly connection: NatsConnection;
   readonly broker: GatedBroker;
+  /** Known to this agent alone, and the same for its whole lifecycle. Empty in open mode. */
+  readonly secret: string;
   readonly #listeners = new Set<LinkListener>();
   #up = true;
 
   private constructor(connection: NatsConnection, { credential, timeoutMs }: LinkOptions) {
     this.connection = connection;
+    this.secret = credential?.pair.seed ?? '';
     this.broker = new GatedBroker({
       connection,
       inboxPrefix: credential === undefined ? '_INBOX' : inboxPrefix(credential.publicKey),

@@ -1,10 +1,10 @@
 /**
  * Publishes posts. A post is stored before the call returns, and one that is sent again with the same id is recognized.
  */
-import { randomUUID } from 'node:crypto';
+import { createHmac, randomUUID } from 'node:crypto';
 import { carriedSize } from '../domain/entry.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { type Message, messageSchema, type Part, postMessageId } from '../domain/message.ts';
+import { type Message, messageSchema, type Part, sightingKey } from '../domain/message.ts';
 import { mentionName, parseChannel } from '../domain/names.ts';
 import { firstIssue } from '../domain/rail.ts';
 import { chatSubject, streams } from '../domain/subjects.ts';
@@ -61,6 +61,7 @@ export interface PostingSetting {
   readonly principal: string;
   /** Name shown with the post. */
   readonly name: string;
+  readonly secret: string;
   readonly rows: PlaneRows;
   /** Open mode: the broker stores nothing and does not acknowledge posts. */
   readonly open: boolean;
@@ -77,7 +78,9 @@ export async function post(setting: PostingSetting, request: PostRequest): Promi
   const { id, channel } = message;
   const subject = chatSubject(space, principal, channel);
   const data = new TextEncoder().encode(JSON.stringify(message));
-  const msgId = postMessageId(message);
+  // All senders share the broker's memory of message ids: whoever could guess this one could use it up beforehand.
+  const key = sightingKey(message);
+  const msgId = key && createHmac('sha256', setting.secret).update(key).digest('base64url');
   const shut = broker.shut();
   if (shut !== undefined) throw new Plane3Error('post.unanswered', { id, channel, reason: shut.why });
   if (setting.open) {

@@ -95,7 +95,3 @@ export function readPost(space: string, subject: string, data: Uint8Array): Read
 /** Key for deduplication by receivers; undefined for the empty id, which is never a duplicate. */
 export const sightingKey = (message: Message): string | undefined =>
   message.id === '' ? undefined : JSON.stringify([message.from.id, message.channel, message.id]);
-
-/** `Nats-Msg-Id` of a post published by our client; undefined for the empty id. */
-export const postMessageId = (message: Message): string | undefined =>
-  message.id === '' ? undefined : `${message.from.id}/${message.channel}/${message.id}`;

@@ -1,14 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import {
-  mentionsOf,
-  messageSchema,
-  postMessageId,
-  readJson,
-  readPost,
-  shaped,
-  sightingKey,
-} from '../../src/domain/message.ts';
+import { mentionsOf, messageSchema, readJson, readPost, shaped, sightingKey } from '../../src/domain/message.ts';
 
 const subject = 'cotal.main.chat.local.ann.ops';
 const bytes = (value: unknown) => new TextEncoder().encode(typeof value === 'string' ? value : JSON.stringify(value));
@@ -104,13 +96,12 @@ describe('the names that a post mentions', () => {
 describe('the ids of a post', () => {
   it('suppress nothing when empty', () => {
     const message = messageSchema.parse(post({ id: '' }));
-    expect([sightingKey(message), postMessageId(message)]).toEqual([undefined, undefined]);
+    expect(sightingKey(message)).toBeUndefined();
   });
   it('are told apart by sender and channel', () => {
     const of = (more: object) => messageSchema.parse(post(more));
     const all = [of({}), of({ channel: 'dev' }), of({ from: { id: 'local.bob', name: 'b' } }), of({ id: 'n' })];
     expect(new Set(all.map(sightingKey)).size).toBe(4);
-    expect(new Set(all.map(postMessageId)).size).toBe(4);
   });
 });
 

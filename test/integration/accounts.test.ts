@@ -1,5 +1,5 @@
 /** What an agent can do with its ordinary credential and reply subjects of its choice, on one server and on three. */
-import { jetstreamManager } from '@nats-io/jetstream';
+import { jetstream, jetstreamManager } from '@nats-io/jetstream';
 import { headers, type NatsConnection } from '@nats-io/nats-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { connectAgent } from '../../src/client/client.ts';
@@ -193,6 +193,20 @@ describe.each(Object.entries(BROKERS))('two accounts on %s', (_, start) => {
 });
 
 describe('the acknowledgement of a post', () => {
+  it('is no duplicate because another agent has used its id up', async () => {
+    const mesh = await startMesh();
+    onTestFinished(mesh.dispose);
+    const [alice, mallory] = [await Agent.add(mesh, 'alice'), await Agent.add(mesh, 'mallory')];
+    await jetstream(mallory.connection).publish('cotal.main.chat.local.mallory.own', '', {
+      msgID: 'local.alice/team/1',
+    });
+    const client = await connectAgent({ url: mesh.url, creds: credsText(alice.credential) });
+    onTestFinished(() => client.close());
+    const post = { channel: 'team', id: '1', text: 'hello' };
+    expect(await client.post(post)).toMatchObject({ seq: 2, duplicate: false });
+    expect(await client.post(post)).toMatchObject({ seq: 2, duplicate: true });
+  });
+
   it('is not an answer that a subscriber steers to the reply subject of the post', async () => {
     const mesh = await startMesh();
     onTestFinished(mesh.dispose);
