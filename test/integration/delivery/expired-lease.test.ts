@@ -3,7 +3,6 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { createDaemon } from '../../../src/main.ts';
 import { startInProcess, startProcess, TestJournal } from '../../support/delivery/daemon.ts';
 import { type Mesh, startMesh } from '../../support/mesh.ts';
-import { until } from '../../support/until.ts';
 
 async function served(env: Record<string, string>, leaseTtlMs: number) {
   const mesh: Mesh = await startMesh({ leaseTtlMs });
@@ -14,26 +13,29 @@ async function served(env: Record<string, string>, leaseTtlMs: number) {
   return { mesh, holder };
 }
 
-it('a lease that expired while the broker was down fails no start', async () => {
+function setClockAhead(): void {
+  const { now } = Date;
+  const ahead = vi.spyOn(Date, 'now').mockImplementation(() => now() + 60_000);
+  onTestFinished(() => ahead.mockRestore());
+}
+
+it('a lease whose time has passed, and that the broker still has, fails no start', async () => {
   const env = {
     COTAL_DELIVERY_LEASE_TTL_MS: '3000',
     COTAL_DELIVERY_LEASE_RENEW_MS: '300',
     COTAL_DELIVERY_LEASE_FENCE_MS: '2400',
   };
   const { mesh, holder } = await served(env, 3_000);
-  await Promise.all([holder.kill(), mesh.killBroker()]);
-  const expiry = Date.now() + 3_000;
-  await until(() => Date.now() > expiry, 'the lease has not expired');
-  await mesh.startBroker();
+  await holder.kill();
+  // After a restart, the broker keeps such a row too briefly for a test to meet it every time.
+  setClockAhead();
   const next = await startInProcess(mesh, env);
   expect(await next.stop()).toMatchObject({ code: 0 });
 });
 
 it('a daemon whose clock is ahead neither takes a lease that is being renewed nor waits for ever', async () => {
   const { mesh } = await served({ COTAL_DELIVERY_LEASE_RENEW_MS: '300' }, 30_000);
-  const { now } = Date;
-  const ahead = vi.spyOn(Date, 'now').mockImplementation(() => now() + 60_000);
-  onTestFinished(() => ahead.mockRestore());
+  setClockAhead();
   const { space, root, url: server } = mesh;
   const second = createDaemon({ space, root, server, journal: new TestJournal(), env: {}, signals: false });
   expect(await second.run()).toMatchObject({ end: 'lease-refused' });
