@@ -75,6 +75,10 @@ const adviceAt = ({ root, space }: FactOptions): readonly Advice[] => {
       say: 'these members have too many pending posts: let them read their inbox ("cotal inbox"), or create a new mesh with a larger --quota; "cotal channel history" shows what they missed; this is reported until they leave the channel',
     },
     {
+      about: /^delivery\.blocked$/,
+      say: 'these members get no later post until they confirm what they have read: repair their handlers, or print and confirm the posts with "cotal inbox --as NAME"',
+    },
+    {
       about: /^delivery\.discarded$/,
       say: 'these posts are lost to members that were offline, because no daemon was running for too long; to keep more posts, create a new mesh with a larger --history',
     },

@@ -191,6 +191,7 @@ const PLANE_FACTS = [
   'delivery.owed',
   'delivery.shortfall',
   'delivery.discarded',
+  'delivery.blocked',
 ] as const;
 const MANAGER_FACTS = ['manager.lease', 'manager.rail'] as const;
 const unasked = (names: readonly string[]): Fact[] =>

@@ -1,10 +1,12 @@
 /** Agents whose handlers take long or throw. A handler is slow here by waiting for a fact while it holds its post. */
 import { jetstreamManager } from '@nats-io/jetstream';
+import { encodeUser } from '@nats-io/jwt';
 import { describe, expect, it } from 'vitest';
 import type { Agent, Surfaced } from '../../src/client/client.ts';
 import { memberConsumer } from '../../src/domain/layout.ts';
 import { memberKey } from '../../src/domain/names.ts';
 import { buckets } from '../../src/domain/subjects.ts';
+import { credsText } from '../../src/services/credential.ts';
 import { writeRow } from '../../src/services/nats/rows.ts';
 import { groundOfEachTest, joinDurably, readAll, textOf, untilHandedOff } from '../support/agents.ts';
 import { TestJournal } from '../support/delivery/daemon.ts';
@@ -215,6 +217,35 @@ describe('a handler that throws', () => {
     expect(await next()).toMatchObject({ message: post.message, source, attempt: 2 });
     expect(performance.now() - since).toBeGreaterThan(590);
   });
+});
+
+it('a live channel that always has a post waiting does not starve the copies', async () => {
+  const { alice, reader, send } = await joined();
+  await ground.setClass('team.live', 'live');
+  await reader.join('team.live');
+  const chat = () => alice.post({ channel: 'team.live', text: 'chat' });
+  for (let n = 0; n < 5; n++) await chat();
+  await send(1, 1);
+  const next = loopOf(reader);
+  let post = await next();
+  for (; !post.durable; post = await next()) await chat();
+  expect([textOf(post), textOf(await next())]).toEqual(['1', 'chat']);
+});
+
+it('a denied acknowledgement is reported with its subject', async () => {
+  const { bob, send } = await joined();
+  const { claims, pair } = bob.credential;
+  const { account, signing } = ground.mesh.keys;
+  const rights = {
+    ...(claims.nats as object),
+    pub: { allow: [...(claims.nats.pub?.allow ?? [])], deny: ['$JS.ACK.>'] },
+  };
+  const jwt = await encodeUser(claims.name, pair, account, rights, { signer: signing });
+  const journal = new TestJournal();
+  const next = loopOf(await ground.connect(bob, { creds: credsText({ jwt, pair }), journal }));
+  await send(1, 1);
+  expect(await (await next()).confirm()).toEqual({ kind: 'unanswered', why: expect.stringContaining('$JS.ACK.') });
+  expect(journal.count('client.ack-denied')).toBe(1);
 });
 
 it('a following reader says that its consumer is missing, and goes on once it is back', async () => {
