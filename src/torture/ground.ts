@@ -244,6 +244,8 @@ async function freeName(connection: NatsConnection, principal: string): Promise<
 
 const provisioned = (connection: NatsConnection, of: { leaseTtlMs: number; replicas: number }): Promise<void> =>
   untilTaken('the space', async () => {
+    // A cluster drops requests until it has a leader, and provisioning would wait half a minute for the first.
+    await connection.request(`$JS.API.STREAM.INFO.${streams(SPACE).chat}`, '', { timeout: 1_000 });
     const outcome = await provision({ connection, space: SPACE, ...of });
     if (outcome.kind !== 'ready') throw new Error(JSON.stringify(outcome));
   });

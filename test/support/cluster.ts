@@ -67,7 +67,11 @@ export async function startCluster(): Promise<Cluster> {
     const connection = await dial(brokers.url(), provisioner);
     await until(
       async () => {
-        const outcome = await provision({ connection, space: SPACE, replicas: SERVERS.length }).catch(() => undefined);
+        // A cluster drops requests until it has a leader, and provisioning would wait half a minute for the first.
+        const outcome = await connection
+          .request(`$JS.API.STREAM.INFO.CHAT_${SPACE}`, '', { timeout: 1_000 })
+          .then(() => provision({ connection, space: SPACE, replicas: SERVERS.length }))
+          .catch(() => undefined);
         return outcome?.kind === 'ready';
       },
       () => 'the cluster has no leader',
