@@ -29,7 +29,7 @@ export default defineConfig({
     // Also on two cores: most of a test's time is waiting for a process or for the disk.
     maxWorkers: 4,
     projects: [
-      project('unit', ['domain', 'contract', 'scripts'], { testTimeout: 240_000, shared: true }),
+      project('unit', ['unit', 'contract', 'scripts'], { testTimeout: 240_000, shared: true }),
       project('paths', ['paths'], { testTimeout: 240_000, shared: true }),
       project('integration', ['integration'], { testTimeout: 120_000 }),
       project('cli', ['cli', 'released'], { testTimeout: 240_000 }),

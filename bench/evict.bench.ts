@@ -4,7 +4,7 @@
  */
 import type { NatsConnection } from '@nats-io/nats-core';
 import { evictHolders, managerPorts } from '../src/manager/embed.ts';
-import { connectOnce } from '../src/services/nats/connect.ts';
+import { connectOnce } from '../src/services/nats/connection/connect.ts';
 import { startInProcess } from '../test/support/delivery/daemon.ts';
 import { startMesh } from '../test/support/mesh.ts';
 import type { Bench } from './bench.ts';

@@ -1,7 +1,7 @@
 /** Sends a join request on the rail, as an agent does. */
 import type { NatsConnection } from '@nats-io/nats-core';
-import { railSubject } from '../src/domain/subjects.ts';
-import { requestOnRail } from '../src/services/nats/rail-client.ts';
+import { railSubject } from '../src/domain/wire/subjects.ts';
+import { requestOnRail } from '../src/services/nats/rails/rail-client.ts';
 
 export async function railJoin(
   connection: NatsConnection,

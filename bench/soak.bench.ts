@@ -11,7 +11,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { nanos } from '@nats-io/nats-core';
-import { FANOUT_CONSUMER, streams } from '../src/domain/subjects.ts';
+import { FANOUT_CONSUMER, streams } from '../src/domain/wire/subjects.ts';
 import type { Asked, Bench } from './bench.ts';
 import type { ChildDaemon } from './child.ts';
 import { mib, quantile, rounded } from './figures.ts';

@@ -4,10 +4,9 @@ import { randomBytes } from 'node:crypto';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { encodeUser } from '@nats-io/jwt';
 import type { NatsConnection } from '@nats-io/nats-core';
-import { memberConsumer } from '../src/domain/layout.ts';
-import type { Member } from '../src/domain/names.ts';
-import { memberKey } from '../src/domain/names.ts';
-import { inboxPrefix } from '../src/domain/permissions.ts';
+import { inboxPrefix } from '../src/domain/auth/permissions.ts';
+import { type Member, memberKey } from '../src/domain/names.ts';
+import { memberConsumer } from '../src/domain/wire/layout.ts';
 import {
   bucketStream,
   buckets,
@@ -16,13 +15,13 @@ import {
   keySubject,
   memberRowKey,
   streams,
-} from '../src/domain/subjects.ts';
+} from '../src/domain/wire/subjects.ts';
 import { newUid } from '../src/manager/lifecycle.ts';
 import { credsText, newPair, readCreds } from '../src/services/credential.ts';
 import { Fence } from '../src/services/fence.ts';
 import { planeOf } from '../src/services/local/auth-store.ts';
 import { systemClock } from '../src/services/local/clock.ts';
-import { BATCH_MAX, type Outgoing, publishBatch } from '../src/services/nats/batch.ts';
+import { BATCH_MAX, type Outgoing, publishBatch } from '../src/services/nats/streams/batch.ts';
 import type { Journal } from '../src/services/ports.ts';
 import { type Mesh, type MeshOptions, startMesh } from '../test/support/mesh.ts';
 import type { MeshSpace } from '../test/support/mesh-space.ts';

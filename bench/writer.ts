@@ -1,14 +1,14 @@
 /** Runs only the writer: its machine on the real ports, without lanes, to measure its own throughput. */
 import { createActor, setup } from 'xstate';
-import { numbers } from '../src/domain/numbers.ts';
-import type { FanoutReport } from '../src/machines/fanout.machine.ts';
-import { bindFanout } from '../src/services/bind-delivery.ts';
-import { ServingPeriod } from '../src/services/delivery/period.ts';
+import { numbers } from '../src/domain/daemon/numbers.ts';
+import type { FanoutReport } from '../src/machines/writer/fanout.machine.ts';
+import { ServingPeriod } from '../src/services/daemon/period.ts';
 import { PeriodGate } from '../src/services/fence.ts';
 import { systemClock } from '../src/services/local/clock.ts';
+import { DaemonConnection } from '../src/services/nats/connection/daemon-connection.ts';
 import { natsDeliveryPorts } from '../src/services/nats/delivery-ports.ts';
-import { Resident } from '../src/services/nats/resident.ts';
 import { Tally } from '../src/services/tally.ts';
+import { bindFanout } from '../src/services/writer/bind-writer.ts';
 import { type BenchSpace, heldFence, silentJournal, TIMEOUT_MS } from './space.ts';
 
 export interface Writer {
@@ -21,7 +21,7 @@ export interface Writer {
 export async function openWriter({ mesh }: BenchSpace): Promise<Writer> {
   const tally = new Tally();
   const credential = await mesh.credsFor('delivery');
-  const resident = await Resident.open(
+  const resident = await DaemonConnection.open(
     { url: mesh.url, name: 'bench writer', credential },
     { clock: systemClock, pingIntervalMs: 60_000, maxPingOut: 5 },
     1,

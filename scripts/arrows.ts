@@ -14,6 +14,9 @@ interface Rule {
   readonly packages: readonly string[] | 'any';
 }
 
+const PIECES = ['writer', 'reader', 'registry'].map((piece) => `src/services/${piece}/`);
+const ON_PORTS = ['src/domain/', 'src/services/ports.ts', 'src/services/tally.ts', ...PIECES];
+
 export const RULES: readonly Rule[] = [
   { from: 'src/domain/', to: [], packages: ['zod'] },
   { from: 'src/machines/', to: ['src/domain/'], packages: ['xstate'] },
@@ -23,35 +26,24 @@ export const RULES: readonly Rule[] = [
     to: ['src/domain/', 'src/services/ports.ts'],
     packages: ['pino', 'pino-pretty', 'node:'],
   },
-  {
-    from: 'src/services/bind',
-    to: [
-      'src/domain/',
-      'src/machines/',
-      'src/services/bind',
-      'src/services/ports.ts',
-      'src/services/delivery/',
-      'src/services/fence.ts',
-      'src/services/tally.ts',
-    ],
-    packages: ['xstate'],
-  },
+  { from: 'src/services/bind-effects.ts', to: ['src/domain/', 'src/services/ports.ts'], packages: ['xstate'] },
+  // The three pieces work on ports alone, and only their bindings know the machines.
+  ...PIECES.flatMap((piece) => [
+    { from: piece, to: ON_PORTS, packages: ['node:crypto'] },
+    {
+      from: `${piece}bind-`,
+      to: [...ON_PORTS, 'src/machines/', 'src/services/bind-effects.ts', 'src/services/daemon/period.ts'],
+      packages: ['xstate'],
+    },
+  ]),
+  { from: 'src/services/daemon/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
+  { from: 'src/services/timers/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
   { from: 'src/services/tally.ts', to: [], packages: [] },
   { from: 'src/services/fence.ts', to: ['src/domain/', 'src/services/ports.ts'], packages: [] },
-  {
-    from: 'src/services/delivery/',
-    to: ['src/domain/', 'src/services/ports.ts', 'src/services/tally.ts'],
-    packages: ['node:crypto'],
-  },
   {
     from: 'src/services/credential.ts',
     to: ['src/domain/'],
     packages: ['node:', '@nats-io/'],
-  },
-  {
-    from: 'src/services/credential-keeper.ts',
-    to: ['src/domain/', 'src/services/ports.ts', 'src/services/credential.ts'],
-    packages: [],
   },
   {
     from: 'src/services/nats/',
@@ -68,11 +60,6 @@ export const RULES: readonly Rule[] = [
     from: 'src/services/local/',
     to: ['src/domain/', 'src/services/ports.ts', 'src/services/credential.ts'],
     packages: 'any',
-  },
-  {
-    from: 'src/services/memory/',
-    to: ['src/domain/', 'src/services/ports.ts', 'src/services/fence.ts', 'src/services/tally.ts'],
-    packages: [],
   },
   { from: 'src/client/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
   { from: 'src/manager/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
@@ -94,13 +81,9 @@ export const RULES: readonly Rule[] = [
     packages: ['xstate', 'zod', 'cloudflare:'],
   },
   { from: 'src/inspector/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
-  { from: 'src/launch/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
+  { from: 'src/launcher/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
   { from: 'src/torture/', to: ['src/domain/', 'src/services/', 'src/client/', 'src/manager/'], packages: 'any' },
   { from: 'src/cli/', to: ['src/'], packages: 'any' },
-  { from: 'src/admin-ops.ts', to: ['src/domain/', 'src/services/'], packages: [] },
-  { from: 'src/credential-renewal.ts', to: ['src/'], packages: 'any' },
-  { from: 'src/start.ts', to: ['src/'], packages: 'any' },
-  { from: 'src/system-input.ts', to: ['src/domain/', 'src/machines/'], packages: ['xstate'] },
   { from: 'src/main.ts', to: ['src/'], packages: 'any' },
 ];
 

@@ -8,7 +8,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { NatsConnection } from '@nats-io/nats-core';
-import { publishBatch, publishOne } from '../src/services/nats/batch.ts';
+import { publishBatch, publishOne } from '../src/services/nats/streams/batch.ts';
 import { type Mesh, startMesh } from '../test/support/mesh.ts';
 
 const SIZE = 500;

@@ -1,17 +1,17 @@
 /**
  * Draws every machine of the catalogue, and the tree of actors.
  *
- *   npm run diagrams             writes diagrams/<machine>.mmd .svg .md, the tree as system.svg, and README.md
+ *   npm run diagrams             writes diagrams/<part>/<machine>.mmd .svg .md, the tree as system.svg, and README.md
  *   npm run diagrams -- --check  writes nothing; lists outdated files and overlapping texts; exits 1 if there are any
  *
  * The layout settings of the best drawing are stored in the SVG itself, so that a check does not have to search for
  * them.
  */
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { instance } from '@viz-js/viz';
-import { catalogue, chartFile } from '../src/machines/catalogue.ts';
+import { catalogue, chartFile, pathOf } from '../src/machines/catalogue.ts';
 import { explore } from '../test/support/paths/explore.ts';
 import { goldenTable } from '../test/support/paths/golden.ts';
 import { samplesFor } from '../test/support/paths/proved.ts';
@@ -46,8 +46,8 @@ for (const entry of catalogue) {
   const svg = chartFile(entry.name);
   const drawing = drawingOf(viz, entry.name, exploration, { drawn: onDisk(svg), search: !values.check });
   files.set(svg, drawing.svg);
-  files.set(`${entry.name}.mmd`, drawing.mmd);
-  files.set(`${entry.name}.md`, goldenTable(entry.name, exploration));
+  files.set(`${pathOf(entry.name)}.mmd`, drawing.mmd);
+  files.set(`${pathOf(entry.name)}.md`, goldenTable(entry.name, exploration));
   if (!values.check) say(`${entry.name}: ${drawing.figures}`);
   for (const overlap of drawing.overlaps) say(`✗ diagrams/${svg}: ${overlap}`);
   if (drawing.overlaps.length > 0) process.exitCode = 1;
@@ -55,19 +55,20 @@ for (const entry of catalogue) {
 const machines = catalogue.map(({ name }) => name);
 if (values.machine === undefined) files.set('system.svg', treeOf(viz, machines)).set('README.md', indexOf(machines));
 
-if (!values.check) mkdirSync(folder, { recursive: true });
 const stale: string[] = [];
 for (const [file, text] of files) {
   if (onDisk(file) === text) continue;
   stale.push(file);
-  if (!values.check) writeFileSync(new URL(file, folder), text);
+  if (values.check) continue;
+  mkdirSync(new URL('.', new URL(file, folder)), { recursive: true });
+  writeFileSync(new URL(file, folder), text);
 }
 const known = new Set([
   'README.md',
   'system.svg',
-  ...machines.flatMap((name) => [chartFile(name), `${name}.mmd`, `${name}.md`]),
+  ...machines.flatMap((name) => [chartFile(name), `${pathOf(name)}.mmd`, `${pathOf(name)}.md`]),
 ]);
-const forgotten = existsSync(folder) ? readdirSync(folder).filter((file) => !known.has(file)) : [];
+const forgotten = globSync('**/*.*', { cwd: values.folder }).filter((file) => !known.has(file));
 if (!values.check) for (const file of forgotten) rmSync(new URL(file, folder));
 
 if (values.check) {

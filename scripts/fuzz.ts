@@ -9,7 +9,7 @@ if (!/^\d{1,9}$/.test(values.inputs) || inputs < 1) {
   process.stderr.write(`fuzz: --inputs is "${values.inputs}", not a whole number from 1\n`);
   process.exit(64);
 }
-const files = globSync('test/domain/**/fuzz.test.ts');
+const files = globSync('test/unit/**/fuzz.test.ts');
 const decoders = files.flatMap((file) => readFileSync(file, 'utf8').match(/^ *it\(/gm) ?? []).length;
 const each = Math.ceil(inputs / decoders);
 process.stderr.write(`fuzz: ${each} inputs for each of ${decoders} decoders\n`);

@@ -6,7 +6,7 @@
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { type MetricEntry, metrics } from '../src/domain/metrics.ts';
+import { type MetricEntry, metrics } from '../src/domain/inspector/metrics.ts';
 
 const entries = Object.entries<MetricEntry>(metrics);
 const labelsOf = ({ labels = [] }: MetricEntry) => labels.map((label) => `\`${label}\``).join(', ');
@@ -31,7 +31,7 @@ export function metricsTable(): string {
 \`deploy/grafana.json\` is a Grafana dashboard for all of them. Members and channels are never labels, so the number of
 time series does not grow with use.
 
-This page is generated from \`src/domain/metrics.ts\` by \`npm run metrics\`.
+This page is generated from \`src/domain/inspector/metrics.ts\` by \`npm run metrics\`.
 
 ${head}
 | ${widths.map((width) => '-'.repeat(width)).join(' | ')} |

@@ -4,33 +4,32 @@
  */
 import { randomBytes } from 'node:crypto';
 import { type Actor, createActor, type InspectionEvent } from 'xstate';
-import { adminHandlers, ProcessProof } from './admin-ops.ts';
-import { CredentialRenewal } from './credential-renewal.ts';
 import { readNumbers } from './domain/config.ts';
-import { KnownServers } from './domain/known-servers.ts';
-import { releaseLimit } from './domain/lease.ts';
+import { KnownServers } from './domain/daemon/known-servers.ts';
+import { releaseLimit } from './domain/daemon/lease.ts';
 import { parseSpace } from './domain/names.ts';
 import type { Exhibit } from './inspector/metrics.ts';
-import type { DaemonEnd } from './machines/daemon.facts.ts';
-import type { systemMachine } from './machines/system.machine.ts';
-import { bindSystem } from './services/bind-daemon.ts';
-import type { Unsettled } from './services/delivery/fanout-work.ts';
-import { ServingPeriod } from './services/delivery/period.ts';
-import type { Handlers } from './services/delivery/rail-work.ts';
+import type { DaemonEnd } from './machines/daemon/daemon.machine.ts';
+import type { systemMachine } from './machines/daemon/system.machine.ts';
+import { adminHandlers, ProcessProof } from './services/daemon/admin-ops.ts';
+import { bindSystem, HOLDER, systemInput } from './services/daemon/bind-daemon.ts';
+import { CredentialRenewal } from './services/daemon/credential-renewal.ts';
+import { ServingPeriod } from './services/daemon/period.ts';
+import type { Handlers } from './services/daemon/rail-work.ts';
+import { Start } from './services/daemon/start.ts';
 import { Fence, PeriodGate } from './services/fence.ts';
 import { StallRecorder, systemClock } from './services/local/clock.ts';
 import { processRecord } from './services/local/process-record.ts';
+import { GatedBroker } from './services/nats/connection/gated-broker.ts';
 import { natsDeliveryPorts } from './services/nats/delivery-ports.ts';
-import { GatedBroker } from './services/nats/gated-broker.ts';
-import { natsLeaseRows } from './services/nats/lease-rows.ts';
-import { answerLiveness, type ResponderState } from './services/nats/liveness.ts';
-import { type Owed, readOwed } from './services/nats/owed.ts';
-import { Sweeper } from './services/nats/sweep.ts';
-import { writeTimers } from './services/nats/timer-writer.ts';
+import { answerLiveness, type ResponderState } from './services/nats/rails/liveness.ts';
+import { natsLeaseRows } from './services/nats/rows/lease-rows.ts';
+import { type Owed, readOwed } from './services/nats/streams/entries.ts';
+import { Sweeper } from './services/nats/system/sweep.ts';
 import type { Clock, Journal, SecretStore, Silent, Stoppable } from './services/ports.ts';
 import { Tally } from './services/tally.ts';
-import { Start } from './start.ts';
-import { HOLDER, systemInput } from './system-input.ts';
+import { writeTimers } from './services/timers/timer-writer.ts';
+import type { Unsettled } from './services/writer/fanout-work.ts';
 
 export interface DaemonOptions {
   readonly space: string;
@@ -119,7 +118,7 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
   const why = (): string | undefined => actor.system.get('daemon')?.getSnapshot().context.why ?? undefined;
   const owed = async (): Promise<Owed | undefined> => {
     if (period === undefined) return undefined;
-    const { connection, inboxPrefix } = start.residence.current;
+    const { connection, inboxPrefix } = start.connections.current;
     const broker = new GatedBroker({ connection, inboxPrefix, gate, timeoutMs: numbers.effectTimeoutMs });
     return readOwed({ broker, space, wallMs: clock.now().wallMs });
   };
@@ -139,7 +138,7 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
   const openStores = async (): Promise<{ kind: 'open' } | Silent> => {
     closeStores();
     if (!writeRecord()) return { kind: 'silent', why: 'the lease is not certain' };
-    const resident = start.residence.current;
+    const resident = start.connections.current;
     const gate = new PeriodGate({ fence, isConnected: () => resident.isUp() });
     const serving = new ServingPeriod({
       ports: natsDeliveryPorts({
@@ -192,8 +191,8 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
         numbers: { ...numbers, releaseMs: releaseLimit(numbers) },
         proof: () => proof.row(start.keeper.current),
         rows: () => {
-          const { connection, inboxPrefix } = start.residence.current;
-          const gate = () => (start.residence.isUp() ? undefined : 'the connection is down');
+          const { connection, inboxPrefix } = start.connections.current;
+          const gate = () => (start.connections.isUp() ? undefined : 'the connection is down');
           return natsLeaseRows({
             space,
             broker: new GatedBroker({ connection, inboxPrefix, gate, timeoutMs: numbers.effectTimeoutMs }),
@@ -232,9 +231,9 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
             tell,
           ),
       },
-      hearConnection: (tell) => start.residence.hear(tell),
+      hearConnection: (tell) => start.connections.hear(tell),
       answerLiveness: (lost): Stoppable =>
-        start.residence.accompany(({ connection }) =>
+        start.connections.accompany(({ connection }) =>
           answerLiveness({
             connection,
             space,

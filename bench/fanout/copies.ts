@@ -2,10 +2,11 @@
  * Measures the copies per second of the writer, compared with publishing the same copies singly (pipelined) and in
  * plain atomic batches.
  */
-import { MEMBER_HEADER, WRITER_HEADER } from '../../src/domain/entry.ts';
+
 import { memberKey } from '../../src/domain/names.ts';
-import { entrySubject } from '../../src/domain/subjects.ts';
-import { type Outgoing, publishEach } from '../../src/services/nats/batch.ts';
+import { MEMBER_HEADER, WRITER_HEADER } from '../../src/domain/wire/entry.ts';
+import { entrySubject } from '../../src/domain/wire/subjects.ts';
+import { type Outgoing, publishEach } from '../../src/services/nats/streams/batch.ts';
 import { until } from '../../test/support/until.ts';
 import { rounded } from '../figures.ts';
 import { addMembers, type BenchSpace, openSpace, posts, storeAll, TIMEOUT_MS } from '../space.ts';

@@ -4,8 +4,8 @@
  */
 import { jetstream } from '@nats-io/jetstream';
 import type { Member } from '../../src/domain/names.ts';
-import { copySubject, deliveryConsumer, streams } from '../../src/domain/subjects.ts';
-import type { Outgoing } from '../../src/services/nats/batch.ts';
+import { copySubject, deliveryConsumer, streams } from '../../src/domain/wire/subjects.ts';
+import type { Outgoing } from '../../src/services/nats/streams/batch.ts';
 import { until } from '../../test/support/until.ts';
 import { startDaemon } from '../child.ts';
 import { rounded } from '../figures.ts';

@@ -3,8 +3,8 @@
  * compared with two consecutive publishes.
  */
 import { jetstream } from '@nats-io/jetstream';
-import { deliveryConsumer, streams } from '../../src/domain/subjects.ts';
-import { publishOne } from '../../src/services/nats/batch.ts';
+import { deliveryConsumer, streams } from '../../src/domain/wire/subjects.ts';
+import { publishOne } from '../../src/services/nats/streams/batch.ts';
 import { startDaemon } from '../child.ts';
 import { quantile, rounded } from '../figures.ts';
 import { railJoin } from '../rail.ts';

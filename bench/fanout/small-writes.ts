@@ -1,9 +1,9 @@
 /**
  * Compares how long it takes to store a few messages as one atomic batch and as parallel single publishes, in
- * milliseconds. This is why `src/services/nats/press.ts` publishes a few messages singly.
+ * milliseconds. This is why `src/services/nats/streams/write-batcher.ts` publishes a few messages singly.
  */
-import { copySubject } from '../../src/domain/subjects.ts';
-import { type Outgoing, publishBatch, publishEach } from '../../src/services/nats/batch.ts';
+import { copySubject } from '../../src/domain/wire/subjects.ts';
+import { type Outgoing, publishBatch, publishEach } from '../../src/services/nats/streams/batch.ts';
 import { quantile, rounded } from '../figures.ts';
 import { openSpace, TIMEOUT_MS } from '../space.ts';
 import type { Durability } from './copies.ts';

@@ -2,9 +2,10 @@
  * Measures how long a daemon takes from its spawn until its lease is ready, with nothing pending and with a large
  * backlog. Also measures its memory.
  */
-import { encodeEntry, MEMBER_HEADER, WRITER_HEADER } from '../../src/domain/entry.ts';
+
 import { memberKey } from '../../src/domain/names.ts';
-import { entrySubject } from '../../src/domain/subjects.ts';
+import { encodeEntry, MEMBER_HEADER, WRITER_HEADER } from '../../src/domain/wire/entry.ts';
+import { entrySubject } from '../../src/domain/wire/subjects.ts';
 import { until } from '../../test/support/until.ts';
 import { startDaemon } from '../child.ts';
 import { mib, rounded } from '../figures.ts';

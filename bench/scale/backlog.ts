@@ -1,8 +1,8 @@
 /** Measures a daemon with pending entries of absent members: its start, its memory, and the cost of later copies. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { encodeEntry, MEMBER_HEADER, WRITER_HEADER } from '../../src/domain/entry.ts';
 import { type Member, memberKey } from '../../src/domain/names.ts';
-import { entrySubject } from '../../src/domain/subjects.ts';
+import { encodeEntry, MEMBER_HEADER, WRITER_HEADER } from '../../src/domain/wire/entry.ts';
+import { entrySubject } from '../../src/domain/wire/subjects.ts';
 import { until } from '../../test/support/until.ts';
 import { type ChildDaemon, startDaemon } from '../child.ts';
 import { mib } from '../figures.ts';

@@ -6,7 +6,7 @@
  * include all work until the daemon is idle again.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import { numbers } from '../../src/domain/numbers.ts';
+import { numbers } from '../../src/domain/daemon/numbers.ts';
 import { startDaemon } from '../child.ts';
 import { mib } from '../figures.ts';
 import { addMembers, openSpace } from '../space.ts';

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { Viz } from '@viz-js/viz';
+import { pathOf } from '../../src/machines/catalogue.ts';
 import { type Supervised, supervision } from '../../src/machines/supervision.ts';
 import type { Exploration } from '../../test/support/paths/explore.ts';
 import { type Chart, chartOf } from './chart.ts';
@@ -85,7 +86,7 @@ export const treeOf = (viz: Viz, machines: readonly string[]): string =>
 /** The page of the folder: the tree of actors, with a link to each machine. */
 export function indexOf(machines: readonly string[]): string {
   const lines = ({ name, about, children = [] }: Supervised, indent: string): string[] => [
-    `${indent}- ${machines.includes(name) ? `[${name}](${name}.md)` : name}: ${about}`,
+    `${indent}- ${machines.includes(name) ? `[${name}](${pathOf(name)}.md)` : name}: ${about}`,
     ...children.flatMap((child) => lines(child, `${indent}  `)),
   ];
   return [

@@ -1,10 +1,10 @@
 /** Sends a request from the command line to the delivery daemon's rail for managers. */
 import type { NatsConnection } from '@nats-io/nats-core';
-import { inboxPrefix } from '../domain/permissions.ts';
-import type { AdminOp, ArgsOf } from '../domain/rail.ts';
+import { inboxPrefix } from '../domain/auth/permissions.ts';
+import type { AdminOp, ArgsOf } from '../domain/wire/rail.ts';
 import type { Credential } from '../services/credential.ts';
-import { GatedBroker } from '../services/nats/gated-broker.ts';
-import { askRail, type RailAnswer } from '../services/nats/rail-client.ts';
+import { GatedBroker } from '../services/nats/connection/gated-broker.ts';
+import { askRail, type RailAnswer } from '../services/nats/rails/rail-client.ts';
 import { CLI_PRINCIPAL } from './open-mesh.ts';
 
 const TIMEOUT_MS = 10_000;

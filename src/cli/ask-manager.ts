@@ -1,17 +1,17 @@
 /** Sends a request to the manager of a space. If no manager is serving, this process does the work itself. */
 import { readManagerNumbers } from '../domain/config.ts';
 import { type ErrorCode, errorCatalogue, Plane3Error } from '../domain/errors/catalogue.ts';
-import type { ManagerArgs, ManagerOp } from '../domain/manager-rail.ts';
-import { readJson, shaped } from '../domain/message.ts';
-import { replySchema } from '../domain/rail.ts';
-import { buckets, LEASE_KEY, managerSubject } from '../domain/subjects.ts';
+import type { ManagerArgs, ManagerOp } from '../domain/manager/manager-rail.ts';
+import { readJson, shaped } from '../domain/wire/message.ts';
+import { replySchema } from '../domain/wire/rail.ts';
+import { buckets, LEASE_KEY, managerSubject } from '../domain/wire/subjects.ts';
 import { managerHandlers } from '../manager/manager-work.ts';
 import { MANAGER_ENDPOINT } from '../manager/process.ts';
 import { openWorkstation } from '../manager/workstation.ts';
 import { managerIdentity } from '../services/local/manager-identity.ts';
-import { parseDriverError, wordsOfFailure } from '../services/nats/driver-errors.ts';
-import { requestOnRail } from '../services/nats/rail-client.ts';
-import { readRow } from '../services/nats/rows.ts';
+import { parseDriverError, wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
+import { requestOnRail } from '../services/nats/rails/rail-client.ts';
+import { readRow } from '../services/nats/rows/rows.ts';
 import type { Journal } from '../services/ports.ts';
 import { CLI_PRINCIPAL, isOpen, withRights } from './open-mesh.ts';
 import { brokerOf, type Place } from './place.ts';

@@ -1,6 +1,6 @@
 /** `cotal channel history`: prints the newest posts of a channel that the agent may read. */
 import { parseChannel } from '../domain/names.ts';
-import { HISTORY_MAX } from '../domain/rail.ts';
+import { HISTORY_MAX } from '../domain/wire/rail.ts';
 import { asAgent } from './as-agent.ts';
 import { whole } from './flags.ts';
 import { type Define, examples } from './frame.ts';

@@ -1,10 +1,10 @@
 /** `cotal channel list`: lists every channel that was configured or has posts, with its class. */
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { readJson, shaped } from '../domain/message.ts';
-import { CHANNEL_DEFAULTS, type ChannelRow, channelRowSchema, effectiveClass } from '../domain/rows.ts';
-import { buckets, readChatSubject, streams } from '../domain/subjects.ts';
-import { wordsOfFailure } from '../services/nats/driver-errors.ts';
-import { listKeys, listSubjects, readRow } from '../services/nats/rows.ts';
+import { readJson, shaped } from '../domain/wire/message.ts';
+import { CHANNEL_DEFAULTS, type ChannelRow, channelRowSchema, effectiveClass } from '../domain/wire/rows.ts';
+import { buckets, readChatSubject, streams } from '../domain/wire/subjects.ts';
+import { wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
+import { listKeys, listSubjects, readRow } from '../services/nats/rows/rows.ts';
 import { type Define, examples } from './frame.ts';
 import { type Opened, withRights } from './open-mesh.ts';
 import { counted, tellRows } from './table.ts';

@@ -1,11 +1,11 @@
 /** `cotal channel set`: changes a channel's class, and waits until the delivery daemon uses it. */
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { readJson, shaped } from '../domain/message.ts';
 import { parseChannel } from '../domain/names.ts';
-import { CHANNEL_DEFAULTS, channelRowSchema, type DeliveryClass } from '../domain/rows.ts';
-import { buckets } from '../domain/subjects.ts';
-import { wordsOfFailure } from '../services/nats/driver-errors.ts';
-import { readRow, writeRow } from '../services/nats/rows.ts';
+import { readJson, shaped } from '../domain/wire/message.ts';
+import { CHANNEL_DEFAULTS, channelRowSchema, type DeliveryClass } from '../domain/wire/rows.ts';
+import { buckets } from '../domain/wire/subjects.ts';
+import { wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
+import { readRow, writeRow } from '../services/nats/rows/rows.ts';
 import { askAdmin, whyNot } from './admin-rail.ts';
 import { oneOf } from './flags.ts';
 import { type Define, examples } from './frame.ts';

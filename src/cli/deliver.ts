@@ -1,7 +1,7 @@
 /** `cotal deliver`: runs the delivery daemon in the foreground. It logs to stderr and to the log file of its space. */
 import { Option } from 'commander';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { reportEnd } from '../launch/end-report.ts';
+import { reportEnd } from '../launcher/end-report.ts';
 import { createDaemon, type DaemonOptions, type Ended } from '../main.ts';
 import { clearStopped, isStopped, logPath } from '../services/local/process-record.ts';
 import type { ExitCode } from './failure.ts';

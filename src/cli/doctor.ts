@@ -2,9 +2,9 @@
  * `cotal doctor`: runs the checks of `cotal status` and gives advice. Exits with 1 if a check failed or is unknown.
  * `--fix` repairs what can be repaired on this machine.
  */
-import { adviceFor } from '../launch/advice.ts';
-import { factsOf } from '../launch/facts.ts';
-import { repair } from '../launch/repair.ts';
+import { adviceFor } from '../launcher/doctor/advice.ts';
+import { factsOf } from '../launcher/doctor/facts.ts';
+import { repair } from '../launcher/doctor/repair.ts';
 import { type Define, examples } from './frame.ts';
 import { askedOf, tellFacts } from './status.ts';
 

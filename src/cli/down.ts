@@ -2,9 +2,9 @@
 import { Argument } from 'commander';
 import { readNumbers } from '../domain/config.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import type { RecordedProcess } from '../domain/process-record.ts';
-import { stopOf } from '../launch/stopper.ts';
-import type { StopOutcome } from '../machines/stop.machine.ts';
+import type { RecordedProcess } from '../domain/launcher/process-record.ts';
+import { stopOf } from '../launcher/stopper.ts';
+import type { StopOutcome } from '../machines/launcher/stop.machine.ts';
 import { logPath } from '../services/local/process-record.ts';
 import type { ExitCode } from './failure.ts';
 import { type Define, examples } from './frame.ts';

@@ -1,7 +1,7 @@
 /** `cotal manager`: runs the manager in the foreground. It logs to stderr and to the log file of its space. */
 import { Option } from 'commander';
 import { describeError, Plane3Error } from '../domain/errors/catalogue.ts';
-import { reportEnd } from '../launch/end-report.ts';
+import { reportEnd } from '../launcher/end-report.ts';
 import { openManager } from '../manager/process.ts';
 import { clearStopped, isStopped, logPath } from '../services/local/process-record.ts';
 import type { ExitCode } from './failure.ts';

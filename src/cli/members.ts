@@ -2,10 +2,11 @@
  * `cotal members`: lists the durable members of a channel, and separately the agents that are only subscribed to it
  * now.
  */
+
+import { inboxPrefix } from '../domain/auth/permissions.ts';
 import { parseChannel } from '../domain/names.ts';
-import { inboxPrefix } from '../domain/permissions.ts';
 import { durableMembers, subscribedTo } from '../manager/members.ts';
-import { readSubscribers } from '../services/nats/subscribers.ts';
+import { readSubscribers } from '../services/nats/system/subscribers.ts';
 import { type Define, examples } from './frame.ts';
 import { withRights } from './open-mesh.ts';
 

@@ -1,6 +1,6 @@
 /** Formats a post for a terminal, and as a line of JSON. */
 import { stripVTControlCharacters } from 'node:util';
-import type { Message, Part } from '../domain/message.ts';
+import type { Message, Part } from '../domain/wire/message.ts';
 import type { Output } from './output.ts';
 
 export interface ShownPost {

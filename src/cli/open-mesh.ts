@@ -6,15 +6,15 @@
  */
 import type { NatsConnection } from '@nats-io/nats-core';
 import { unreachable } from '../client/link.ts';
-import { accountOf } from '../domain/claims.ts';
+import { accountOf } from '../domain/auth/claims.ts';
+import type { Profile } from '../domain/auth/profiles.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { parsePrincipal, parseToken } from '../domain/names.ts';
-import type { Profile } from '../domain/profiles.ts';
 import { type Credential, readCreds } from '../services/credential.ts';
 import { accountsOf, type MeshKeys, meshKeys } from '../services/local/auth-store.ts';
 import { readIfThere } from '../services/local/files.ts';
 import { agentCredsPath, mint } from '../services/local/mint.ts';
-import { connectOnce } from '../services/nats/connect.ts';
+import { connectOnce } from '../services/nats/connection/connect.ts';
 import { type BrokerAddress, brokerOf, type Place } from './place.ts';
 
 /** The principal of the command line in its requests to daemon and manager. */

@@ -3,7 +3,7 @@
  * the number is unknown, which is not the same as zero.
  */
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import type { ArgsOf, DataOf } from '../domain/rail.ts';
+import type { ArgsOf, DataOf } from '../domain/wire/rail.ts';
 import { askAdmin, whyNot } from './admin-rail.ts';
 import { type Define, examples } from './frame.ts';
 import { type Opened, principalNamed, withRights } from './open-mesh.ts';

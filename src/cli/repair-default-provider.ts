@@ -7,7 +7,7 @@ import { appendFileSync, mkdirSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { REPAIR_STEPS, type RepairEnd, type RepairStep } from '../machines/repair-run.facts.ts';
+import { REPAIR_STEPS, type RepairEnd, type RepairStep } from '../machines/provider/repair-run.machine.ts';
 import { commandOf, type EmittedFolder, emitStep, readResults } from '../provider/repair/emitted.ts';
 import type { Approver } from '../provider/repair/ports.ts';
 import type { RepairReport } from '../provider/repair/reports.ts';

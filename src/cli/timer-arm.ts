@@ -1,10 +1,10 @@
 /** `cotal timer arm`: requests a workflow timer, and says whether the daemon has set it. */
 import { setTimeout as pause } from 'node:timers/promises';
+import { inboxPrefix } from '../domain/auth/permissions.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { inboxPrefix } from '../domain/permissions.ts';
-import { isTimerToken, LATEST_DEADLINE_MS, type Timer, type TimerName } from '../domain/timers.ts';
-import { wordsOfFailure } from '../services/nats/driver-errors.ts';
-import { Timers } from '../services/nats/timers.ts';
+import { isTimerToken, LATEST_DEADLINE_MS, type Timer, type TimerName } from '../domain/timers/timers.ts';
+import { wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
+import { Timers } from '../services/timers/timers.ts';
 import { whole } from './flags.ts';
 import { type Define, examples } from './frame.ts';
 import { withRights } from './open-mesh.ts';

@@ -1,8 +1,9 @@
 /** `cotal timer list`: lists timers that are set or have fired, and counts requests that no daemon has handled yet. */
+
+import { inboxPrefix } from '../domain/auth/permissions.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { inboxPrefix } from '../domain/permissions.ts';
-import { wordsOfFailure } from '../services/nats/driver-errors.ts';
-import { Timers } from '../services/nats/timers.ts';
+import { wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
+import { Timers } from '../services/timers/timers.ts';
 import { type Define, examples } from './frame.ts';
 import { withRights } from './open-mesh.ts';
 import { counted, tellRows } from './table.ts';

@@ -1,8 +1,8 @@
 /**
  * `cotal up`: starts broker, delivery daemon and manager, in the foreground until it is stopped, or in the background.
  */
-import type { AskedSettings, MeshSettings } from '../domain/mesh-settings.ts';
-import { createUp, type UpReport } from '../launch/up.ts';
+import type { AskedSettings, MeshSettings } from '../domain/launcher/mesh-settings.ts';
+import { createUp, type UpReport } from '../launcher/up.ts';
 import { logPath } from '../services/local/process-record.ts';
 import type { Journal } from '../services/ports.ts';
 import type { ExitCode } from './failure.ts';

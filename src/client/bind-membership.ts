@@ -3,18 +3,20 @@
  * watched rows.
  */
 
-import { carriedSize } from '../domain/entry.ts';
-import type { Message } from '../domain/message.ts';
-import { readPost } from '../domain/message.ts';
-import type { Member } from '../domain/names.ts';
-import { principalOf } from '../domain/names.ts';
-import { chatOfChannel } from '../domain/subjects.ts';
-import type { AskFact, CloseFact, LiveFact, PlaneFact } from '../machines/durable-membership.facts.ts';
-import { durableMembershipMachine } from '../machines/durable-membership.machine.ts';
-import type { Known, Open } from '../machines/durable-membership.setup.ts';
+import { type Member, principalOf } from '../domain/names.ts';
+import { carriedSize } from '../domain/wire/entry.ts';
+import { type Message, readPost } from '../domain/wire/message.ts';
+import { chatOfChannel } from '../domain/wire/subjects.ts';
+import {
+  type AskFact,
+  type CloseFact,
+  durableMembershipMachine,
+  type Known,
+  type LiveFact,
+} from '../machines/client/durable-membership.machine.ts';
 import { ask, listen } from '../services/bind-effects.ts';
-import type { PlaneRows } from '../services/nats/plane-rows.ts';
-import { askRail, type RailAnswer } from '../services/nats/rail-client.ts';
+import { askRail, type RailAnswer } from '../services/nats/rails/rail-client.ts';
+import type { PlaneRows } from '../services/nats/rows/plane-rows.ts';
 import type { Journal, Stoppable } from '../services/ports.ts';
 import type { Tally } from '../services/tally.ts';
 import type { Link } from './link.ts';
@@ -85,9 +87,9 @@ export function bindMembership(services: MembershipServices) {
 
   return durableMembershipMachine.provide({
     actors: {
-      subscribeLive: listen<LiveFact, { channel: string }>((tell, { channel }) => subscribe(services, channel, tell)),
+      subscribeLive: listen((tell, { channel }) => subscribe(services, channel, tell)),
 
-      askDurable: ask<AskFact, Open>(async ({ channel, generation, owedLeave }, signal) => {
+      askDurable: ask(async ({ channel, generation, owedLeave }, signal) => {
         const no = (type: 'durable.withheld' | 'durable.unanswered', reason: string): AskFact => {
           return { type, reason, at: Date.now() };
         };
@@ -124,9 +126,9 @@ export function bindMembership(services: MembershipServices) {
         };
       }),
 
-      closeDurable: ask<CloseFact, Known>(leave),
+      closeDurable: ask(leave),
 
-      followPlane: listen<PlaneFact, { channel: string; urgent: boolean }>((tell, input) =>
+      followPlane: listen((tell, input) =>
         services.open ? { stop: async () => {} } : watch.follow({ ...input, tell }),
       ),
     },

@@ -21,9 +21,9 @@
 
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { type Member, memberKey, parseChannel, principalOf } from '../domain/names.ts';
-import type { DataOf, DeliveryOp } from '../domain/rail.ts';
-import { PlaneRows } from '../services/nats/plane-rows.ts';
-import { askRail } from '../services/nats/rail-client.ts';
+import type { DataOf, DeliveryOp } from '../domain/wire/rail.ts';
+import { askRail } from '../services/nats/rails/rail-client.ts';
+import { PlaneRows } from '../services/nats/rows/plane-rows.ts';
 import type { Journal } from '../services/ports.ts';
 import { Tally } from '../services/tally.ts';
 import { OwnCopies } from './copies.ts';
@@ -39,7 +39,7 @@ import { Receiver, type Surfaced } from './receiver.ts';
 import { RouteWatch } from './route-watch.ts';
 
 export { Plane3Error } from '../domain/errors/catalogue.ts';
-export type { Message, Part } from '../domain/message.ts';
+export type { Message, Part } from '../domain/wire/message.ts';
 export type { ReadOptions } from './inbox.ts';
 export type { Left, Standing } from './memberships.ts';
 export type { AgentOptions } from './options.ts';

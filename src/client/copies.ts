@@ -4,17 +4,17 @@
  */
 import type { Msg } from '@nats-io/nats-core';
 import { z } from 'zod';
-import { readCopy } from '../domain/copy.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import type { Message } from '../domain/message.ts';
 import { type Member, memberKey, principalOf } from '../domain/names.ts';
-import { deliveryConsumer, streams } from '../domain/subjects.ts';
-import { failureOf, type GatedBroker, silence } from '../services/nats/gated-broker.ts';
-import { type Pull, type PullEnd, startPull } from '../services/nats/pull.ts';
-import { askRail } from '../services/nats/rail-client.ts';
+import { readCopy } from '../domain/wire/copy.ts';
+import type { Message } from '../domain/wire/message.ts';
+import { deliveryConsumer, streams } from '../domain/wire/subjects.ts';
+import { failureOf, type GatedBroker, silence } from '../services/nats/connection/gated-broker.ts';
+import { askRail } from '../services/nats/rails/rail-client.ts';
+import { type Pull, type PullEnd, startPull } from '../services/nats/streams/pull.ts';
 import type { Journal } from '../services/ports.ts';
 import type { Tally } from '../services/tally.ts';
-import type { Confirmed, CopyInHand } from './receiver.ts';
+import type { Confirmed, PulledCopy } from './receiver.ts';
 
 const CONSUMER_NOT_FOUND = '10014';
 const infoSchema = z.looseObject({ config: z.looseObject({ ack_wait: z.number().positive() }) });
@@ -95,7 +95,7 @@ export class OwnCopies {
   pull(asked: {
     batch: number;
     waitMs: number;
-    copy(message: Message, copy: CopyInHand): void;
+    copy(message: Message, copy: PulledCopy): void;
     end(how: PullEnd): void;
   }): Pull {
     return startPull({
@@ -114,7 +114,7 @@ export class OwnCopies {
     });
   }
 
-  #read(message: Msg): { message: Message; copy: CopyInHand } | undefined {
+  #read(message: Msg): { message: Message; copy: PulledCopy } | undefined {
     const { space, member } = this.#setting;
     const { reply = '' } = message;
     // This is not a delivery of our consumer, so there is nothing to acknowledge.

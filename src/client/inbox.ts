@@ -5,13 +5,13 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import type { Message } from '../domain/message.ts';
-import type { Pull, PullEnd } from '../services/nats/pull.ts';
+import type { Message } from '../domain/wire/message.ts';
+import type { Pull, PullEnd } from '../services/nats/streams/pull.ts';
 import type { OwnCopies } from './copies.ts';
 import type { Link } from './link.ts';
 import type { LiveQueue } from './live-queue.ts';
 import { Pace } from './pace.ts';
-import type { CopyInHand, Receiver, Surfaced } from './receiver.ts';
+import type { PulledCopy, Receiver, Surfaced } from './receiver.ts';
 
 export interface ReadOptions {
   /** The maximum number of posts. */
@@ -88,7 +88,7 @@ export class Inbox {
   async confirmLateCopies(): Promise<void> {
     const { link, copies, receiver } = this.#setting;
     let isRedelivery = false;
-    const copy = (message: Message, pulled: CopyInHand): void => {
+    const copy = (message: Message, pulled: PulledCopy): void => {
       isRedelivery = pulled.deliveries > 1;
       receiver.offerCopy(message, pulled);
     };

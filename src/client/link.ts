@@ -3,12 +3,12 @@
  * All requests of the agent go through it; while it is down, they fail at once.
  */
 import type { NatsConnection } from '@nats-io/nats-core';
+import { inboxPrefix } from '../domain/auth/permissions.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { inboxPrefix } from '../domain/permissions.ts';
 import type { Credential } from '../services/credential.ts';
-import { connectLasting } from '../services/nats/connect.ts';
-import { whyOf } from '../services/nats/driver-errors.ts';
-import { GatedBroker } from '../services/nats/gated-broker.ts';
+import { connectLasting } from '../services/nats/connection/connect.ts';
+import { whyOf } from '../services/nats/connection/driver-errors.ts';
+import { GatedBroker } from '../services/nats/connection/gated-broker.ts';
 
 export interface LinkOptions {
   readonly url: string;

@@ -6,7 +6,7 @@
  *   Q3  A post that may get a copy waits until a later copy, or a second without any, shows that it does not.
  *   Q4  The queue is bounded. The oldest posts are dropped, because live delivery is at-most-once.
  */
-import { type Message, sightingKey } from '../domain/message.ts';
+import { duplicateKey, type Message } from '../domain/wire/message.ts';
 
 /**
  * What is known about the copy of a post.
@@ -95,7 +95,7 @@ export class LiveQueue {
     const channel = this.#channels.get(message.channel);
     if (channel === undefined) return;
     channel.lastCopyAt = performance.now();
-    const own = channel.posts.get(sightingKey(message) ?? '');
+    const own = channel.posts.get(duplicateKey(message) ?? '');
     for (const post of channel.posts.values()) {
       if (post === own) return this.#remove(post);
       if (post.copy === 'expected') continue;

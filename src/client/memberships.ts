@@ -1,15 +1,15 @@
 /** The memberships of one agent: one actor for each channel, and the state of each. */
 import { type Actor, createActor } from 'xstate';
-import { isSurfaceable, openGeneration } from '../domain/backstop.ts';
+import { isSurfaceable, openGeneration } from '../domain/client/backstop.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { type Message, mentionsOf } from '../domain/message.ts';
 import { mentionName, principalOf } from '../domain/names.ts';
-import type { Shortfall } from '../domain/rows.ts';
-import type { durableMembershipMachine } from '../machines/durable-membership.machine.ts';
+import { type Message, mentionsOf } from '../domain/wire/message.ts';
+import type { Shortfall } from '../domain/wire/rows.ts';
+import type { durableMembershipMachine } from '../machines/client/durable-membership.machine.ts';
 import { bindMembership, type MembershipServices } from './bind-membership.ts';
 import type { LiveQueue } from './live-queue.ts';
 import { LIVE_CHANNEL } from './plane-watch.ts';
-import type { CopyInHand, Receiver } from './receiver.ts';
+import type { PulledCopy, Receiver } from './receiver.ts';
 
 /**
  * The state of a membership.
@@ -103,7 +103,7 @@ export class Memberships {
   }
 
   /** False for a copy of a membership that was closed or is being left. */
-  isSurfaceable({ channel, generation }: CopyInHand): boolean {
+  isSurfaceable({ channel, generation }: PulledCopy): boolean {
     const snapshot = this.#actors.get(channel)?.getSnapshot();
     if (snapshot === undefined) return true;
     return isSurfaceable(snapshot.context.backstop, generation, isLeft(snapshot));

@@ -1,5 +1,5 @@
 /** The options of `connectAgent`, and the identity that follows from them. */
-import { type AgentIdentity, readIdentity } from '../domain/agent-identity.ts';
+import { type AgentIdentity, readIdentity } from '../domain/client/agent-identity.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { parseSpace, parseToken } from '../domain/names.ts';
 import { type Credential, readCreds } from '../services/credential.ts';

@@ -2,7 +2,7 @@
  * Decides how many copies a reader pulls at a time: one, unless it has shown that it works through a backlog in
  * milliseconds. Then a round trip for each post would be most of its time.
  */
-import type { CopyInHand } from './receiver.ts';
+import type { PulledCopy } from './receiver.ts';
 
 /** A reader is fast after so many posts in a row, none of which took longer than this. */
 const FAST_POSTS = 16;
@@ -27,7 +27,7 @@ export class Pace {
   }
 
   /** Redeliveries are pulled one by one: a copy that went back a second time would queue behind the others. */
-  pulled({ deliveries, behind }: CopyInHand): void {
+  pulled({ deliveries, behind }: PulledCopy): void {
     this.#behind = deliveries === 1 ? behind : undefined;
   }
 

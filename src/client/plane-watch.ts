@@ -2,8 +2,8 @@
  * Polls the lease row and the channel rows for all memberships, because an agent may read these rows but not watch the
  * buckets. A round reads each row once; without followers, nothing is read.
  */
-import type { PlaneFact } from '../machines/durable-membership.facts.ts';
-import type { LeaseSight, PlaneRows } from '../services/nats/plane-rows.ts';
+import type { PlaneFact } from '../machines/client/durable-membership.machine.ts';
+import type { LeaseSight, PlaneRows } from '../services/nats/rows/plane-rows.ts';
 import type { Stoppable } from '../services/ports.ts';
 
 export const LIVE_CHANNEL = 'the channel is live: it has no durable backstop';

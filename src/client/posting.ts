@@ -2,16 +2,16 @@
  * Publishes posts. A post is stored before the call returns, and one that is sent again with the same id is recognized.
  */
 import { createHmac, randomUUID } from 'node:crypto';
-import { carriedSize } from '../domain/entry.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { type Message, messageSchema, type Part, sightingKey } from '../domain/message.ts';
 import { mentionName, parseChannel } from '../domain/names.ts';
-import { firstIssue } from '../domain/rail.ts';
-import { chatSubject, streams } from '../domain/subjects.ts';
-import { publishOne } from '../services/nats/batch.ts';
-import { whyOf } from '../services/nats/driver-errors.ts';
-import type { GatedBroker } from '../services/nats/gated-broker.ts';
-import type { PlaneRows } from '../services/nats/plane-rows.ts';
+import { carriedSize } from '../domain/wire/entry.ts';
+import { duplicateKey, type Message, messageSchema, type Part } from '../domain/wire/message.ts';
+import { firstIssue } from '../domain/wire/rail.ts';
+import { chatSubject, streams } from '../domain/wire/subjects.ts';
+import { whyOf } from '../services/nats/connection/driver-errors.ts';
+import type { GatedBroker } from '../services/nats/connection/gated-broker.ts';
+import type { PlaneRows } from '../services/nats/rows/plane-rows.ts';
+import { publishOne } from '../services/nats/streams/batch.ts';
 import { postRequest } from './post-request.ts';
 
 export interface PostRequest {
@@ -79,7 +79,7 @@ export async function post(setting: PostingSetting, request: PostRequest): Promi
   const subject = chatSubject(space, principal, channel);
   const data = new TextEncoder().encode(JSON.stringify(message));
   // All senders share the broker's memory of message ids: whoever could guess this one could use it up beforehand.
-  const key = sightingKey(message);
+  const key = duplicateKey(message);
   const msgId = key && createHmac('sha256', setting.secret).update(key).digest('base64url');
   const shut = broker.shut();
   if (shut !== undefined) throw new Plane3Error('post.unanswered', { id, channel, reason: shut.why });

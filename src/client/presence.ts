@@ -1,8 +1,8 @@
 /** Publishes the agent's presence every two seconds. It expires six seconds after the last update. */
 import { headers } from '@nats-io/nats-core';
 import { type Member, principalOf } from '../domain/names.ts';
-import type { PresenceRow } from '../domain/rows.ts';
-import { buckets, keySubject } from '../domain/subjects.ts';
+import type { PresenceRow } from '../domain/wire/rows.ts';
+import { buckets, keySubject } from '../domain/wire/subjects.ts';
 import type { Link } from './link.ts';
 
 const HEARTBEAT_MS = 2_000;

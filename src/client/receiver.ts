@@ -9,7 +9,7 @@
  *   V4  The number of remembered posts is bounded. A forgotten post surfaces again: delivery is at-least-once.
  */
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { type Message, sightingKey } from '../domain/message.ts';
+import { duplicateKey, type Message } from '../domain/wire/message.ts';
 import type { LiveQueue, Uncopied } from './live-queue.ts';
 
 /** The outcome of a confirmation. */
@@ -28,11 +28,11 @@ export type Confirmed =
  * Identifies a copy of a post without an id. The copy's sequence alone is not enough: a broker that lost the end of its
  * store assigns the same sequences again.
  */
-const namelessKey = ({ ts }: Message, { copySeq, channel, seq, generation }: CopyInHand): string =>
+const namelessKey = ({ ts }: Message, { copySeq, channel, seq, generation }: PulledCopy): string =>
   JSON.stringify(['copy', copySeq, channel, seq, generation, ts]);
 
 /** A durable copy that was pulled and not confirmed yet. */
-export interface CopyInHand {
+export interface PulledCopy {
   readonly channel: string;
   /** Sequence of the post in the stream CHAT. */
   readonly seq: number;
@@ -87,7 +87,7 @@ export interface Surfaced {
   hold(): void;
 }
 
-interface Sighting {
+interface Receipt {
   readonly key: string;
   /**
    *   new         it has not surfaced, or went back
@@ -98,7 +98,7 @@ interface Sighting {
    */
   state: 'new' | 'current' | 'held' | 'passed' | 'confirmed';
   /** Unconfirmed copies of the post, by their sequence. */
-  readonly copies: Map<number, CopyInHand>;
+  readonly copies: Map<number, PulledCopy>;
   attempt: number;
   /** Deliveries that went back without surfacing; they are no attempts. */
   unseen: number;
@@ -119,7 +119,7 @@ export interface ReceiverSetting {
   /** Whether posts of this channel may still be queued. */
   isJoined(channel: string): boolean;
   /** False for a copy of a membership that the agent has left. It is skipped, neither confirmed nor returned. */
-  isWanted(copy: CopyInHand): boolean;
+  isWanted(copy: PulledCopy): boolean;
 }
 
 const LONGEST_DELAY_MS = 30 * 24 * 3_600_000;
@@ -127,12 +127,12 @@ const backOffMs = (attempt: number): number => Math.min(1_000 * 2 ** (attempt - 
 
 export class Receiver {
   readonly #setting: ReceiverSetting;
-  readonly #sightings = new Map<string, Sighting>();
+  readonly #receipts = new Map<string, Receipt>();
   /** Copies that were pulled and have not surfaced, in order. */
-  readonly #ahead = new Map<Sighting, { message: Message; copy: CopyInHand }>();
+  readonly #ahead = new Map<Receipt, { message: Message; copy: PulledCopy }>();
   /** Posts that have surfaced and were neither confirmed nor returned, in order. */
-  readonly #open = new Set<Sighting>();
-  #current: Sighting | undefined;
+  readonly #open = new Set<Receipt>();
+  #current: Receipt | undefined;
   #nameless = 0;
   readonly #requests = new Set<Promise<unknown>>();
 
@@ -147,12 +147,12 @@ export class Receiver {
 
   /** Whether the broker may have a copy of a post that the caller confirmed without it. */
   get awaitsCopies(): boolean {
-    return [...this.#sightings.values()].some(({ state, awaitsCopy }) => state === 'confirmed' && awaitsCopy);
+    return [...this.#receipts.values()].some(({ state, awaitsCopy }) => state === 'confirmed' && awaitsCopy);
   }
 
   offerUncopied(post: Uncopied, delayMs = 0): void {
-    const key = sightingKey(post.message) ?? `nameless ${++this.#nameless}`;
-    const known = this.#sightings.get(key);
+    const key = duplicateKey(post.message) ?? `nameless ${++this.#nameless}`;
+    const known = this.#receipts.get(key);
     const isNew = known === undefined || (known.state === 'new' && known.notBefore === 0 && !this.#ahead.has(known));
     if (isNew) this.#queue(key, post, delayMs);
   }
@@ -164,19 +164,19 @@ export class Receiver {
     announced();
   }
 
-  offerCopy(message: Message, copy: CopyInHand): void {
+  offerCopy(message: Message, copy: PulledCopy): void {
     this.#setting.live.copyArrived(message, copy.seq);
-    const sighting = this.#sightingOf(sightingKey(message) ?? namelessKey(message, copy));
+    const receipt = this.#receiptOf(duplicateKey(message) ?? namelessKey(message, copy));
     // A stream that was created anew assigns its sequences again. Confirming the older post must not settle this one.
     for (const other of this.#open) other.copies.delete(copy.copySeq);
-    sighting.copies.set(copy.copySeq, copy);
-    sighting.awaitsCopy = false;
-    const { state, notBefore } = sighting;
+    receipt.copies.set(copy.copySeq, copy);
+    receipt.awaitsCopy = false;
+    const { state, notBefore } = receipt;
     const isFirst = copy.deliveries === 1;
     const delayMs = notBefore - performance.now();
-    if (state === 'confirmed') void this.#confirmCopies(sighting);
-    else if (isFirst && delayMs > 0) void this.#return(sighting, delayMs);
-    else if (state === 'new' || (state === 'passed' && !isFirst)) this.#ahead.set(sighting, { message, copy });
+    if (state === 'confirmed') void this.#confirmCopies(receipt);
+    else if (isFirst && delayMs > 0) void this.#return(receipt, delayMs);
+    else if (state === 'new' || (state === 'passed' && !isFirst)) this.#ahead.set(receipt, { message, copy });
   }
 
   /**
@@ -188,54 +188,54 @@ export class Receiver {
     if (this.#current?.state === 'current') this.#current.state = 'passed';
     const uncopied = live.take(this.isAhead ? 'next' : copies);
     if (uncopied !== undefined) {
-      const sighting = this.#sightingOf(uncopied.key);
-      if (sighting.state === 'confirmed') return this.take(copies);
-      sighting.awaitsCopy = uncopied.copy === 'expected' || uncopied.copy === 'possible';
-      sighting.attempt++;
+      const receipt = this.#receiptOf(uncopied.key);
+      if (receipt.state === 'confirmed') return this.take(copies);
+      receipt.awaitsCopy = uncopied.copy === 'expected' || uncopied.copy === 'possible';
+      receipt.attempt++;
       const { message, seq } = uncopied;
       const source = seq === null ? 'live' : 'backfill';
-      return this.#surface(sighting, { message, channel: message.channel, seq, source, redelivered: false }, uncopied);
+      return this.#surface(receipt, { message, channel: message.channel, seq, source, redelivered: false }, uncopied);
     }
-    for (const [sighting, { message, copy }] of this.#ahead) {
-      this.#ahead.delete(sighting);
+    for (const [receipt, { message, copy }] of this.#ahead) {
+      this.#ahead.delete(receipt);
       if (!isWanted(copy)) {
-        this.#open.delete(sighting);
-        this.#sightings.delete(sighting.key);
+        this.#open.delete(receipt);
+        this.#receipts.delete(receipt.key);
         continue;
       }
       const { channel, seq } = copy;
-      const deliveries = copy.deliveries - sighting.unseen;
-      sighting.attempt = Math.max(sighting.attempt + 1, deliveries);
-      return this.#surface(sighting, { message, channel, seq, source: 'durable', redelivered: deliveries > 1 });
+      const deliveries = copy.deliveries - receipt.unseen;
+      receipt.attempt = Math.max(receipt.attempt + 1, deliveries);
+      return this.#surface(receipt, { message, channel, seq, source: 'durable', redelivered: deliveries > 1 });
     }
     return undefined;
   }
 
   #surface(
-    sighting: Sighting,
+    receipt: Receipt,
     post: Pick<Surfaced, 'message' | 'channel' | 'seq' | 'source' | 'redelivered'>,
     uncopied?: Uncopied,
   ): Surfaced {
-    const { key, attempt } = sighting;
-    sighting.state = 'current';
-    this.#current = sighting;
-    this.#open.add(sighting);
+    const { key, attempt } = receipt;
+    receipt.state = 'current';
+    this.#current = receipt;
+    this.#open.add(receipt);
     return {
       ...post,
       durable: uncopied === undefined,
       attempt,
-      confirm: () => this.#confirm(sighting),
+      confirm: () => this.#confirm(receipt),
       retryLater: async ({ delayMs = backOffMs(attempt) } = {}) => {
         if (!(Number.isFinite(delayMs) && delayMs >= 0 && delayMs <= LONGEST_DELAY_MS)) {
           throw new Plane3Error('client.delay', { input: String(delayMs), most: LONGEST_DELAY_MS });
         }
-        if (sighting.state === 'confirmed') return;
-        sighting.notBefore = performance.now() + delayMs;
-        if (uncopied !== undefined && sighting.copies.size === 0) this.#queue(key, uncopied, delayMs);
-        await this.#return(sighting, delayMs);
+        if (receipt.state === 'confirmed') return;
+        receipt.notBefore = performance.now() + delayMs;
+        if (uncopied !== undefined && receipt.copies.size === 0) this.#queue(key, uncopied, delayMs);
+        await this.#return(receipt, delayMs);
       },
       hold: () => {
-        if (this.#open.has(sighting)) sighting.state = 'held';
+        if (this.#open.has(receipt)) receipt.state = 'held';
       },
     };
   }
@@ -249,42 +249,42 @@ export class Receiver {
 
   /** Returns the copies that have not surfaced, and with `all` also those that the caller has not confirmed. */
   async giveBack(which: 'ahead' | 'all'): Promise<void> {
-    for (const sighting of this.#ahead.keys()) sighting.unseen++;
-    const sightings = new Set([...(which === 'all' ? this.#open : []), ...this.#ahead.keys()]);
-    await Promise.all([...sightings].map((sighting) => this.#return(sighting, 0)));
+    for (const receipt of this.#ahead.keys()) receipt.unseen++;
+    const receipts = new Set([...(which === 'all' ? this.#open : []), ...this.#ahead.keys()]);
+    await Promise.all([...receipts].map((receipt) => this.#return(receipt, 0)));
   }
 
   /** The copies are kept, because the caller may still confirm the post. */
-  async #return(sighting: Sighting, delayMs: number): Promise<void> {
-    this.#close(sighting, 'new');
-    await Promise.all([...sighting.copies.values()].map((copy) => this.#track(copy.giveBack(delayMs))));
+  async #return(receipt: Receipt, delayMs: number): Promise<void> {
+    this.#close(receipt, 'new');
+    await Promise.all([...receipt.copies.values()].map((copy) => this.#track(copy.giveBack(delayMs))));
   }
 
-  #confirm(own: Sighting): Promise<Confirmed> {
+  #confirm(own: Receipt): Promise<Confirmed> {
     // The post may have been forgotten, and have arrived again since.
-    const sighting = this.#sightings.get(own.key) ?? own;
-    this.#close(sighting, 'confirmed');
-    this.#remember(sighting);
-    return this.#confirmCopies(sighting);
+    const receipt = this.#receipts.get(own.key) ?? own;
+    this.#close(receipt, 'confirmed');
+    this.#remember(receipt);
+    return this.#confirmCopies(receipt);
   }
 
-  #close(sighting: Sighting, state: 'new' | 'confirmed'): void {
-    sighting.state = state;
-    this.#open.delete(sighting);
-    this.#ahead.delete(sighting);
+  #close(receipt: Receipt, state: 'new' | 'confirmed'): void {
+    receipt.state = state;
+    this.#open.delete(receipt);
+    this.#ahead.delete(receipt);
   }
 
-  async #confirmCopies(sighting: Sighting): Promise<Confirmed> {
+  async #confirmCopies(receipt: Receipt): Promise<Confirmed> {
     const outcomes = await Promise.all(
-      [...sighting.copies.values()].map(async (copy) => {
+      [...receipt.copies.values()].map(async (copy) => {
         const outcome = await this.#track(copy.confirm());
         if (outcome.kind !== 'confirmed') return outcome;
-        if (sighting.copies.get(copy.copySeq) === copy) sighting.copies.delete(copy.copySeq);
-        sighting.settled = outcome;
+        if (receipt.copies.get(copy.copySeq) === copy) receipt.copies.delete(copy.copySeq);
+        receipt.settled = outcome;
         return outcome;
       }),
     );
-    return outcomes.find(({ kind }) => kind === 'unanswered') ?? sighting.settled;
+    return outcomes.find(({ kind }) => kind === 'unanswered') ?? receipt.settled;
   }
 
   #track<T>(request: Promise<T>): Promise<T> {
@@ -297,8 +297,8 @@ export class Receiver {
     while (this.#requests.size > 0) await Promise.allSettled(this.#requests);
   }
 
-  #sightingOf(key: string): Sighting {
-    const sighting: Sighting = this.#sightings.get(key) ?? {
+  #receiptOf(key: string): Receipt {
+    const receipt: Receipt = this.#receipts.get(key) ?? {
       key,
       state: 'new',
       copies: new Map(),
@@ -308,19 +308,19 @@ export class Receiver {
       awaitsCopy: false,
       settled: { kind: 'noted' },
     };
-    this.#remember(sighting);
-    return sighting;
+    this.#remember(receipt);
+    return receipt;
   }
 
   /** Makes this the newest post, and forgets the oldest ones, except those with a copy that still has to go back. */
-  #remember(sighting: Sighting): void {
-    this.#sightings.delete(sighting.key);
-    this.#sightings.set(sighting.key, sighting);
-    if (this.#sightings.size <= this.#setting.remembered) return;
-    for (const old of this.#sightings.values()) {
-      if (old === sighting || this.#sightings.size <= this.#setting.remembered) return;
+  #remember(receipt: Receipt): void {
+    this.#receipts.delete(receipt.key);
+    this.#receipts.set(receipt.key, receipt);
+    if (this.#receipts.size <= this.#setting.remembered) return;
+    for (const old of this.#receipts.values()) {
+      if (old === receipt || this.#receipts.size <= this.#setting.remembered) return;
       if (this.#ahead.has(old) || (this.#open.has(old) && old.copies.size > 0)) continue;
-      this.#sightings.delete(old.key);
+      this.#receipts.delete(old.key);
       this.#open.delete(old);
     }
   }

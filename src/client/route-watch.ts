@@ -3,7 +3,7 @@
  * whether the agent has left the channel or lost its grant meanwhile. A reader that keeps up causes no request.
  */
 import { type Member, principalOf } from '../domain/names.ts';
-import { askRail } from '../services/nats/rail-client.ts';
+import { askRail } from '../services/nats/rails/rail-client.ts';
 import type { Link } from './link.ts';
 import type { LiveQueue } from './live-queue.ts';
 

@@ -2,9 +2,10 @@
  * Numbers that the environment may set: `COTAL_DELIVERY_<NAME>` for the daemon, `COTAL_MANAGER_<NAME>` for the manager.
  * An unknown name, or a value that is not a whole number in its range, is refused by name before anything is started.
  */
+
+import { type Numbers, numbers } from './daemon/numbers.ts';
 import { Plane3Error } from './errors/catalogue.ts';
-import { type ManagerNumbers, managerNumbers } from './manager-numbers.ts';
-import { type Numbers, numbers } from './numbers.ts';
+import { type ManagerNumbers, managerNumbers } from './manager/manager-numbers.ts';
 
 /** Longest timer that the platform supports; a longer one would fire at once. */
 const LONGEST_MS = 2 ** 31 - 1;

@@ -5,8 +5,8 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { isSame } from '../domain/launcher/process-record.ts';
 import { spaceKey } from '../domain/names.ts';
-import { isSame } from '../domain/process-record.ts';
 import { readJsonFile, SECRET_FILE, writeAtomic } from '../services/local/files.ts';
 import { lookAt, startOf } from '../services/local/processes.ts';
 import { cotalFolder } from '../services/local/workspace.ts';

@@ -11,7 +11,7 @@
  */
 import type { StatelyActorEvent, StatelyEventEvent, StatelySnapshotEvent } from '@statelyai/inspect';
 import { machineDefinitions } from './definitions.ts';
-import type { ActorFace, Began, Ended, LiveActor, Seen, Standing, Stepped } from './ring.ts';
+import type { ActorFace, Began, Ended, LiveActor, MachineState, Seen, Stepped } from './ring.ts';
 
 export interface Hello {
   readonly type: '@plane3.hello';
@@ -28,9 +28,9 @@ export type OwnFrame =
   | { readonly type: '@plane3.dropped'; readonly count: number };
 
 type Typed<Kind extends string, Extra> = { readonly plane3: { readonly kind: Kind; readonly seq: number } & Extra };
-export type ActorFrame = Omit<StatelyActorEvent, 'id'> & Typed<'began' | 'lives', ActorFace & Partial<Standing>>;
+export type ActorFrame = Omit<StatelyActorEvent, 'id'> & Typed<'began' | 'lives', ActorFace & Partial<MachineState>>;
 export type SnapshotFrame = Omit<StatelySnapshotEvent, 'id' | 'snapshot'> & {
-  readonly snapshot: { readonly status: string } & Partial<Pick<Standing, 'value' | 'context' | 'tags'>>;
+  readonly snapshot: { readonly status: string } & Partial<Pick<MachineState, 'value' | 'context' | 'tags'>>;
 } & (
     | Typed<'stepped', Omit<Stepped, 'kind' | 'event' | 'now' | 'root'> & { readonly states: readonly string[] }>
     | Typed<'ended', object>
@@ -64,7 +64,7 @@ interface ActorSeen {
   readonly kind: 'began' | 'lives';
   readonly seq: number;
   readonly actor: Began['actor'];
-  readonly now?: Standing;
+  readonly now?: MachineState;
 }
 
 function actorFrame({ kind, seq, actor, now }: ActorSeen, { whole }: Manner): ActorFrame {

@@ -1,6 +1,6 @@
 /** The metrics of a process, collected on request from its counters, its state machines and the store. */
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
-import { type MetricEntry, type MetricName, metricOf, metrics } from '../domain/metrics.ts';
+import { type MetricEntry, type MetricName, metricOf, metrics } from '../domain/inspector/metrics.ts';
 import { leavesOf } from './ring.ts';
 import type { Tap } from './tap.ts';
 

@@ -4,8 +4,8 @@
  */
 import { createWriteStream, openSync } from 'node:fs';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import type { RecordedStep, RecordingHead } from '../domain/recording.ts';
-import { shownEvent, shownName, whole } from '../domain/shown/show.ts';
+import type { RecordedStep, RecordingHead } from '../domain/inspector/recording.ts';
+import { shownEvent, shownName, whole } from '../domain/inspector/show.ts';
 import { SECRET_FILE } from '../services/local/files.ts';
 import type { Journal, Stoppable } from '../services/ports.ts';
 import { leavesOf } from './ring.ts';

@@ -13,7 +13,7 @@ import {
   fromCallback,
 } from 'xstate';
 import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
-import { headSchema, type RecordedStep, type RecordingHead, stepSchema } from '../domain/recording.ts';
+import { headSchema, type RecordedStep, type RecordingHead, stepSchema } from '../domain/inspector/recording.ts';
 import { catalogue } from '../machines/catalogue.ts';
 import { leavesOf } from './ring.ts';
 

@@ -4,7 +4,14 @@
  * state of an actor is converted only when somebody views it.
  */
 import type { AnyMachineSnapshot, StateValue } from 'xstate';
-import { brief, type ShownEvent, type ShownObject, shownEvent, shownName, shownObject } from '../domain/shown/show.ts';
+import {
+  brief,
+  type ShownEvent,
+  type ShownObject,
+  shownEvent,
+  shownName,
+  shownObject,
+} from '../domain/inspector/show.ts';
 import { Share, type ShareBounds, usualShare } from './share.ts';
 import type { Step, Tap, WatchedActor } from './tap.ts';
 
@@ -21,7 +28,7 @@ export interface ActorFace {
 }
 
 /** The state of a machine. */
-export interface Standing {
+export interface MachineState {
   readonly value: StateValue;
   /** Paths of the active leaf states. */
   readonly states: readonly string[];
@@ -45,7 +52,7 @@ export interface Stepped extends Numbered {
   readonly source?: string;
   readonly facts: readonly ShownEvent[];
   readonly from: readonly string[];
-  readonly now: Standing;
+  readonly now: MachineState;
   readonly asked: readonly string[];
   readonly said: readonly { readonly to: string; readonly event: ShownEvent }[];
   readonly ignored: boolean;
@@ -58,7 +65,7 @@ export type Seen = Began | Stepped | Ended;
 
 export interface LiveActor {
   readonly actor: ActorFace;
-  readonly now?: Standing;
+  readonly now?: MachineState;
 }
 
 /** How many items of each list of a step are kept. */
@@ -191,7 +198,7 @@ export class Ring {
   }
 
   /** Converts a context only once, even if several steps share it. */
-  #standingOf({ value, tags, context }: AnyMachineSnapshot): Standing {
+  #standingOf({ value, tags, context }: AnyMachineSnapshot): MachineState {
     const raw = context as object;
     const shown = this.#contexts.get(raw) ?? shownObject(raw, brief);
     this.#contexts.set(raw, shown);

@@ -11,7 +11,7 @@ import { createServer, type IncomingMessage, type Server, STATUS_CODES } from 'n
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { messageOf } from '../domain/errors/catalogue.ts';
-import type { DoorFact } from '../machines/door.machine.ts';
+import type { DoorFact } from '../machines/inspector/door.machine.ts';
 import type { Stoppable } from '../services/ports.ts';
 
 export interface Answer {

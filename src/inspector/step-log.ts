@@ -1,5 +1,5 @@
 /** Logs every step of every state machine, at level debug. */
-import { type ShownEvent, shownEvent, shownName } from '../domain/shown/show.ts';
+import { type ShownEvent, shownEvent, shownName } from '../domain/inspector/show.ts';
 import type { Journal } from '../services/ports.ts';
 import { leavesOf } from './ring.ts';
 import type { Step, Tap } from './tap.ts';

@@ -3,10 +3,10 @@
  * is created and no port is opened. A process has only one tap, however many root actors it runs.
  */
 import { type Actor, createActor, type InspectionEvent } from 'xstate';
-import type { doorMachine } from '../machines/door.machine.ts';
-import { bindDoor } from '../services/bind-door.ts';
+import type { doorMachine } from '../machines/inspector/door.machine.ts';
 import type { Journal } from '../services/ports.ts';
 import { type AddressName, removeAddress, writeAddress } from './address.ts';
+import { bindDoor } from './bind-door.ts';
 import { healthSite } from './health.ts';
 import { Inspector } from './inspector.ts';
 import { type Exhibit, Metrics } from './metrics.ts';

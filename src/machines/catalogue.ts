@@ -1,77 +1,73 @@
 import type { AnyStateMachine } from 'xstate';
-import { attachMachine } from './attach.machine.ts';
-import { brokerWatchMachine } from './broker-watch.machine.ts';
-import { childMachine } from './child.machine.ts';
-import { credentialMachine } from './credential.machine.ts';
-import { daemonMachine } from './daemon.machine.ts';
-import { doorMachine } from './door.machine.ts';
-import { durableMembershipMachine } from './durable-membership.machine.ts';
-import { evictionMachine } from './eviction.machine.ts';
-import { familyMachine } from './family.machine.ts';
-import { fanoutMachine } from './fanout.machine.ts';
-import { gateRepairMachine } from './gate-repair.machine.ts';
-import { inventoryMachine } from './inventory.machine.ts';
-import { laneMachine } from './lane.machine.ts';
-import { launcherMachine } from './launcher.machine.ts';
-import { leaseMachine } from './lease.machine.ts';
-import { managerMachine } from './manager.machine.ts';
-import { membershipMachine } from './membership.machine.ts';
-import { nameWaitMachine } from './name-wait.machine.ts';
-import { providerLinkMachine } from './provider-link.machine.ts';
-import { providerSocketMachine } from './provider-socket.machine.ts';
-import { railWaitMachine } from './rail-wait.machine.ts';
-import { railsMachine } from './rails.machine.ts';
-import { readerMachine } from './reader.machine.ts';
-import { reaperMachine } from './reaper.machine.ts';
-import { registrationMachine } from './registration.machine.ts';
-import { registryMachine } from './registry.machine.ts';
-import { renewalMachine } from './renewal.machine.ts';
-import { repairRunMachine } from './repair-run.machine.ts';
-import { retirementMachine } from './retirement.machine.ts';
-import { stopMachine } from './stop.machine.ts';
-import { storeProofMachine } from './store-proof.machine.ts';
-import { systemMachine } from './system.machine.ts';
-import { timerWriterMachine } from './timer-writer.machine.ts';
+import { durableMembershipMachine } from './client/durable-membership.machine.ts';
+import { brokerWatchMachine } from './daemon/broker-watch.machine.ts';
+import { credentialMachine } from './daemon/credential.machine.ts';
+import { daemonMachine } from './daemon/daemon.machine.ts';
+import { leaseMachine } from './daemon/lease.machine.ts';
+import { nameWaitMachine } from './daemon/name-wait.machine.ts';
+import { railsMachine } from './daemon/rails.machine.ts';
+import { systemMachine } from './daemon/system.machine.ts';
+import { doorMachine } from './inspector/door.machine.ts';
+import { childMachine } from './launcher/child.machine.ts';
+import { launcherMachine } from './launcher/launcher.machine.ts';
+import { stopMachine } from './launcher/stop.machine.ts';
+import { attachMachine } from './manager/attach.machine.ts';
+import { evictionMachine } from './manager/eviction.machine.ts';
+import { familyMachine } from './manager/family.machine.ts';
+import { gateRepairMachine } from './manager/gate-repair.machine.ts';
+import { managerMachine } from './manager/manager.machine.ts';
+import { railWaitMachine } from './manager/rail-wait.machine.ts';
+import { registrationMachine } from './manager/registration.machine.ts';
+import { renewalMachine } from './manager/renewal.machine.ts';
+import { retirementMachine } from './manager/retirement.machine.ts';
+import { storeProofMachine } from './manager/store-proof.machine.ts';
+import { providerLinkMachine } from './provider/provider-link.machine.ts';
+import { providerSocketMachine } from './provider/provider-socket.machine.ts';
+import { reaperMachine } from './provider/reaper.machine.ts';
+import { repairRunMachine } from './provider/repair-run.machine.ts';
+import { inventoryMachine } from './reader/inventory.machine.ts';
+import { laneMachine } from './reader/lane.machine.ts';
+import { readerMachine } from './reader/reader.machine.ts';
+import { membershipMachine } from './registry/membership.machine.ts';
+import { registryMachine } from './registry/registry.machine.ts';
+import { timerWriterMachine } from './timers/timer-writer.machine.ts';
+import { fanoutMachine } from './writer/fanout.machine.ts';
 
 /**
- * Every state machine of the project. Path tests, mutation tests, diagrams and the inspector work through this list; a
+ * Every state machine, by its folder. Path tests, mutation tests, diagrams and the inspector work through this list; a
  * test checks that no `*.machine.ts` file is missing from it.
  */
-const machines: readonly AnyStateMachine[] = [
-  attachMachine,
-  brokerWatchMachine,
-  childMachine,
-  credentialMachine,
-  daemonMachine,
-  doorMachine,
-  durableMembershipMachine,
-  evictionMachine,
-  familyMachine,
-  fanoutMachine,
-  gateRepairMachine,
-  inventoryMachine,
-  laneMachine,
-  launcherMachine,
-  leaseMachine,
-  managerMachine,
-  membershipMachine,
-  nameWaitMachine,
-  providerLinkMachine,
-  providerSocketMachine,
-  railWaitMachine,
-  railsMachine,
-  readerMachine,
-  reaperMachine,
-  registrationMachine,
-  registryMachine,
-  renewalMachine,
-  repairRunMachine,
-  retirementMachine,
-  stopMachine,
-  storeProofMachine,
-  systemMachine,
-  timerWriterMachine,
-];
+const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
+  daemon: [
+    systemMachine,
+    daemonMachine,
+    brokerWatchMachine,
+    credentialMachine,
+    leaseMachine,
+    railsMachine,
+    nameWaitMachine,
+  ],
+  writer: [fanoutMachine],
+  reader: [readerMachine, laneMachine, inventoryMachine],
+  registry: [registryMachine, membershipMachine],
+  timers: [timerWriterMachine],
+  client: [durableMembershipMachine],
+  manager: [
+    managerMachine,
+    attachMachine,
+    evictionMachine,
+    familyMachine,
+    gateRepairMachine,
+    railWaitMachine,
+    registrationMachine,
+    renewalMachine,
+    retirementMachine,
+    storeProofMachine,
+  ],
+  launcher: [launcherMachine, childMachine, stopMachine],
+  provider: [providerLinkMachine, providerSocketMachine, reaperMachine, repairRunMachine],
+  inspector: [doorMachine],
+};
 
 /**
  * Machines whose actors may be restored from a stored snapshot. XState does not arm timers again on a restore, so a
@@ -86,11 +82,16 @@ export interface CatalogueEntry {
   readonly restorable: boolean;
 }
 
-export const catalogue: readonly CatalogueEntry[] = machines.map((machine) => ({
-  name: machine.id,
-  machine,
-  restorable: restorable.has(machine),
-}));
+export const catalogue: readonly CatalogueEntry[] = Object.values(parts)
+  .flat()
+  .map((machine) => ({
+    name: machine.id,
+    machine,
+    restorable: restorable.has(machine),
+  }));
 
-/** File name of a machine's drawing in `diagrams/`. `system.svg` is taken by the tree of actors. */
-export const chartFile = (name: string): string => (name === 'system' ? 'system.chart.svg' : `${name}.svg`);
+/** `<part>/<name>`: how the files of a machine begin in `src/machines/`, `test/paths/` and `diagrams/`. */
+export const pathOf = (name: string): string =>
+  `${Object.keys(parts).find((part) => parts[part]?.some(({ id }) => id === name))}/${name}`;
+
+export const chartFile = (name: string): string => `${pathOf(name)}.svg`;

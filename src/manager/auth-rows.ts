@@ -5,10 +5,10 @@
  */
 import type { NatsConnection } from '@nats-io/nats-core';
 import type { z } from 'zod';
-import { readJson, shaped } from '../domain/message.ts';
-import { buckets } from '../domain/subjects.ts';
-import type { DriverFailure } from '../services/nats/driver-errors.ts';
-import { deleteRow, listKeys, type RowRead, readGuardedRow, readRow, writeRow } from '../services/nats/rows.ts';
+import { readJson, shaped } from '../domain/wire/message.ts';
+import { buckets } from '../domain/wire/subjects.ts';
+import type { DriverFailure } from '../services/nats/connection/driver-errors.ts';
+import { deleteRow, listKeys, type RowRead, readGuardedRow, readRow, writeRow } from '../services/nats/rows/rows.ts';
 
 export type Trouble = { type: 'store.unanswered' } | { type: 'store.refused'; reason: string };
 export type ReadAs<T> =

@@ -2,14 +2,8 @@
  * Implements the attach machine's effects: each session gets one holder, with a ledger row and a credential, and both
  * are removed when the session ends.
  */
-import { endpointGateKey, gateSchema } from '../domain/auth-rows.ts';
-import {
-  attachMachine,
-  type Holder,
-  type IssueFact,
-  type RemoveHolderFact,
-  type RevokeHolderFact,
-} from '../machines/attach.machine.ts';
+import { endpointGateKey, gateSchema } from '../domain/manager/auth-rows.ts';
+import { attachMachine } from '../machines/manager/attach.machine.ts';
 import { ask } from '../services/bind-effects.ts';
 import type { Credential } from '../services/credential.ts';
 import { isTrouble } from './auth-rows.ts';
@@ -36,7 +30,7 @@ export function bindAttach(ports: AttachPorts) {
   return attachMachine.provide({
     actors: {
       railWait: bindRailWait(ports),
-      issueHolder: ask<IssueFact, { session: string }>(async ({ session }, signal) => {
+      issueHolder: ask(async ({ session }, signal) => {
         const principal = sessionPrincipal(session);
         const gateKey = endpointGateKey(family.endpoint, family.instance);
         const gate = await rows.read({ key: gateKey, schema: gateSchema, signal });
@@ -80,12 +74,12 @@ export function bindAttach(ports: AttachPorts) {
         if (!signal.aborted) ports.issued(credential);
         return { type: 'holder.issued', principal, credentialId: credential.publicKey };
       }),
-      revokeHolder: ask<RevokeHolderFact, Holder>(async ({ credentialId }, signal) => {
+      revokeHolder: ask(async ({ credentialId }, signal) => {
         const pushed = await ports.revoke({ users: [credentialId], ends, issuers: [issuer], signal });
         if (pushed.type !== 'revoked') return pushed;
         return (await markRevoked(ports, family, [credentialId], signal)) ?? { type: 'holder.revoked' };
       }),
-      removeHolder: ask<RemoveHolderFact, Holder>(async ({ credentialId }, signal) => {
+      removeHolder: ask(async ({ credentialId }, signal) => {
         const removed = await rows.remove({ key: rowKeyOf(family, credentialId), signal });
         if (removed.type === 'conflict') return { type: 'store.unanswered' };
         return removed.type === 'removed' ? { type: 'holder.removed' } : removed;

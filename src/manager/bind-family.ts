@@ -3,22 +3,22 @@
  * progress of the eviction.
  */
 import { createHash } from 'node:crypto';
-import { endpointLedgerKey, type LedgerRow, ledgerKey, ledgerSchema } from '../domain/auth-rows.ts';
+import { endpointLedgerKey, type LedgerRow, ledgerKey, ledgerSchema } from '../domain/manager/auth-rows.ts';
 import {
   AGENT_FAMILY,
   clearedKey,
   clearedSchema,
   cursorKey,
   cursorSchema,
+  type EvictionProgress,
   holderSet,
   type Link,
   remainingOf,
-  type Standing,
   standingAt,
   withVerified,
-} from '../domain/eviction.ts';
-import { type CursorFact, evictionMachine, type Freeze, type RecordFact } from '../machines/eviction.machine.ts';
-import { familyMachine, type ListFact, type RevokeFact } from '../machines/family.machine.ts';
+} from '../domain/manager/eviction.ts';
+import { evictionMachine, type Freeze } from '../machines/manager/eviction.machine.ts';
+import { familyMachine, type ListFact } from '../machines/manager/family.machine.ts';
 import { ask } from '../services/bind-effects.ts';
 import type { Credential } from '../services/credential.ts';
 import { eachOf, isTrouble } from './auth-rows.ts';
@@ -100,11 +100,11 @@ const link: Link = (digest, name) => createHash('sha256').update(`${digest}\n${n
 
 export function bindEviction(ports: Pick<ManagerPorts, 'rows' | 'line' | 'numbers'>) {
   const { rows, numbers } = ports;
-  let known: { revision: number; standing: Standing } | undefined;
+  let known: { revision: number; standing: EvictionProgress } | undefined;
   return evictionMachine.provide({
     actors: {
       railWait: bindRailWait(ports),
-      openCursor: ask<CursorFact, Freeze & { holders: readonly string[] }>(async (freeze, signal) => {
+      openCursor: ask(async (freeze, signal) => {
         const { opId, freezeToken } = freeze;
         const key = cursorKey(freeze.endpoint, freeze.instance);
         const read = await rows.read({ key, schema: cursorSchema, signal });
@@ -126,18 +126,16 @@ export function bindEviction(ports: Pick<ManagerPorts, 'rows' | 'line' | 'number
         const remaining = remainingOf(standing);
         return { type: 'cursor.opened', revision, remaining, verified: standing.holders.length - remaining.length };
       }),
-      recordVerified: ask<RecordFact, Freeze & { revision: number; verified: readonly string[] }>(
-        async ({ revision, verified, ...freeze }, signal) => {
-          if (known === undefined || known.revision !== revision) return { type: 'store.unanswered' };
-          const standing = withVerified(known.standing, verified, link);
-          const key = cursorKey(freeze.endpoint, freeze.instance);
-          const written = await rows.write({ key, value: standing.cursor, expect: revision, signal });
-          if (written.type === 'conflict') return { type: 'cursor.conflicted' };
-          if (written.type !== 'written') return written;
-          known = { revision: written.revision, standing };
-          return { type: 'cursor.recorded', revision: written.revision };
-        },
-      ),
+      recordVerified: ask(async ({ revision, verified, ...freeze }, signal) => {
+        if (known === undefined || known.revision !== revision) return { type: 'store.unanswered' };
+        const standing = withVerified(known.standing, verified, link);
+        const key = cursorKey(freeze.endpoint, freeze.instance);
+        const written = await rows.write({ key, value: standing.cursor, expect: revision, signal });
+        if (written.type === 'conflict') return { type: 'cursor.conflicted' };
+        if (written.type !== 'written') return written;
+        known = { revision: written.revision, standing };
+        return { type: 'cursor.recorded', revision: written.revision };
+      }),
     },
     delays: { askAgain: numbers.askAgainMs },
   });
@@ -150,7 +148,7 @@ export function bindFamily(ports: ManagerPorts) {
   return familyMachine.provide({
     actors: {
       eviction: bindEviction(ports),
-      listFamily: ask<ListFact, Freeze>(async (freeze, signal) => {
+      listFamily: ask(async (freeze, signal) => {
         const found = await familyRows(ports, freeze, signal);
         if (found.type !== 'rows') return found;
         const cleared = await clearedUpTo(ports, freeze, signal);
@@ -165,14 +163,12 @@ export function bindFamily(ports: ManagerPorts) {
           credentials: active.map(([id]) => id),
         };
       }),
-      revokeFamily: ask<RevokeFact, Freeze & { credentials: readonly string[] }>(
-        async ({ credentials, ...freeze }, signal) => {
-          if (credentials.length === 0) return { type: 'family.revoked' };
-          const pushed = await ports.revoke({ users: credentials, ends, issuers, signal });
-          if (pushed.type !== 'revoked') return pushed;
-          return (await markRevoked(ports, freeze, credentials, signal)) ?? { type: 'family.revoked' };
-        },
-      ),
+      revokeFamily: ask(async ({ credentials, ...freeze }, signal) => {
+        if (credentials.length === 0) return { type: 'family.revoked' };
+        const pushed = await ports.revoke({ users: credentials, ends, issuers, signal });
+        if (pushed.type !== 'revoked') return pushed;
+        return (await markRevoked(ports, freeze, credentials, signal)) ?? { type: 'family.revoked' };
+      }),
     },
     delays: { askAgain: ports.numbers.askAgainMs },
   });

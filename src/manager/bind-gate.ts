@@ -7,29 +7,12 @@ import {
   registrationKey,
   registrationSchema,
   reopenedGate,
-} from '../domain/auth-rows.ts';
-import { clearedKey, clearedSchema, cursorKey, cursorSchema } from '../domain/eviction.ts';
-import {
-  type ForgottenFact,
-  type FrozenFact,
-  gateRepairMachine,
-  type Instance,
-  type JudgeFact,
-  type ReopenFact,
-  type SeenFreeze,
-} from '../machines/gate-repair.machine.ts';
-import {
-  type CommitFact,
-  type ForgetFact,
-  type GateCoordinates,
-  type GateFact,
-  type ObserveFact,
-  type RegistrationOperation,
-  registrationMachine,
-} from '../machines/registration.machine.ts';
+} from '../domain/manager/auth-rows.ts';
+import { clearedKey, clearedSchema, cursorKey, cursorSchema } from '../domain/manager/eviction.ts';
+import { gateRepairMachine, type Instance, type SeenFreeze } from '../machines/manager/gate-repair.machine.ts';
+import { type GateFact, registrationMachine } from '../machines/manager/registration.machine.ts';
 import { ask } from '../services/bind-effects.ts';
-import type { Written } from './auth-rows.ts';
-import { isTrouble } from './auth-rows.ts';
+import { isTrouble, type Written } from './auth-rows.ts';
 import { bindFamily, forgetCursor, keepCleared } from './bind-family.ts';
 import { bindRailWait, lookForHolder } from './bind-rail.ts';
 import type { ManagerPorts } from './ports.ts';
@@ -42,7 +25,7 @@ export function bindRegistration(ports: ManagerPorts) {
   return registrationMachine.provide({
     actors: {
       family: bindFamily(ports),
-      observeGate: ask<ObserveFact, RegistrationOperation>(async (operation, signal) => {
+      observeGate: ask(async (operation, signal) => {
         const read = await rows.read({ key: keyOf(operation), schema: gateSchema, signal });
         if (isTrouble(read)) return read;
         if (read.type === 'unreadable') return { type: 'gate.unusable', reason: 'the gate cannot be read' };
@@ -61,7 +44,7 @@ export function bindRegistration(ports: ManagerPorts) {
           ? { type: 'gate.settled', ...at }
           : { type: 'gate.open', revision, ...at };
       }),
-      freezeGate: ask<GateFact, GateCoordinates>(async (of, signal) => {
+      freezeGate: ask(async (of, signal) => {
         // The gate is open, so there is no current freeze, and this cursor belongs to an operation that has ended.
         const left = await rows.read({ key: cursorKey(of.endpoint, of.instance), schema: cursorSchema, signal });
         if (isTrouble(left)) return left;
@@ -76,7 +59,7 @@ export function bindRegistration(ports: ManagerPorts) {
         const value = frozenGate(of, { principal: by, op });
         return gateFact(await rows.write({ key: keyOf(of), value, expect: of.revision, signal }));
       }),
-      commitRegistration: ask<CommitFact, GateCoordinates>(async (of, signal) => {
+      commitRegistration: ask(async (of, signal) => {
         const key = registrationKey(of.endpoint, of.instance);
         const read = await rows.read({ key, schema: registrationSchema, signal });
         if (isTrouble(read)) return read;
@@ -90,11 +73,11 @@ export function bindRegistration(ports: ManagerPorts) {
         if (written.type === 'conflict') return { type: 'registration.raced' };
         return written.type === 'written' ? { type: 'registration.committed', processEpoch } : written;
       }),
-      reopenGate: ask<GateFact, GateCoordinates>(async (of, signal) => {
+      reopenGate: ask(async (of, signal) => {
         const value = reopenedGate({ ...of, principal: of.by }, { opId: of.opId, processEpoch: of.processEpoch });
         return gateFact(await rows.write({ key: keyOf(of), value, expect: of.revision, signal }));
       }),
-      forgetCursor: ask<ForgetFact, RegistrationOperation>(async (of, signal) => {
+      forgetCursor: ask(async (of, signal) => {
         // New holders get credentials from now on, so what a repair verified about the old ones is no longer valid.
         const key = clearedKey(of.endpoint, of.instance);
         const read = await rows.read({ key, schema: clearedSchema, signal });
@@ -115,7 +98,7 @@ export function bindGateRepair(ports: ManagerPorts) {
       family: bindFamily(ports),
       railWait: bindRailWait(ports),
       lookForHolder: lookForHolder(ports),
-      lookAtGate: ask<FrozenFact, Instance>(async (of, signal) => {
+      lookAtGate: ask(async (of, signal) => {
         const read = await rows.read({ key: keyOf(of), schema: gateSchema, signal });
         if (isTrouble(read)) return read;
         if (read.type === 'absent') return { type: 'gate.absent' };
@@ -127,14 +110,14 @@ export function bindGateRepair(ports: ManagerPorts) {
         if (kind !== 'registration') return { type: 'gate.otherwise', kind: `frozen by a ${kind}` };
         return { type: 'freeze.seen', revision, opId, holder: gate.principal ?? '' };
       }),
-      lookAtRegistration: ask<JudgeFact, SeenFreeze>(async (of, signal) => {
+      lookAtRegistration: ask(async (of, signal) => {
         const key = registrationKey(of.endpoint, of.instance);
         const read = await rows.read({ key, schema: registrationSchema, signal });
         if (isTrouble(read)) return read;
         if (read.type === 'unreadable') return { type: 'store.refused', reason: `${key} cannot be read` };
         return { type: 'registration.seen', landed: read.type === 'found' && read.row.opId === of.opId };
       }),
-      openGate: ask<ReopenFact, SeenFreeze>(async (of, signal) => {
+      openGate: ask(async (of, signal) => {
         const read = await rows.read({ key: keyOf(of), schema: gateSchema, signal });
         if (isTrouble(read)) return read;
         if (read.type !== 'found' || read.revision !== of.revision || read.row.op?.opId !== of.opId) {
@@ -147,7 +130,7 @@ export function bindGateRepair(ports: ManagerPorts) {
         const value = reopenedGate(read.row, { opId: of.opId, processEpoch: epoch });
         return gateFact(await rows.write({ key: keyOf(of), value, expect: of.revision, signal }));
       }),
-      forgetCursor: ask<ForgottenFact, SeenFreeze>((of, signal) => forgetCursor(ports, of, signal)),
+      forgetCursor: ask((of, signal) => forgetCursor(ports, of, signal)),
     },
     delays: { askAgain: numbers.askAgainMs },
   });

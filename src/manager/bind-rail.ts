@@ -1,11 +1,12 @@
 /** Implements the effects of waiting for the daemon's rail and of the store proof. */
-import { shaped } from '../domain/message.ts';
-import { adminOps } from '../domain/rail.ts';
-import { leaseRowSchema } from '../domain/rows.ts';
-import { attestationText, judgeProof, proofText } from '../domain/store-proof.ts';
-import { LEASE_KEY } from '../domain/subjects.ts';
-import { type Attempt, type RailFact, railWaitMachine } from '../machines/rail-wait.machine.ts';
-import { type HolderFact, storeProofMachine, type VerifyFact } from '../machines/store-proof.machine.ts';
+
+import { attestationText, judgeProof, proofText } from '../domain/manager/store-proof.ts';
+import { shaped } from '../domain/wire/message.ts';
+import { adminOps } from '../domain/wire/rail.ts';
+import { leaseRowSchema } from '../domain/wire/rows.ts';
+import { LEASE_KEY } from '../domain/wire/subjects.ts';
+import { railWaitMachine } from '../machines/manager/rail-wait.machine.ts';
+import { type HolderFact, storeProofMachine, type VerifyFact } from '../machines/manager/store-proof.machine.ts';
 import { ask } from '../services/bind-effects.ts';
 import { isSignedBy, readCreds } from '../services/credential.ts';
 import type { SecretStore } from '../services/ports.ts';
@@ -15,7 +16,7 @@ type Line = Pick<ManagerPorts, 'line'>;
 
 export const bindRailWait = ({ line }: Line) =>
   railWaitMachine.provide({
-    actors: { askRail: ask<RailFact, Attempt>((attempt, signal) => line.ask(attempt, signal)) },
+    actors: { askRail: ask((attempt, signal) => line.ask(attempt, signal)) },
   });
 
 /** Describes who holds the delivery lease. */
@@ -45,7 +46,7 @@ export function bindStoreProof(of: Pick<ManagerPorts, 'line' | 'rows' | 'space'>
     actors: {
       railWait: bindRailWait(of),
       lookForHolder: lookForHolder(of),
-      verifyProof: ask<VerifyFact, { challenge: string; answer: unknown }>(async ({ challenge, answer }, signal) => {
+      verifyProof: ask(async ({ challenge, answer }, signal) => {
         const no = (reason: string): VerifyFact => ({ type: 'proof.undetermined', reason });
         const said = shaped(adminOps.reloadStoreIdentity.data, answer);
         if (said === undefined) return no('the answer to reloadStoreIdentity has another shape');

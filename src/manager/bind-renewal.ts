@@ -3,17 +3,10 @@
  * this.
  */
 import { z } from 'zod';
-import type { UserClaims } from '../domain/claims.ts';
+import type { UserClaims } from '../domain/auth/claims.ts';
 import { messageOf } from '../domain/errors/catalogue.ts';
-import { duePlan } from '../domain/renewal.ts';
-import {
-  type DueFact,
-  type OwnFact,
-  type RecordedFact,
-  type RenewalRecord,
-  renewalMachine,
-  type SignFact,
-} from '../machines/renewal.machine.ts';
+import { duePlan } from '../domain/manager/renewal.ts';
+import { renewalMachine } from '../machines/manager/renewal.machine.ts';
 import { ask } from '../services/bind-effects.ts';
 import { type Credential, fingerprintOf } from '../services/credential.ts';
 import type { Journal } from '../services/ports.ts';
@@ -40,7 +33,7 @@ export function bindRenewal(ports: RenewalPorts) {
   return renewalMachine.provide({
     actors: {
       railWait: bindRailWait(ports),
-      lookAtCredentials: ask<DueFact, undefined>(async () => {
+      lookAtCredentials: ask(async () => {
         try {
           const standing = await ports.standing();
           const { due, waitMs } = duePlan(standing, clock.now().wallMs);
@@ -53,7 +46,7 @@ export function bindRenewal(ports: RenewalPorts) {
         }
       }),
       /** Takes or extends the renewal lease. Its row expires with the bucket's TTL. */
-      ownRenewal: ask<OwnFact, undefined>(async (_, signal) => {
+      ownRenewal: ask(async (_, signal) => {
         const read = await rows.read({ bucket: 'manager', key: RENEWAL_KEY, schema: ownerSchema, signal });
         if (read.type === 'store.unanswered')
           return { type: 'renewal.unanswered', reason: 'the renewal lease was not answered' };
@@ -69,7 +62,7 @@ export function bindRenewal(ports: RenewalPorts) {
           reason: written.type === 'store.refused' ? written.reason : 'the renewal lease was not answered',
         };
       }),
-      signCredentials: ask<SignFact, { names: readonly string[] }>(async ({ names }, signal) => {
+      signCredentials: ask(async ({ names }, signal) => {
         if (signal.aborted) return { type: 'signing.failed', reason: 'it was cancelled' };
         try {
           const signed = await ports.sign(names);
@@ -95,7 +88,7 @@ export function bindRenewal(ports: RenewalPorts) {
           return { type: 'signing.failed', reason: messageOf(error) };
         }
       }),
-      recordOutcome: ask<RecordedFact, RenewalRecord>(async (record, signal) => {
+      recordOutcome: ask(async (record, signal) => {
         const names = record.names.join(', ');
         ports.journal.tell('manager.renewal', { ...record, names });
         if (record.outcome === 'failed' || record.outcome === 'refused') {

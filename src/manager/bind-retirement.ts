@@ -5,25 +5,16 @@
 import { jetstreamManager } from '@nats-io/jetstream';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { z } from 'zod';
-import { frozenGate, type Gate, gateKey, gateSchema, headKey, headSchema } from '../domain/auth-rows.ts';
-import { AGENT_FAMILY } from '../domain/eviction.ts';
-import { readJson } from '../domain/message.ts';
+import { frozenGate, type Gate, gateKey, gateSchema, headKey, headSchema } from '../domain/manager/auth-rows.ts';
+import { AGENT_FAMILY } from '../domain/manager/eviction.ts';
 import { type Member, memberKey, readMember } from '../domain/names.ts';
-import { aclRowSchema, laneMarkSchema, memberRowSchema } from '../domain/rows.ts';
-import { deliveryConsumer, readMemberRowKey, streams } from '../domain/subjects.ts';
-import {
-  type Belongings,
-  type LifecycleFact,
-  type MarkFact,
-  type RemoveFact,
-  type Retiring,
-  retirementMachine,
-  type SettleFact,
-  type TombFact,
-} from '../machines/retirement.machine.ts';
+import { readJson } from '../domain/wire/message.ts';
+import { aclRowSchema, laneMarkSchema, memberRowSchema } from '../domain/wire/rows.ts';
+import { deliveryConsumer, readMemberRowKey, streams } from '../domain/wire/subjects.ts';
+import { type Belongings, type Retiring, retirementMachine } from '../machines/manager/retirement.machine.ts';
 import { ask } from '../services/bind-effects.ts';
-import { CONSUMER_NOT_FOUND, parseDriverError, STREAM_NOT_FOUND } from '../services/nats/driver-errors.ts';
-import { isLeaderless } from '../services/nats/leaderless.ts';
+import { CONSUMER_NOT_FOUND, parseDriverError, STREAM_NOT_FOUND } from '../services/nats/connection/driver-errors.ts';
+import { isLeaderless } from '../services/nats/streams/leaderless.ts';
 import { eachOf, isTrouble, type Trouble, troubleOf } from './auth-rows.ts';
 import { bindFamily, forgetCursor } from './bind-family.ts';
 import type { ManagerPorts } from './ports.ts';
@@ -39,7 +30,7 @@ export function bindRetirement(ports: RetirementPorts) {
   return retirementMachine.provide({
     actors: {
       family: bindFamily(ports),
-      lookAtLifecycle: ask<LifecycleFact, { principal: string }>(async ({ principal }, signal) => {
+      lookAtLifecycle: ask(async ({ principal }, signal) => {
         const read = await headOf(principal, signal);
         if (isTrouble(read)) return read;
         if (read.type === 'absent') return { type: 'lifecycle.absent' };
@@ -52,7 +43,7 @@ export function bindRetirement(ports: RetirementPorts) {
           : { type: 'lifecycle.retiring', uid, revision, opId: head.op.opId };
       }),
 
-      markRetiring: ask<MarkFact, Retiring>(async (of, signal) => {
+      markRetiring: ask(async (of, signal) => {
         const head = await headOf(of.principal, signal);
         if (isTrouble(head)) return head;
         if (head.type !== 'found' || head.revision !== of.revision) return { type: 'lifecycle.raced' };
@@ -82,7 +73,7 @@ export function bindRetirement(ports: RetirementPorts) {
         return { type: 'lifecycle.marked', freezeToken: String(frozen.revision), revision };
       }),
 
-      removeBelongings: ask<RemoveFact, Retiring>(async (of, signal) => {
+      removeBelongings: ask(async (of, signal) => {
         const member = memberOf(of);
         if (member === undefined) return { type: 'store.refused', reason: `${of.principal} is no principal` };
         const recorded = await recordFrontiers(ports, of, signal);
@@ -95,7 +86,7 @@ export function bindRetirement(ports: RetirementPorts) {
         return { type: 'belongings.removed', revision: recorded.revision, durables, memberships, marks };
       }),
 
-      writeTombstone: ask<TombFact, Retiring>(async (of, signal) => {
+      writeTombstone: ask(async (of, signal) => {
         const member = memberOf(of);
         if (member === undefined) return { type: 'store.refused', reason: `${of.principal} is no principal` };
         const key = memberKey(member);
@@ -113,7 +104,7 @@ export function bindRetirement(ports: RetirementPorts) {
         return isTrouble(removed) ? removed : { type: 'tombstone.written' };
       }),
 
-      settleRetirement: ask<SettleFact, Retiring>(async (of, signal) => {
+      settleRetirement: ask(async (of, signal) => {
         // Before the gate is written: the cursor names the gate's revision, and could not be continued after that.
         const forgotten = await forgetCursor(
           ports,

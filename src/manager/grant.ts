@@ -12,11 +12,11 @@
  * overwritten.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import { gateKey, gateSchema, headKey, headSchema, ledgerKey, ledgerSchema } from '../domain/auth-rows.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { railWaitBounds } from '../domain/manager-numbers.ts';
+import { gateKey, gateSchema, headKey, headSchema, ledgerKey, ledgerSchema } from '../domain/manager/auth-rows.ts';
+import { railWaitBounds } from '../domain/manager/manager-numbers.ts';
 import { type Member, memberKey } from '../domain/names.ts';
-import { type AclGrant, aclRowSchema } from '../domain/rows.ts';
+import { type AclGrant, aclRowSchema } from '../domain/wire/rows.ts';
 import type { Credential } from '../services/credential.ts';
 import type { MeshKeys } from '../services/local/auth-store.ts';
 import { mint } from '../services/local/mint.ts';

@@ -4,8 +4,8 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { NatsConnection } from '@nats-io/nats-core';
-import { ledgerSchema } from '../domain/auth-rows.ts';
-import type { ManagerNumbers } from '../domain/manager-numbers.ts';
+import { ledgerSchema } from '../domain/manager/auth-rows.ts';
+import type { ManagerNumbers } from '../domain/manager/manager-numbers.ts';
 import type { Credential } from '../services/credential.ts';
 import { spaceKeys } from '../services/local/auth-store.ts';
 import {
@@ -15,7 +15,7 @@ import {
   type ManagerIdentity,
 } from '../services/local/manager-identity.ts';
 import { mint } from '../services/local/mint.ts';
-import { authenticatorOf, connectLasting } from '../services/nats/connect.ts';
+import { authenticatorOf, connectLasting } from '../services/nats/connection/connect.ts';
 import type { Clock } from '../services/ports.ts';
 import { isTrouble } from './auth-rows.ts';
 import { activeRow, type Family, rowKeyOf } from './bind-family.ts';

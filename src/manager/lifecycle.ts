@@ -6,6 +6,7 @@
 import { randomInt } from 'node:crypto';
 import { jetstreamManager } from '@nats-io/jetstream';
 import type { NatsConnection } from '@nats-io/nats-core';
+import { Plane3Error } from '../domain/errors/catalogue.ts';
 import {
   type Gate,
   gateKey,
@@ -15,18 +16,17 @@ import {
   type LifecycleHead,
   ledgerKey,
   uidKey,
-} from '../domain/auth-rows.ts';
-import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { memberConsumer } from '../domain/layout.ts';
-import { readJson } from '../domain/message.ts';
+} from '../domain/manager/auth-rows.ts';
 import { type Member, memberKey, mentionName, parsePattern, parseToken } from '../domain/names.ts';
-import type { AclGrant } from '../domain/rows.ts';
-import { buckets, deliveryConsumer, readDeliveryConsumer, streams } from '../domain/subjects.ts';
+import { memberConsumer } from '../domain/wire/layout.ts';
+import { readJson } from '../domain/wire/message.ts';
+import type { AclGrant } from '../domain/wire/rows.ts';
+import { buckets, deliveryConsumer, readDeliveryConsumer, streams } from '../domain/wire/subjects.ts';
 import { type Credential, newPair } from '../services/credential.ts';
 import type { MeshKeys } from '../services/local/auth-store.ts';
 import { mint } from '../services/local/mint.ts';
-import { CONSUMER_NOT_FOUND, parseDriverError, wordsOfFailure } from '../services/nats/driver-errors.ts';
-import { listKeys, type RowWrite, readGuardedRow, writeRow } from '../services/nats/rows.ts';
+import { CONSUMER_NOT_FOUND, parseDriverError, wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
+import { listKeys, type RowWrite, readGuardedRow, writeRow } from '../services/nats/rows/rows.ts';
 
 export interface AgentRequest {
   /** A connection with the permissions of a manager. */

@@ -4,10 +4,10 @@
  */
 import type { Msg, NatsConnection } from '@nats-io/nats-core';
 import { describeError, Plane3Error } from '../domain/errors/catalogue.ts';
-import { type ManagerArgs, type ManagerOp, readManagerRequest } from '../domain/manager-rail.ts';
-import { readJson } from '../domain/message.ts';
-import { encodeReply, type RailReply } from '../domain/rail.ts';
-import { isReplyOf, managerSubject, readRequester } from '../domain/subjects.ts';
+import { type ManagerArgs, type ManagerOp, readManagerRequest } from '../domain/manager/manager-rail.ts';
+import { readJson } from '../domain/wire/message.ts';
+import { encodeReply, type RailReply } from '../domain/wire/rail.ts';
+import { isReplyOf, managerSubject, readRequester } from '../domain/wire/subjects.ts';
 import type { Journal, Stoppable } from '../services/ports.ts';
 import type { Losses } from './losses.ts';
 

@@ -1,14 +1,14 @@
 /** The members of a channel: durable members from their rows, and current subscribers from the broker. */
 import type { NatsConnection } from '@nats-io/nats-core';
-import { ledgerKey, ledgerSchema } from '../domain/auth-rows.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { readJson, shaped } from '../domain/message.ts';
+import { ledgerKey, ledgerSchema } from '../domain/manager/auth-rows.ts';
 import { covers, principalOf } from '../domain/names.ts';
-import { memberRowSchema } from '../domain/rows.ts';
-import { buckets, chatOfChannel, readMemberRowKey } from '../domain/subjects.ts';
-import { type DriverFailure, wordsOfFailure } from '../services/nats/driver-errors.ts';
-import { listKeys, readGuardedRow, readRow } from '../services/nats/rows.ts';
-import type { Subscriber } from '../services/nats/subscribers.ts';
+import { readJson, shaped } from '../domain/wire/message.ts';
+import { memberRowSchema } from '../domain/wire/rows.ts';
+import { buckets, chatOfChannel, readMemberRowKey } from '../domain/wire/subjects.ts';
+import { type DriverFailure, wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
+import { listKeys, readGuardedRow, readRow } from '../services/nats/rows/rows.ts';
+import type { Subscriber } from '../services/nats/system/subscribers.ts';
 
 export interface DurableMember {
   readonly principal: string;

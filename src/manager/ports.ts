@@ -1,8 +1,8 @@
 /** What the manager's machines need from outside. Your own manager can bring its own implementation. */
 import type { NatsConnection } from '@nats-io/nats-core';
-import { type ManagerNumbers, managerNumbers } from '../domain/manager-numbers.ts';
+import { type ManagerNumbers, managerNumbers } from '../domain/manager/manager-numbers.ts';
 import { systemClock } from '../services/local/clock.ts';
-import type { Dial } from '../services/nats/connect.ts';
+import type { Dial } from '../services/nats/connection/connect.ts';
 import type { Clock } from '../services/ports.ts';
 import { ManagerRows, type Trouble } from './auth-rows.ts';
 import { RailLine } from './rail-line.ts';

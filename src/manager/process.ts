@@ -1,21 +1,21 @@
 /** The manager process: connects the manager machine to the workspace's keys and store, and to the broker. */
 import { randomBytes } from 'node:crypto';
 import { type Actor, createActor, type InspectionEvent } from 'xstate';
+import { inboxPrefix } from '../domain/auth/permissions.ts';
 import { readManagerNumbers } from '../domain/config.ts';
 import { messageOf } from '../domain/errors/catalogue.ts';
 import { parseSpace } from '../domain/names.ts';
-import { inboxPrefix } from '../domain/permissions.ts';
-import { type ManagerEnd, managerMachine, type OpenFact, type RailHeard } from '../machines/manager.machine.ts';
+import { type ManagerEnd, managerMachine } from '../machines/manager/manager.machine.ts';
 import { ask, listen } from '../services/bind-effects.ts';
-import { bindLease } from '../services/bind-lease.ts';
-import { onceResolved } from '../services/bind-name-wait.ts';
+import { bindLease } from '../services/daemon/bind-lease.ts';
+import { onceResolved } from '../services/daemon/bind-name-wait.ts';
 import { Fence } from '../services/fence.ts';
 import { systemClock } from '../services/local/clock.ts';
 import { managerIdentity } from '../services/local/manager-identity.ts';
 import { processRecord } from '../services/local/process-record.ts';
-import { unresolvedName, whyOf } from '../services/nats/driver-errors.ts';
-import { GatedBroker } from '../services/nats/gated-broker.ts';
-import { natsLeaseRows } from '../services/nats/lease-rows.ts';
+import { unresolvedName, whyOf } from '../services/nats/connection/driver-errors.ts';
+import { GatedBroker } from '../services/nats/connection/gated-broker.ts';
+import { natsLeaseRows } from '../services/nats/rows/lease-rows.ts';
 import type { Journal, WritableStore } from '../services/ports.ts';
 import { bindGateRepair, bindRegistration } from './bind-gate.ts';
 import { bindStoreProof } from './bind-rail.ts';
@@ -152,7 +152,7 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
         journal,
         ...standing,
       }),
-      openServices: ask<OpenFact, { processEpoch: number }>(async (registered, signal) => {
+      openServices: ask(async (registered, signal) => {
         processEpoch = registered.processEpoch;
         try {
           await kept.open();
@@ -163,7 +163,7 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
           return { type: 'services.refused', reason: messageOf(error) };
         }
       }),
-      serveRail: listen<RailHeard, undefined>((tell) => {
+      serveRail: listen((tell) => {
         const serve = kept.get('serve');
         if (serve === undefined) throw new Error('the serve identity is not connected');
         return serveManagerRail({
@@ -177,12 +177,12 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
           lost: (why) => tell({ type: 'rail.lost', why }),
         });
       }),
-      closeServices: ask<{ type: 'services.closed' }, undefined>(async () => {
+      closeServices: ask(async () => {
         record.leave();
         await kept.close();
         return { type: 'services.closed' };
       }),
-      leaveBroker: ask<{ type: 'broker.left' }, undefined>(async () => {
+      leaveBroker: ask(async () => {
         await station.close();
         return { type: 'broker.left' };
       }),

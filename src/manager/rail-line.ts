@@ -2,16 +2,17 @@
  * The manager's connection to the delivery daemon's rail. It is opened when needed and then kept. Once the signal of a
  * request is aborted, nothing more is sent for it, not even the credential of a connection that is being opened.
  */
+
+import { createConnection } from 'node:net';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { connect } from '@nats-io/transport-node';
-import { readJson, shaped } from '../domain/message.ts';
-import { adminOps, replySchema } from '../domain/rail.ts';
-import { railSubject } from '../domain/subjects.ts';
-import type { Attempt, RailFact } from '../machines/rail-wait.machine.ts';
-import { authenticatorOf, connectOptions, type Dial } from '../services/nats/connect.ts';
-import { parseDriverError } from '../services/nats/driver-errors.ts';
-import { requestOnRail } from '../services/nats/rail-client.ts';
-import { speaks } from '../services/nats/speaks.ts';
+import { readJson, shaped } from '../domain/wire/message.ts';
+import { adminOps, replySchema } from '../domain/wire/rail.ts';
+import { railSubject } from '../domain/wire/subjects.ts';
+import type { Attempt, RailFact } from '../machines/manager/rail-wait.machine.ts';
+import { authenticatorOf, connectOptions, type Dial } from '../services/nats/connection/connect.ts';
+import { parseDriverError } from '../services/nats/connection/driver-errors.ts';
+import { requestOnRail } from '../services/nats/rails/rail-client.ts';
 import type { Clock } from '../services/ports.ts';
 
 /** The name of the rail, for messages. */
@@ -48,7 +49,7 @@ export class RailLine {
     if (ends <= now()) return silent('');
     try {
       if (!(await this.#isOpen())) {
-        const spoken = await speaks(this.#options.dial().url, ends - now(), signal);
+        const spoken = await brokerAnswers(this.#options.dial().url, ends - now(), signal);
         if ('why' in spoken) return silent(spoken.why);
       }
       const connection = await this.#connected(ends - now(), signal);
@@ -147,4 +148,37 @@ function readReply(op: string, json: unknown): RailFact {
   if (schema === undefined) return { type: 'rail.answered', data: reply.data };
   const data = shaped<unknown>(schema.data, reply.data);
   return data === undefined ? { type: 'rail.unreadable' } : { type: 'rail.answered', data };
+}
+
+/**
+ * Checks whether a broker answers at an address. It uses a plain socket, which can be closed at any time: when a broker
+ * accepts a connection and stays silent, the NATS client keeps the socket of its dial open.
+ */
+
+const DEFAULT_PORT = 4222;
+
+/** Resolves with `ok` when the first bytes arrive, or with the reason why none did. Sends nothing. */
+function brokerAnswers(url: string, timeoutMs: number, signal: AbortSignal): Promise<{ ok: true } | { why: string }> {
+  const { hostname, port } = new URL(url.includes('://') ? url : `nats://${url}`);
+  return new Promise((resolve) => {
+    const socket = createConnection({
+      host: hostname.replace(/^\[|\]$/g, ''),
+      port: port === '' ? DEFAULT_PORT : Number(port),
+    });
+    const end = (outcome: { ok: true } | { why: string }) => {
+      clearTimeout(timer);
+      signal.removeEventListener('abort', cancel);
+      socket.destroy();
+      resolve(outcome);
+    };
+    const cancel = () => end({ why: 'it was given up' });
+    const timer = setTimeout(() => end({ why: 'the broker accepts connections but does not answer' }), timeoutMs);
+    signal.addEventListener('abort', cancel, { once: true });
+    socket.once('data', () => end({ ok: true }));
+    socket.once('error', (error: NodeJS.ErrnoException) =>
+      end({ why: `the broker cannot be reached (${error.code ?? error.message})` }),
+    );
+    socket.once('close', () => end({ why: 'the broker closed the connection' }));
+    if (signal.aborted) cancel();
+  });
 }

@@ -1,10 +1,9 @@
 /** Revokes credentials with the keys of a workspace: updates the account's JWT on disk, and sends it to the broker. */
-import type { OperatorKeys } from '../services/local/auth-store.ts';
-import { revokeUsers } from '../services/local/auth-store.ts';
+import { type OperatorKeys, revokeUsers } from '../services/local/auth-store.ts';
 import { mint } from '../services/local/mint.ts';
-import { pushAccounts } from '../services/nats/claims.ts';
-import { connectOnce, type Dial } from '../services/nats/connect.ts';
-import { parseDriverError } from '../services/nats/driver-errors.ts';
+import { connectOnce, type Dial } from '../services/nats/connection/connect.ts';
+import { parseDriverError } from '../services/nats/connection/driver-errors.ts';
+import { pushAccounts } from '../services/nats/system/claims.ts';
 import { troubleOf } from './auth-rows.ts';
 import type { ManagerPorts } from './ports.ts';
 

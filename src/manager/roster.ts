@@ -1,19 +1,19 @@
 /** Lists the agents of a space, with what each may read. */
 import { jetstreamManager } from '@nats-io/jetstream';
 import type { NatsConnection } from '@nats-io/nats-core';
-import { headKey, headSchema } from '../domain/auth-rows.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { readJson } from '../domain/message.ts';
+import { headKey, headSchema } from '../domain/manager/auth-rows.ts';
 import { type Member, memberKey } from '../domain/names.ts';
-import { type AclState, readAcl } from '../domain/rows.ts';
-import { buckets, deliveryConsumer, streams } from '../domain/subjects.ts';
+import { readJson } from '../domain/wire/message.ts';
+import { type AclState, readAcl } from '../domain/wire/rows.ts';
+import { buckets, deliveryConsumer, streams } from '../domain/wire/subjects.ts';
 import {
   CONSUMER_NOT_FOUND,
   type DriverFailure,
   parseDriverError,
   wordsOfFailure,
-} from '../services/nats/driver-errors.ts';
-import { listKeys, readGuardedRow, readRow } from '../services/nats/rows.ts';
+} from '../services/nats/connection/driver-errors.ts';
+import { listKeys, readGuardedRow, readRow } from '../services/nats/rows/rows.ts';
 
 export interface ListedAgent {
   /** `owner.actor` */

@@ -1,5 +1,5 @@
 /** Reads and renews the standing credentials in a store. */
-import { standingProfiles } from '../domain/credential-plan.ts';
+import { standingProfiles } from '../domain/auth/credential-plan.ts';
 import { type Credential, credsText, fingerprintOf, readCreds } from '../services/credential.ts';
 import { accountsOf } from '../services/local/auth-store.ts';
 import { mint } from '../services/local/mint.ts';
@@ -8,7 +8,7 @@ import type { RenewalPorts } from './bind-renewal.ts';
 import type { Workstation } from './workstation.ts';
 
 const STANDING = ['delivery', 'observer', 'evictor'] as const;
-type Standing = (typeof STANDING)[number];
+type CredentialName = (typeof STANDING)[number];
 
 /**
  * Implements what `renewCredentials` needs for a store. Does not create missing credentials, because they may be
@@ -21,7 +21,7 @@ export function standingCredentials(of: {
 }): Pick<RenewalPorts, 'standing' | 'sign'> {
   const { keys, space, store } = of;
   const profiles = standingProfiles({ space, accounts: accountsOf(keys.space) });
-  const found = async (): Promise<{ name: Standing; credential: Credential }[]> => {
+  const found = async (): Promise<{ name: CredentialName; credential: Credential }[]> => {
     const texts = await Promise.all(STANDING.map(async (name) => ({ name, text: await store.read(name) })));
     return texts.flatMap(({ name, text }) =>
       text === undefined ? [] : [{ name, credential: readCreds(text, `${name}.creds`) }],

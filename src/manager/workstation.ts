@@ -4,14 +4,14 @@
 import { randomBytes } from 'node:crypto';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { type ManagerNumbers, managerNumbers } from '../domain/manager-numbers.ts';
+import { type ManagerNumbers, managerNumbers } from '../domain/manager/manager-numbers.ts';
 import type { Credential } from '../services/credential.ts';
 import { type MeshKeys, meshKeys } from '../services/local/auth-store.ts';
 import { systemClock } from '../services/local/clock.ts';
 import { fsStore } from '../services/local/fs-store.ts';
 import { mint } from '../services/local/mint.ts';
-import { authenticatorOf, connectLasting, type Dial } from '../services/nats/connect.ts';
-import { parseDriverError, whyOf } from '../services/nats/driver-errors.ts';
+import { authenticatorOf, connectLasting, type Dial } from '../services/nats/connection/connect.ts';
+import { parseDriverError, whyOf } from '../services/nats/connection/driver-errors.ts';
 import type { Clock, WritableStore } from '../services/ports.ts';
 import { type EmbeddedPorts, managerPorts } from './ports.ts';
 import { revoker } from './revoker.ts';

@@ -1,11 +1,15 @@
-/** Turns promises and listeners of the ports into effects of machines. */
+/**
+ * Turns promises and listeners of the ports into effects of machines. Inside `machine.provide`, input and facts have the
+ * types that the machine declares.
+ */
 import { type EventObject, fromCallback, fromPromise } from 'xstate';
 import { messageOf } from '../domain/errors/catalogue.ts';
 import type { Journal, Stoppable } from './ports.ts';
 
 /** An effect that answers once. `signal` is aborted when the machine leaves the state that invoked it. */
-export const ask = <Fact extends EventObject, Input>(work: (input: Input, signal: AbortSignal) => Promise<Fact>) =>
-  fromPromise<Fact, Input>(({ input, signal }) => work(input, signal));
+export const ask = <Fact extends EventObject, Input>(
+  work: (input: NoInfer<Input>, signal: AbortSignal) => Promise<NoInfer<Fact>>,
+) => fromPromise<Fact, Input>(({ input, signal }) => work(input, signal));
 
 /**
  * The same, but an unexpected failure is logged with its stack trace: the machine only decides what follows, and may try
@@ -13,7 +17,7 @@ export const ask = <Fact extends EventObject, Input>(work: (input: Input, signal
  */
 export const askLogged =
   (journal: Journal) =>
-  <Fact extends EventObject, Input>(work: (input: Input, signal: AbortSignal) => Promise<Fact>) =>
+  <Fact extends EventObject, Input>(work: (input: NoInfer<Input>, signal: AbortSignal) => Promise<NoInfer<Fact>>) =>
     fromPromise<Fact, Input>(({ input, signal, self }) => {
       const answer = work(input, signal);
       answer.catch((error: unknown) => {

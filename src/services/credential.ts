@@ -6,9 +6,9 @@
  */
 import { createHash, createPrivateKey, createPublicKey, randomBytes, sign, verify } from 'node:crypto';
 import type { KeyPair } from '@nats-io/nkeys';
-import { readUserClaims, type UserClaims } from '../domain/claims.ts';
+import { readUserClaims, type UserClaims } from '../domain/auth/claims.ts';
+import { type KeyKind, publicKeyText, readPublicKey, readSeed, seedText } from '../domain/auth/nkeys.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { type KeyKind, publicKeyText, readPublicKey, readSeed, seedText } from '../domain/nkeys.ts';
 
 /** Prefix that turns a raw Ed25519 seed into a PKCS #8 document. */
 const PKCS8 = Buffer.from('302e020100300506032b657004220420', 'hex');

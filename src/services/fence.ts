@@ -2,7 +2,7 @@
  * The last check before an effect (D5). It is made immediately before each send, which is allowed only if the gate of
  * the serving period is open, the local fence holds, and the connection is up.
  */
-import { fenceHolds, type Instant } from '../domain/lease.ts';
+import { fenceHolds, type Instant } from '../domain/daemon/lease.ts';
 import type { Clock } from './ports.ts';
 
 /**

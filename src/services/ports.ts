@@ -7,14 +7,15 @@
  *
  * Longer than 300 lines: everything that an implementation has to provide is on one page.
  */
-import type { Entry } from '../domain/entry.ts';
-import type { Instant } from '../domain/lease.ts';
+
+import type { Instant } from '../domain/daemon/lease.ts';
 import type { LogFacts, LogName } from '../domain/log-events/catalogue.ts';
+import type { StoreIdentity } from '../domain/manager/store-proof.ts';
 import type { Member } from '../domain/names.ts';
-import type { RailReply } from '../domain/rail.ts';
-import type { AclState, ChannelRow, FloorRow, Grant, LaneMark, LeaseRow, MemberRow } from '../domain/rows.ts';
-import type { StoreIdentity } from '../domain/store-proof.ts';
-import type { RailName } from '../domain/subjects.ts';
+import type { Entry } from '../domain/wire/entry.ts';
+import type { RailReply } from '../domain/wire/rail.ts';
+import type { AclState, ChannelRow, FloorRow, Grant, LaneMark, LeaseRow, MemberRow } from '../domain/wire/rows.ts';
+import type { RailName } from '../domain/wire/subjects.ts';
 
 /** The monotonic clock and the wall clock of the process. */
 export interface Clock {

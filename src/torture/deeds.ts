@@ -4,12 +4,12 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { jetstreamManager } from '@nats-io/jetstream';
+import { inboxPrefix } from '../domain/auth/permissions.ts';
 import { memberKey } from '../domain/names.ts';
-import { inboxPrefix } from '../domain/permissions.ts';
-import { buckets, deliveryConsumer, streams } from '../domain/subjects.ts';
-import { GatedBroker } from '../services/nats/gated-broker.ts';
-import { askRail } from '../services/nats/rail-client.ts';
-import { writeRow } from '../services/nats/rows.ts';
+import { buckets, deliveryConsumer, streams } from '../domain/wire/subjects.ts';
+import { GatedBroker } from '../services/nats/connection/gated-broker.ts';
+import { askRail } from '../services/nats/rails/rail-client.ts';
+import { writeRow } from '../services/nats/rows/rows.ts';
 import type { TortureAgent } from './agents.ts';
 import { type Ground, MANAGER, SPACE } from './ground.ts';
 import type { HistoryFile } from './history-file.ts';

@@ -6,13 +6,13 @@ import { jetstreamManager } from '@nats-io/jetstream';
 import { encodeUser } from '@nats-io/jwt';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { connect } from '@nats-io/transport-node';
-import { headKey, headSchema } from '../domain/auth-rows.ts';
-import { memberConsumer } from '../domain/layout.ts';
-import { readJson } from '../domain/message.ts';
+import { permissionsOf } from '../domain/auth/permissions.ts';
+import type { Profile } from '../domain/auth/profiles.ts';
+import { headKey, headSchema } from '../domain/manager/auth-rows.ts';
 import { memberKey } from '../domain/names.ts';
-import { permissionsOf } from '../domain/permissions.ts';
-import type { Profile } from '../domain/profiles.ts';
-import { bucketStream, buckets, streams } from '../domain/subjects.ts';
+import { memberConsumer } from '../domain/wire/layout.ts';
+import { readJson } from '../domain/wire/message.ts';
+import { bucketStream, buckets, streams } from '../domain/wire/subjects.ts';
 import { type AddedAgent, addAgent } from '../manager/lifecycle.ts';
 import { type Credential, credsText, newPair, readCreds } from '../services/credential.ts';
 import {
@@ -26,9 +26,9 @@ import {
 import type { Durability } from '../services/local/broker-config.ts';
 import { credsPath, keepCreds, mint } from '../services/local/mint.ts';
 import { findNatsServer } from '../services/local/nats-binary.ts';
-import { connectOptions } from '../services/nats/connect.ts';
-import { provision } from '../services/nats/provision.ts';
-import { readGuardedRow, writeRow } from '../services/nats/rows.ts';
+import { connectOptions } from '../services/nats/connection/connect.ts';
+import { readGuardedRow, writeRow } from '../services/nats/rows/rows.ts';
+import { provision } from '../services/nats/streams/provision.ts';
 import { Brokers } from './brokers.ts';
 import type { StepOf } from './schedule.ts';
 

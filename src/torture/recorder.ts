@@ -4,12 +4,12 @@
  */
 
 import type { NatsConnection } from '@nats-io/nats-core';
-import { readEnvelope } from '../domain/copy.ts';
-import { type HeaderLookup, readEntry, WRITER_HEADER } from '../domain/entry.ts';
-import type { StoredMessage } from '../domain/held.ts';
-import { mentionsOf, readJson, readPost, shaped } from '../domain/message.ts';
 import { type Member, memberKey, readMember } from '../domain/names.ts';
-import { isMarker, leaseRowSchema, memberRowSchema, readAcl } from '../domain/rows.ts';
+import { readEnvelope } from '../domain/wire/copy.ts';
+import { type HeaderLookup, readEntry, WRITER_HEADER } from '../domain/wire/entry.ts';
+import { mentionsOf, readJson, readPost, shaped } from '../domain/wire/message.ts';
+import { isMarker, leaseRowSchema, memberRowSchema, readAcl } from '../domain/wire/rows.ts';
+import type { StoredMessage } from '../domain/wire/stored.ts';
 import {
   barrierSubject,
   bucketStream,
@@ -19,9 +19,9 @@ import {
   LEASE_KEY,
   readMemberRowKey,
   streams,
-} from '../domain/subjects.ts';
-import { GatedBroker } from '../services/nats/gated-broker.ts';
-import { StreamStore } from '../services/nats/stream-store.ts';
+} from '../domain/wire/subjects.ts';
+import { GatedBroker } from '../services/nats/connection/gated-broker.ts';
+import { StreamStore } from '../services/nats/streams/stream-store.ts';
 import { AUDIT, audited } from './ground.ts';
 import type { HistoryRecord } from './history.ts';
 import type { HistoryFile } from './history-file.ts';

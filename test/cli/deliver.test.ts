@@ -3,7 +3,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { encodeUser } from '@nats-io/jwt';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { permissionsOf } from '../../src/domain/permissions.ts';
+import { permissionsOf } from '../../src/domain/auth/permissions.ts';
 import { credsText, newPair } from '../../src/services/credential.ts';
 import { planeOf, spaceKeys } from '../../src/services/local/auth-store.ts';
 import { until } from '../support/until.ts';

@@ -4,7 +4,7 @@
  * time held the row. `INSTANTS_SEED` repeats a run; `npm run -s test:instants` has more instants and the default bounds.
  */
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { numbers } from '../../src/domain/numbers.ts';
+import { numbers } from '../../src/domain/daemon/numbers.ts';
 import { spaceKeys } from '../../src/services/local/auth-store.ts';
 import { portsOf } from '../../src/services/local/broker.ts';
 import { Random } from '../../src/torture/random.ts';

@@ -2,7 +2,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { accountsOf, operatorKeys, spaceKeys } from '../../src/services/local/auth-store.ts';
 import { credsPath, keepCreds, mint } from '../../src/services/local/mint.ts';
-import { connectOnce } from '../../src/services/nats/connect.ts';
+import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { until } from '../support/until.ts';
 import { type Ran, runs, Workstation } from '../support/workstation.ts';
 

@@ -1,12 +1,12 @@
 /** `cotal up` with its manager, and everything that goes through it, as a person does it. */
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { endpointGateKey, gateSchema } from '../../src/domain/auth-rows.ts';
-import { LEASE_KEY, managerSubject } from '../../src/domain/subjects.ts';
+import { endpointGateKey, gateSchema } from '../../src/domain/manager/auth-rows.ts';
+import { LEASE_KEY, managerSubject } from '../../src/domain/wire/subjects.ts';
 import { openWorkstation } from '../../src/manager/embed.ts';
 import { managerIdentity } from '../../src/services/local/manager-identity.ts';
 import { mint } from '../../src/services/local/mint.ts';
-import { connectOnce } from '../../src/services/nats/connect.ts';
+import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { until } from '../support/until.ts';
 import { runs, Workstation } from '../support/workstation.ts';
 

@@ -1,6 +1,6 @@
 import { jetstreamManager } from '@nats-io/jetstream';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { streams } from '../../src/domain/subjects.ts';
+import { streams } from '../../src/domain/wire/subjects.ts';
 import { type Cotal, cotalOf } from '../support/cli.ts';
 import { type DaemonProcess, startProcess } from '../support/delivery/daemon.ts';
 import { connectAsAnybody } from '../support/lease-history.ts';

@@ -1,7 +1,7 @@
 /** What cannot be known is said to be that, and never that there is none. */
 import { jetstreamManager } from '@nats-io/jetstream';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { bucketStream, buckets, railSubjects, streams } from '../../src/domain/subjects.ts';
+import { bucketStream, buckets, railSubjects, streams } from '../../src/domain/wire/subjects.ts';
 import { spaceKeys } from '../../src/services/local/auth-store.ts';
 import { type Cotal, cotalOf } from '../support/cli.ts';
 import { type DaemonProcess, startProcess } from '../support/delivery/daemon.ts';

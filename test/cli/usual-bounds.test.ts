@@ -1,6 +1,6 @@
 /** One life with every bound as it is by default: a lease of 30 s, a window of 15 s, a restart that waits for the row. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { numbers } from '../../src/domain/numbers.ts';
+import { numbers } from '../../src/domain/daemon/numbers.ts';
 import { spaceKeys } from '../../src/services/local/auth-store.ts';
 import { portsOf } from '../../src/services/local/broker.ts';
 import { connectAsAnybody, LeaseHistory } from '../support/lease-history.ts';

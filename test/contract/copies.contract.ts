@@ -1,8 +1,8 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import { copySchema, encodeCopy } from '../../src/domain/copy.ts';
-import { readJson } from '../../src/domain/message.ts';
 import { type Member, memberKey } from '../../src/domain/names.ts';
-import { copiesOf } from '../../src/domain/subjects.ts';
+import { copySchema, encodeCopy } from '../../src/domain/wire/copy.ts';
+import { readJson } from '../../src/domain/wire/message.ts';
+import { copiesOf } from '../../src/domain/wire/subjects.ts';
 import type { Copies, CopyToStore } from '../../src/services/ports.ts';
 import { until } from '../support/until.ts';
 import { type Ground, json, message, text } from './ground.ts';

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import { MEMBER_HEADER, WRITER_HEADER } from '../../src/domain/entry.ts';
 import { type Member, memberKey } from '../../src/domain/names.ts';
-import { entriesOf } from '../../src/domain/subjects.ts';
+import { MEMBER_HEADER, WRITER_HEADER } from '../../src/domain/wire/entry.ts';
+import { entriesOf } from '../../src/domain/wire/subjects.ts';
 import type { Entries } from '../../src/services/ports.ts';
 import { entryOf, freshChannel, type Ground, json, text } from './ground.ts';
 

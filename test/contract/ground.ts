@@ -1,14 +1,15 @@
 /**
  * What a contract stands on: ports over some broker, and the world beside the daemon. The suites of this folder run over
- * every ground there is: memory (`memory.test.ts`) and a real nats-server (`test/integration/contract.test.ts`).
+ * every ground there is: memory (`memory.test.ts`) and a real nats-server (`test/integration/nats/contract.test.ts`).
  */
-import { encodeEntry } from '../../src/domain/entry.ts';
+
 import { type Member, memberKey } from '../../src/domain/names.ts';
-import type { RailName } from '../../src/domain/subjects.ts';
+import { encodeEntry } from '../../src/domain/wire/entry.ts';
+import type { RailName } from '../../src/domain/wire/subjects.ts';
 import type { Gate } from '../../src/services/fence.ts';
-import type { MemoryJournal } from '../../src/services/memory/journal.ts';
 import type { DeliveryPorts, EntryToStore, LeaseRows } from '../../src/services/ports.ts';
 import type { Tally } from '../../src/services/tally.ts';
+import type { MemoryJournal } from '../support/memory/journal.ts';
 
 export interface Ports extends DeliveryPorts {
   readonly leaseRows: LeaseRows;

@@ -1,6 +1,6 @@
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import type { LeaseRow } from '../../src/domain/rows.ts';
-import { LEASE_KEY } from '../../src/domain/subjects.ts';
+import type { LeaseRow } from '../../src/domain/wire/rows.ts';
+import { LEASE_KEY } from '../../src/domain/wire/subjects.ts';
 import type { LeaseRows } from '../../src/services/ports.ts';
 import { until } from '../support/until.ts';
 import type { Ground } from './ground.ts';

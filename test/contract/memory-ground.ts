@@ -1,15 +1,15 @@
 /** The memory broker as a ground. */
 import { type Member, memberKey } from '../../src/domain/names.ts';
-import { buckets, chatSubject, keySubject, railSubject } from '../../src/domain/subjects.ts';
-import { MemoryBroker } from '../../src/services/memory/broker.ts';
-import { ManualClock } from '../../src/services/memory/clock.ts';
-import { memoryDeliveryPorts } from '../../src/services/memory/delivery-ports.ts';
-import { Faults } from '../../src/services/memory/faults.ts';
-import { MemoryJournal } from '../../src/services/memory/journal.ts';
-import { memoryLeaseRows } from '../../src/services/memory/lease-rows.ts';
-import { encodeRow } from '../../src/services/memory/rows.ts';
-import { Wire } from '../../src/services/memory/wire.ts';
+import { buckets, chatSubject, keySubject, railSubject } from '../../src/domain/wire/subjects.ts';
 import { Tally } from '../../src/services/tally.ts';
+import { MemoryBroker } from '../support/memory/broker.ts';
+import { ManualClock } from '../support/memory/clock.ts';
+import { memoryDeliveryPorts } from '../support/memory/delivery-ports.ts';
+import { Faults } from '../support/memory/faults.ts';
+import { MemoryJournal } from '../support/memory/journal.ts';
+import { memoryLeaseRows } from '../support/memory/lease-rows.ts';
+import { encodeRow } from '../support/memory/rows.ts';
+import { Wire } from '../support/memory/wire.ts';
 import type { Ground, Ports, Trouble } from './ground.ts';
 
 /** Where a store is not there, its API says so; everything else is simply not answered. */

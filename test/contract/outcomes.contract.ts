@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { MemberRow } from '../../src/domain/rows.ts';
+import type { MemberRow } from '../../src/domain/wire/rows.ts';
 import { until } from '../support/until.ts';
 import { entryOf, type Ground, type Ports, type Told, type Trouble } from './ground.ts';
 

@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import { chatSubject } from '../../src/domain/subjects.ts';
+import { chatSubject } from '../../src/domain/wire/subjects.ts';
 import type { DeliveredPost, Posts, StoredPost } from '../../src/services/ports.ts';
 import { until } from '../support/until.ts';
 import { freshChannel, type Ground, json, message, text } from './ground.ts';

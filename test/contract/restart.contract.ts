@@ -1,9 +1,8 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import { encodeCopy } from '../../src/domain/copy.ts';
 import { memberKey } from '../../src/domain/names.ts';
+import { encodeCopy } from '../../src/domain/wire/copy.ts';
 import { until } from '../support/until.ts';
-import type { Ports } from './ground.ts';
-import { entryOf, freshChannel, type Ground, json, message } from './ground.ts';
+import { entryOf, freshChannel, type Ground, json, message, type Ports } from './ground.ts';
 
 /** What holds when the broker was restarted, twice, under connections that come back by themselves. */
 export function restartContract(on: () => Ground): void {

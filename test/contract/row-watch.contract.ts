@@ -2,7 +2,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { type Member, memberKey, principalOf } from '../../src/domain/names.ts';
-import { memberRowKey } from '../../src/domain/subjects.ts';
+import { memberRowKey } from '../../src/domain/wire/subjects.ts';
 import type { RowNews } from '../../src/services/ports.ts';
 import { until } from '../support/until.ts';
 import { freshChannel, type Ground } from './ground.ts';

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { type Member, memberKey, principalOf } from '../../src/domain/names.ts';
-import type { MemberRow } from '../../src/domain/rows.ts';
-import { memberRowKey } from '../../src/domain/subjects.ts';
+import type { MemberRow } from '../../src/domain/wire/rows.ts';
+import { memberRowKey } from '../../src/domain/wire/subjects.ts';
 import type { Rows } from '../../src/services/ports.ts';
 import { entryOf, freshChannel, type Ground } from './ground.ts';
 

@@ -7,7 +7,7 @@ import { accountsOf, addPlaneAccount, meshKeys } from '../../src/services/local/
 import { startBroker, stopBroker } from '../../src/services/local/broker.ts';
 import { mint } from '../../src/services/local/mint.ts';
 import { findNatsServer } from '../../src/services/local/nats-binary.ts';
-import { connectOnce } from '../../src/services/nats/connect.ts';
+import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { Workstation } from '../support/workstation.ts';
 
 let ws: Workstation;

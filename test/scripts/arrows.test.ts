@@ -35,15 +35,15 @@ describe('the arrows of a tree', () => {
     const found = faultsOf({
       'src/domain/names.ts': "import { readFileSync } from 'node:fs';",
       'src/machines/lease.machine.ts': "import 'node:timers';\nimport pino from 'pino';",
-      'src/services/nats/lease.ts': "import { b } from '../memory/lease.ts';",
-      'src/services/memory/lease.ts': 'export const b = 1;',
+      'src/services/nats/lease.ts': "import { b } from '../local/lease.ts';",
+      'src/services/local/lease.ts': 'export const b = 1;',
     });
     expect(found).toEqual(
       [
         'src/domain/names.ts: must not import package node:fs',
         'src/machines/lease.machine.ts: must not import package node:timers',
         'src/machines/lease.machine.ts: must not import package pino',
-        'src/services/nats/lease.ts: must not import src/services/memory/lease.ts',
+        'src/services/nats/lease.ts: must not import src/services/local/lease.ts',
       ].sort(),
     );
   });

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { instance } from '@viz-js/viz';
@@ -9,7 +9,7 @@ import { dotOf } from '../../scripts/diagrams/dot.ts';
 import { indexOf, treeOf } from '../../scripts/diagrams/drawing.ts';
 import { bestSettings, complaintsAbout } from '../../scripts/diagrams/layout.ts';
 import { mermaidOf } from '../../scripts/diagrams/mermaid.ts';
-import { catalogue, chartFile } from '../../src/machines/catalogue.ts';
+import { catalogue, chartFile, pathOf } from '../../src/machines/catalogue.ts';
 import { switchboardMachine } from '../paths/kit/switchboard.machine.ts';
 import { samples } from '../paths/kit/switchboard.samples.ts';
 import { explore } from '../support/paths/explore.ts';
@@ -64,8 +64,8 @@ describe('what lies in diagrams/', () => {
     const machines = catalogue.map(({ name }) => name);
     expect(treeOf(await instance(), machines)).toBe(readFileSync('diagrams/system.svg', 'utf8'));
     expect(indexOf(machines)).toBe(readFileSync('diagrams/README.md', 'utf8'));
-    const files = machines.flatMap((name) => [chartFile(name), `${name}.mmd`, `${name}.md`]);
-    expect(readdirSync('diagrams').sort()).toEqual([...files, 'README.md', 'system.svg'].sort());
+    const files = machines.flatMap((name) => [chartFile(name), `${pathOf(name)}.mmd`, `${pathOf(name)}.md`]);
+    expect(globSync('**/*.*', { cwd: 'diagrams' }).sort()).toEqual([...files, 'README.md', 'system.svg'].sort());
   });
 });
 
@@ -73,7 +73,8 @@ describe('npm run diagrams -- --check', () => {
   let folder: string;
   beforeAll(() => {
     folder = mkdtempSync(join(tmpdir(), 'plane3-diagrams-'));
-    for (const kind of ['svg', 'mmd', 'md']) cpSync(`diagrams/lease.${kind}`, join(folder, `lease.${kind}`));
+    for (const kind of ['svg', 'mmd', 'md'])
+      cpSync(`diagrams/daemon/lease.${kind}`, join(folder, `daemon/lease.${kind}`));
   });
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
   const check = () => {
@@ -92,15 +93,15 @@ describe('npm run diagrams -- --check', () => {
 
   it('passes over the drawings that are there, and names each file that is out of date or forgotten', () => {
     expect(check()).toEqual({ status: 0, stdout: '' });
-    writeFileSync(join(folder, 'lease.md'), `${readFileSync(join(folder, 'lease.md'), 'utf8')} `);
+    writeFileSync(join(folder, 'daemon/lease.md'), `${readFileSync(join(folder, 'daemon/lease.md'), 'utf8')} `);
     writeFileSync(join(folder, 'ghost.svg'), '');
-    rmSync(join(folder, 'lease.mmd'));
+    rmSync(join(folder, 'daemon/lease.mmd'));
     const { status, stdout } = check();
     expect(status).toBe(1);
     expect(stdout.trimEnd().split('\n').sort()).toEqual([
+      '✗ diagrams/daemon/lease.md is out of date: npm run diagrams',
+      '✗ diagrams/daemon/lease.mmd is out of date: npm run diagrams',
       '✗ diagrams/ghost.svg belongs to no machine: npm run diagrams',
-      '✗ diagrams/lease.md is out of date: npm run diagrams',
-      '✗ diagrams/lease.mmd is out of date: npm run diagrams',
     ]);
     // It walks over every machine twice, in processes of its own.
   }, 180_000);

@@ -3,13 +3,15 @@ import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 
 interface Locked {
+  readonly link?: boolean;
   readonly integrity?: string;
   readonly hasInstallScript?: boolean;
 }
 const read = (file: string) => JSON.parse(readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8'));
 const { packages } = read('package-lock.json') as { packages: Record<string, Locked> };
 const { allowScripts } = read('package.json') as { allowScripts: Record<string, boolean> };
-const installed = Object.entries(packages).filter(([path]) => path !== '');
+/** Without the folders of this repository and the links to them. */
+const installed = Object.entries(packages).filter(([path, { link }]) => path.includes('node_modules/') && !link);
 const nameOf = (path: string) => path.slice(path.lastIndexOf('node_modules/') + 'node_modules/'.length);
 
 it('every dependency is locked by a checksum', () => {

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { madeOfMetrics } from '../../scripts/metrics.ts';
-import { type MetricEntry, metricOf, metrics } from '../../src/domain/metrics.ts';
+import { type MetricEntry, metricOf, metrics } from '../../src/domain/inspector/metrics.ts';
 
 /** What Grafana's dashboard JSON (schema version 39, timeseries panels on Prometheus) has of what we write. */
 const cell = z.number().int().min(0);

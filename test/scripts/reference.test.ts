@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { managerNumbers } from '../../src/domain/manager-numbers.ts';
-import { managerOps } from '../../src/domain/manager-rail.ts';
-import { numbers } from '../../src/domain/numbers.ts';
-import { adminOps, deliveryOps } from '../../src/domain/rail.ts';
+import { numbers } from '../../src/domain/daemon/numbers.ts';
+import { managerNumbers } from '../../src/domain/manager/manager-numbers.ts';
+import { managerOps } from '../../src/domain/manager/manager-rail.ts';
+import { adminOps, deliveryOps } from '../../src/domain/wire/rail.ts';
 
 const page = (path: string) => readFileSync(new URL(`../../docs/${path}`, import.meta.url), 'utf8');
 /** The first cells of the table rows that begin with a name in code, without their backticks. */

@@ -2,10 +2,10 @@
 import { globSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
+import { numbers } from '../../src/domain/daemon/numbers.ts';
 import { errorCatalogue } from '../../src/domain/errors/catalogue.ts';
 import { logCatalogue } from '../../src/domain/log-events/catalogue.ts';
-import { managerNumbers } from '../../src/domain/manager-numbers.ts';
-import { numbers } from '../../src/domain/numbers.ts';
+import { managerNumbers } from '../../src/domain/manager/manager-numbers.ts';
 import { parseLimits } from '../../src/domain/provider/limits.ts';
 import { readLinkNumbers } from '../../src/domain/provider/link-numbers.ts';
 

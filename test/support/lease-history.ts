@@ -6,14 +6,13 @@
 import { jetstreamManager } from '@nats-io/jetstream';
 import { encodeUser } from '@nats-io/jwt';
 import type { NatsConnection } from '@nats-io/nats-core';
-import { WRITER_HEADER } from '../../src/domain/entry.ts';
-import { readJson, shaped } from '../../src/domain/message.ts';
-import { isMarker, leaseRowSchema } from '../../src/domain/rows.ts';
-import { bucketStream, buckets, streams } from '../../src/domain/subjects.ts';
+import { WRITER_HEADER } from '../../src/domain/wire/entry.ts';
+import { readJson, shaped } from '../../src/domain/wire/message.ts';
+import { isMarker, leaseRowSchema } from '../../src/domain/wire/rows.ts';
+import { bucketStream, buckets, streams } from '../../src/domain/wire/subjects.ts';
 import { credsText, newPair, readCreds } from '../../src/services/credential.ts';
-import type { SpaceKeys } from '../../src/services/local/auth-store.ts';
-import { planeOf } from '../../src/services/local/auth-store.ts';
-import { connectOnce } from '../../src/services/nats/connect.ts';
+import { planeOf, type SpaceKeys } from '../../src/services/local/auth-store.ts';
+import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 
 const AGAIN = 'said-again';
 

@@ -1,6 +1,6 @@
 /** One space of a test's mesh: its credentials, its agents, connections to it. */
 import type { NatsConnection } from '@nats-io/nats-core';
-import type { Profile, ProfileName } from '../../src/domain/profiles.ts';
+import type { Profile, ProfileName } from '../../src/domain/auth/profiles.ts';
 import { type AddedAgent, addAgent } from '../../src/manager/lifecycle.ts';
 import type { Credential, SigningPair } from '../../src/services/credential.ts';
 import { accountsOf, type OperatorKeys, type SpaceKeys } from '../../src/services/local/auth-store.ts';

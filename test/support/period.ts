@@ -1,19 +1,19 @@
 /** A serving period over the memory broker, without machines: its work is called by the test. */
 
-import { encodeEntry } from '../../src/domain/entry.ts';
 import { type Member, memberKey } from '../../src/domain/names.ts';
-import { buckets, keySubject } from '../../src/domain/subjects.ts';
-import type { Unsettled } from '../../src/services/delivery/fanout-work.ts';
-import { type PeriodNews, ServingPeriod } from '../../src/services/delivery/period.ts';
-import { MemoryBroker } from '../../src/services/memory/broker.ts';
-import { ManualClock } from '../../src/services/memory/clock.ts';
-import { memoryDeliveryPorts } from '../../src/services/memory/delivery-ports.ts';
-import { Faults } from '../../src/services/memory/faults.ts';
-import { MemoryJournal } from '../../src/services/memory/journal.ts';
-import { encodeRow } from '../../src/services/memory/rows.ts';
-import type { Pace } from '../../src/services/memory/wire.ts';
+import { encodeEntry } from '../../src/domain/wire/entry.ts';
+import { buckets, keySubject } from '../../src/domain/wire/subjects.ts';
+import { type PeriodNews, ServingPeriod } from '../../src/services/daemon/period.ts';
 import type { EntryToStore } from '../../src/services/ports.ts';
 import { Tally } from '../../src/services/tally.ts';
+import type { Unsettled } from '../../src/services/writer/fanout-work.ts';
+import { MemoryBroker } from './memory/broker.ts';
+import { ManualClock } from './memory/clock.ts';
+import { memoryDeliveryPorts } from './memory/delivery-ports.ts';
+import { Faults } from './memory/faults.ts';
+import { MemoryJournal } from './memory/journal.ts';
+import { encodeRow } from './memory/rows.ts';
+import type { Pace } from './memory/wire.ts';
 
 export const SPACE = 'main';
 export const memberNamed = (actor: string): Member => ({

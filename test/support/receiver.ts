@@ -1,7 +1,7 @@
 /** Posts, copies that count what is done with them, and a receiver for both. */
 import { LiveQueue, type Uncopied } from '../../src/client/live-queue.ts';
-import { type Confirmed, type CopyInHand, Receiver, type ReceiverSetting } from '../../src/client/receiver.ts';
-import type { Message } from '../../src/domain/message.ts';
+import { type Confirmed, type PulledCopy, Receiver, type ReceiverSetting } from '../../src/client/receiver.ts';
+import type { Message } from '../../src/domain/wire/message.ts';
 
 export const post = (id: string, { from = 'local.alice', channel = 'team' } = {}): Message => ({
   id,
@@ -14,7 +14,7 @@ export const post = (id: string, { from = 'local.alice', channel = 'team' } = {}
 
 export const uncopied = (message: Message, seq: number | null = null): Uncopied => ({ message, seq, copy: 'none' });
 
-export interface TestCopy extends CopyInHand {
+export interface TestCopy extends PulledCopy {
   confirmed: number;
   givenBack: number;
 }

@@ -7,7 +7,7 @@
 import { z } from 'zod';
 import { Plane3Error } from '../errors/catalogue.ts';
 import { coveredByAny, covers, isChannel, parsePrincipal } from '../names.ts';
-import { type Grant, mayRead } from '../rows.ts';
+import { type Grant, mayRead } from '../wire/rows.ts';
 import { isName } from './names.ts';
 
 /** First segment of every channel that a bridge writes to. */

@@ -19,7 +19,7 @@ export interface ProviderBefore {
   readonly lastHeartbeatAt: number | null;
 }
 
-export interface Standing {
+export interface NodeRegistration {
   readonly node: { readonly name: string; readonly role: string } | undefined;
   readonly before: ProviderBefore | undefined;
   /** Actions that other online providers of the node serve. */
@@ -31,7 +31,7 @@ export interface Standing {
 const here = 'workspace_id = ? AND node_id = ? AND name = ?';
 
 /** Reads everything that a registration needs, in one round trip. */
-export async function readStanding(engine: Engine, at: ProviderAt): Promise<Standing> {
+export async function readStanding(engine: Engine, at: ProviderAt): Promise<NodeRegistration> {
   const [nodes, rows, taken, agents] = await engine.storage.batch([
     sql('SELECT name, role FROM nodes WHERE workspace_id = ? AND id = ?', at.workspace, at.node),
     sql(`SELECT * FROM node_providers WHERE ${here}`, at.workspace, at.node, at.provider),

@@ -2,15 +2,7 @@
 
 import { retryWait } from '../../domain/provider/guidance.ts';
 import type { LinkNumbers } from '../../domain/provider/link-numbers.ts';
-import type {
-  Failure,
-  HeartbeatFact,
-  InventoryFact,
-  RegisterFact,
-  RetryFact,
-  SocketFact,
-} from '../../machines/provider-link.facts.ts';
-import { providerLinkMachine } from '../../machines/provider-link.machine.ts';
+import { type Failure, providerLinkMachine, type SocketFact } from '../../machines/provider/provider-link.machine.ts';
 import { ask, listen } from '../../services/bind-effects.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { Tally } from '../../services/tally.ts';
@@ -45,7 +37,7 @@ export function bindLink(services: LinkServices) {
 
   return providerLinkMachine.provide({
     actors: {
-      holdSocket: listen<SocketFact, { renewToken: boolean }>((tell, { renewToken }) => {
+      holdSocket: listen((tell, { renewToken }) => {
         const ended = new AbortController();
         const mine = new Session(services, (fact) => {
           if (!ended.signal.aborted) tell(fact as SocketFact);
@@ -78,13 +70,13 @@ export function bindLink(services: LinkServices) {
           },
         };
       }),
-      writeRegister: ask<RegisterFact, undefined>(() => held().register()),
-      sendHeartbeat: ask<HeartbeatFact, undefined>(() => {
+      writeRegister: ask(() => held().register()),
+      sendHeartbeat: ask(() => {
         tally.add('heartbeats');
         return held().heartbeat(roster.members().length);
       }),
-      syncInventory: ask<InventoryFact, undefined>((_, signal) => syncInventory(services, held(), signal)),
-      planRetry: ask<RetryFact, { failures: number; guidanceMs: number | null }>(async (of) => {
+      syncInventory: ask((_, signal) => syncInventory(services, held(), signal)),
+      planRetry: ask(async (of) => {
         const waitMs = retryWait({ ...of, dice: Math.random() }, numbers);
         journal.tell('link.waiting', { ...who, ...of, waitMs });
         return { type: 'retry.planned', waitMs };

@@ -18,7 +18,7 @@
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import { type Member, memberKey, principalOf, readMember } from '../../domain/names.ts';
 import { bridgedChannel, bridgedPost, bridgeVerdict } from '../../domain/provider/bridge.ts';
-import { type Grant, mayRead } from '../../domain/rows.ts';
+import { type Grant, mayRead } from '../../domain/wire/rows.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { Tally } from '../../services/tally.ts';
 import { BridgedAgent, type MarkStore, type Waiting } from './bridged-agent.ts';

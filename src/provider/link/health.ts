@@ -1,6 +1,6 @@
 /** The health of a link, as shown to people. It is derived from snapshots of the link's machine. */
 import type { CursorOf } from '../../domain/provider/cursor-ledger.ts';
-import type { Failure } from '../../machines/provider-link.facts.ts';
+import type { Failure } from '../../machines/provider/provider-link.machine.ts';
 
 export type LinkState =
   | 'Disconnected'

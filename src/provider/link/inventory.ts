@@ -9,7 +9,7 @@
  *   Agents that the peer has refused are not ours, so nothing waits for them.
  */
 import { readAgentReply, readInventoryReply } from '../../domain/provider/link-frames.ts';
-import type { InventoryFact } from '../../machines/provider-link.facts.ts';
+import type { InventoryFact } from '../../machines/provider/provider-link.machine.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { Tally } from '../../services/tally.ts';
 import type { Directory } from './ports.ts';

@@ -5,7 +5,7 @@
  */
 import { createActor, type InspectionEvent } from 'xstate';
 import type { LinkNumbers } from '../../domain/provider/link-numbers.ts';
-import type { Failure, LinkEnd } from '../../machines/provider-link.facts.ts';
+import type { Failure, LinkEnd } from '../../machines/provider/provider-link.machine.ts';
 import type { Journal } from '../../services/ports.ts';
 import { Tally } from '../../services/tally.ts';
 import { bindLink } from './bind-link.ts';

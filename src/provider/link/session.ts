@@ -14,7 +14,7 @@ import {
   registerRequest,
 } from '../../domain/provider/link-frames.ts';
 import type { LinkNumbers } from '../../domain/provider/link-numbers.ts';
-import type { SocketFact, WriteFailed } from '../../machines/provider-link.facts.ts';
+import type { SocketFact, WriteFailed } from '../../machines/provider/provider-link.machine.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { Tally } from '../../services/tally.ts';
 import type { Deliveries, Dialer, Wire } from './ports.ts';

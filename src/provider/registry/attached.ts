@@ -13,7 +13,7 @@ import {
   type SocketContext,
   type SocketEvent,
   type SocketInput,
-} from '../../machines/provider-socket.machine.ts';
+} from '../../machines/provider/provider-socket.machine.ts';
 import type { Dialect } from '../dialect/dialect.ts';
 import type { Look, NodeSocket, SocketRecord } from './ports.ts';
 import { Window } from './window.ts';

@@ -2,7 +2,7 @@
 
 import type { AnyEventObject, AnyMachineSnapshot, StateValue } from 'xstate';
 import type { Projection } from '../../domain/provider/liveness.ts';
-import type { SocketContext } from '../../machines/provider-socket.machine.ts';
+import type { SocketContext } from '../../machines/provider/provider-socket.machine.ts';
 import type { Dialect } from '../dialect/dialect.ts';
 import type { Value } from '../storage/port.ts';
 

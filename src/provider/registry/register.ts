@@ -18,11 +18,11 @@ import { dialectOfRegister } from '../dialect/dialect.ts';
 import { seconds } from '../engine/engine.ts';
 import {
   describeNode,
+  type NodeRegistration,
   type ProviderBefore,
   type Registration,
   readStanding,
   registeredRow,
-  type Standing,
   writeRegistration,
 } from '../engine/providers.ts';
 import type { Attached } from './attached.ts';
@@ -96,7 +96,7 @@ const contest = (node: NodeState, { attached, provider }: Request): Arbitration 
 interface Stored {
   readonly outcome: 'written';
   readonly owed: Owed;
-  readonly standing: Standing;
+  readonly standing: NodeRegistration;
   readonly registration: Registration;
   readonly row: ProviderBefore;
   readonly reply: Omit<RegisterReply, 'last_heartbeat_at'>;

@@ -4,7 +4,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { FrameErrorCode } from '../../domain/provider/codes.ts';
 import type { ProviderLimits } from '../../domain/provider/limits.ts';
 import { errorFrame, replyFrame, type ServerFrame } from '../../domain/provider/server-frames.ts';
-import { type ReaperEvent, reaperMachine } from '../../machines/reaper.machine.ts';
+import { type ReaperEvent, reaperMachine } from '../../machines/provider/reaper.machine.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { Engine, ProviderAt } from '../engine/engine.ts';
 import type { Attached } from './attached.ts';

@@ -8,19 +8,11 @@ import { createActor, toPromise } from 'xstate';
 import { z } from 'zod';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import {
-  type ApplyFact,
-  type ApprovalFact,
-  type CountFact,
-  type FindFact,
   REPAIR_STEPS,
   type RepairEnd,
   type RepairStep,
-  type RollbackFact,
-  type SnapshotFact,
-  type SurveyFact,
-  type VerifyFact,
-} from '../../machines/repair-run.facts.ts';
-import { type RepairInput, repairRunMachine } from '../../machines/repair-run.machine.ts';
+  repairRunMachine,
+} from '../../machines/provider/repair-run.machine.ts';
 import { ask } from '../../services/bind-effects.ts';
 import type { Row, Statement } from '../storage/port.ts';
 import type { Approver } from './ports.ts';
@@ -118,35 +110,35 @@ export async function emitStep(of: EmitRun): Promise<Emitted> {
   const state = () => statements.state(named(), now);
   const machine = repairRunMachine.provide({
     actors: {
-      findRun: ask<FindFact, undefined>(async () => {
+      findRun: ask(async () => {
         if (step === 'snapshot') snapshot ??= `snap_${of.newId()}`;
         return { type: 'run.found', standing: isKnown ? record.standing : 'fresh' };
       }),
-      survey: ask<SurveyFact, undefined>(async () => {
+      survey: ask(async () => {
         write([statements.survey(now)]);
         return { type: 'rows.surveyed', rows: 0 };
       }),
-      takeSnapshot: ask<SnapshotFact, undefined>(async () => {
+      takeSnapshot: ask(async () => {
         write(statements.takeSnapshot(thisRun()));
         return { type: 'snapshot.taken', rows: 0 };
       }),
-      countRows: ask<CountFact, RepairInput>(async () => ({
+      countRows: ask(async () => ({
         type: 'rows.counted',
         rows: step === 'apply' ? record.rows : record.applied,
       })),
-      awaitApproval: ask<ApprovalFact, RepairInput & { rows: number }>(async ({ rows }) => {
+      awaitApproval: ask(async ({ rows }) => {
         wanted = approvalOf(step, named(), rows);
         return { type: (await approver.ask(wanted)) === wanted ? 'approval.given' : 'approval.withheld' };
       }),
-      apply: ask<ApplyFact, undefined>(async () => {
+      apply: ask(async () => {
         write([...statements.apply(thisRun()), state()]);
         return { type: 'rows.changed', rows: 0 };
       }),
-      verify: ask<VerifyFact, undefined>(async () => {
+      verify: ask(async () => {
         write([statements.poisonedStill(named(), now), state()]);
         return { type: 'rows.verified', rows: 0 };
       }),
-      rollBack: ask<RollbackFact, undefined>(async () => {
+      rollBack: ask(async () => {
         write([...statements.rollBack(thisRun(), includeUsed), state()]);
         return { type: 'rows.restored', rows: 0 };
       }),

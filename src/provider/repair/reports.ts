@@ -1,6 +1,6 @@
 /** The report of a repair step. It contains ids and numbers, never a token, a message body or a name. */
 import { z } from 'zod';
-import type { RepairStep, Standing } from '../../machines/repair-run.facts.ts';
+import type { RepairStep, RunStage } from '../../machines/provider/repair-run.machine.ts';
 
 const id = z.string();
 const count = z.int().min(0);
@@ -35,7 +35,7 @@ export type StateRow = z.infer<typeof stateSchema>;
 export const standingSchema = z.object({ taken: count, rows: count, applied: count, restored: count });
 export const namedSchema = z.object({ agent_id: id });
 
-export const standingOf = ({ taken, applied, restored }: z.infer<typeof standingSchema>): Standing =>
+export const standingOf = ({ taken, applied, restored }: z.infer<typeof standingSchema>): RunStage =>
   taken === 0 ? 'fresh' : restored > 0 ? 'undone' : applied > 0 ? 'applied' : 'taken';
 
 export interface LeftAlone {

@@ -1,19 +1,7 @@
 /** Runs one step of the repair on a database: the machine, its effects and the report. */
 import { createActor, toPromise } from 'xstate';
 import { z } from 'zod';
-import type {
-  ApplyFact,
-  ApprovalFact,
-  CountFact,
-  FindFact,
-  RepairEnd,
-  RepairStep,
-  RollbackFact,
-  SnapshotFact,
-  SurveyFact,
-  VerifyFact,
-} from '../../machines/repair-run.facts.ts';
-import { type RepairInput, repairRunMachine } from '../../machines/repair-run.machine.ts';
+import { type RepairEnd, type RepairStep, repairRunMachine } from '../../machines/provider/repair-run.machine.ts';
 import { ask } from '../../services/bind-effects.ts';
 import type { Row } from '../storage/port.ts';
 import type { Approver, RepairDatabase } from './ports.ts';
@@ -78,7 +66,7 @@ export async function runRepair(of: RepairRun): Promise<RepairOutcome> {
 
   const machine = repairRunMachine.provide({
     actors: {
-      findRun: ask<FindFact, undefined>(async () => {
+      findRun: ask(async () => {
         if (step === 'dry-run' || !(await hasTables())) {
           if (step === 'snapshot') snapshot ??= `snap_${of.newId()}`;
           return { type: 'run.found', standing: 'fresh' };
@@ -94,36 +82,36 @@ export async function runRepair(of: RepairRun): Promise<RepairOutcome> {
         if (step === 'snapshot' && standing !== 'fresh') told = { kept: true };
         return { type: 'run.found', standing };
       }),
-      survey: ask<SurveyFact, undefined>(async () => {
+      survey: ask(async () => {
         const [rows] = await database.read([statements.survey(now)]);
         const candidates = read(rowSchema, rows);
         told = { rows: candidates };
         return { type: 'rows.surveyed', rows: candidates.length };
       }),
-      takeSnapshot: ask<SnapshotFact, undefined>(async () => {
+      takeSnapshot: ask(async () => {
         const results = await database.change(statements.takeSnapshot(thisRun()));
         const taken = read(snapshotRow, results.at(-1));
         told = { changed: taken.map(({ agent_id }) => agent_id) };
         return { type: 'snapshot.taken', rows: taken.length };
       }),
-      countRows: ask<CountFact, RepairInput>(async () => {
+      countRows: ask(async () => {
         const question =
           step === 'apply' ? statements.snapshotRows(named()) : statements.restorable(named(), includeUsed);
         const [rows] = await database.read([question]);
         return { type: 'rows.counted', rows: rows?.length ?? 0 };
       }),
-      awaitApproval: ask<ApprovalFact, RepairInput & { rows: number }>(async ({ rows }) => {
+      awaitApproval: ask(async ({ rows }) => {
         wanted = approvalOf(step, named(), rows);
         const given = await approver.ask(wanted);
         return { type: given === wanted ? 'approval.given' : 'approval.withheld' };
       }),
-      apply: ask<ApplyFact, undefined>(async () => {
+      apply: ask(async () => {
         const [, changed] = await database.change(statements.apply(thisRun()));
         const rows = idsIn(changed);
         told = { changed: rows, leftAlone: leftByApply(await stateNow(), run) };
         return { type: 'rows.changed', rows: rows.length };
       }),
-      verify: ask<VerifyFact, undefined>(async () => {
+      verify: ask(async () => {
         const [poisoned] = await database.read([statements.poisonedStill(named(), now)]);
         const state = await stateNow();
         const leftAlone = changedSince(state);
@@ -135,7 +123,7 @@ export async function runRepair(of: RepairRun): Promise<RepairOutcome> {
         const bad = told.poisoned?.length ?? 0;
         return bad === 0 ? { type: 'rows.verified', rows: rows.length } : { type: 'rows.unverified', rows: bad };
       }),
-      rollBack: ask<RollbackFact, undefined>(async () => {
+      rollBack: ask(async () => {
         const [, changed] = await database.change(statements.rollBack(thisRun(), includeUsed));
         const rows = idsIn(changed);
         told = { changed: rows, leftAlone: leftByRollback(await stateNow(), run) };

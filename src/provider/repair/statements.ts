@@ -3,8 +3,7 @@
  * file or, with their values written into them, on D1. They read no token, message body or name, and the only column of
  * the plane that they change is `agents.provider_name`.
  */
-import type { Statement, Value } from '../storage/port.ts';
-import { sql } from '../storage/port.ts';
+import { type Statement, sql, type Value } from '../storage/port.ts';
 
 /** A heartbeat up to this many seconds old is fresh (docs/provider-plane.md, rule 8). */
 const FRESH_S = 45;

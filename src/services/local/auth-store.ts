@@ -6,10 +6,10 @@
 import { join } from 'node:path';
 import { type Account, encodeAccount, encodeOperator } from '@nats-io/jwt';
 import { z } from 'zod';
-import { type Accounts, servicesOf } from '../../domain/accounts.ts';
+import { type Accounts, servicesOf } from '../../domain/auth/accounts.ts';
+import { isPublicKey, type KeyKind, readSeed } from '../../domain/auth/nkeys.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { spaceKey } from '../../domain/names.ts';
-import { isPublicKey, type KeyKind, readSeed } from '../../domain/nkeys.ts';
 import { newPair, pairFromSeed, type SigningPair } from '../credential.ts';
 import { withFileLock } from './file-lock.ts';
 import { namesIn, readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';

@@ -6,7 +6,7 @@
 import { createPrivateKey, X509Certificate as NodeCertificate, randomBytes, webcrypto } from 'node:crypto';
 import { hostname, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
-import { reachableHost } from '../../domain/mesh-settings.ts';
+import { reachableHost } from '../../domain/launcher/mesh-settings.ts';
 import type { BrokerTls } from './broker-config.ts';
 import { readIfThere, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';
 import { brokerFolder } from './workspace.ts';

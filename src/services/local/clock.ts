@@ -1,5 +1,5 @@
 /** The clocks of this process, and a record of when it could not run. */
-import { unionWithin } from '../../domain/outage.ts';
+import { unionWithin } from '../../domain/daemon/outage.ts';
 import type { Clock } from '../ports.ts';
 
 export const systemClock: Clock = {

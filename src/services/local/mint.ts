@@ -4,11 +4,11 @@
  */
 import { join } from 'node:path';
 import { encodeUser } from '@nats-io/jwt';
-import { agentsTag, readUserClaims } from '../../domain/claims.ts';
+import { agentsTag, readUserClaims } from '../../domain/auth/claims.ts';
+import { permissionsOf } from '../../domain/auth/permissions.ts';
+import { accountOfProfile, LIFE_S, type Profile } from '../../domain/auth/profiles.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { spaceKey } from '../../domain/names.ts';
-import { permissionsOf } from '../../domain/permissions.ts';
-import { accountOfProfile, LIFE_S, type Profile } from '../../domain/profiles.ts';
 import { type Credential, credsText, newPair, readCreds, type SigningPair } from '../credential.ts';
 import type { OperatorKeys, SpaceKeys } from './auth-store.ts';
 import { readIfThere, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';

@@ -16,7 +16,12 @@ import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
-import { isAtLeast, NATS_SERVER_NEED, NATS_SERVER_RECOMMENDED, readServerVersion } from '../../domain/versions.ts';
+import {
+  isAtLeast,
+  NATS_SERVER_NEED,
+  NATS_SERVER_RECOMMENDED,
+  readServerVersion,
+} from '../../domain/launcher/versions.ts';
 import { fetchFromDebian } from './nats-debian.ts';
 import { fetchRelease } from './nats-release.ts';
 

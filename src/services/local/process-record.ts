@@ -10,7 +10,6 @@
  */
 import { readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { spaceKey } from '../../domain/names.ts';
 import {
   judgeRecord,
   type RecordedIdentity,
@@ -18,7 +17,8 @@ import {
   type RecordVerdict,
   readRecord,
   recordText,
-} from '../../domain/process-record.ts';
+} from '../../domain/launcher/process-record.ts';
+import { spaceKey } from '../../domain/names.ts';
 import type { ProcessRecord } from '../ports.ts';
 import { defaultSpace } from './default-space.ts';
 import { readIfThere, writeAtomic } from './files.ts';

@@ -4,7 +4,13 @@
  */
 import { statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { type Command, isRunOf, optionOf, type RecordedIdentity, readCommand } from '../../domain/process-record.ts';
+import {
+  type Command,
+  isRunOf,
+  optionOf,
+  type RecordedIdentity,
+  readCommand,
+} from '../../domain/launcher/process-record.ts';
 import { namesIn } from './files.ts';
 import { isCommandOf, lookAt, realFolder } from './processes.ts';
 import { brokerFolder, nearestRoot } from './workspace.ts';

@@ -9,7 +9,7 @@ import {
   type RecordedProcess,
   readCommand,
   type SeenProcess,
-} from '../../domain/process-record.ts';
+} from '../../domain/launcher/process-record.ts';
 import { isAlive } from './files.ts';
 import { configPath, cotalFolder, nearestRoot } from './workspace.ts';
 

@@ -6,7 +6,7 @@
  */
 import { mkdirSync, readlinkSync, symlinkSync, unlinkSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { isSame } from '../../domain/process-record.ts';
+import { isSame } from '../../domain/launcher/process-record.ts';
 import { lookAt, startOf } from './processes.ts';
 
 export type Reservation = { kind: 'taken'; release: () => void } | { kind: 'held'; pid: number };

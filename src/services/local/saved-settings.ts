@@ -1,6 +1,6 @@
 /** The settings that `cotal up` has saved for the mesh of a workspace: `<root>/.cotal/broker/mesh.json`. */
 import { join } from 'node:path';
-import { type MeshSettings, settingsSchema } from '../../domain/mesh-settings.ts';
+import { type MeshSettings, settingsSchema } from '../../domain/launcher/mesh-settings.ts';
 import { readJsonFile, writeAtomic } from './files.ts';
 import { brokerFolder } from './workspace.ts';
 

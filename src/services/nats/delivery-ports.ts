@@ -4,17 +4,17 @@
 import type { Gate } from '../fence.ts';
 import type { DeliveryPorts, Journal } from '../ports.ts';
 import type { Tally } from '../tally.ts';
-import { natsCopies } from './copies.ts';
-import { natsEntries } from './entries.ts';
-import { GatedBroker } from './gated-broker.ts';
-import { natsPosts } from './posts.ts';
-import { natsRails } from './rails.ts';
-import type { Resident } from './resident.ts';
-import { natsRowWatch } from './row-watch.ts';
-import { natsRows } from './stored-rows.ts';
+import type { DaemonConnection } from './connection/daemon-connection.ts';
+import { GatedBroker } from './connection/gated-broker.ts';
+import { natsRails } from './rails/rails.ts';
+import { natsRowWatch } from './rows/row-watch.ts';
+import { natsRows } from './rows/stored-rows.ts';
+import { natsCopies } from './streams/copies.ts';
+import { natsEntries } from './streams/entries.ts';
+import { natsPosts } from './streams/posts.ts';
 
 export function natsDeliveryPorts(of: {
-  resident: Resident;
+  resident: DaemonConnection;
   gate: Gate;
   space: string;
   /** Goes into the headers of every entry and copy, to show which daemon wrote it. */

@@ -15,7 +15,7 @@ import { TroubleTimes } from './trouble-times.ts';
 /** All clocks are the same machine's, but they are read at slightly different moments. */
 const SLACK_MS = 250;
 /** On a busy machine, a post that was pulled before a withdrawal surfaces within this long. */
-const IN_HAND_MS = 3_000;
+const IN_FLIGHT_MS = 3_000;
 
 interface Case {
   readonly history: readonly HistoryRecord[];
@@ -58,11 +58,12 @@ function surfacings({ agent, uid, principal, read }: RecordOf<'added'>, of: Case
       const posts = of.posts.like(record);
       if (record.from === principal) return fault('it is its own post');
       if (source === 'live' ? !of.wasSent(record) : posts.length === 0) return fault('nobody posted it');
-      if (retired !== undefined && at > retired + inHand(record, of)) return fault('its lifecycle was retired');
+      if (retired !== undefined && at > retired + inFlight(record, of)) return fault('its lifecycle was retired');
       if (source === 'live')
         return coveredByAny(read, channel) ? [] : fault('its credential does not cover the channel');
       const closed = of.acls.closedSince(uid, channel, at);
-      if (closed !== undefined && at > closed + inHand(record, of)) return fault('its ACL does not cover the channel');
+      if (closed !== undefined && at > closed + inFlight(record, of))
+        return fault('its ACL does not cover the channel');
       if (source === 'backfill' || channel === LIVE_CHANNEL) return [];
       return outside(record, { posts, lefts, memberships, of }).flatMap(fault);
     });
@@ -87,7 +88,7 @@ function outside(
 ): string[] {
   const seqs = record.seq === null ? posts.map(({ seq }) => seq) : [record.seq];
   const rows = memberships.filter(({ channel }) => channel === record.channel);
-  const graceMs = of.effectMs + inHand(record, of);
+  const graceMs = of.effectMs + inFlight(record, of);
   const generations = new Set(rows.map(({ generation }) => generation));
   const within = [...generations].filter((generation) =>
     seqs.some((seq) => contains(rows, { generation, seq, at: record.at, graceMs })),
@@ -95,7 +96,7 @@ function outside(
   if (within.length === 0) return of.missedRows ? [] : ['it lies in no interval of its membership'];
   const stillOpen = within.some((generation) => {
     const closed = closedAt(rows, lefts, record.channel, generation);
-    return closed === undefined || record.at <= closed + inHand(record, of);
+    return closed === undefined || record.at <= closed + inFlight(record, of);
   });
   return stillOpen ? [] : [`generation ${within.join(', ')} was left, and that was answered`];
 }
@@ -150,12 +151,12 @@ function closedAt(
 }
 
 /** How long the agent may have held a copy before it surfaced. */
-function inHand({ at, asked, agent }: RecordOf<'surfaced'>, { troubles }: Case): number {
+function inFlight({ at, asked, agent }: RecordOf<'surfaced'>, { troubles }: Case): number {
   const held = troubles
     .between(asked, at, 1_000)
     .filter(({ target }) => target === agent || target.startsWith('broker'));
   const since = Math.min(at, ...held.map(({ from }) => from));
-  return IN_HAND_MS + (at - since);
+  return IN_FLIGHT_MS + (at - since);
 }
 
 function handOffs({ agent, uid, principal }: RecordOf<'added'>, of: Case): Finding[] {

@@ -1,5 +1,5 @@
 /** Planted fault: the daemon treats a copy as confirmed once it is handed off, and removes it at once. */
-import { ServingPeriod } from '../../services/delivery/period.ts';
+import { ServingPeriod } from '../../services/daemon/period.ts';
 
 const open = ServingPeriod.prototype.open;
 ServingPeriod.prototype.open = function (this: ServingPeriod) {

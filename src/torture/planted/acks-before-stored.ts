@@ -1,6 +1,6 @@
 /** Planted fault: the writer acknowledges a post when it receives it, and stores the entries a moment later. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { ServingPeriod } from '../../services/delivery/period.ts';
+import { ServingPeriod } from '../../services/daemon/period.ts';
 
 const LATER_MS = 1_500;
 

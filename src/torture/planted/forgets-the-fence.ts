@@ -1,7 +1,7 @@
 /** Planted fault: the daemon does not check between a decision and its effect whether it still serves. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { NatsConnectionImpl } from '@nats-io/nats-core/internal';
-import { ServingPeriod } from '../../services/delivery/period.ts';
+import { ServingPeriod } from '../../services/daemon/period.ts';
 import { Fence, PeriodGate } from '../../services/fence.ts';
 
 /** The time between a decision and its effect, so that a freeze is likely to happen here … */

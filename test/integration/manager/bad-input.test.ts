@@ -3,8 +3,8 @@
  * gate is as closed as it was. The manager in this process over a real store; the daemon is the test.
  */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { endpointGateKey, endpointLedgerKey, registrationKey } from '../../../src/domain/auth-rows.ts';
-import { cursorKey } from '../../../src/domain/eviction.ts';
+import { endpointGateKey, endpointLedgerKey, registrationKey } from '../../../src/domain/manager/auth-rows.ts';
+import { cursorKey } from '../../../src/domain/manager/eviction.ts';
 import { openManager } from '../../../src/manager/process.ts';
 import { managerIdentity } from '../../../src/services/local/manager-identity.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';

@@ -1,6 +1,6 @@
 /** Liveness, revocation and eviction of holders in the agents' account and in that of the plane. */
 import { expect, it, onTestFinished } from 'vitest';
-import { deliveryConsumer } from '../../../src/domain/subjects.ts';
+import { deliveryConsumer } from '../../../src/domain/wire/subjects.ts';
 import { openWorkstation, retire } from '../../../src/manager/embed.ts';
 import { accountsOf } from '../../../src/services/local/auth-store.ts';
 import { credsPath, keepCreds } from '../../../src/services/local/mint.ts';

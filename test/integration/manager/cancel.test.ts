@@ -1,7 +1,7 @@
 /** Work of the manager that is cancelled before each of its requests to the store: nothing is sent any more. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { z } from 'zod';
-import { endpointGateKey, endpointLedgerKey } from '../../../src/domain/auth-rows.ts';
+import { endpointGateKey, endpointLedgerKey } from '../../../src/domain/manager/auth-rows.ts';
 import { ManagerRows, type ReadAs } from '../../../src/manager/auth-rows.ts';
 import { familyRows } from '../../../src/manager/bind-family.ts';
 import {

@@ -3,8 +3,8 @@
  * 300 lines: one stand serves eviction, registration and repair.
  */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { endpointGateKey, endpointLedgerKey, registrationKey } from '../../../src/domain/auth-rows.ts';
-import { cursorKey } from '../../../src/domain/eviction.ts';
+import { endpointGateKey, endpointLedgerKey, registrationKey } from '../../../src/domain/manager/auth-rows.ts';
+import { cursorKey } from '../../../src/domain/manager/eviction.ts';
 import { evictHolders, register, repairGate } from '../../../src/manager/embed.ts';
 import { startInProcess } from '../../support/delivery/daemon.ts';
 import {

@@ -2,10 +2,10 @@
 
 import { encodeUser } from '@nats-io/jwt';
 import { expect, it } from 'vitest';
-import { gateKey, headKey } from '../../../src/domain/auth-rows.ts';
+import { permissionsOf } from '../../../src/domain/auth/permissions.ts';
+import { gateKey, headKey } from '../../../src/domain/manager/auth-rows.ts';
 import { memberKey } from '../../../src/domain/names.ts';
-import { permissionsOf } from '../../../src/domain/permissions.ts';
-import { buckets, streams } from '../../../src/domain/subjects.ts';
+import { buckets, streams } from '../../../src/domain/wire/subjects.ts';
 import { ManagerRows } from '../../../src/manager/auth-rows.ts';
 import { familyRows } from '../../../src/manager/bind-family.ts';
 import { attach, proveStore, retire } from '../../../src/manager/embed.ts';
@@ -14,8 +14,8 @@ import { listAgents } from '../../../src/manager/roster.ts';
 import { credsText, newPair, readCreds } from '../../../src/services/credential.ts';
 import { planeOf } from '../../../src/services/local/auth-store.ts';
 import { fsStore } from '../../../src/services/local/fs-store.ts';
-import { connectOnce } from '../../../src/services/nats/connect.ts';
-import { readRow } from '../../../src/services/nats/rows.ts';
+import { connectOnce } from '../../../src/services/nats/connection/connect.ts';
+import { readRow } from '../../../src/services/nats/rows/rows.ts';
 import { deliverySuite } from '../../support/delivery/suite.ts';
 import { fakeDaemon, provesAll, type Stand, standOf } from '../../support/manager/stand.ts';
 import { until } from '../../support/until.ts';

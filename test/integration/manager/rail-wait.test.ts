@@ -2,7 +2,7 @@
 import { createServer, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createActor, SimulatedClock } from 'xstate';
-import { managerNumbers, railWaitBounds } from '../../../src/domain/manager-numbers.ts';
+import { managerNumbers, railWaitBounds } from '../../../src/domain/manager/manager-numbers.ts';
 import { bindRailWait } from '../../../src/manager/bind-rail.ts';
 import { waitForRail } from '../../../src/manager/embed.ts';
 import { ADMIN_RAIL, RailLine } from '../../../src/manager/rail-line.ts';

@@ -2,8 +2,8 @@
 import { existsSync } from 'node:fs';
 import { type NatsConnection, nuid } from '@nats-io/nats-core';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { endpointGateKey } from '../../../src/domain/auth-rows.ts';
-import { managerSubject, replyPrefix } from '../../../src/domain/subjects.ts';
+import { endpointGateKey } from '../../../src/domain/manager/auth-rows.ts';
+import { managerSubject, replyPrefix } from '../../../src/domain/wire/subjects.ts';
 import { familyRows } from '../../../src/manager/bind-family.ts';
 import { type ManagerProcess, openManager } from '../../../src/manager/process.ts';
 import { managerIdentity } from '../../../src/services/local/manager-identity.ts';

@@ -2,8 +2,8 @@
 import { JetStreamError, type JsMsg, jetstream } from '@nats-io/jetstream';
 import { type NatsConnection, nuid } from '@nats-io/nats-core';
 import type { Member } from '../../../src/domain/names.ts';
-import type { DataOf, DeliveryOp } from '../../../src/domain/rail.ts';
-import { chatSubject, deliveryConsumer, railSubject, replyPrefix, streams } from '../../../src/domain/subjects.ts';
+import type { DataOf, DeliveryOp } from '../../../src/domain/wire/rail.ts';
+import { chatSubject, deliveryConsumer, railSubject, replyPrefix, streams } from '../../../src/domain/wire/subjects.ts';
 import type { Credential } from '../../../src/services/credential.ts';
 import type { MeshSpace } from '../mesh-space.ts';
 

@@ -1,9 +1,9 @@
 /** Lives of a daemon that are recorded: by the tests, and by `npm run golden` for test/golden. */
 import { join } from 'node:path';
-import { buckets, LEASE_KEY } from '../../../src/domain/subjects.ts';
+import { buckets, LEASE_KEY } from '../../../src/domain/wire/subjects.ts';
 import { type Watch, watchProcess } from '../../../src/inspector/watch.ts';
 import { createDaemon, type DeliveryDaemon } from '../../../src/main.ts';
-import { writeRow } from '../../../src/services/nats/rows.ts';
+import { writeRow } from '../../../src/services/nats/rows/rows.ts';
 import type { Mesh } from '../mesh.ts';
 import { until } from '../until.ts';
 import { Agent } from './agent.ts';

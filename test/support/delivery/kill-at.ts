@@ -4,8 +4,8 @@
  * the `removal` of an entry. "after" is after the broker's answer and before anything else is done.
  */
 
-import type { Outgoing } from '../../../src/services/nats/batch.ts';
-import { GatedBroker } from '../../../src/services/nats/gated-broker.ts';
+import { GatedBroker } from '../../../src/services/nats/connection/gated-broker.ts';
+import type { Outgoing } from '../../../src/services/nats/streams/batch.ts';
 
 const [when = '', what = '', nth = '1'] = (process.env.KILL_AT ?? '').split(' ');
 let met = 0;

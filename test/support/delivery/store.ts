@@ -2,9 +2,9 @@
 import { jetstreamManager } from '@nats-io/jetstream';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { type Member, memberKey } from '../../../src/domain/names.ts';
-import { buckets, deliveryConsumer, memberRowKey, streams } from '../../../src/domain/subjects.ts';
+import { buckets, deliveryConsumer, memberRowKey, streams } from '../../../src/domain/wire/subjects.ts';
 import { newUid } from '../../../src/manager/lifecycle.ts';
-import { deleteRow, readRow, writeRow } from '../../../src/services/nats/rows.ts';
+import { deleteRow, readRow, writeRow } from '../../../src/services/nats/rows/rows.ts';
 import type { Mesh } from '../mesh.ts';
 import { until } from '../until.ts';
 

@@ -1,11 +1,11 @@
 /** A manager's questions on the admin rail, as a test puts them. */
 import type { NatsConnection } from '@nats-io/nats-core';
-import type { AdminOp, ArgsOf } from '../../../src/domain/rail.ts';
+import type { AdminOp, ArgsOf } from '../../../src/domain/wire/rail.ts';
 import type { Credential } from '../../../src/services/credential.ts';
 import { revokeUsers } from '../../../src/services/local/auth-store.ts';
-import { pushAccounts } from '../../../src/services/nats/claims.ts';
-import { GatedBroker } from '../../../src/services/nats/gated-broker.ts';
-import { askRail, type RailAnswer } from '../../../src/services/nats/rail-client.ts';
+import { GatedBroker } from '../../../src/services/nats/connection/gated-broker.ts';
+import { askRail, type RailAnswer } from '../../../src/services/nats/rails/rail-client.ts';
+import { pushAccounts } from '../../../src/services/nats/system/claims.ts';
 import type { Mesh } from '../mesh.ts';
 
 export type Ask = <O extends AdminOp>(op: O, args: ArgsOf<O>) => Promise<RailAnswer<O>>;

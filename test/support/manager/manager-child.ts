@@ -2,7 +2,7 @@
  * A manager as a process of its own: manager-child.ts <root> <space> <url>. With `KILL_AT_RECORD=n` it ends by SIGKILL when the
  * store has the n-th record of its eviction, before anything else is done.
  */
-import { cursorSchema } from '../../../src/domain/eviction.ts';
+import { cursorSchema } from '../../../src/domain/manager/eviction.ts';
 import { ManagerRows } from '../../../src/manager/auth-rows.ts';
 import { openManager } from '../../../src/manager/process.ts';
 import { openJournal } from '../../../src/services/log.ts';

@@ -1,16 +1,16 @@
 /** A manager's hands on a test mesh: its ports, and a rail whose daemon is the test itself. */
 import type { NatsConnection } from '@nats-io/nats-core';
-import { ProcessProof } from '../../../src/admin-ops.ts';
-import { endpointLedgerKey } from '../../../src/domain/auth-rows.ts';
-import { type ManagerNumbers, managerNumbers } from '../../../src/domain/manager-numbers.ts';
-import { buckets, LEASE_KEY, railSubjects } from '../../../src/domain/subjects.ts';
+import { endpointLedgerKey } from '../../../src/domain/manager/auth-rows.ts';
+import { type ManagerNumbers, managerNumbers } from '../../../src/domain/manager/manager-numbers.ts';
+import { buckets, LEASE_KEY, railSubjects } from '../../../src/domain/wire/subjects.ts';
 import { ManagerRows, type Written } from '../../../src/manager/auth-rows.ts';
 import { type EmbeddedPorts, managerPorts } from '../../../src/manager/embed.ts';
 import { revoker } from '../../../src/manager/revoker.ts';
 import type { Credential } from '../../../src/services/credential.ts';
+import { ProcessProof } from '../../../src/services/daemon/admin-ops.ts';
 import { fsStore } from '../../../src/services/local/fs-store.ts';
 import { credsPath, openCreds } from '../../../src/services/local/mint.ts';
-import { readGuardedRow, writeRow } from '../../../src/services/nats/rows.ts';
+import { readGuardedRow, writeRow } from '../../../src/services/nats/rows/rows.ts';
 import type { Mesh } from '../mesh.ts';
 
 export const FAST: Partial<ManagerNumbers> = {

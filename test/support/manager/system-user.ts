@@ -2,7 +2,7 @@
 
 import { encodeUser } from '@nats-io/jwt';
 import type { NatsConnection } from '@nats-io/nats-core';
-import { readUserClaims } from '../../../src/domain/claims.ts';
+import { readUserClaims } from '../../../src/domain/auth/claims.ts';
 import { newPair } from '../../../src/services/credential.ts';
 import { accountsOf } from '../../../src/services/local/auth-store.ts';
 import type { Mesh } from '../mesh.ts';

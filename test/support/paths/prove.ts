@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { instance } from '@viz-js/viz';
 import { afterAll, describe, expect, it } from 'vitest';
 import { drawingOf } from '../../../scripts/diagrams/drawing.ts';
-import { catalogue, chartFile } from '../../../src/machines/catalogue.ts';
+import { catalogue, chartFile, pathOf } from '../../../src/machines/catalogue.ts';
 import {
   broken,
   deadEnds,
@@ -78,17 +78,17 @@ export function provesPaths(name: string, samples: AnySamples): void {
         expect(told(unrestorable(explored()))).toBe('');
       });
     }
-    it(`is as the golden table diagrams/${name}.md says (npm run diagrams writes it anew)`, () => {
-      const golden = readFileSync(new URL(`../../../diagrams/${name}.md`, import.meta.url), 'utf8');
+    it(`is as the golden table diagrams/${pathOf(name)}.md says (npm run diagrams writes it anew)`, () => {
+      const golden = readFileSync(new URL(`../../../diagrams/${pathOf(name)}.md`, import.meta.url), 'utf8');
       expect(goldenTable(name, explored())).toBe(golden);
     });
-    it(`is as diagrams/${name}.svg and .mmd show it, and there no text lies on another (npm run diagrams)`, async () => {
+    it(`is as diagrams/${pathOf(name)}.svg and .mmd show it, and there no text lies on another (npm run diagrams)`, async () => {
       const there = (file: string) => readFileSync(new URL(`../../../diagrams/${file}`, import.meta.url), 'utf8');
       const drawn = there(chartFile(name));
       const { svg, mmd, overlaps } = drawingOf(await instance(), name, explored(), { drawn, search: false });
       expect(told(overlaps)).toBe('');
       expect(svg).toBe(drawn);
-      expect(mmd).toBe(there(`${name}.mmd`));
+      expect(mmd).toBe(there(`${pathOf(name)}.mmd`));
     });
   });
 }

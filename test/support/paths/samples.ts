@@ -3,7 +3,7 @@ import type { Step } from './seen.ts';
 
 /**
  * The samples of a machine: all that the path tests need to know about it beside the machine itself. One file a machine,
- * `test/paths/samples/<name>.ts`, which exports `samples`.
+ * `test/paths/<part>/<name>.samples.ts`, which exports `samples`.
  */
 export interface Samples<Input, Event, Context> {
   /** Where the exploration begins: one run for each, by name. */

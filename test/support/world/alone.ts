@@ -1,9 +1,9 @@
 /** A memory daemon that is alone with its broker: time goes on, and news of the confirmations arrive, when the test says so. */
 import type { LogName } from '../../../src/domain/log-events/catalogue.ts';
-import { MemoryBroker } from '../../../src/services/memory/broker.ts';
-import { Faults } from '../../../src/services/memory/faults.ts';
-import { memoryLeaseRows } from '../../../src/services/memory/lease-rows.ts';
-import { type Pace, Wire } from '../../../src/services/memory/wire.ts';
+import { MemoryBroker } from '../memory/broker.ts';
+import { Faults } from '../memory/faults.ts';
+import { memoryLeaseRows } from '../memory/lease-rows.ts';
+import { type Pace, Wire } from '../memory/wire.ts';
 import { MemoryDaemon } from './daemon.ts';
 import { WorldTime } from './time.ts';
 

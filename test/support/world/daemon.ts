@@ -1,22 +1,21 @@
 /** One delivery daemon over the memory broker: the machines and the work as they are, put together as in src/main.ts. */
 import { type Actor, createActor } from 'xstate';
-import { releaseLimit } from '../../../src/domain/lease.ts';
-import { numbers as defaults, type Numbers } from '../../../src/domain/numbers.ts';
-import type { ConnectionFact } from '../../../src/machines/broker-watch.machine.ts';
-import type { systemMachine } from '../../../src/machines/system.machine.ts';
-import type { TimerWriterFact } from '../../../src/machines/timer-writer.machine.ts';
-import { bindSystem } from '../../../src/services/bind-daemon.ts';
-import type { Unsettled } from '../../../src/services/delivery/fanout-work.ts';
-import { ServingPeriod } from '../../../src/services/delivery/period.ts';
+import { releaseLimit } from '../../../src/domain/daemon/lease.ts';
+import { numbers as defaults, type Numbers } from '../../../src/domain/daemon/numbers.ts';
+import type { ConnectionFact } from '../../../src/machines/daemon/broker-watch.machine.ts';
+import type { systemMachine } from '../../../src/machines/daemon/system.machine.ts';
+import type { TimerWriterFact } from '../../../src/machines/timers/timer-writer.machine.ts';
+import { bindSystem, systemInput } from '../../../src/services/daemon/bind-daemon.ts';
+import { ServingPeriod } from '../../../src/services/daemon/period.ts';
 import { Fence, PeriodGate } from '../../../src/services/fence.ts';
-import type { MemoryBroker } from '../../../src/services/memory/broker.ts';
-import { memoryDeliveryPorts } from '../../../src/services/memory/delivery-ports.ts';
-import type { Faults } from '../../../src/services/memory/faults.ts';
-import { MemoryJournal } from '../../../src/services/memory/journal.ts';
-import { memoryLeaseRows } from '../../../src/services/memory/lease-rows.ts';
-import { type Pace, Wire } from '../../../src/services/memory/wire.ts';
 import { Tally } from '../../../src/services/tally.ts';
-import { systemInput } from '../../../src/system-input.ts';
+import type { Unsettled } from '../../../src/services/writer/fanout-work.ts';
+import type { MemoryBroker } from '../memory/broker.ts';
+import { memoryDeliveryPorts } from '../memory/delivery-ports.ts';
+import type { Faults } from '../memory/faults.ts';
+import { MemoryJournal } from '../memory/journal.ts';
+import { memoryLeaseRows } from '../memory/lease-rows.ts';
+import { type Pace, Wire } from '../memory/wire.ts';
 import type { WorldTime } from './time.ts';
 
 export interface MemoryDaemonOptions {

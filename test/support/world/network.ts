@@ -1,6 +1,7 @@
 /** The network of a world: every leg of every call waits here until it is let through, in an order of the seed's choice. */
-import type { Leg, Pace } from '../../../src/services/memory/wire.ts';
+
 import type { Random } from '../../../src/torture/random.ts';
+import type { Leg, Pace } from '../memory/wire.ts';
 
 interface Waiting {
   readonly owner: number;

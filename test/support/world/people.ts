@@ -1,8 +1,9 @@
 /** The agents of a world: what they were told, what they saw, and what they may expect. */
-import { COPY_ENTRY_HEADER, copySchema } from '../../../src/domain/copy.ts';
-import { readJson } from '../../../src/domain/message.ts';
+
 import { covers, type Member, memberKey } from '../../../src/domain/names.ts';
-import type { Kept } from '../../../src/services/memory/stream.ts';
+import { COPY_ENTRY_HEADER, copySchema } from '../../../src/domain/wire/copy.ts';
+import { readJson } from '../../../src/domain/wire/message.ts';
+import type { Kept } from '../memory/stream.ts';
 
 /** A membership as its member knows it: what the rails answered. */
 interface Known {
@@ -37,7 +38,7 @@ export class Person {
   readonly memberships = new Map<string, Known>();
   readonly surfaced: Surfaced[] = [];
   /** Taken and not confirmed yet. */
-  readonly inHand: Kept[] = [];
+  readonly inFlight: Kept[] = [];
 
   constructor(of: { member: Member; allow: string[] }) {
     this.member = of.member;

@@ -52,7 +52,7 @@ const first: readonly (readonly [weight: number, deed: Deed])[] = [
     1,
     (world) =>
       void withLiving(world, (person) => {
-        const [kept] = person.inHand.splice(0, 1);
+        const [kept] = person.inFlight.splice(0, 1);
         if (kept !== undefined && world.broker.isUp) world.broker.deliveries.terminate(person.member, kept.seq);
       }),
   ],
@@ -60,7 +60,7 @@ const first: readonly (readonly [weight: number, deed: Deed])[] = [
     2,
     (world) =>
       void withLiving(world, (person) => {
-        for (const kept of person.inHand.splice(0)) world.broker.deliveries.release(person.member, kept.seq);
+        for (const kept of person.inFlight.splice(0)) world.broker.deliveries.release(person.member, kept.seq);
       }),
   ],
   [0.6, (world) => world.killDaemon()],
@@ -191,7 +191,7 @@ async function settle(world: World): Promise<void> {
     await network.quiesce();
     for (const person of world.people) {
       if (person.retired) continue;
-      person.inHand.splice(0).forEach((kept) => void broker.deliveries.release(person.member, kept.seq));
+      person.inFlight.splice(0).forEach((kept) => void broker.deliveries.release(person.member, kept.seq));
       world.take(person, 1_000);
       world.confirm(person, 1_000);
     }

@@ -1,5 +1,5 @@
 /** Time of a world: the clock that everybody reads and the timers of the actors, which fire only when it goes on. */
-import { ManualClock } from '../../../src/services/memory/clock.ts';
+import { ManualClock } from '../memory/clock.ts';
 
 interface Timer {
   readonly at: number;

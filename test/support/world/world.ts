@@ -5,16 +5,17 @@
  *
  * Longer than 300 lines: the model is only readable beside what it follows.
  */
-import { readCopy } from '../../../src/domain/copy.ts';
-import { readJson } from '../../../src/domain/message.ts';
+
+import type { Numbers } from '../../../src/domain/daemon/numbers.ts';
 import { covers, isChannel, type Member } from '../../../src/domain/names.ts';
-import type { Numbers } from '../../../src/domain/numbers.ts';
-import { isMarker, memberRowSchema } from '../../../src/domain/rows.ts';
-import { buckets, chatSubject, keySubject, railSubject, readMemberRowKey } from '../../../src/domain/subjects.ts';
-import { MemoryBroker } from '../../../src/services/memory/broker.ts';
-import { Faults } from '../../../src/services/memory/faults.ts';
-import type { Kept } from '../../../src/services/memory/stream.ts';
+import { readCopy } from '../../../src/domain/wire/copy.ts';
+import { readJson } from '../../../src/domain/wire/message.ts';
+import { isMarker, memberRowSchema } from '../../../src/domain/wire/rows.ts';
+import { buckets, chatSubject, keySubject, railSubject, readMemberRowKey } from '../../../src/domain/wire/subjects.ts';
 import { Random } from '../../../src/torture/random.ts';
+import { MemoryBroker } from '../memory/broker.ts';
+import { Faults } from '../memory/faults.ts';
+import type { Kept } from '../memory/stream.ts';
 import { MemoryDaemon } from './daemon.ts';
 import { Network } from './network.ts';
 import { Intervals, Person } from './people.ts';
@@ -310,7 +311,7 @@ export class World {
   retire(person: Person): void {
     person.retired = true;
     this.broker.deliveries.remove(person.member);
-    person.inHand.length = 0;
+    person.inFlight.length = 0;
     this.tombstone(person);
     this.say(`${person.name} is retired`);
   }
@@ -325,12 +326,12 @@ export class World {
       const seen = person.surfaced.at(-1);
       this.say(`${person.name} sees ${seen?.channel}#${seen?.seq}`);
       if (fault !== undefined) this.wrong.push(fault);
-      person.inHand.push(kept);
+      person.inFlight.push(kept);
     }
   }
   confirm(person: Person, count: number): void {
     if (!this.broker.isUp) return;
-    for (const kept of person.inHand.splice(0, count)) this.broker.deliveries.confirm(person.member, kept.seq);
+    for (const kept of person.inFlight.splice(0, count)) this.broker.deliveries.confirm(person.member, kept.seq);
   }
 
   /** Posts that a member may count on and has not seen. */

@@ -1,0 +1,63 @@
+import type { LeaseRow } from '../wire/rows.ts';
+
+/** Rules of the lease: only one daemon serves a space. */
+
+/** Our identity on the lease row. The row is ours only if holder and incarnation both match. */
+export interface Claimant {
+  readonly holder: string;
+  readonly incarnation: string;
+}
+
+export const isOurs = (row: Pick<LeaseRow, 'holder' | 'incarnation'>, us: Claimant): boolean =>
+  row.holder === us.holder && row.incarnation === us.incarnation;
+
+/**
+ * Both clocks are needed: the monotonic one stops while the machine is suspended, and the wall clock can be changed.
+ */
+export interface Instant {
+  readonly monotonicMs: number;
+  readonly wallMs: number;
+}
+
+/** Age of an instant: the larger value of both clocks, so that neither a suspend nor a changed clock hides time. */
+export const ageOf = (then: Instant, now: Instant): number =>
+  Math.max(now.monotonicMs - then.monotonicMs, now.wallMs - then.wallMs);
+
+/**
+ * The local fence: whether effects may still be sent. It counts from the moment when the last successful renewal was
+ * *sent*, so it always ends before the broker lets another daemon have the lease.
+ */
+export const fenceHolds = (renewalSentAt: Instant | undefined, now: Instant, fenceMs: number): boolean =>
+  renewalSentAt !== undefined && ageOf(renewalSentAt, now) < fenceMs;
+
+/**
+ * How long a stop may wait until the lease is released: the time until SIGKILL, minus twice the rest of the stop. This
+ * is shorter than the TTL for which a lease that was not released would keep out the next daemon.
+ */
+export const releaseLimit = ({
+  stopGraceMs,
+  drainMs,
+}: {
+  readonly stopGraceMs: number;
+  readonly drainMs: number;
+}): number => Math.max(drainMs, stopGraceMs - 2 * drainMs);
+
+const seconds = (ms: number): string => `${ms / 1000} s`;
+
+/**
+ * Checks the bucket's TTL against these numbers; returns the problem, or undefined if it fits. Without a TTL, a crash
+ * would lock out every later daemon. If the TTL ends before the holder's own fence, a second daemon could serve at the
+ * same time.
+ * @param maxAgeMs How long the bucket keeps a row after its last write; 0: forever.
+ */
+export function unfitForLease(
+  maxAgeMs: number,
+  { leaseTtlMs, leaseFenceMs }: { readonly leaseTtlMs: number; readonly leaseFenceMs: number },
+): string | undefined {
+  if (maxAgeMs === 0) return 'its rows never end';
+  if (maxAgeMs > leaseTtlMs) return `its rows end after ${seconds(maxAgeMs)}, and a lease lives ${seconds(leaseTtlMs)}`;
+  if (maxAgeMs <= leaseFenceMs) {
+    return `its rows end after ${seconds(maxAgeMs)}, and a holder goes by its lease for ${seconds(leaseFenceMs)}`;
+  }
+  return undefined;
+}

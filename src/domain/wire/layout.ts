@@ -1,0 +1,189 @@
+/**
+ * The store of a space: the configuration of every stream, bucket and standing consumer. It uses the broker's field
+ * names, so it can be compared with what exists. Fields that are not listed keep the broker's default and are not
+ * compared.
+ */
+
+import { numbers } from '../daemon/numbers.ts';
+import type { Member } from '../names.ts';
+import { type Difference, describeDifference } from './differences.ts';
+import {
+  bucketStream,
+  buckets,
+  copiesOf,
+  deliveryConsumer,
+  FANOUT_CONSUMER,
+  streams,
+  timerConsumer,
+} from './subjects.ts';
+
+/** What an operator may choose when creating a space. */
+export interface LayoutOptions {
+  readonly space: string;
+  /** Replicas of each message in a cluster, 1 to 5. */
+  readonly replicas?: number;
+  /** Posts kept for each subject of CHAT. A daemon that was away can still copy these. */
+  readonly history?: number;
+  /** Most pending entries of a member. The writer enforces it; the store keeps the value for later daemons. */
+  readonly quota?: number;
+  /** After this many milliseconds without a renewal the delivery lease expires. At least 1000. */
+  readonly leaseTtlMs?: number;
+}
+const DEFAULT_HISTORY = 10_000;
+/** After this many milliseconds without a renewal the manager's leases expire. */
+export const MANAGER_TTL_MS = 10_000;
+
+/** Stream and consumer configurations with the broker's field names. Durations are nanoseconds. */
+export interface StreamLayout {
+  readonly name: string;
+  readonly subjects: string[];
+  readonly retention: 'limits' | 'workqueue';
+  readonly storage: 'file' | 'memory';
+  readonly discard: 'old' | 'new';
+  readonly num_replicas: number;
+  readonly max_consumers: number;
+  readonly max_msgs_per_subject: number;
+  readonly max_age: number;
+  readonly duplicate_window: number;
+  readonly allow_direct: boolean;
+  readonly allow_atomic: boolean;
+  readonly allow_rollup_hdrs: boolean;
+  readonly deny_delete: boolean;
+  readonly allow_msg_ttl: boolean;
+  readonly allow_msg_schedules: boolean;
+  readonly subject_delete_marker_ttl: number;
+  readonly metadata: Record<string, string>;
+}
+export interface ConsumerLayout {
+  readonly durable_name: string;
+  readonly filter_subject?: string;
+  readonly ack_policy: 'explicit';
+  readonly deliver_policy: 'all';
+  readonly ack_wait: number;
+  readonly max_deliver: number;
+  readonly max_ack_pending: number;
+  readonly sample_freq?: string;
+}
+
+const MILLISECOND = 1_000_000;
+const SECOND = 1000 * MILLISECOND;
+const MINUTE = 60 * SECOND;
+const HOUR = 60 * MINUTE;
+/** Without an explicit limit, nats-server 2.15 refuses the 1001st consumer of a stream. */
+const MAX_CONSUMERS = 100_000;
+/**
+ * Requests that a killed timer writer had received are redelivered after this time. Arming a timer twice is harmless.
+ */
+const TIMER_ACK_WAIT = 10 * SECOND;
+/** Metadata field of INBOX that stores the quota. */
+const QUOTA_METADATA = 'plane3-quota';
+
+const plain = {
+  retention: 'limits',
+  storage: 'file',
+  discard: 'old',
+  max_consumers: MAX_CONSUMERS,
+  max_msgs_per_subject: -1,
+  max_age: 0,
+  duplicate_window: 2 * MINUTE,
+  allow_direct: true,
+  allow_atomic: true,
+  allow_rollup_hdrs: false,
+  deny_delete: false,
+  allow_msg_ttl: false,
+  allow_msg_schedules: false,
+  subject_delete_marker_ttl: 0,
+  metadata: {},
+} as const;
+
+/** Every stream of the space. Includes the buckets, because the bucket client cannot set all of their configuration. */
+export function streamLayouts(options: LayoutOptions): StreamLayout[] {
+  const { space, replicas = 1, history = DEFAULT_HISTORY, quota = numbers.quota } = options;
+  const { leaseTtlMs = numbers.leaseTtlMs } = options;
+  const name = streams(space);
+  const bucket = buckets(space);
+  const common = { ...plain, num_replicas: replicas };
+  const timers = `cotal.${space}.ept.*.*.*.*`;
+  const kept = (of: string, more: Partial<StreamLayout> = {}): StreamLayout => ({
+    ...common,
+    name: bucketStream(of),
+    subjects: [`$KV.${of}.>`],
+    discard: 'new',
+    max_msgs_per_subject: 1,
+    allow_rollup_hdrs: true,
+    deny_delete: true,
+    ...more,
+  });
+  /** A bucket whose keys expire. If `marked`, the broker stores a marker for an expired key, so watches notice it. */
+  const ageing = (of: string, ttl: number, marked: boolean, more: Partial<StreamLayout> = {}) =>
+    kept(of, {
+      max_age: ttl,
+      duplicate_window: Math.min(ttl, plain.duplicate_window),
+      ...(marked ? { allow_msg_ttl: true, subject_delete_marker_ttl: ttl } : {}),
+      ...more,
+    });
+  return [
+    { ...common, name: name.chat, subjects: [`cotal.${space}.chat.>`], max_msgs_per_subject: history },
+    {
+      ...common,
+      name: name.inbox,
+      subjects: [`cotal.${space}.dinbox.>`],
+      duplicate_window: 2 * HOUR,
+      metadata: { [QUOTA_METADATA]: String(quota) },
+    },
+    { ...common, name: name.dlv, subjects: [`cotal.${space}.dlv.>`], retention: 'workqueue' },
+    { ...common, name: name.timerRequests, subjects: [`${timers}.schedule`], retention: 'workqueue' },
+    {
+      ...common,
+      name: name.timers,
+      subjects: [`${timers}.armed`, `${timers}.fire`],
+      max_msgs_per_subject: 1,
+      allow_rollup_hdrs: true,
+      allow_msg_ttl: true,
+      allow_msg_schedules: true,
+    },
+    ageing(bucket.presence, 6 * SECOND, false, { storage: 'memory' }),
+    kept(bucket.channels),
+    kept(bucket.members),
+    kept(bucket.acl),
+    kept(bucket.lanes),
+    ageing(bucket.delivery, leaseTtlMs * MILLISECOND, true),
+    ageing(bucket.manager, MANAGER_TTL_MS * MILLISECOND, true),
+    kept(bucket.auth, { allow_direct: false }),
+  ];
+}
+
+/**
+ * A difference between an existing space and the wanted layout, for the operator: an option of `cotal up` by its name,
+ * anything else as the broker calls it.
+ */
+export function wordsOfDifference(difference: Difference): string {
+  const { of, field, have, wanted } = difference;
+  const is = (option: string) => `${option} is ${have}, not ${wanted}`;
+  if (field === 'num_replicas') return is('--replicas');
+  if (field === `metadata ${QUOTA_METADATA}`) return is('--quota');
+  if (field === 'max_msgs_per_subject' && of.startsWith('stream CHAT_')) return is('--history');
+  return describeDifference(difference);
+}
+
+const durable = (name: string, more: Partial<ConsumerLayout> = {}): ConsumerLayout => ({
+  durable_name: name,
+  ack_policy: 'explicit',
+  deliver_policy: 'all',
+  ack_wait: MINUTE,
+  max_deliver: -1,
+  max_ack_pending: 1000,
+  ...more,
+});
+
+/** Consumers that are created together with the streams. */
+export const standingConsumers = (space: string): { stream: string; config: ConsumerLayout }[] => [
+  { stream: streams(space).chat, config: durable(FANOUT_CONSUMER) },
+  { stream: streams(space).timerRequests, config: durable(timerConsumer(space), { ack_wait: TIMER_ACK_WAIT }) },
+];
+
+/** A member's own consumer on DLV. All acknowledgements are sampled: this is how the daemon learns of confirmations. */
+export const memberConsumer = (space: string, member: Member): { stream: string; config: ConsumerLayout } => ({
+  stream: streams(space).dlv,
+  config: durable(deliveryConsumer(member), { filter_subject: copiesOf(space, member), sample_freq: '100' }),
+});

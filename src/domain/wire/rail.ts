@@ -1,0 +1,205 @@
+/**
+ * The control rails of the daemon. A request is `{op, args, from}`, a reply `{ok, data?, error?}`. Unknown operations
+ * and arguments are refused by name. A reply above the connection's `max_payload` is replaced by a refusal with its
+ * size.
+ */
+import { z } from 'zod';
+import { describeError, Plane3Error } from '../errors/catalogue.ts';
+import { storeIdentitySchema } from '../manager/store-proof.ts';
+import { channelSchema, principalSchema, sequenceSchema, uidSchema } from '../names.ts';
+import { messageSchema } from './message.ts';
+import { floorRowSchema, memberRowSchema, shortfallSchema } from './rows.ts';
+import type { RailName } from './subjects.ts';
+
+export const requestSchema = z.looseObject({
+  op: z.string(),
+  args: z.unknown().optional(),
+  from: z.looseObject({ id: z.string(), name: z.string() }).optional(),
+});
+
+export const replySchema = z.looseObject({
+  ok: z.boolean(),
+  data: z.unknown().optional(),
+  error: z.looseObject({ code: z.string(), message: z.string() }).optional(),
+});
+export type RailReply = { ok: true; data: unknown } | { ok: false; error: { code: string; message: string } };
+
+export const HISTORY_DEFAULT = 100;
+export const HISTORY_MAX = 200;
+const EVICTION_MAX = 256;
+export const OWED_MAX = 256;
+
+const owedSchema = z.object({
+  /** Entries that are neither confirmed nor given up, including those that were handed off. */
+  pending: z.int().min(0),
+  handedOff: z.int().min(0),
+  oldestAgeMs: z.number().min(0).nullable(),
+  givenUp: z.int().min(0),
+  /** The member has read a whole window of copies and not confirmed them, so it gets no later post. */
+  blocked: z.literal(true).optional(),
+  shortfall: shortfallSchema.optional(),
+});
+
+/** Arguments and answers of the operations that every agent may use for itself. */
+export const deliveryOps = {
+  durableJoin: {
+    args: z.strictObject({ channel: channelSchema }),
+    data: z.object({
+      durable: z.boolean(),
+      generation: z.int().min(1).optional(),
+      lifecycleUid: uidSchema.optional(),
+      joinCursor: sequenceSchema.optional(),
+      reason: z.string().optional(),
+      shortfall: shortfallSchema.optional(),
+    }),
+  },
+  durableLeave: {
+    args: z.strictObject({ channel: channelSchema, generation: z.int().min(1), lifecycleUid: uidSchema }),
+    data: z.object({ left: z.boolean(), dropped: z.int().min(0), reason: z.string().optional() }),
+  },
+  listMemberships: {
+    args: z.strictObject({ lifecycleUid: uidSchema }),
+    /** `unreadable`: channels of which it is not known whether the agent is a member. */
+    data: z.object({ memberships: z.array(memberRowSchema), unreadable: z.array(channelSchema).optional() }),
+  },
+  readHistory: {
+    args: z.strictObject({ channel: channelSchema, limit: z.int().min(1).max(HISTORY_MAX).optional() }),
+    /** `complete`: false if older posts were left out to fit the payload limit. `omitted`: posts that are too large. */
+    data: z.object({
+      items: z.array(z.object({ seq: sequenceSchema, msg: messageSchema })),
+      complete: z.boolean(),
+      omitted: z.array(z.object({ seq: sequenceSchema, bytes: z.int() })).optional(),
+    }),
+  },
+  /** How the posts of a channel reach the caller now. It grants nothing; a client decides by it what still surfaces. */
+  channelRoute: {
+    args: z.strictObject({ channel: channelSchema, lifecycleUid: uidSchema }),
+    data: z.object({ route: z.enum(['copies', 'live', 'unserved', 'denied']), leftGeneration: z.int().optional() }),
+  },
+  pendingCount: {
+    args: z.strictObject({}),
+    data: owedSchema,
+  },
+} as const;
+
+const evictionResult = z.object({
+  principal: principalSchema,
+  kicked: z.int().min(0),
+  remaining: z.int().min(0),
+  verifiedGone: z.boolean(),
+  scanComplete: z.boolean(),
+  note: z.string().optional(),
+});
+export type EvictionResult = z.infer<typeof evictionResult>;
+
+/** Arguments and answers of the operations for managers. */
+export const adminOps = {
+  reloadCreds: {
+    args: z.strictObject({ expected: z.string().regex(/^[0-9a-f]{64}$/, 'not a SHA-256 in lower-case hex') }),
+    data: z.object({ adopted: z.boolean(), fingerprint: z.string() }),
+  },
+  reloadStoreIdentity: {
+    args: z.strictObject({ challenge: z.string().min(16).max(256) }),
+    data: z.object({
+      identity: storeIdentitySchema,
+      challenge: z.string(),
+      incarnation: z.string(),
+      signature: z.string(),
+    }),
+  },
+  evictPrincipals: {
+    args: z.strictObject({ principals: z.array(principalSchema).min(1).max(EVICTION_MAX) }),
+    data: z.object({ results: z.array(evictionResult) }),
+  },
+  principalLiveness: {
+    args: z.strictObject({ principal: principalSchema }),
+    data: z.object({ liveness: z.enum(['live', 'gone', 'unknown']), note: z.string().optional() }),
+  },
+  reauthorize: {
+    args: z.strictObject({ principal: principalSchema, lifecycleUid: uidSchema }),
+    data: z.object({ withdrawn: z.int().min(0), removed: z.int().min(0) }),
+  },
+  /** Answers once the writer uses this revision of the channel row (M8). Added by plane3. */
+  channelSeen: {
+    args: z.strictObject({ channel: z.string(), revision: sequenceSchema }),
+    data: z.object({ seen: z.literal(true), class: z.enum(['durable', 'live']) }),
+  },
+  /** Has the daemon look for entries of this principal that another process stored. Added by plane3. */
+  handOff: {
+    args: z.strictObject({ principal: principalSchema }),
+    data: z.object({ asked: z.literal(true) }),
+  },
+  /** Pending entries of one principal, or of up to `limit` members whose key is above `after`. Added by plane3. */
+  owed: {
+    args: z.strictObject({
+      principal: principalSchema.optional(),
+      after: z.string().optional(),
+      limit: z.int().min(1).max(OWED_MAX).optional(),
+    }),
+    data: z.object({
+      members: z.array(owedSchema.extend({ member: z.string() })),
+      more: z.boolean(),
+      /** Posts of the whole space that retention removed before they were copied. */
+      discarded: floorRowSchema.shape.discarded,
+    }),
+  },
+} as const;
+
+export type DeliveryOp = keyof typeof deliveryOps;
+export type AdminOp = keyof typeof adminOps;
+export type ArgsOf<O extends DeliveryOp | AdminOp> = O extends DeliveryOp
+  ? z.infer<(typeof deliveryOps)[O]['args']>
+  : O extends AdminOp
+    ? z.infer<(typeof adminOps)[O]['args']>
+    : never;
+export type DataOf<O extends DeliveryOp | AdminOp> = O extends DeliveryOp
+  ? z.infer<(typeof deliveryOps)[O]['data']>
+  : O extends AdminOp
+    ? z.infer<(typeof adminOps)[O]['data']>
+    : never;
+
+export type ParsedRequest =
+  | { kind: 'request'; op: DeliveryOp | AdminOp; args: never }
+  | { kind: 'refused'; error: Plane3Error };
+
+/** Reads a request of a rail. `body` is the parsed JSON; undefined if it was not valid. */
+export function readRequest(rail: RailName, principal: string, body: unknown): ParsedRequest {
+  const request = requestSchema.safeParse(body);
+  if (!request.success)
+    return refused('rail.bad-args', { op: 'request', reason: 'not a JSON object with op and args' });
+  const { op, args, from } = request.data;
+  if (from !== undefined && from.id !== principal) {
+    return refused('rail.bad-args', { op, reason: `from.id is "${from.id}", but the subject says ${principal}` });
+  }
+  const ops: Record<string, { args: z.ZodType }> = rail === 'delivery' ? deliveryOps : adminOps;
+  const known = Object.hasOwn(ops, op) ? ops[op] : undefined;
+  if (known === undefined) return refused('rail.unknown-op', { op, rail: `ctl.${rail}` });
+  const parsed = known.args.safeParse(args ?? {});
+  if (!parsed.success) return refused('rail.bad-args', { op, reason: firstIssue(parsed.error) });
+  return { kind: 'request', op: op as DeliveryOp | AdminOp, args: parsed.data as never };
+}
+
+const refused = <C extends 'rail.bad-args' | 'rail.unknown-op'>(
+  code: C,
+  facts: ConstructorParameters<typeof Plane3Error<C>>[1],
+): ParsedRequest => ({ kind: 'refused', error: new Plane3Error(code, facts) as unknown as Plane3Error });
+
+/** The first problem that zod found, and where. */
+export function firstIssue(error: z.ZodError): string {
+  const issue = error.issues[0];
+  if (issue === undefined) return 'not valid';
+  const place = issue.path.join('.');
+  return place === '' ? issue.message : `${place}: ${issue.message}`;
+}
+
+const encoder = new TextEncoder();
+
+/** Encodes a reply. If it is too large for the broker, a refusal with its size in bytes is returned instead. */
+export function encodeReply(op: string, reply: RailReply, maxPayload: number): Uint8Array {
+  const bytes = encoder.encode(JSON.stringify(reply));
+  if (bytes.length <= maxPayload) return bytes;
+  const error = new Plane3Error('rail.too-large', { op, bytes: bytes.length, limit: maxPayload });
+  return encoder.encode(
+    JSON.stringify({ ok: false, error: { ...describeError(error), bytes: bytes.length, limit: maxPayload } }),
+  );
+}

@@ -1,0 +1,120 @@
+import { isChannel, type Member, memberKey, readMember } from '../names.ts';
+
+/**
+ * Subjects, streams, buckets and consumers of one space (`cotal.<space>.…`). Functions that build a name expect valid
+ * input. Functions that read one return undefined if it has another form: a JetStream reply can be steered onto any
+ * subject that a stream listens to.
+ */
+
+export const chatSubject = (space: string, principal: string, channel: string): string =>
+  `cotal.${space}.chat.${principal}.${channel}`;
+export const chatOfChannel = (space: string, pattern: string): string => `cotal.${space}.chat.*.*.${pattern}`;
+export const entrySubject = (space: string, member: Member, channel: string): string =>
+  `cotal.${space}.dinbox.${memberKey(member)}.${channel}`;
+export const entriesOf = (space: string, member: Member): string => `cotal.${space}.dinbox.${memberKey(member)}.>`;
+/** The subjects of all members. */
+export const everybodys = (space: string, family: 'dinbox' | 'dlv'): string => `cotal.${space}.${family}.>`;
+export const copySubject = (space: string, member: Member, channel: string): string =>
+  `cotal.${space}.dlv.${memberKey(member)}.${channel}`;
+export const copiesOf = (space: string, member: Member): string => `cotal.${space}.dlv.${memberKey(member)}.>`;
+
+/** Subject of messages that only take up a sequence of DLV and are removed again (`services/nats/streams/write-fence.ts`). */
+export const barrierSubject = (space: string): string => `cotal.${space}.dlv.=barrier`;
+
+export const RAILS = ['delivery', 'delivery-admin'] as const;
+export type RailName = (typeof RAILS)[number];
+export const railSubject = (space: string, rail: RailName, principal: string): string =>
+  `cotal.${space}.ctl.${rail}.${principal}`;
+/** The daemon subscribes to these subjects in a queue group with the rail's name. */
+export const railSubjects = (space: string, rail: RailName): string => `cotal.${space}.ctl.${rail}.*.*`;
+/** The manager's rail; `*.*` stands for every requester. Added by plane3. */
+export const managerSubject = (space: string, principal: string): string => `cotal.${space}.ctl.manager.${principal}`;
+/** Replies are only sent to subjects below the request's own. */
+export const replyPrefix = (requestSubject: string): string => `${requestSubject}.reply.`;
+/** The broker puts such a subject in place of the reply subject of another account. No client can name one. */
+export const IMPORTED_REPLY = '_R_.';
+export const isReplyOf = (requestSubject: string, reply: string | undefined): reply is string =>
+  [replyPrefix(requestSubject), IMPORTED_REPLY].some((prefix) => reply?.startsWith(prefix) && reply !== prefix);
+export const livenessSubject = (space: string, principal: string): string =>
+  `cotal.${space}.live.delivery.${principal}`;
+
+/** Asks the broker for the connections of an account. */
+export const connectionsSubject = (account: string): string => `$SYS.REQ.ACCOUNT.${account}.CONNZ`;
+
+/** Principal in the subject of a rail or liveness request. */
+export function readRequester(subject: string): string | undefined {
+  const tokens = subject.split('.');
+  return tokens.length === 6 ? `${tokens[4]}.${tokens[5]}` : undefined;
+}
+
+/** Sender and channel in the subject of a post. */
+export function readChatSubject(space: string, subject: string): { principal: string; channel: string } | undefined {
+  const rest = after(subject, `cotal.${space}.chat.`);
+  if (rest === undefined) return undefined;
+  const [owner, actor, ...segments] = rest.split('.');
+  const channel = segments.join('.');
+  if (owner === undefined || actor === undefined || !isChannel(channel)) return undefined;
+  return { principal: `${owner}.${actor}`, channel };
+}
+
+/** Member and channel in the subject of an entry or copy. */
+export function readMemberSubject(
+  space: string,
+  family: 'dinbox' | 'dlv',
+  subject: string,
+): { member: Member; channel: string } | undefined {
+  const rest = after(subject, `cotal.${space}.${family}.`);
+  if (rest === undefined) return undefined;
+  const [owner, actor, uid, ...segments] = rest.split('.');
+  const member = readMember(`${owner}.${actor}.${uid}`);
+  const channel = segments.join('.');
+  return member !== undefined && isChannel(channel) ? { member, channel } : undefined;
+}
+
+const after = (subject: string, head: string): string | undefined =>
+  subject.startsWith(head) ? subject.slice(head.length) : undefined;
+
+export const streams = (space: string) => ({
+  chat: `CHAT_${space}`,
+  inbox: `INBOX_${space}`,
+  dlv: `DLV_${space}`,
+  timerRequests: `EPT_REQ_${space}`,
+  timers: `EPT_${space}`,
+});
+
+export const buckets = (space: string) => ({
+  presence: `cotal_presence_${space}`,
+  channels: `cotal_channels_${space}`,
+  members: `cotal_members_${space}`,
+  acl: `cotal_acl_${space}`,
+  lanes: `cotal_lanes_${space}`,
+  delivery: `cotal_delivery_${space}`,
+  manager: `cotal_manager_${space}`,
+  auth: `cotal_auth_${space}`,
+});
+
+export const bucketStream = (bucket: string): string => `KV_${bucket}`;
+export const keySubject = (bucket: string, key: string): string => `$KV.${bucket}.${key}`;
+
+export const FANOUT_CONSUMER = 'fanout';
+export const timerConsumer = (space: string): string => `timerw_${space}`;
+/** Name of the member's own consumer on DLV. */
+export const deliveryConsumer = (member: Member): string => `dlv_${member.owner}-${member.actor}-${member.uid}`;
+
+/** The member that a consumer belongs to; undefined if it is another kind of consumer. */
+export function readDeliveryConsumer(name: string): Member | undefined {
+  const match = /^dlv_([A-Za-z0-9_]+)-([A-Za-z0-9_]+)-([a-z0-9]{26})$/.exec(name);
+  return match === null ? undefined : readMember(`${match[1]}.${match[2]}.${match[3]}`);
+}
+
+/** Key of a member row: `<channel>/<owner>.<actor>.<uid>`. */
+export const memberRowKey = (channel: string, member: Member): string => `${channel}/${memberKey(member)}`;
+
+export function readMemberRowKey(key: string): { channel: string; member: Member } | undefined {
+  const slash = key.indexOf('/');
+  const member = readMember(key.slice(slash + 1));
+  const channel = key.slice(0, slash);
+  return slash > 0 && member !== undefined && isChannel(channel) ? { channel, member } : undefined;
+}
+
+export const LEASE_KEY = 'lease.0';

@@ -1,0 +1,164 @@
+/**
+ * Decides who gets an entry for a post. This is routing only and grants nothing (F2): the reader authorizes every entry
+ * again.
+ */
+
+import { type Member, memberKey, mentionName, principalOf } from '../names.ts';
+import { inInterval } from '../registry/interval.ts';
+import { ANY_GENERATION, type EntryReason } from '../wire/entry.ts';
+import { type Message, mentionsOf } from '../wire/message.ts';
+import {
+  type AclState,
+  CHANNEL_DEFAULTS,
+  type ChannelRow,
+  type DeliveryClass,
+  effectiveClass,
+  type MemberRow,
+  mayRead,
+} from '../wire/rows.ts';
+
+export interface Target {
+  readonly member: Member;
+  /** `owner.actor.uid`, from `memberKey`. */
+  readonly key: string;
+  readonly generation: number;
+  readonly reason: EntryReason;
+}
+
+/** Why a mention reached nobody. */
+export type MentionMiss = 'nobody' | 'ambiguous' | 'not-covered';
+
+export interface Route {
+  readonly class: DeliveryClass;
+  /** Whether mentions decided it. Who has a name and may read depends on the ACL rows that the index has received. */
+  readonly isByName: boolean;
+  readonly targets: Target[];
+  readonly misses: { name: string; why: MentionMiss }[];
+}
+
+interface Membership {
+  readonly member: Member;
+  readonly key: string;
+  readonly principal: string;
+  /** Undefined: it cannot be read, and is not known from before. */
+  readonly row: MemberRow | undefined;
+}
+
+/**
+ * What the writer knows about members, channel classes and names; kept current by watches. A row with an older revision
+ * than the known one is ignored, so our own writes and the watch may arrive in either order.
+ */
+export class RoutingIndex {
+  readonly #channels = new Map<string, { row: ChannelRow | undefined; revision: number }>();
+  readonly #members = new Map<string, Map<string, Membership>>();
+  readonly #memberRevisions = new Map<string, number>();
+  readonly #acls = new Map<string, { member: Member; acl: AclState; revision: number }>();
+  readonly #byName = new Map<string, Set<string>>();
+
+  applyChannel(key: string, row: ChannelRow | undefined, revision: number): void {
+    if (revision >= (this.#channels.get(key)?.revision ?? 0)) this.#channels.set(key, { row, revision });
+  }
+
+  /** `row` undefined: the row was removed. */
+  applyMember(channel: string, member: Member, row: MemberRow | undefined, revision: number): void {
+    const key = memberKey(member);
+    const place = `${channel}/${key}`;
+    if (revision < (this.#memberRevisions.get(place) ?? 0)) return;
+    this.#memberRevisions.set(place, revision);
+    if (row !== undefined) return this.#keep(channel, member, row);
+    const ofChannel = this.#members.get(channel);
+    ofChannel?.delete(key);
+    if (ofChannel?.size === 0) this.#members.delete(channel);
+  }
+
+  /**
+   * The row cannot be read. Its last readable state stays in use. If there was none, the member gets an entry for every
+   * post, and the reader decides about them once the row can be read.
+   */
+  applyUnreadable(channel: string, member: Member): void {
+    if (this.#members.get(channel)?.has(memberKey(member)) !== true) this.#keep(channel, member, undefined);
+  }
+
+  #keep(channel: string, member: Member, row: MemberRow | undefined): void {
+    const ofChannel = this.#members.get(channel) ?? new Map<string, Membership>();
+    const key = memberKey(member);
+    this.#members.set(channel, ofChannel.set(key, { member, key, principal: principalOf(member), row }));
+  }
+
+  applyAcl(member: Member, acl: AclState, revision: number): void {
+    const key = memberKey(member);
+    const known = this.#acls.get(key);
+    if (known !== undefined && revision < known.revision) return;
+    if (known?.acl.kind === 'grant') this.#byName.get(mentionName(known.acl.name))?.delete(key);
+    this.#acls.set(key, { member, acl, revision });
+    if (acl.kind !== 'grant') return;
+    const name = mentionName(acl.name);
+    const holders = this.#byName.get(name) ?? new Set<string>();
+    this.#byName.set(name, holders.add(key));
+  }
+
+  classOf(channel: string): DeliveryClass {
+    return effectiveClass(this.#channels.get(channel)?.row, this.#channels.get(CHANNEL_DEFAULTS)?.row);
+  }
+
+  /** Revision of the channel row that is used for routing; 0 if there is none. */
+  classRevision(channel: string): number {
+    return this.#channels.get(channel)?.revision ?? 0;
+  }
+
+  membership(channel: string, member: Member): MemberRow | undefined {
+    return this.#members.get(channel)?.get(memberKey(member))?.row;
+  }
+
+  acl(member: Member): AclState | undefined {
+    return this.#acls.get(memberKey(member))?.acl;
+  }
+
+  *memberships(): Iterable<{ channel: string; member: Member; row: MemberRow }> {
+    for (const [channel, members] of this.#members) {
+      for (const { member, row } of members.values()) if (row !== undefined) yield { channel, member, row };
+    }
+  }
+
+  /** Channels of which nobody knows whether this lifecycle (`owner.actor.uid`) is a member. */
+  unreadableOf(key: string): string[] {
+    return [...this.#members].flatMap(([channel, members]) => {
+      const known = members.get(key);
+      return known !== undefined && known.row === undefined ? [channel] : [];
+    });
+  }
+
+  /** Finds the recipients of a post: by interval on durable channels, by unambiguous mentions on live ones. */
+  route(message: Message, sender: string, seq: number): Route {
+    const deliveryClass = this.classOf(message.channel);
+    return deliveryClass === 'durable'
+      ? { class: deliveryClass, isByName: false, targets: this.#byInterval(message.channel, sender, seq), misses: [] }
+      : { class: deliveryClass, ...this.#byMention(message, sender) };
+  }
+
+  #byInterval(channel: string, sender: string, seq: number): Target[] {
+    const targets: Target[] = [];
+    for (const { member, key, principal, row } of this.#members.get(channel)?.values() ?? []) {
+      if (principal === sender || (row !== undefined && !inInterval(row, seq))) continue;
+      targets.push({ member, key, generation: row?.generation ?? ANY_GENERATION, reason: 'durable-channel' });
+    }
+    return targets;
+  }
+
+  #byMention(message: Message, sender: string): Omit<Route, 'class'> {
+    const targets: Target[] = [];
+    const misses: { name: string; why: MentionMiss }[] = [];
+    const names = mentionsOf(message);
+    for (const name of names) {
+      const [holder, ...others] = this.#byName.get(name) ?? [];
+      const known = holder === undefined ? undefined : this.#acls.get(holder);
+      if (known === undefined) misses.push({ name, why: 'nobody' });
+      else if (others.length > 0) misses.push({ name, why: 'ambiguous' });
+      else if (!mayRead(known.acl, message.channel)) misses.push({ name, why: 'not-covered' });
+      else if (principalOf(known.member) !== sender) {
+        targets.push({ member: known.member, key: memberKey(known.member), generation: 0, reason: 'live-mention' });
+      }
+    }
+    return { isByName: names.length > 0, targets, misses };
+  }
+}

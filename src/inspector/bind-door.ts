@@ -1,0 +1,28 @@
+/** Binds the door machine to the local port that it keeps open. */
+import { type DoorFact, doorMachine } from '../machines/inspector/door.machine.ts';
+import { listen } from '../services/bind-effects.ts';
+import type { Journal, Stoppable } from '../services/ports.ts';
+
+export interface DoorServices {
+  readonly journal: Journal;
+  /** Name of the process in the log: delivery, up … */
+  readonly process: string;
+  /** What is served on the port. */
+  readonly what: string;
+  open(port: number, tell: (fact: DoorFact) => void): Stoppable;
+  /** Called with the actual port once it is open. */
+  opened(port: number): void;
+}
+
+export function bindDoor({ journal, process, what, ...door }: DoorServices) {
+  return doorMachine.provide({
+    actors: { keepDoor: listen((tell, { port }) => door.open(port, tell)) },
+    actions: {
+      tellOpened: (_, { port }) => {
+        door.opened(port);
+        journal.tell('door.opened', { process, what, url: `http://127.0.0.1:${port}` });
+      },
+      tellRefused: (_, { port, why }) => journal.tell('door.refused', { process, what, port, why }),
+    },
+  });
+}

@@ -1,0 +1,100 @@
+/** What to do about failed checks: one line for each, the first step first. */
+import { brokerLog } from '../../services/local/broker.ts';
+import { logPath } from '../../services/local/process-record.ts';
+import { lossesPath } from '../rebuild/losses.ts';
+import type { Fact, FactOptions } from './fact.ts';
+
+interface Advice {
+  readonly about: RegExp;
+  readonly say: string;
+  /** Hide this advice while one of these checks fails too, because fixing that one comes first. */
+  readonly after?: RegExp;
+}
+
+const FIX = 'issue the credentials again with "cotal doctor --fix"';
+
+const adviceAt = ({ root, space }: FactOptions): readonly Advice[] => {
+  const log = (what: 'delivery' | 'manager') => logPath({ root, what, space });
+  return [
+    { about: /^broker\.process$/, say: 'start the mesh with "cotal up"' },
+    {
+      about: /^broker\.answers$/,
+      after: /^broker\.process$/,
+      say: `restart the mesh with "cotal down" and "cotal up"; the broker's log is ${brokerLog(root, space)}`,
+    },
+    {
+      about: /^mesh\.record$/,
+      say: 'run "cotal up" to record this mesh again; if a file under meshes/ is damaged, move it away first',
+    },
+    {
+      about: /^space\.accounts$/,
+      say: 'move the space to two accounts: stop its broker, daemon and manager ("cotal down", for every space of this workspace), then "cotal up"; for a broker that "cotal up" does not start, see "Upgrading" in docs/operations.md',
+    },
+    { about: /^store\.space$/, say: 'free some space on the disk of .cotal/broker/store' },
+    {
+      about: /^store\.writes$/,
+      say: 'once there is free space on the disk, restart the mesh with "cotal down" and "cotal up --detach": a stopped stream accepts writes again only after that',
+    },
+    {
+      about: /^store\.(layout|content)$/,
+      say: 'run "cotal up" to create what is missing and rebuild its content (if one runs in the foreground, restart it); settings that differ are never changed automatically: use the original options, or a new workspace',
+    },
+    {
+      about: /^store\.lost$/,
+      say: `this could not be rebuilt; it is reported for 24 hours, or until you delete ${lossesPath({ root, space })}`,
+      after: /^store\.content$/,
+    },
+    {
+      about: /^credential\.delivery$/,
+      after: /^(broker|delivery)\.process$/,
+      say: FIX,
+    },
+    { about: /^credential\.(observer|evictor)$/, say: FIX },
+    {
+      about: /^delivery\.process$/,
+      after: /^broker\.process$/,
+      say: `start the delivery daemon with "cotal up"; if it ended by itself, the reason is in ${log('delivery')}`,
+    },
+    {
+      about: /^delivery\.(lease|responder|rail)$/,
+      after: /^(broker|delivery)\.process$/,
+      say: `the delivery daemon is running but not serving; the reason is in ${log('delivery')}`,
+    },
+    {
+      about: /^manager\.process$/,
+      after: /^broker\.process$/,
+      say: `start the manager with "cotal up" (or do without one: "cotal up --no-manager"); if it ended by itself, the reason is in ${log('manager')}`,
+    },
+    {
+      about: /^manager\.(lease|rail)$/,
+      after: /^(broker|manager)\.process$/,
+      say: `the manager is running but not serving; the reason is in ${log('manager')}`,
+    },
+    {
+      about: /^delivery\.shortfall$/,
+      say: 'these members have too many pending posts: let them read their inbox ("cotal inbox"), or create a new mesh with a larger --quota; "cotal channel history" shows what they missed; this is reported until they leave the channel',
+    },
+    {
+      about: /^delivery\.blocked$/,
+      say: 'these members get no later post until they confirm what they have read: repair their handlers, or print and confirm the posts with "cotal inbox --as NAME"',
+    },
+    {
+      about: /^delivery\.discarded$/,
+      say: 'these posts are lost to members that were offline, because no daemon was running for too long; to keep more posts, create a new mesh with a larger --history',
+    },
+  ];
+};
+
+/**
+ * If any check failed, only failed checks get advice, because they usually explain the unknown ones. Otherwise the
+ * unknown ones do.
+ */
+export function adviceFor(facts: readonly Fact[], place: FactOptions): string[] {
+  const isFalse = facts.some(({ ok }) => ok === false);
+  const wrong = facts.filter(({ ok }) => (isFalse ? ok === false : ok === null));
+  const concerns = (about: RegExp | undefined) => about !== undefined && wrong.some(({ name }) => about.test(name));
+  return adviceAt(place)
+    .filter(({ about, after }) => concerns(about) && !concerns(after))
+    .map(({ say }) => say)
+    .filter((say, nth, all) => all.indexOf(say) === nth);
+}

@@ -1,0 +1,31 @@
+/** The result of one check of a mesh: it passed, failed, or could not be made. */
+import type { NatsConnection } from '@nats-io/nats-core';
+import type { Numbers } from '../../domain/daemon/numbers.ts';
+
+export interface Fact {
+  readonly name: string;
+  readonly value: unknown;
+  /** Milliseconds since the epoch. */
+  readonly askedAt: number;
+  /** Null if the check could not be made. */
+  readonly ok: boolean | null;
+  /** For people: what this means, or what is wrong. */
+  readonly words: string;
+}
+
+export interface FactOptions {
+  readonly root: string;
+  readonly space: string;
+  readonly numbers: Numbers;
+}
+
+export const fact = (name: string, ok: boolean | null, value: unknown, words: string): Fact => ({
+  name,
+  value,
+  askedAt: Date.now(),
+  ok,
+  words,
+});
+
+/** An open connection. `publicKey` is that of its credential; undefined in open mode. */
+export type Opened = { connection: NatsConnection; publicKey: string | undefined };

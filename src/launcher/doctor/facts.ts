@@ -1,0 +1,304 @@
+/**
+ * The checks behind `cotal status` and `cotal doctor`. Nothing is cached, and every fact has its time. `ok` is null for
+ * whatever could not be checked, so nothing passes without an answer.
+ */
+import type { NatsConnection } from '@nats-io/nats-core';
+import { z } from 'zod';
+import { standingProfiles, whyStale } from '../../domain/auth/credential-plan.ts';
+import type { Profile } from '../../domain/auth/profiles.ts';
+import { describeError } from '../../domain/errors/catalogue.ts';
+import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
+import type { RecordedProcess } from '../../domain/launcher/process-record.ts';
+import { riskOfServer } from '../../domain/launcher/versions.ts';
+import { MANAGER_TTL_MS } from '../../domain/wire/layout.ts';
+import { readJson, shaped } from '../../domain/wire/message.ts';
+import { managerSubject, railSubject, streams } from '../../domain/wire/subjects.ts';
+import type { Credential } from '../../services/credential.ts';
+import { accountsOf, type MeshKeys, meshKeys } from '../../services/local/auth-store.ts';
+import { portsOf } from '../../services/local/broker.ts';
+import { authorityPath } from '../../services/local/certificates.ts';
+import { credsPath, mint } from '../../services/local/mint.ts';
+import { isStopped, knownProcesses, unrecordedProcesses } from '../../services/local/process-record.ts';
+import { holderNow } from '../../services/local/reservation.ts';
+import { readSettings } from '../../services/local/saved-settings.ts';
+import { connectOnce } from '../../services/nats/connection/connect.ts';
+import { parseDriverError, whyOf, wordsOfFailure } from '../../services/nats/connection/driver-errors.ts';
+import { requestOnRail } from '../../services/nats/rails/rail-client.ts';
+import { lookAtLease, lookAtPlane } from '../../services/nats/rails/serving-probe.ts';
+import { isLeaderless } from '../../services/nats/streams/leaderless.ts';
+import { brokerOfRoot } from '../broker-of-root.ts';
+import { findCredential } from '../credentials.ts';
+import { lossFacts } from '../rebuild/losses.ts';
+import { accountsFact } from '../two-accounts.ts';
+import { type Fact, type FactOptions, fact, type Opened } from './fact.ts';
+import { leaseFact } from './lease-fact.ts';
+import { recordFact } from './record-fact.ts';
+import { layoutFact, shortfallFacts, spaceFact, writesFact } from './store-facts.ts';
+
+const PRINCIPAL = 'local.doctor';
+const LIFE_S = 60;
+const ASK_MS = 2_000;
+
+export async function factsOf(options: FactOptions): Promise<Fact[]> {
+  const { root, space } = options;
+  const settings = readSettings(root);
+  const running = brokerOfRoot(root);
+  const recorded = recordFact({ root, space, isUp: running !== undefined });
+  const facts: Fact[] = [
+    running === undefined
+      ? fact('broker.process', false, null, 'nats-server is not running')
+      : fact('broker.process', true, { pid: running.pid }, `nats-server is running (pid ${running.pid})`),
+    settings === undefined
+      ? fact('broker.durability', null, null, 'unknown: this mesh was never started')
+      : fact('broker.durability', true, settings.durability, settings.durability),
+    recorded.fact,
+  ];
+  const url = running === undefined ? undefined : portsOf(root, running.pid);
+  const address = url ?? recorded.address;
+  const tls = settings?.tls === true ? { caFile: authorityPath(root) } : undefined;
+  const keys =
+    settings?.mode === 'auth' ? await meshKeys({ root, space, create: false }).catch(() => undefined) : undefined;
+  const opened = address === undefined ? 'its address is unknown' : await open({ address, tls, keys, space });
+  if (typeof opened === 'string') {
+    facts.push(fact('broker.answers', false, null, `no answer: ${opened}`));
+  } else {
+    const { version } = opened.connection.info ?? {};
+    const risk = riskOfServer(version);
+    const words = `answers at ${address} (${version ?? ''})${risk === undefined ? '' : `\n! ${risk}`}`;
+    facts.push(fact('broker.answers', true, { url: address, version, risk }, words));
+  }
+  try {
+    if (settings?.mode === 'open') {
+      facts.push(fact('mode', true, 'open', 'open mesh: live messages only, no delivery daemon'));
+      return facts;
+    }
+    facts.push(...processFacts(options, 'delivery'));
+    const canAsk = typeof opened !== 'string' && opened.publicKey !== undefined;
+    if (isManaged(options, settings)) {
+      const operator = () => open({ address: address ?? '', tls, keys, space, profile: 'operator' });
+      facts.push(...processFacts(options, 'manager').slice(0, 1));
+      facts.push(...(canAsk ? await managerFacts(options, opened, operator) : unasked(MANAGER_FACTS)));
+    }
+    facts.push(...(canAsk ? await planeFacts(options, opened) : unasked(PLANE_FACTS)));
+    facts.push(
+      await writesFact({
+        options,
+        account: keys && accountsOf(keys.space).plane,
+        health: () => open({ address: address ?? '', tls, keys, space, profile: 'health' }),
+      }),
+      spaceFact(options, typeof opened === 'string' || running === undefined ? undefined : opened),
+      await layoutFact({
+        options,
+        settings,
+        provisioner: () => open({ address: address ?? '', tls, keys, space, profile: 'provisioner' }),
+      }),
+    );
+    const dial = (credential: Credential) =>
+      connectOnce({ url: address ?? '', name: 'doctor', timeoutMs: ASK_MS, credential, ...(tls && { tls }) });
+    facts.push(...(await lossFacts(options, canAsk && keys ? { root, keys, dial, timeoutMs: ASK_MS } : undefined)));
+    facts.push(accountsFact(keys), ...credentialFacts(options, keys));
+    return facts;
+  } finally {
+    if (typeof opened !== 'string') await opened.connection.close();
+  }
+}
+
+async function open(of: {
+  address: string;
+  tls: { caFile: string } | undefined;
+  keys: MeshKeys | undefined;
+  space: string;
+  profile?: 'manager' | 'operator' | 'provisioner' | 'health';
+}): Promise<Opened | string> {
+  const { address, tls, keys, space, profile = 'manager' } = of;
+  // The driver would dial its default address.
+  if (address === '') return 'the address of the broker is unknown';
+  try {
+    const credential =
+      keys === undefined
+        ? undefined
+        : await mint(keys, { profile: profileOf(profile, space), name: PRINCIPAL, lifeS: LIFE_S });
+    const connection = await connectOnce({
+      url: address,
+      name: 'doctor',
+      timeoutMs: ASK_MS,
+      ...(credential === undefined ? {} : { credential }),
+      ...(tls === undefined ? {} : { tls }),
+    });
+    return { connection, publicKey: credential?.publicKey };
+  } catch (error) {
+    return whyOf(error);
+  }
+}
+
+const profileOf = (profile: 'manager' | 'operator' | 'provisioner' | 'health', space: string): Profile => {
+  if (profile === 'health') return { profile };
+  return profile === 'provisioner' ? { profile, space } : { profile, space, principal: PRINCIPAL };
+};
+
+/**
+ * Whether to check the manager. A mesh can run without one (`--no-manager`), so only if one was started here or left a
+ * record.
+ */
+function isManaged({ root, space }: FactOptions, settings: MeshSettings | undefined): boolean {
+  if (settings?.managers?.[space] === true) return true;
+  const { record, starting } = knownProcesses({ root, what: 'manager', space });
+  return record.kind !== 'none' || starting.length > 0;
+}
+
+function processFacts({ root, space }: FactOptions, what: RecordedProcess): Fact[] {
+  const name = { root, what, space };
+  const { record, starting: known } = knownProcesses(name);
+  const starting = known.map(({ pid }) => pid);
+  const up = holderNow(`${root}/.cotal/up.lock`);
+  const [unrecorded] = record.kind === 'running' ? [] : unrecordedProcesses(name);
+  if (unrecorded !== undefined) {
+    return [
+      fact(
+        `${what}.process`,
+        false,
+        { record: record.kind, starting },
+        `running (pid ${unrecorded.pid}), but its record is lost`,
+      ),
+    ];
+  }
+  const words =
+    record.kind === 'running'
+      ? `running (pid ${record.pid})`
+      : record.kind === 'stale'
+        ? `not running; its record is stale: ${record.reason}`
+        : isStopped(name)
+          ? 'was stopped with "cotal down"'
+          : 'not running';
+  return [
+    fact(
+      `${what}.process`,
+      record.kind === 'running',
+      record.kind === 'running'
+        ? { pid: record.pid }
+        : { record: record.kind, starting, ...(record.kind === 'stale' ? { reason: record.reason } : {}) },
+      starting.length === 0 ? words : `${words}; starting: ${starting.join(', ')}`,
+    ),
+    ...(up === undefined ? [] : [fact('up.process', true, { pid: up }, `"cotal up" is running (pid ${up})`)]),
+  ];
+}
+
+/** Facts that need an answer from the broker. */
+const PLANE_FACTS = [
+  'delivery.lease',
+  'delivery.responder',
+  'delivery.rail',
+  'delivery.owed',
+  'delivery.shortfall',
+  'delivery.discarded',
+  'delivery.blocked',
+] as const;
+const MANAGER_FACTS = ['manager.lease', 'manager.rail'] as const;
+const unasked = (names: readonly string[]): Fact[] =>
+  names.map((name) => fact(name, null, null, 'unknown: the broker does not answer'));
+
+async function planeFacts(options: FactOptions, { connection, publicKey = '' }: Opened): Promise<Fact[]> {
+  const { space, numbers } = options;
+  const plane = await lookAtPlane({ connection, publicKey, space, principal: PRINCIPAL, timeoutMs: ASK_MS });
+  return [
+    leaseFact('delivery.lease', plane.lease, numbers.leaseTtlMs),
+    plane.responder === undefined
+      ? fact('delivery.responder', plane.lease.kind === 'unknown' ? null : false, null, 'no answer')
+      : fact(
+          'delivery.responder',
+          plane.responder === 'bound',
+          plane.responder,
+          plane.why === undefined ? plane.responder : `${plane.responder}: ${plane.why}`,
+        ),
+    await railFact(connection, {
+      name: 'delivery.rail',
+      rail: 'ctl.delivery-admin',
+      subject: railSubject(space, 'delivery-admin', PRINCIPAL),
+      op: 'principalLiveness',
+      args: { principal: PRINCIPAL },
+    }),
+    await owedFact(connection, space),
+    ...(await shortfallFacts({ connection, publicKey, space, principal: PRINCIPAL, timeoutMs: ASK_MS })),
+  ];
+}
+
+/** A running process is not enough: the manager may still be starting, have lost its lease, or not answer its rail. */
+async function managerFacts(
+  { space }: FactOptions,
+  { connection, publicKey = '' }: Opened,
+  operator: () => Promise<Opened | string>,
+): Promise<Fact[]> {
+  const lease = await lookAtLease({ connection, publicKey, space, timeoutMs: ASK_MS, whose: 'manager' });
+  const opened = await operator();
+  if (typeof opened === 'string') {
+    return [leaseFact('manager.lease', lease, MANAGER_TTL_MS), fact('manager.rail', null, null, `unknown: ${opened}`)];
+  }
+  try {
+    const subject = managerSubject(space, PRINCIPAL);
+    return [
+      leaseFact('manager.lease', lease, MANAGER_TTL_MS),
+      await railFact(opened.connection, { name: 'manager.rail', rail: 'ctl.manager', subject, op: 'status', args: {} }),
+    ];
+  } finally {
+    await opened.connection.close();
+  }
+}
+
+/** Any reply proves that the rail is served, even a refusal. */
+async function railFact(
+  connection: NatsConnection,
+  { name, rail, ...request }: { name: string; rail: string; subject: string; op: string; args: object },
+): Promise<Fact> {
+  try {
+    await requestOnRail({ connection, ...request, principal: PRINCIPAL, timeoutMs: ASK_MS });
+    return fact(name, true, rail, `${rail} answers`);
+  } catch (error) {
+    return fact(name, false, null, `no answer on ${rail}: ${wordsOfFailure({ kind: parseDriverError(error).kind })}`);
+  }
+}
+
+const stateSchema = z.object({ state: z.object({ messages: z.number(), first_ts: z.string() }) });
+
+async function owedFact(connection: NatsConnection, space: string): Promise<Fact> {
+  try {
+    const reply = await connection.request(`$JS.API.STREAM.INFO.${streams(space).inbox}`, '', { timeout: ASK_MS });
+    const json = readJson(reply.data);
+    if (isLeaderless(json)) return fact('delivery.owed', null, null, 'unknown: the store has no leader');
+    const info = shaped(stateSchema, json);
+    if (info === undefined) return fact('delivery.owed', null, null, 'unknown: the reply of the store is invalid');
+    const { messages, first_ts } = info.state;
+    const oldestAgeMs = messages === 0 ? null : Math.max(0, Date.now() - Date.parse(first_ts));
+    const words =
+      oldestAgeMs === null
+        ? 'no posts are pending'
+        : `${messages} pending, the oldest for ${Math.round(oldestAgeMs / 1000)} s`;
+    return fact('delivery.owed', true, { entries: messages, oldestAgeMs }, words);
+  } catch (error) {
+    return fact('delivery.owed', null, null, `unknown: ${describeError(error).message}`);
+  }
+}
+
+function credentialFacts({ root, space }: FactOptions, keys: MeshKeys | undefined): Fact[] {
+  const names = ['delivery', 'observer', 'evictor'] as const;
+  if (keys === undefined)
+    return names.map((name) => fact(`credential.${name}`, null, null, 'unknown: this workspace has no keys'));
+  const accounts = accountsOf(keys.space);
+  const profiles = standingProfiles({ space, accounts });
+  const nowMs = Date.now();
+  const asked = { accounts, system: keys.operator.system.publicKey, nowMs, least: 0 };
+  return names.map((name) => {
+    const { found } = findCredential(credsPath(root, space, name));
+    const why = whyStale(found, profiles[name], asked);
+    const { exp, iat } = found.kind === 'found' ? found.claims : { exp: undefined, iat: undefined };
+    const value = {
+      ageMs: iat === undefined ? null : nowMs - iat * 1000,
+      expiresAt: exp === undefined ? null : new Date(exp * 1000).toISOString(),
+    };
+    return fact(
+      `credential.${name}`,
+      why === undefined,
+      value,
+      why ?? (value.expiresAt === null ? 'valid' : `valid until ${value.expiresAt}`),
+    );
+  });
+}

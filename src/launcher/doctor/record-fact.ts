@@ -1,0 +1,27 @@
+/**
+ * Checks that this machine's mesh registry has the mesh. Agent commands and manually started daemons use it to find the
+ * broker.
+ */
+import { describeError } from '../../domain/errors/catalogue.ts';
+import { findMesh } from '../../services/local/mesh-registry.ts';
+import { realFolder } from '../../services/local/processes.ts';
+import { type Fact, fact } from './fact.ts';
+
+const NAME = 'mesh.record';
+
+/** `address` is the recorded URL of the broker, if there is one. */
+export function recordFact(of: { root: string; space: string; isUp: boolean }): { fact: Fact; address?: string } {
+  try {
+    const record = findMesh({ space: of.space });
+    if (record === undefined) {
+      return { fact: fact(NAME, of.isUp ? false : null, null, 'this mesh is not recorded on this machine') };
+    }
+    const { url, root } = record;
+    if (realFolder(root) !== realFolder(of.root)) {
+      return { fact: fact(NAME, false, { root }, `commands for space ${of.space} use another workspace, ${root}`) };
+    }
+    return { fact: fact(NAME, true, { url }, `recorded at ${url}`), address: url };
+  } catch (error) {
+    return { fact: fact(NAME, false, null, describeError(error).message) };
+  }
+}

@@ -1,0 +1,36 @@
+/**
+ * The repairs of `cotal doctor --fix`: corrects process records, and issues missing or expiring credentials.
+ * Starts and stops nothing.
+ */
+import { existsSync } from 'node:fs';
+import { meshKeys } from '../../services/local/auth-store.ts';
+import { credsPath, keepCreds, mint } from '../../services/local/mint.ts';
+import { clearStale, knownProcesses, restoreRecord } from '../../services/local/process-record.ts';
+import { readSettings } from '../../services/local/saved-settings.ts';
+import type { Journal } from '../../services/ports.ts';
+import { keepCredentials } from '../credentials.ts';
+
+/** @returns One line for each repair. */
+export async function repair({ root, space }: { root: string; space: string }): Promise<string[]> {
+  const done: string[] = [];
+  for (const what of ['delivery', 'manager', 'broker'] as const) {
+    const name = { root, what, space };
+    if (restoreRecord(name)) done.push(`wrote the process record of ${what} again`);
+    const { record } = knownProcesses(name);
+    if (record.kind !== 'stale') continue;
+    clearStale(name);
+    done.push(`removed the stale process record of ${what} (${record.reason})`);
+  }
+  if (readSettings(root)?.mode !== 'auth') return done;
+  const journal: Journal = { tell: () => {} };
+  const keys = await meshKeys({ root, space, create: false });
+  const made = await keepCredentials({ root, keys, journal });
+  // `cotal up` accepts a missing evictor, because it may be intended. A repair issues one.
+  const evictor = credsPath(root, space, 'evictor');
+  if (!existsSync(evictor)) {
+    keepCreds(evictor, await mint(keys, { profile: { profile: 'evictor' }, name: 'local.evictor' }));
+    made.push('evictor');
+  }
+  for (const name of made) done.push(`issued ${name}.creds again`);
+  return done;
+}

@@ -1,0 +1,169 @@
+/**
+ * Checks of a space's store: whether it accepts writes, has room and the expected layout, and which posts were not
+ * copied.
+ */
+import { statfsSync } from 'node:fs';
+import { join } from 'node:path';
+import type { NatsConnection } from '@nats-io/nats-core';
+import { inboxPrefix } from '../../domain/auth/permissions.ts';
+import { describeError } from '../../domain/errors/catalogue.ts';
+import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
+import { describeDifference } from '../../domain/wire/differences.ts';
+import type { Discarded } from '../../domain/wire/rows.ts';
+import { streams } from '../../domain/wire/subjects.ts';
+import { brokerFolder } from '../../services/local/workspace.ts';
+import { GatedBroker } from '../../services/nats/connection/gated-broker.ts';
+import { askRail } from '../../services/nats/rails/rail-client.ts';
+import { compareStore } from '../../services/nats/streams/provision.ts';
+import { askStoreHealth, type StoppedStore } from '../../services/nats/system/store-health.ts';
+import { type Fact, type FactOptions, fact, type Opened } from './fact.ts';
+
+const ASK_MS = 2_000;
+
+/**
+ * Whether the broker has stopped a stream of the space. Each stream stops separately: CHAT (posts), INBOX (entries),
+ * DLV (copies).
+ */
+export async function writesFact(of: {
+  options: FactOptions;
+  account: string | undefined;
+  health(): Promise<Opened | string>;
+}): Promise<Fact> {
+  const name = 'store.writes';
+  const { chat, inbox, dlv } = streams(of.options.space);
+  const unknown = (why: string): Fact =>
+    fact(name, null, { chat: null, inbox: null, dlv: null, stopped: null }, `unknown: ${why}`);
+  if (of.account === undefined) return unknown('this workspace has no keys');
+  const opened = await of.health();
+  if (typeof opened === 'string') return unknown(opened);
+  try {
+    const health = await askStoreHealth({ connection: opened.connection, account: of.account, timeoutMs: ASK_MS });
+    if (health.kind === 'unknown') return unknown(health.why);
+    const { stopped } = health;
+    const takes = (stream: string): boolean => stopped.every(({ store }) => store !== stream);
+    const value = { chat: takes(chat), inbox: takes(inbox), dlv: takes(dlv), stopped };
+    if (stopped.length > 0) return fact(name, false, value, `stopped: ${wordsOfStopped(stopped)}`);
+    return fact(name, true, value, `${chat}, ${inbox}, ${dlv} and all other streams accept writes`);
+  } finally {
+    await opened.connection.close();
+  }
+}
+
+export const wordsOfStopped = (stopped: readonly StoppedStore[]): string =>
+  stopped.map(({ store, why }) => `${store} (${why})`).join(', ');
+
+const MIB = 1024 * 1024;
+
+/**
+ * Whether the broker's disk has room for one more message of the maximum size. `broker` is undefined if it does not run
+ * on this machine.
+ */
+export function spaceFact({ root }: FactOptions, broker: Opened | undefined): Fact {
+  const name = 'store.space';
+  if (broker === undefined) return fact(name, null, null, 'unknown: the broker is not running here');
+  try {
+    const { bavail, bsize } = statfsSync(join(brokerFolder(root), 'store'));
+    const free = bavail * bsize;
+    const isEnough = free >= (broker.connection.info?.max_payload ?? MIB);
+    const words = `${Math.floor(free / MIB)} MiB free`;
+    return fact(name, isEnough, { freeBytes: free }, isEnough ? words : `${words}: the disk is full`);
+  } catch (error) {
+    return fact(name, null, null, `unknown: ${describeError(error).message}`);
+  }
+}
+
+/** Compares the store with what `cotal up` would create from the saved settings. Changes nothing. */
+export async function layoutFact(of: {
+  options: FactOptions;
+  settings: MeshSettings | undefined;
+  provisioner(): Promise<Opened | string>;
+}): Promise<Fact> {
+  const name = 'store.layout';
+  const { space, numbers } = of.options;
+  if (of.settings?.mode !== 'auth') return fact(name, null, null, 'unknown: this workspace has no keys');
+  const opened = await of.provisioner();
+  if (typeof opened === 'string') return fact(name, null, null, `unknown: ${opened}`);
+  const { connection } = opened;
+  try {
+    const { leaseTtlMs } = numbers;
+    const seen = await compareStore({ connection, space, ...of.settings.spaces[space], leaseTtlMs });
+    if (seen.kind === 'failed') return fact(name, null, null, `unknown: ${seen.what}: ${seen.failure.kind}`);
+    const differences = seen.differences.map(describeDifference);
+    const wrong = [...seen.missing.map((what) => `${what} is missing`), ...differences];
+    return fact(name, wrong.length === 0, wrong, wrong.length === 0 ? 'up to date' : wrong.join('; '));
+  } catch (error) {
+    return fact(name, null, null, `unknown: ${describeError(error).message}`);
+  } finally {
+    await connection.close();
+  }
+}
+
+/** How long the check fails after posts were discarded. The daemon reports the loss forever. */
+const DISCARD_NEWS_MS = 24 * 3_600_000;
+
+/**
+ * Asks the daemon for posts that were not copied, because a member's quota was reached or the stream discarded them
+ * first.
+ */
+export async function shortfallFacts(of: {
+  connection: NatsConnection;
+  publicKey: string;
+  space: string;
+  principal: string;
+  timeoutMs: number;
+}): Promise<Fact[]> {
+  const names = ['delivery.shortfall', 'delivery.discarded', 'delivery.blocked'] as const;
+  const { connection, publicKey, space, principal, timeoutMs } = of;
+  const broker = new GatedBroker({ connection, inboxPrefix: inboxPrefix(publicKey), gate: () => undefined, timeoutMs });
+  const short: { member: string; count: number }[] = [];
+  const stuck: string[] = [];
+  let discarded: Discarded | undefined;
+  for (let after = ''; ; ) {
+    const answer = await askRail({ broker, space, principal, op: 'owed', args: after === '' ? {} : { after } });
+    if (answer.kind !== 'answered') {
+      const why =
+        answer.kind === 'refused'
+          ? answer.message
+          : answer.kind === 'silent'
+            ? 'the delivery daemon does not answer'
+            : `the rail is ${answer.kind}`;
+      return names.map((name) => fact(name, null, null, `unknown: ${why}`));
+    }
+    const { members, more } = answer.data;
+    discarded = answer.data.discarded;
+    for (const { member, shortfall, blocked } of members) {
+      if (blocked) stuck.push(member);
+      if (shortfall !== undefined) short.push({ member, count: shortfall.count });
+    }
+    const last = members.at(-1)?.member;
+    if (!more || last === undefined) break;
+    after = last;
+  }
+  const total = short.reduce((sum, { count }) => sum + count, 0);
+  const words = short.map(({ member, count }) => `${count} for ${member}`).join(', ');
+  return [
+    fact(
+      names[0],
+      total === 0,
+      short,
+      total === 0 ? 'no member has reached its quota' : `posts not copied because a quota was reached: ${words}`,
+    ),
+    discardedFact(names[1], discarded),
+    fact(
+      names[2],
+      stuck.length === 0,
+      stuck,
+      stuck.length === 0
+        ? 'no member is blocked by unconfirmed posts'
+        : `blocked by posts that were read and not confirmed: ${stuck.join(', ')}`,
+    ),
+  ];
+}
+
+function discardedFact(name: string, discarded: Discarded | undefined): Fact {
+  if (discarded === undefined) return fact(name, true, null, 'no post was discarded before it was copied');
+  const { count, firstSeq, lastSeq, last } = discarded;
+  const when = new Date(last).toISOString();
+  const words = `${count} posts from ${firstSeq} to ${lastSeq} were discarded before they were copied, the last one at ${when}`;
+  return fact(name, Date.now() - last > DISCARD_NEWS_MS, discarded, words);
+}

@@ -1,0 +1,338 @@
+/**
+ * The steps of `cotal up` that bring up the mesh: settings, broker, store, credentials, and the mesh registry of this
+ * machine. Each step succeeds or throws an error that says what is wrong. Nothing that exists is changed silently.
+ *
+ * Longer than 300 lines, because each step uses the results of the one before and they read best in order.
+ */
+import type { ChildProcess } from 'node:child_process';
+import type { NatsConnection } from '@nats-io/nats-core';
+import type { Numbers } from '../domain/daemon/numbers.ts';
+import { Plane3Error } from '../domain/errors/catalogue.ts';
+import {
+  type AskedSettings,
+  FREE_PORT,
+  type MeshSettings,
+  planSettings,
+  reachableHost,
+} from '../domain/launcher/mesh-settings.ts';
+import type { RecordedIdentity } from '../domain/launcher/process-record.ts';
+import { riskOfServer } from '../domain/launcher/versions.ts';
+import { wordsOfDifference } from '../domain/wire/layout.ts';
+import type { StartFact } from '../machines/launcher/launcher.machine.ts';
+import type { Credential } from '../services/credential.ts';
+import {
+  accountsOf,
+  type MeshKeys,
+  meshKeys,
+  type OperatorKeys,
+  type SpaceKeys,
+  spacesOf,
+} from '../services/local/auth-store.ts';
+import { brokerLog, portsOf, startBroker } from '../services/local/broker.ts';
+import type { BrokerTls } from '../services/local/broker-config.ts';
+import { authorityPath, keepCertificates } from '../services/local/certificates.ts';
+import { findMesh, recordMesh } from '../services/local/mesh-registry.ts';
+import { mint } from '../services/local/mint.ts';
+import { findNatsServer } from '../services/local/nats-binary.ts';
+import { clearStopped, recordOther } from '../services/local/process-record.ts';
+import { startOf } from '../services/local/processes.ts';
+import { readSettings, saveSettings } from '../services/local/saved-settings.ts';
+import { connectOnce } from '../services/nats/connection/connect.ts';
+import { parseDriverError, whyOf, wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
+import { compareStore, type ProvisionOutcome, provision } from '../services/nats/streams/provision.ts';
+import { pushAccounts } from '../services/nats/system/claims.ts';
+import { askStoreHealth } from '../services/nats/system/store-health.ts';
+import type { Journal } from '../services/ports.ts';
+import { brokerOfRoot } from './broker-of-root.ts';
+import { keepCredentials } from './credentials.ts';
+import { wordsOfStopped } from './doctor/store-facts.ts';
+import { createOrRebuild } from './rebuild/rebuild.ts';
+import { moveToTwoAccounts } from './two-accounts.ts';
+
+export interface MeshOptions {
+  readonly root: string;
+  readonly asked: AskedSettings;
+  readonly numbers: Numbers;
+  readonly journal: Journal;
+  /** Receives one short line for each step that takes time. */
+  readonly progress: (line: string) => void;
+}
+
+export class Mesh {
+  readonly #options: MeshOptions;
+  #settings: MeshSettings | undefined;
+  /** Undefined in open mode. */
+  #keys: MeshKeys | undefined;
+  #running: RecordedIdentity | undefined;
+  #url = '';
+  #process: ChildProcess | undefined;
+
+  constructor(options: MeshOptions) {
+    this.#options = options;
+  }
+
+  get settings(): MeshSettings {
+    if (this.#settings === undefined) throw new Error('a step of up was taken out of order');
+    return this.#settings;
+  }
+  /** Undefined if the broker was already running. */
+  get brokerProcess(): ChildProcess | undefined {
+    return this.#process;
+  }
+  get url(): string {
+    return this.#url;
+  }
+  get #space(): string {
+    return this.#options.asked.space;
+  }
+  get #tls(): { caFile: string } | undefined {
+    return this.settings.tls ? { caFile: authorityPath(this.#options.root) } : undefined;
+  }
+
+  /**
+   * Combines the options of this command, the saved settings and those of a running broker. Throws if they contradict
+   * each other.
+   */
+  async plan(): Promise<void> {
+    const { root, asked } = this.#options;
+    const kept = readSettings(root);
+    this.#running = brokerOfRoot(root);
+    const planned = planSettings(asked, kept, this.#running !== undefined);
+    if (planned.kind === 'mode') {
+      throw new Plane3Error('up.mode', { root, have: planned.have, wanted: planned.wanted });
+    }
+    if (planned.kind === 'otherwise') {
+      const { setting, have, wanted } = planned;
+      throw new Plane3Error('up.running-otherwise', { setting, have, wanted });
+    }
+    this.#settings = planned.settings;
+    // Remove old stop marks. A mark that appears from now on means that somebody wants to stop this mesh.
+    for (const what of ['delivery', 'manager', 'broker'] as const) clearStopped({ root, what, space: this.#space });
+    if (planned.settings.mode === 'auth') this.#keys = await meshKeys({ root, space: this.#space, create: true });
+  }
+
+  /** Finds the running broker and checks that it answers. If the broker does not know the space yet, adds it. */
+  async findBroker(): Promise<{ pid: number } | undefined> {
+    const running = this.#running;
+    if (running === undefined) return undefined;
+    const { root, journal } = this.#options;
+    const log = brokerLog(root, this.#space);
+    const url = portsOf(root, running.pid);
+    if (url === undefined) throw new Plane3Error('up.broker-silent', { why: 'its port is not known yet', log });
+    this.#url = this.#reachable(url);
+    this.#settings = { ...this.settings, port: Number(new URL(url).port) };
+    try {
+      await this.#answered();
+    } catch (error) {
+      if (parseDriverError(error).kind !== 'unauthorized') {
+        throw new Plane3Error('up.broker-silent', { why: whyOf(error), log }, { cause: error });
+      }
+      await this.#introduce();
+      await this.#answered();
+    }
+    await this.#takesWrites(running.pid);
+    recordOther({ root, what: 'broker', space: this.#space }, running);
+    journal.tell('up.adopted', { what: 'nats-server', pid: running.pid });
+    return { pid: running.pid };
+  }
+
+  async startBroker(signal: AbortSignal): Promise<StartFact> {
+    const { root, progress } = this.#options;
+    progress('looking for nats-server');
+    const binary = await findNatsServer({ progress });
+    const { host, port, durability, tls } = this.settings;
+    const files: BrokerTls | undefined = tls ? await keepCertificates({ root, host }) : undefined;
+    const log = brokerLog(root, this.#space);
+    const auth = this.#keys === undefined ? {} : { auth: await this.#accounts(this.#keys) };
+    if (signal.aborted) throw new Error('asked to stop');
+    progress(`starting nats-server ${binary.version}`);
+    const outcome = await startBroker({
+      root,
+      host,
+      port: port === FREE_PORT ? -1 : port,
+      durability,
+      binary,
+      log,
+      ...auth,
+      ...(files === undefined ? {} : { tls: files }),
+      dial: async (url) => this.#dial(this.#reachable(url), await this.#provisioner()),
+      onSpawn: (pid) => recordOther({ root, what: 'broker', space: this.#space }, { pid, start: startOf(pid) }),
+      signal,
+    });
+    switch (outcome.kind) {
+      case 'started': {
+        this.#warnIfOld(binary.version);
+        this.#url = this.#reachable(outcome.url);
+        this.#process = outcome.child;
+        this.#settings = { ...this.settings, port: Number(new URL(outcome.url).port) };
+        return { type: 'broker.started', pid: outcome.pid };
+      }
+      case 'port-in-use': {
+        this.#running = brokerOfRoot(root);
+        const running = await this.findBroker();
+        if (running !== undefined) return { type: 'broker.running', ...running };
+        throw new Plane3Error('up.port-in-use', { port, host });
+      }
+      case 'too-old':
+        throw new Plane3Error('up.broker-too-old', { version: outcome.version, need: outcome.need });
+      case 'exited': {
+        const cause = outcome.signal ?? `exit code ${outcome.code ?? 'unknown'}`;
+        throw new Plane3Error('up.broker-exited', { cause, lines: outcome.lastLines.join(' | '), log });
+      }
+      case 'silent':
+        throw new Plane3Error('up.broker-silent', { why: outcome.why, log });
+    }
+  }
+
+  /**
+   * Creates the streams and buckets of the space, and rebuilds lost ones. If existing ones differ, this throws and
+   * changes nothing. The settings are saved only once they are in effect.
+   */
+  async provision(): Promise<void> {
+    const { root, numbers, journal, progress } = this.#options;
+    const [space, keys] = [this.#space, this.#keys];
+    if (keys !== undefined) {
+      progress(`preparing space ${space}`);
+      await this.#over(await this.#provisioner(), async (connection) => {
+        const layout = { connection, space, ...this.settings.spaces[space], leaseTtlMs: numbers.leaseTtlMs };
+        const seen = await compareStore(layout);
+        if (seen.kind === 'failed') return this.#mustBeReady({ ...seen, created: [] });
+        if (seen.differences.length > 0) return this.#mustBeReady({ ...seen, kind: 'differs' });
+        await createOrRebuild({
+          ...{ root, keys, numbers, journal, missing: seen.missing, timeoutMs: STORE_MS },
+          wasCreated: Object.hasOwn(readSettings(root)?.spaces ?? {}, space),
+          dial: (credential) => this.#dial(this.#url, credential),
+          create: async () => this.#mustBeReady(await provision(layout)),
+        });
+      });
+    }
+    saveSettings(root, this.settings);
+  }
+
+  #mustBeReady(outcome: ProvisionOutcome): void {
+    if (outcome.kind === 'differs') {
+      // Every stream has the replicas, so that option differs many times.
+      const differences = [...new Set(outcome.differences.map(wordsOfDifference))].join('; ');
+      throw new Plane3Error('up.differs', { space: this.#space, differences });
+    }
+    if (outcome.kind === 'failed') {
+      throw new Plane3Error('up.provision', { what: outcome.what, reason: wordsOfFailure(outcome.failure) });
+    }
+  }
+
+  /** Issues delivery, observer and evictor credentials as needed. Called again before every start of a daemon. */
+  async prepareCredentials(): Promise<void> {
+    const { root, journal } = this.#options;
+    if (this.#keys !== undefined) await keepCredentials({ root, keys: this.#keys, journal });
+  }
+
+  /** Records the mesh on this machine, so that other commands find it. */
+  async record(): Promise<void> {
+    const { root, journal } = this.#options;
+    const space = this.#space;
+    const before = findMesh({ space });
+    if (before !== undefined && before.root !== root) {
+      journal.tell('up.record-replaced', { space, recorded: before.root, root });
+    }
+    recordMesh({
+      record: {
+        space,
+        root,
+        url: this.#url,
+        durability: this.settings.durability,
+        updatedAt: Date.now(),
+        ...(this.#tls === undefined ? {} : { tls: this.#tls }),
+        ...(this.#keys === undefined ? {} : { accountKey: this.#keys.space.account.publicKey }),
+      },
+    });
+  }
+
+  /** Connects with the permissions of a manager. */
+  async connectAs(principal: string): Promise<{ connection: NatsConnection; publicKey: string }> {
+    const keys = this.#keys;
+    if (keys === undefined) throw new Error('an open mesh has no credentials');
+    const credential = await mint(keys, {
+      profile: { profile: 'manager', space: this.#space, principal },
+      name: principal,
+      lifeS: COMMAND_LIFE_S,
+    });
+    return { connection: await this.#dial(this.#url, credential), publicKey: credential.publicKey };
+  }
+
+  async #answered(): Promise<void> {
+    await this.#over(await this.#provisioner(), async ({ info }) => this.#warnIfOld(info?.version));
+  }
+
+  #warnIfOld(version: string | undefined): void {
+    const risk = riskOfServer(version);
+    if (risk !== undefined) this.#options.journal.tell('up.old-broker', { risk });
+  }
+
+  /** Runs `work` on a temporary connection. */
+  async #over<T>(credential: Credential | undefined, work: (connection: NatsConnection) => Promise<T>): Promise<T> {
+    const connection = await this.#dial(this.#url, credential);
+    try {
+      return await work(connection);
+    } finally {
+      await connection.close();
+    }
+  }
+
+  /**
+   * Throws if an already running broker has stopped a stream: only a restart helps, and `up` does not restart a broker
+   * that it did not start. If the state is unknown, `up` continues, because the children have to prove that they serve.
+   */
+  async #takesWrites(pid: number): Promise<void> {
+    const keys = this.#keys;
+    if (keys === undefined) return;
+    const credential = await mint(keys, { profile: { profile: 'health' }, name: 'local.health' });
+    const asked = { account: accountsOf(keys.space).plane, timeoutMs: this.#options.numbers.effectTimeoutMs };
+    const health = await this.#over(credential, (connection) => askStoreHealth({ connection, ...asked }));
+    if (health.kind === 'unknown' || health.stopped.length === 0) return;
+    throw new Plane3Error('up.store-stopped', { pid, stopped: wordsOfStopped(health.stopped) });
+  }
+
+  /** Adds the accounts of the space to a running broker that was started without them. */
+  async #introduce(): Promise<void> {
+    const keys = this.#keys;
+    if (keys === undefined) return;
+    const claims = await mint(keys, { profile: { profile: 'claims' }, name: 'local.claims' });
+    const outcome = await this.#over(claims, (connection) => pushAccounts(connection, keys.space));
+    if (outcome.kind === 'accepted') return;
+    throw new Plane3Error('up.provision', { what: `space ${this.#space}`, reason: wordsOfFailure(outcome) });
+  }
+
+  /** The accounts for a broker that is about to start. This is the moment to move spaces that have only one. */
+  async #accounts({ operator }: MeshKeys): Promise<{ operator: OperatorKeys; spaces: SpaceKeys[] }> {
+    const { root, journal } = this.#options;
+    const last = readSettings(root);
+    const spaces = await Promise.all(spacesOf(root).map((space) => moveToTwoAccounts({ root, space, last, journal })));
+    this.#keys = await meshKeys({ root, space: this.#space, create: false });
+    return { operator, spaces };
+  }
+
+  async #provisioner(): Promise<Credential | undefined> {
+    const keys = this.#keys;
+    if (keys === undefined) return undefined;
+    return mint(keys, { profile: { profile: 'provisioner', space: this.#space }, name: 'local.up' });
+  }
+
+  #dial(url: string, credential: Credential | undefined): Promise<NatsConnection> {
+    return connectOnce({
+      url,
+      name: 'up',
+      timeoutMs: this.#options.numbers.effectTimeoutMs,
+      ...(credential === undefined ? {} : { credential }),
+      ...(this.#tls === undefined ? {} : { tls: this.#tls }),
+    });
+  }
+
+  /** The URL from the ports file, with a host that is reachable from this machine. */
+  #reachable(url: string): string {
+    return `nats://${reachableHost(this.settings.host)}:${new URL(url).port}`;
+  }
+}
+
+const COMMAND_LIFE_S = 600;
+/** Time limit of a request to a store that may have just been opened. */
+const STORE_MS = 30_000;

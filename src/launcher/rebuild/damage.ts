@@ -1,0 +1,38 @@
+/** Finds the losses that the layout of a store does not show. Changes nothing, and holds while the mesh is in use. */
+import { readJson, shaped } from '../../domain/wire/message.ts';
+import { floorRowSchema } from '../../domain/wire/rows.ts';
+import { bucketStream, buckets, deliveryConsumer, streams } from '../../domain/wire/subjects.ts';
+import { completeAgents, localAgents, withoutConsumer } from './agents.ts';
+import { provenMemberships } from './pending.ts';
+import type { Store } from './store.ts';
+
+/** Streams that lack what other parts refer to. The reference is always read first, because it is written later. */
+export async function emptiedStreams(store: Store): Promise<string[]> {
+  const { chat, inbox, dlv } = streams(store.space);
+  const { acl, auth, members } = buckets(store.space);
+  const isEmpty = async (bucket: string) => (await store.state(bucketStream(bucket))).messages === 0;
+  const found: string[] = [];
+  const cursors = [
+    ...(await store.memberships()).map(({ row }) => row.joinCursor),
+    ...(await store.read('lanes', (_, { data }) => shaped(floorRowSchema, readJson(data))?.floor)),
+  ];
+  const { last_seq } = await store.state(chat);
+  if (cursors.some((cursor) => cursor > last_seq)) found.push(chat);
+  if ((await store.marks()).some(({ mark }) => mark.handedTo > 0)) {
+    for (const stream of [inbox, dlv]) if ((await store.state(stream)).last_seq === 0) found.push(stream);
+  }
+  // The first look only saves the search.
+  for (const bucket of [acl, auth]) {
+    if ((await isEmpty(bucket)) && localAgents(store).length > 0 && (await isEmpty(bucket)))
+      found.push(bucketStream(bucket));
+  }
+  if ((await isEmpty(members)) && !(await provenMemberships(store).next()).done && (await isEmpty(members)))
+    found.push(bucketStream(members));
+  return found.map((name) => `stream ${name}`);
+}
+
+/** The consumers that agents have lost. Needs DLV and the auth bucket. */
+export const lostConsumers = async (store: Store): Promise<string[]> =>
+  (await withoutConsumer(store, await completeAgents(store))).map(
+    (member) => `consumer ${deliveryConsumer(member)} on ${streams(store.space).dlv}`,
+  );

@@ -1,0 +1,60 @@
+/** What the store of a space has lost, in `<root>/.cotal/space.<key>/losses.json`, and the check that reports it. */
+import { join } from 'node:path';
+import { z } from 'zod';
+import { describeError } from '../../domain/errors/catalogue.ts';
+import { spaceKey } from '../../domain/names.ts';
+import { readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../../services/local/files.ts';
+import { cotalFolder } from '../../services/local/workspace.ts';
+import { type Fact, fact } from '../doctor/fact.ts';
+import { emptiedStreams, lostConsumers } from './damage.ts';
+import { type StoreAccess, withStore } from './store.ts';
+
+const lossesSchema = z.object({
+  version: z.literal(1),
+  /** Written before a part is created again: from then on, the store does not show that it was lost. */
+  rebuilding: z.object({ parts: z.array(z.string()), at: z.number() }).optional(),
+  /** What could not be rebuilt. */
+  lost: z.array(z.object({ part: z.string(), what: z.string(), at: z.number() })),
+});
+type Losses = z.infer<typeof lossesSchema>;
+type Place = { root: string; space: string };
+
+export const lossesPath = ({ root, space }: Place): string =>
+  join(cotalFolder(root), `space.${spaceKey(space)}`, 'losses.json');
+export const readLosses = (place: Place): Losses =>
+  readJsonFile(lossesPath(place), lossesSchema) ?? { version: 1, lost: [] };
+export const keepLosses = (place: Place, losses: Losses): void =>
+  writeAtomic(lossesPath(place), `${JSON.stringify(losses, undefined, 2)}\n`, SECRET_FILE, SECRET_FOLDER);
+
+/** How long the check fails after a loss. */
+const NEWS_MS = 24 * 3_600_000;
+
+/** `store.content`: whether something has to be rebuilt. `store.lost`: what a rebuild could not bring back. */
+export async function lossFacts(place: Place, access: StoreAccess | undefined): Promise<Fact[]> {
+  return [
+    await check('store.content', 'no stream has lost its content, and no agent its consumer', async () => {
+      if (access === undefined) throw new Error('the broker does not answer');
+      const parts =
+        readLosses(place).rebuilding?.parts ??
+        (await withStore(access, async (store) => {
+          const emptied = await emptiedStreams(store);
+          return emptied.length > 0 ? emptied : lostConsumers(store);
+        }));
+      return parts.map((part) => `${part} has to be rebuilt`);
+    }),
+    await check('store.lost', 'no loss was recorded in the last 24 hours', async () =>
+      readLosses(place)
+        .lost.filter(({ at }) => Date.now() - at <= NEWS_MS)
+        .map(({ part, what, at }) => `with ${part} (${new Date(at).toISOString()}): ${what}`),
+    ),
+  ];
+}
+
+async function check(name: string, good: string, find: () => Promise<string[]>): Promise<Fact> {
+  try {
+    const wrong = await find();
+    return fact(name, wrong.length === 0, wrong, wrong.join('; ') || good);
+  } catch (error) {
+    return fact(name, null, null, `unknown: ${describeError(error).message}`);
+  }
+}

@@ -1,0 +1,195 @@
+/**
+ * Rebuilds what decides which posts are pending: cursors, memberships, entries and marks. No daemon may run meanwhile.
+ * Each step can be repeated. In doubt a post is delivered again.
+ */
+import { z } from 'zod';
+import { type Member, memberKey, principalOf } from '../../domain/names.ts';
+import { isMention } from '../../domain/reader/disposition.ts';
+import { BATCH_BYTES } from '../../domain/wire/batches.ts';
+import { postOfCopy, readCopy } from '../../domain/wire/copy.ts';
+import { ANY_GENERATION, carriedSize, readEntry } from '../../domain/wire/entry.ts';
+import { readJson, readPost, shaped } from '../../domain/wire/message.ts';
+import { channelRowSchema, type MemberRow } from '../../domain/wire/rows.ts';
+import { FANOUT_CONSUMER, memberRowKey, streams } from '../../domain/wire/subjects.ts';
+import { RoutingIndex } from '../../domain/writer/routing.ts';
+import { JoinedChannels } from '../../services/local/joined-channels.ts';
+import type { EntryToStore } from '../../services/ports.ts';
+import { toEntry } from '../../services/writer/fanout-work.ts';
+import { grantedMembers } from './agents.ts';
+import { must, PRINCIPAL, type Store } from './store.ts';
+
+const BATCH = 256;
+
+/**
+ * CHAT assigns sequences again. Moves the cursors back to the last post that is left, or later posts would count as
+ * older than the join.
+ * @param noticedAt Posts from this time on are new: agents may post as soon as the stream exists.
+ */
+export async function lowerCursors(store: Store, noticedAt: number): Promise<void> {
+  const { chat } = streams(store.space);
+  const { last_seq } = await store.state(chat);
+  const first = await store.messages(chat).next();
+  const end = first.done !== true && first.value.storedAt >= noticedAt ? first.value.seq - 1 : last_seq;
+  for (const { row, ...place } of await store.memberships()) {
+    if (Math.max(row.joinCursor, row.leaveCursor ?? 0) <= end) continue;
+    const lowered = {
+      ...row,
+      joinCursor: Math.min(row.joinCursor, end),
+      ...(row.leaveCursor === undefined ? {} : { leaveCursor: end }),
+    };
+    must(await store.rows.writeMembership({ ...place, row: lowered }), 'stored');
+  }
+  for (const { member, mark } of await store.marks()) {
+    if ((mark.post ?? 0) > end) must(await store.rows.writeMark({ member, mark: { ...mark, post: end } }), 'stored');
+  }
+  const { row } = must(await store.rows.floor(), 'read');
+  must(await store.rows.writeFloor({ ...row, floor: Math.min(row?.floor ?? 0, end) }), 'stored');
+}
+
+/** Starts the writer's consumer at the stored floor. One that starts at the beginning would copy all of CHAT again. */
+export async function resumeWriter(store: Store): Promise<void> {
+  const { row } = must(await store.rows.floor(), 'read');
+  must(
+    await store.daemon.api(`CONSUMER.DELETE.${streams(store.space).chat}.${FANOUT_CONSUMER}`, {}, z.object({})),
+    'reply',
+  );
+  must(await store.posts.open({ floor: row?.floor ?? 0 }), 'opened');
+}
+
+interface Joined {
+  readonly member: Member;
+  readonly channel: string;
+  readonly generation: number;
+  readonly joinCursor: number;
+}
+
+/** The memberships that pending posts prove: a leave removes these. */
+export async function* provenMemberships(store: Store): AsyncGenerator<Joined> {
+  const { inbox, dlv } = streams(store.space);
+  for (const [stream, reader] of [
+    [inbox, readEntry],
+    [dlv, readCopy],
+  ] as const) {
+    for await (const { subject, header, data } of store.messages(stream)) {
+      const read = reader(store.space, subject, header, data);
+      if (read.kind === 'foreign') continue;
+      const { channel, seq, generation } = read.kind === 'entry' ? read.entry : read.copy;
+      if (isMention({ generation })) continue;
+      yield {
+        member: read.member,
+        channel,
+        joinCursor: seq - 1,
+        generation: generation === ANY_GENERATION ? 1 : generation,
+      };
+    }
+  }
+}
+
+/** Restores the memberships that have pending posts, and those that `cotal join` has recorded in the workspace. */
+export async function restoreMemberships(store: Store): Promise<void> {
+  const { floor } = must(await store.posts.place(), 'place');
+  const found = new Map<string, Joined>();
+  const note = (joined: Joined): void => {
+    const key = memberRowKey(joined.channel, joined.member);
+    const { generation, joinCursor } = found.get(key) ?? joined;
+    found.set(key, {
+      ...joined,
+      generation: Math.max(generation, joined.generation),
+      joinCursor: Math.min(joinCursor, joined.joinCursor, floor),
+    });
+  };
+  for await (const joined of provenMemberships(store)) note(joined);
+  for (const member of await grantedMembers(store)) {
+    for (const channel of new JoinedChannels(store, member).read().keys())
+      note({ member, channel, generation: 1, joinCursor: floor });
+  }
+  for (const { member, ...joined } of found.values()) {
+    const row: MemberRow = {
+      ...joined,
+      owner: principalOf(member),
+      lifecycleUid: member.uid,
+      state: 'active',
+      writerIdentity: PRINCIPAL,
+      updatedAt: Date.now(),
+    };
+    must(await store.rows.writeMembership({ channel: row.channel, member, row, revision: 0 }), 'stored', 'conflict');
+  }
+}
+
+/**
+ * Has the lanes hand off every entry that has no copy. Below a mark, such an entry would count as confirmed.
+ * @param copies If they were lost, a post that was handed off may still be pending.
+ */
+export async function resetMarks(store: Store, copies: 'lost' | 'kept'): Promise<void> {
+  for (const { member, mark } of await store.marks()) {
+    const kept = copies === 'kept' && mark.post !== undefined ? { post: mark.post } : {};
+    must(await store.rows.writeMark({ member, mark: { handedTo: 0, ...kept } }), 'stored');
+  }
+}
+
+/**
+ * Fills INBOX with the posts that were handed off and not confirmed, then with those that were not handed off yet. The
+ * entries have the writer's ids, so none is stored twice. The old copies name entries that are gone, and are removed.
+ */
+export async function restoreEntries(store: Store): Promise<void> {
+  const entries: EntryToStore[] = [];
+  let bytes = 0;
+  const flush = async (): Promise<void> => {
+    bytes = 0;
+    if (entries.length > 0) must(await store.entries.storeEach({ entries: entries.splice(0) }), 'stored');
+  };
+  for (const source of [entriesOfCopies(store), entriesOfPosts(store)]) {
+    for await (const entry of source) {
+      bytes += entry.data.length;
+      if (entries.push(entry) >= BATCH || bytes >= BATCH_BYTES) await flush();
+    }
+  }
+  await flush();
+  must(await store.daemon.api(`STREAM.PURGE.${streams(store.space).dlv}`, {}, z.object({})), 'reply');
+  await resetMarks(store, 'kept');
+}
+
+async function* entriesOfCopies(store: Store): AsyncGenerator<EntryToStore> {
+  for await (const { subject, header, data } of store.messages(streams(store.space).dlv)) {
+    const read = readCopy(store.space, subject, header, data);
+    if (read.kind === 'foreign') continue;
+    const { member, copy } = read;
+    const { channel, seq, generation, msg } = copy;
+    const reason = isMention(copy) ? 'live-mention' : 'durable-channel';
+    const post = { seq, subject, data: postOfCopy(data, copy) };
+    yield toEntry(
+      post,
+      msg.from.id,
+      channel,
+      msg.id,
+      { member, key: memberKey(member), generation, reason },
+      new Map(),
+    );
+  }
+}
+
+/** Routes the posts again that the writer has passed. */
+async function* entriesOfPosts(store: Store): AsyncGenerator<EntryToStore> {
+  const index = new RoutingIndex();
+  await store.read('channels', (key, { data, seq }) =>
+    index.applyChannel(key, shaped(channelRowSchema, readJson(data)), seq),
+  );
+  for (const { member, acl } of await store.acls()) index.applyAcl(member, acl, 0);
+  for (const { channel, member, row } of await store.memberships())
+    if (row.state !== 'left') index.applyMember(channel, member, row, 0);
+  const { position } = must(await store.posts.place(), 'place');
+  // A mark beyond the writer's position is of a CHAT that was lost.
+  const handed = new Map(
+    (await store.marks()).map(({ member, mark: { post = 0 } }) => [memberKey(member), post > position ? 0 : post]),
+  );
+  for await (const post of store.messages(streams(store.space).chat)) {
+    if (post.seq > position) return;
+    const read = readPost(store.space, post.subject, post.data);
+    if (read.kind === 'poison' || carriedSize(post.data, read.channel) > store.daemon.maxPayload) continue;
+    const { principal, channel, message } = read;
+    const bodies = new Map();
+    for (const target of index.route(message, principal, post.seq).targets) {
+      if (post.seq > (handed.get(target.key) ?? 0)) yield toEntry(post, principal, channel, message.id, target, bodies);
+    }
+  }
+}

@@ -1,0 +1,146 @@
+/** A space's store, opened with the permissions of a daemon and of a manager. Parts of it may be missing. */
+import type { NatsConnection } from '@nats-io/nats-core';
+import { inboxPrefix } from '../../domain/auth/permissions.ts';
+import type { Profile } from '../../domain/auth/profiles.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { type Member, readMember } from '../../domain/names.ts';
+import { readJson, shaped } from '../../domain/wire/message.ts';
+import {
+  type AclState,
+  aclIn,
+  type LaneMark,
+  laneMarkSchema,
+  type MemberRow,
+  membershipIn,
+} from '../../domain/wire/rows.ts';
+import type { StoredMessage } from '../../domain/wire/stored.ts';
+import { bucketStream, buckets, keySubject, readMemberRowKey } from '../../domain/wire/subjects.ts';
+import type { Credential } from '../../services/credential.ts';
+import type { MeshKeys } from '../../services/local/auth-store.ts';
+import { mint } from '../../services/local/mint.ts';
+import { STREAM_NOT_FOUND, wordsOfFailure } from '../../services/nats/connection/driver-errors.ts';
+import { GatedBroker } from '../../services/nats/connection/gated-broker.ts';
+import { natsRows } from '../../services/nats/rows/stored-rows.ts';
+import { natsCopies } from '../../services/nats/streams/copies.ts';
+import { natsEntries } from '../../services/nats/streams/entries.ts';
+import { natsPosts } from '../../services/nats/streams/posts.ts';
+import { StreamStore } from '../../services/nats/streams/stream-store.ts';
+import type { Copies, Entries, Posts, Rows } from '../../services/ports.ts';
+
+export const PRINCIPAL = 'local.up';
+const PAGE = 256;
+
+export interface StoreAccess {
+  readonly root: string;
+  readonly keys: MeshKeys;
+  readonly timeoutMs: number;
+  dial(credential: Credential): Promise<NatsConnection>;
+}
+
+/** @throws Plane3Error `up.store-unread` for any other outcome than `kinds`: nothing is concluded from silence. */
+export function must<T extends { kind: string }, K extends T['kind']>(outcome: T, ...kinds: K[]): T & { kind: K } {
+  if (kinds.includes(outcome.kind as K)) return outcome as T & { kind: K };
+  throw new Plane3Error('up.store-unread', { reason: wordsOfFailure(outcome) });
+}
+
+export async function withStore<T>(access: StoreAccess, work: (store: Store) => Promise<T>): Promise<T> {
+  const { keys, timeoutMs } = access;
+  const { space } = keys.space;
+  const connections: NatsConnection[] = [];
+  const open = async (profile: Profile): Promise<GatedBroker> => {
+    const credential = await mint(keys, { profile, name: PRINCIPAL });
+    const connection = await access.dial(credential);
+    connections.push(connection);
+    return new GatedBroker({
+      connection,
+      timeoutMs,
+      gate: () => undefined,
+      inboxPrefix: inboxPrefix(credential.publicKey),
+    });
+  };
+  try {
+    const daemon = await open({ profile: 'delivery', space });
+    return await work(new Store(access, daemon, await open({ profile: 'manager', space, principal: PRINCIPAL })));
+  } finally {
+    await Promise.all(connections.map((connection) => connection.close()));
+  }
+}
+
+export class Store {
+  readonly root: string;
+  readonly space: string;
+  readonly keys: MeshKeys;
+  readonly daemon: GatedBroker;
+  readonly manager: GatedBroker;
+  readonly posts: Posts;
+  readonly entries: Entries;
+  readonly copies: Copies;
+  readonly rows: Rows;
+
+  constructor({ root, keys }: StoreAccess, daemon: GatedBroker, manager: GatedBroker) {
+    this.root = root;
+    this.keys = keys;
+    this.space = keys.space.space;
+    this.daemon = daemon;
+    this.manager = manager;
+    const of = { broker: daemon, space: this.space, incarnation: PRINCIPAL };
+    this.posts = natsPosts(of);
+    this.entries = natsEntries(of);
+    this.copies = natsCopies(of);
+    this.rows = natsRows(of);
+  }
+
+  /** A missing stream has the state of a new one. */
+  async state(stream: string): Promise<{ messages: number; last_seq: number }> {
+    const isAuth = stream === bucketStream(buckets(this.space).auth);
+    const info = await new StreamStore(isAuth ? this.manager : this.daemon, stream).info();
+    if (info.kind === 'refused' && info.code === String(STREAM_NOT_FOUND)) return { messages: 0, last_seq: 0 };
+    return must(info, 'reply').value.state;
+  }
+
+  async *messages(stream: string): AsyncGenerator<StoredMessage> {
+    const reader = new StreamStore(this.daemon, stream);
+    let { messages: pending } = await this.state(stream);
+    for (let after = 0; pending > 0; ) {
+      const page = must(await reader.page({ filter: '>', after, limit: PAGE }), 'read');
+      yield* page.messages;
+      after = page.messages.at(-1)?.seq ?? after;
+      pending = page.pending;
+    }
+  }
+
+  /** The rows of a bucket for which `read` has a result. */
+  async read<T>(
+    name: 'members' | 'acl' | 'lanes' | 'channels',
+    read: (key: string, message: StoredMessage) => T | undefined,
+  ): Promise<T[]> {
+    const bucket = buckets(this.space)[name];
+    const rows: T[] = [];
+    for await (const message of this.messages(bucketStream(bucket))) {
+      const row = read(message.subject.slice(keySubject(bucket, '').length), message);
+      if (row !== undefined) rows.push(row);
+    }
+    return rows;
+  }
+
+  memberships(): Promise<{ channel: string; member: Member; row: MemberRow; revision: number }[]> {
+    return this.read('members', (key, message) => {
+      const [place, read] = [readMemberRowKey(key), membershipIn(message)];
+      return place && read.kind === 'row' ? { ...place, row: read.row, revision: message.seq } : undefined;
+    });
+  }
+
+  acls(): Promise<{ member: Member; acl: AclState }[]> {
+    return this.read('acl', (key, message) => {
+      const member = readMember(key);
+      return member && { member, acl: aclIn(message) };
+    });
+  }
+
+  marks(): Promise<{ member: Member; mark: LaneMark }[]> {
+    return this.read('lanes', (key, { data }) => {
+      const [member, mark] = [readMember(key), shaped(laneMarkSchema, readJson(data))];
+      return member && mark && { member, mark };
+    });
+  }
+}

@@ -1,0 +1,130 @@
+/**
+ * Implements the stop machine's services on this machine: process records, stop marks, signals, and removing
+ * credentials after a confirmed exit.
+ */
+import { rmSync } from 'node:fs';
+import { type Actor, createActor } from 'xstate';
+import type { Numbers } from '../domain/daemon/numbers.ts';
+import { isSame, type RecordedIdentity, type RecordedProcess } from '../domain/launcher/process-record.ts';
+import type { StopOutcome } from '../machines/launcher/stop.machine.ts';
+import { defaultSpace } from '../services/local/default-space.ts';
+import { credsPath } from '../services/local/mint.ts';
+import {
+  clearStale,
+  knownProcesses,
+  markStopped,
+  type ProcessName,
+  recordedSpaces,
+  stoppingPath,
+  unrecordedProcesses,
+} from '../services/local/process-record.ts';
+import { searchRuns } from '../services/local/process-search.ts';
+import { lookAt } from '../services/local/processes.ts';
+import { holderNow, type Reservation, reserve } from '../services/local/reservation.ts';
+import type { Journal } from '../services/ports.ts';
+import { bindStop, type StopServices } from './bind-launcher.ts';
+import { brokerOfRoot } from './broker-of-root.ts';
+import { when } from './when.ts';
+
+const LOOK_AGAIN_MS = 20;
+
+export interface StopperOptions {
+  readonly root: string;
+  readonly space: string;
+  readonly numbers: Numbers;
+  readonly journal: Journal;
+}
+
+export function stopper({ root, space, numbers, journal }: StopperOptions): StopServices {
+  const held = new Map<RecordedProcess, Extract<Reservation, { kind: 'taken' }>>();
+  const name = (what: RecordedProcess): ProcessName => ({ root, what, space });
+  /** Targets that were found running. Their records become stale because we stop them, so that is not logged. */
+  const met = new Set<RecordedProcess>();
+  const found = (target: RecordedProcess, process: RecordedIdentity) => {
+    met.add(target);
+    return { type: 'process.found', ...process } as const;
+  };
+  return {
+    journal,
+    numbers,
+    reserve: (target) => {
+      // This process already has the reservation, from a stop that was interrupted: continue it.
+      if (held.has(target)) return { type: 'reservation.taken' };
+      const reservation = reserve(stoppingPath(name(target)));
+      if (reservation.kind === 'held') return { type: 'reservation.held', pid: reservation.pid };
+      held.set(target, reservation);
+      return { type: 'reservation.taken' };
+    },
+    release: (target) => {
+      held.get(target)?.release();
+      held.delete(target);
+    },
+    awaitTurn: (target, tell) =>
+      when(LOOK_AGAIN_MS, () => holderNow(stoppingPath(name(target))) === undefined || held.has(target), tell),
+    dependantsOf: (target) => (target === 'broker' ? dependantsOf(root) : []),
+    mark: (target) => markStopped(name(target)),
+    find: (target) => {
+      const {
+        record,
+        starting: [starting],
+      } = knownProcesses(name(target));
+      if (record.kind === 'running') return found(target, { pid: record.pid, start: record.start });
+      if (starting !== undefined) return found(target, starting);
+      const unrecorded = target === 'broker' ? brokerOfRoot(root) : unrecordedProcesses(name(target))[0];
+      if (unrecorded !== undefined) return found(target, unrecorded);
+      if (record.kind === 'none') return { type: 'process.none', record: 'absent' };
+      if (!met.has(target)) journal.tell('stop.cleared', { target, reason: record.reason });
+      return { type: 'process.none', record: record.dead ? 'dead' : 'unreadable' };
+    },
+    signal: (process, signal) => sendSignal(process, signal),
+    awaitDeath: (process, tell) => when(LOOK_AGAIN_MS, () => !isSame(process, lookAt(process.pid)), tell),
+    removeTraces: ({ target, confirmed }) => {
+      clearStale(name(target));
+      if (confirmed && target === 'delivery') rmSync(credsPath(root, space, target), { force: true });
+    },
+  };
+}
+
+/**
+ * Checks the process again and signals it in the same turn of the event loop, so that nothing of ours runs in between
+ * (S2).
+ */
+function sendSignal(found: RecordedIdentity, signal: NodeJS.Signals): ReturnType<StopServices['signal']> {
+  if (!isSame(found, lookAt(found.pid))) return { type: 'process.gone' };
+  try {
+    process.kill(found.pid, signal);
+    return { type: 'signal.sent' };
+  } catch (error) {
+    const code = (error as NodeJS.ErrnoException).code;
+    if (code === 'ESRCH') return { type: 'process.gone' };
+    return { type: 'signal.denied', message: `${signal} to process ${found.pid}: ${code ?? String(error)}` };
+  }
+}
+
+/** The daemons and managers of all spaces of the workspace that are running or starting. */
+export function dependantsOf(root: string): string[] {
+  return (['delivery', 'manager'] as const).flatMap((what) => {
+    const spaces = new Map(searchRuns(root, what).map(({ pid, space }) => [pid, space ?? defaultSpace(root)]));
+    for (const space of new Set(recordedSpaces(root, what))) {
+      const { record, starting } = knownProcesses({ root, what, space });
+      for (const { pid } of record.kind === 'running' ? [record, ...starting] : starting) spaces.set(pid, space);
+    }
+    return [...spaces].map(([pid, space]) => `${what} of space ${space} (process ${pid})`);
+  });
+}
+
+/** Stops one target, and resolves with the outcome. */
+export function stopOf(options: StopperOptions, target: RecordedProcess): Promise<StopOutcome> {
+  const actor: Actor<ReturnType<typeof bindStop>> = createActor(bindStop(stopper(options)), { input: { target } });
+  return new Promise((resolve, reject) => {
+    actor.subscribe({
+      error: reject,
+      complete: () => {
+        const { output } = actor.getSnapshot();
+        if (output === undefined) reject(new Error('the stop ended without a word'));
+        else resolve(output);
+      },
+    });
+    actor.start();
+  });
+}

@@ -1,0 +1,176 @@
+/**
+ * `cotal up`: connects the launcher machine to this machine's processes, files and broker, and determines the exit
+ * code.
+ */
+import { createActor, type InspectionEvent } from 'xstate';
+import { readManagerNumbers, readNumbers } from '../domain/config.ts';
+import { Plane3Error } from '../domain/errors/catalogue.ts';
+import type { AskedSettings } from '../domain/launcher/mesh-settings.ts';
+import type { ChildName } from '../machines/launcher/child.machine.ts';
+import type { ChildStatus, LauncherEnd } from '../machines/launcher/launcher.machine.ts';
+import { isStopped, logPath, readProcess } from '../services/local/process-record.ts';
+import { type Reservation, reserve } from '../services/local/reservation.ts';
+import { readSettings } from '../services/local/saved-settings.ts';
+import { cotalFolder, hideFromGit } from '../services/local/workspace.ts';
+import type { Journal } from '../services/ports.ts';
+import { bindLauncher } from './bind-launcher.ts';
+import { refuseStrayBroker, watchBroker } from './broker-of-root.ts';
+import { childServices } from './children.ts';
+import { Mesh } from './mesh.ts';
+import { planeProbe } from './plane-probe.ts';
+import { stopper } from './stopper.ts';
+
+export interface UpOptions {
+  readonly root: string;
+  readonly asked: AskedSettings;
+  /** Whether to start a manager. Default: true. */
+  readonly manager?: boolean;
+  readonly isForeground: boolean;
+  readonly journal: Journal;
+  readonly progress: (line: string) => void;
+  /** Called once, when the state of every child is known. */
+  readonly onUp: (up: UpReport) => void;
+  /** Receives every XState inspection event of the launcher's actors. */
+  readonly inspect?: (event: InspectionEvent) => void;
+  /** Additional command-line arguments of a child. */
+  readonly wordsFor?: (what: ChildName) => readonly string[];
+}
+
+export interface UpReport {
+  readonly healthy: boolean;
+  readonly mode: 'auth' | 'open';
+  readonly broker: { readonly pid: number; readonly url: string; readonly durability: 'strict' | 'relaxed' };
+  /** Null in open mode. */
+  readonly delivery: { readonly pid: number | null; readonly responder: 'bound' | 'unbound' } | null;
+  readonly manager: { readonly pid: number | null } | null;
+  readonly log: string;
+}
+
+export interface UpEnded {
+  readonly end: LauncherEnd;
+  readonly message: string;
+  /** What was left unchanged, and what to do next; may be empty. */
+  readonly help: string;
+  readonly code: 0 | 1;
+}
+
+/** The processes that `up` keeps running besides the broker, in the order they start. */
+const CHILDREN: readonly ChildName[] = ['delivery', 'manager'];
+const GOOD: ReadonlySet<LauncherEnd> = new Set(['launched', 'stopped']);
+
+/** @throws Plane3Error if an option or a setting in the environment is invalid; nothing was started then. */
+export function createUp(options: UpOptions) {
+  const { root, asked, isForeground, journal, progress } = options;
+  const { space } = asked;
+  const numbers = readNumbers(process.env);
+  // Only the manager uses its numbers, but it starts last: a wrong one would stop everything again.
+  readManagerNumbers(process.env);
+  // A mesh that was started as an open one stays open without the option.
+  const isOpen = asked.open || readSettings(root)?.mode === 'open';
+  if (isOpen && asked.tls) throw new Plane3Error('up.open-tls', {});
+  const mesh = new Mesh({ root, asked, numbers, journal, progress });
+  const plane = planeProbe({ mesh, space, timeoutMs: numbers.effectTimeoutMs });
+  const lockFile = `${cotalFolder(root)}/up.lock`;
+  let lock: Reservation | undefined;
+  let brokerPid = 0;
+
+  const reportUp = (standing: Readonly<Partial<Record<ChildName, ChildStatus>>>): void => {
+    const { mode, durability } = mesh.settings;
+    if (mode === 'open') journal.tell('up.live-only');
+    const record = readProcess({ root, what: 'delivery', space });
+    const manager = readProcess({ root, what: 'manager', space });
+    options.onUp({
+      healthy: Object.values(standing).every((each) => each === 'serving'),
+      mode,
+      broker: { pid: brokerPid, url: mesh.url, durability },
+      delivery:
+        standing.delivery === undefined
+          ? null
+          : {
+              pid: record.kind === 'running' ? record.pid : null,
+              responder: standing.delivery === 'serving' ? 'bound' : 'unbound',
+            },
+      manager: standing.manager === undefined ? null : { pid: manager.kind === 'running' ? manager.pid : null },
+      log: logPath({ root, what: 'delivery', space }),
+    });
+  };
+
+  const actor = createActor(
+    bindLauncher({
+      journal,
+      children: childServices({
+        root,
+        space,
+        numbers,
+        journal,
+        plane,
+        output: isForeground ? 'inherit' : 'log',
+        broker: () => ({ url: mesh.url, tls: mesh.settings.tls }),
+        prepareCredentials: () => mesh.prepareCredentials(),
+        ...(options.wordsFor === undefined ? {} : { wordsFor: options.wordsFor }),
+      }),
+      stop: stopper({ root, space, numbers, journal }),
+      numbers,
+      lock: () => {
+        lock = reserve(lockFile);
+        return lock.kind === 'held' ? { type: 'lock.held', pid: lock.pid } : { type: 'lock.taken' };
+      },
+      unlock: () => {
+        if (lock?.kind === 'taken') lock.release();
+      },
+      plan: async () => {
+        hideFromGit(root);
+        refuseStrayBroker(root);
+        await mesh.plan();
+      },
+      findBroker: async () => {
+        const found = await mesh.findBroker();
+        brokerPid = found?.pid ?? 0;
+        return found;
+      },
+      startBroker: async (signal) => {
+        const started = await mesh.startBroker(signal);
+        if (started.type !== 'up.refused') brokerPid = started.pid;
+        // A stop that came before the broker was recorded has found nothing to stop.
+        if (isStopped({ root, what: 'broker', space })) actor.send({ type: 'stop.requested', signal: '"cotal down"' });
+        return started;
+      },
+      watchBroker: ({ pid }, tell) =>
+        watchBroker(
+          { pid, child: mesh.brokerProcess, isAsked: () => isStopped({ root, what: 'broker', space }) },
+          tell,
+        ),
+      provision: () => mesh.provision(),
+      prepareCredentials: () => mesh.prepareCredentials(),
+      recordMesh: () => mesh.record(),
+      tellUp: reportUp,
+      logOf: (what) => logPath({ root, what, space }),
+    }),
+    {
+      input: {
+        isForeground,
+        children: isOpen ? [] : CHILDREN.filter((each) => each !== 'manager' || options.manager !== false),
+        retryMs: numbers.restartWaitMs,
+      },
+      ...(options.inspect === undefined ? {} : { inspect: options.inspect }),
+    },
+  );
+
+  return {
+    actor,
+    stop: (signal: string) => actor.send({ type: 'stop.requested', signal }),
+    run: (): Promise<UpEnded> =>
+      new Promise((resolve, reject) => {
+        actor.subscribe({
+          error: reject,
+          complete: () => {
+            const output = actor.getSnapshot().output ?? { end: 'failed' as const, message: 'no output', help: '' };
+            const code = GOOD.has(output.end) ? 0 : 1;
+            if (code !== 0 && output.end !== 'unbound') journal.tell('up.failed', { reason: output.message });
+            void plane.close().then(() => resolve({ ...output, code }));
+          },
+        });
+        actor.start();
+      }),
+  };
+}

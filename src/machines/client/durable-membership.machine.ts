@@ -1,0 +1,405 @@
+/**
+ * durable-membership: an agent's membership of one channel, as the agent sees it.
+ *
+ *   A1  `live` means that the broker accepted the subscription; it never waits for the daemon
+ *   A2  `durable` means that the registry granted the membership. Until then the backstop is not established, and the
+ *       agent can see the cause and since when
+ *   A3  a membership that is not established is requested again with back-off, and at once after news: the daemon
+ *       became ready, the channel became durable, the connection came back (M8)
+ *   A4  generations and cursors only move forward; a late, repeated or older answer changes nothing (M6)
+ *   A5  a leave first ends the live subscription and names the generation that it closes. It is repeated until it is
+ *       answered. A new join carries out an unanswered leave first, so that a late leave never ends what was granted
+ *       since
+ *   A6  a generation that somebody else closed counts as left and is not opened again
+ *   A7  while the connection is down, nothing is live and nothing is requested. After a reconnect the channel is live
+ *       again only once the broker has answered after it received the subscriptions. A durable membership stays durable
+ *       meanwhile
+ *
+ * The state is read through tags: `live` (subscribed), `durable`, `left`, and `settled` if an outcome is known.
+ */
+import { assign, type EventObject, raise, setup } from 'xstate';
+import {
+  type Backstop,
+  closedAt,
+  established,
+  type Grant,
+  isForward,
+  leaveSettled,
+  noBackstop,
+  openGeneration,
+  rejoining,
+  unestablished,
+} from '../../domain/client/backstop.ts';
+import { backOff } from '../../domain/pacing.ts';
+import {
+  answerOf,
+  asked,
+  deafToLateFailures,
+  type EffectFailed,
+  ends,
+  fact,
+  heard,
+  reasonOf,
+  surpriseOf,
+} from '../effects.ts';
+
+/** `at`: wall clock, milliseconds. */
+export type Cause = { reason: string; at: number };
+
+export type LiveFact =
+  /** The broker accepted the subscription. */
+  | { type: 'live.bound'; at: number }
+  /** The broker refused the subscription, now or after the agent's permissions changed. */
+  | { type: 'live.refused'; reason: string }
+  | { type: 'live.lost'; reason: string };
+export type AskFact =
+  | ({ type: 'durable.granted' } & Grant)
+  /** There is no backstop, according to the daemon or the channel's class. */
+  | ({ type: 'durable.withheld' } & Cause)
+  | ({ type: 'durable.unanswered' } & Cause)
+  /** According to the registry, the generation that we know was left. */
+  | { type: 'membership.closed'; generation: number };
+export type CloseFact =
+  | { type: 'leave.closed'; generation: number; dropped: number }
+  /** The registry has no open membership of this channel. */
+  | { type: 'leave.absent' }
+  | { type: 'leave.refused'; reason: string }
+  | { type: 'leave.unanswered'; reason: string };
+export type PlaneFact = { type: 'plane.ready' } | { type: 'class.durable' } | ({ type: 'class.live' } & Cause);
+
+export type DurableMembershipEvent =
+  | LiveFact
+  | AskFact
+  | CloseFact
+  | PlaneFact
+  | EffectFailed
+  | { type: 'join.requested' }
+  | { type: 'leave.requested' }
+  | { type: 'connection.lost' }
+  /** The connection is back, and the broker has answered after it received the subscriptions. */
+  | { type: 'connection.restored' };
+
+export interface DurableMembershipInput {
+  readonly channel: string;
+}
+
+export interface DurableMembershipContext extends DurableMembershipInput {
+  readonly backstop: Backstop;
+  /** Consecutive answers that did not establish the membership. */
+  readonly failures: number;
+  /** Why the channel was left without a request, or why a leave is not answered yet. */
+  readonly why: string;
+  /** How many entries the last leave withdrew. */
+  readonly dropped: number;
+}
+
+export type Channel = { channel: string };
+export type Known = Channel & { generation: number };
+/** `owedLeave`: generation of a leave that must be carried out first. */
+export type Open = Known & { owedLeave: number | null };
+
+const membership = setup({
+  types: {
+    context: {} as DurableMembershipContext,
+    events: {} as DurableMembershipEvent,
+    input: {} as DurableMembershipInput,
+    tags: {} as 'live' | 'durable' | 'left' | 'settled',
+  },
+  actors: {
+    subscribeLive: heard<LiveFact, Channel>('subscribeLive'),
+    askDurable: asked<AskFact, Open>('askDurable'),
+    closeDurable: asked<CloseFact, Known>('closeDurable'),
+    followPlane: heard<PlaneFact, Channel & { urgent: boolean }>('followPlane'),
+  },
+  actions: {
+    told: raise(answerOf<DurableMembershipEvent>()),
+    faulted: raise(surpriseOf),
+    begin: assign({ failures: 0, why: '', dropped: 0 }),
+    keepGrant: assign(({ context }, grant: Grant) => ({ backstop: established(context.backstop, grant), failures: 0 })),
+    keepCause: assign(({ context }, cause: Cause) => ({ backstop: unestablished(context.backstop, cause) })),
+    countFailure: assign(({ context }) => ({ failures: context.failures + 1 })),
+    keepClosed: assign(({ context }, of: { generation: number }) => ({ backstop: closedAt(context.backstop, of) })),
+    keepLeaveOwed: assign(({ context }) => ({ backstop: rejoining(context.backstop) })),
+    keepLeaveSettled: assign(({ context }) => ({ backstop: leaveSettled(context.backstop) })),
+    keepDropped: assign((_, { dropped }: { dropped: number }) => ({ dropped })),
+    keepWhy: assign((_, { reason }: { reason: string }) => ({ why: reason })),
+  },
+  guards: { isForward: ({ context }, grant: Grant) => isForward(context.backstop, grant) },
+  delays: {
+    askAgain: ({ context }) => backOff(context.failures, 1_000, 30_000),
+    subscribeAgain: ({ context }) => backOff(context.failures, 1_000, 30_000),
+    verifyEvery: 300_000,
+  },
+});
+
+const channelOf = ({ context }: { context: DurableMembershipContext }): Channel => ({ channel: context.channel });
+/** For requests: the generation that is believed to be open. If there is none, a join opens one, and a leave looks. */
+const open = ({ context }: { context: DurableMembershipContext }): Open => ({
+  channel: context.channel,
+  generation: openGeneration(context.backstop),
+  owedLeave: context.backstop.owedLeave,
+});
+const known = ({ context }: { context: DurableMembershipContext }): Known => ({
+  channel: context.channel,
+  generation: openGeneration(context.backstop),
+});
+const whyOf = { type: 'keepWhy', params: fact } as const;
+const brokenBy = {
+  type: 'keepWhy',
+  params: ({ event }: { event: EventObject }) => ({ reason: reasonOf({ event }) }),
+} as const;
+/** An unexpected failure as a cause. It has no time of its own, so it keeps the time of the first cause. */
+const surprised = {
+  type: 'keepCause',
+  params: ({ context, event }: { context: DurableMembershipContext; event: EffectFailed }) => ({
+    reason: `${event.effect} failed: ${event.message}`,
+    at: context.backstop.since,
+  }),
+} as const;
+const causeOf = { type: 'keepCause', params: fact } as const;
+const closes = {
+  target: '#durable-membership.Left',
+  actions: [
+    { type: 'keepClosed', params: fact },
+    { type: 'keepWhy', params: { reason: 'somebody else left with this identity' } },
+  ],
+} as const;
+
+const CONNECTION_DOWN = 'the connection is down';
+
+export const durableMembershipMachine = membership.createMachine({
+  id: 'durable-membership',
+  context: ({ input }) => ({ ...input, backstop: noBackstop, failures: 0, why: '', dropped: 0 }),
+  initial: 'Left',
+  on: { ...deafToLateFailures },
+  states: {
+    Left: {
+      tags: ['left', 'settled'],
+      on: {
+        'join.requested': { target: 'Subscribed', actions: 'begin' },
+        /** The registry knows the generation, so this also closes a membership that an earlier process opened. */
+        'leave.requested': { target: 'Closing', actions: 'begin' },
+      },
+    },
+
+    Subscribed: {
+      invoke: {
+        id: 'subscribeLive',
+        src: 'subscribeLive',
+        input: channelOf,
+        onError: { target: 'SubscribingAgain', actions: [brokenBy, 'countFailure'] },
+      },
+      initial: 'JoiningLive',
+      states: {
+        JoiningLive: {
+          on: {
+            'live.bound': {
+              target: 'JoinedLive',
+              actions: {
+                type: 'keepCause',
+                params: ({ event }) => ({ reason: 'the daemon has not answered yet', at: event.at }),
+              },
+            },
+          },
+        },
+
+        JoinedLive: {
+          tags: 'live',
+          invoke: {
+            id: 'followPlane',
+            src: 'followPlane',
+            input: ({ context }) => ({ channel: context.channel, urgent: true }),
+            onError: { target: '.Resting', reenter: true, actions: 'countFailure' },
+          },
+          initial: 'Asking',
+          states: {
+            Asking: {
+              invoke: { id: 'askDurable', src: 'askDurable', input: open, ...ends },
+              initial: 'Once',
+              states: {
+                Once: {
+                  on: {
+                    'plane.ready': 'Again',
+                    'class.durable': 'Again',
+                    'connection.restored': 'Again',
+                    'join.requested': 'Again',
+                  },
+                },
+                /** There was news during the request. If its answer does not establish the membership, ask again. */
+                Again: {
+                  on: {
+                    'durable.withheld': { target: '#durable-membership.Subscribed.JoinedLive.Asking', reenter: true },
+                    'durable.unanswered': { target: '#durable-membership.Subscribed.JoinedLive.Asking', reenter: true },
+                  },
+                },
+              },
+              on: {
+                'durable.granted': [
+                  {
+                    guard: { type: 'isForward', params: fact },
+                    target: '#durable-membership.Subscribed.JoinedDurable',
+                    actions: { type: 'keepGrant', params: fact },
+                  },
+                  {
+                    target: 'Resting',
+                    actions: [
+                      {
+                        type: 'keepCause',
+                        params: ({ context }) => ({
+                          reason: 'the daemon granted an older generation than is known',
+                          at: context.backstop.since,
+                        }),
+                      },
+                      'countFailure',
+                    ],
+                  },
+                ],
+                'durable.withheld': { target: 'Resting', actions: [causeOf, 'countFailure'] },
+                'durable.unanswered': { target: 'Resting', actions: [causeOf, 'countFailure'] },
+                'effect.failed': { target: 'Resting', actions: [surprised, 'countFailure'] },
+              },
+            },
+            Resting: {
+              tags: 'settled',
+              after: { askAgain: 'Asking' },
+              on: {
+                'plane.ready': 'Asking',
+                'class.durable': 'Asking',
+                'connection.restored': 'Asking',
+                'join.requested': 'Asking',
+              },
+            },
+          },
+          on: {
+            'connection.lost': {
+              target: 'LiveCutOff',
+              actions: { type: 'keepWhy', params: { reason: CONNECTION_DOWN } },
+            },
+          },
+        },
+
+        /** No live messages arrive. The connection restores the subscription by itself. */
+        LiveCutOff: {
+          tags: 'settled',
+          on: {
+            'connection.restored': { target: 'JoinedLive', actions: { type: 'keepWhy', params: { reason: '' } } },
+          },
+        },
+
+        JoinedDurable: {
+          tags: ['live', 'durable'],
+          invoke: {
+            id: 'followPlane',
+            src: 'followPlane',
+            input: ({ context }) => ({ channel: context.channel, urgent: false }),
+            onError: { target: '.Standing', reenter: true },
+          },
+          initial: 'Standing',
+          states: {
+            Standing: {
+              tags: 'settled',
+              after: { verifyEvery: 'Verifying' },
+              on: { 'connection.restored': 'Verifying', 'join.requested': 'Verifying' },
+            },
+            /** Stays durable while it is verified: the registry's row is stored, and silence does not change it. */
+            Verifying: {
+              invoke: { id: 'askDurable', src: 'askDurable', input: open, ...ends },
+              on: {
+                'durable.granted': [
+                  {
+                    guard: { type: 'isForward', params: fact },
+                    target: 'Standing',
+                    actions: { type: 'keepGrant', params: fact },
+                  },
+                  { target: 'Standing' },
+                ],
+                'durable.withheld': {
+                  target: '#durable-membership.Subscribed.JoinedLive.Resting',
+                  actions: [causeOf, 'countFailure'],
+                },
+                'durable.unanswered': { target: 'Unverified', actions: 'countFailure' },
+                'effect.failed': { target: 'Unverified', actions: 'countFailure' },
+              },
+            },
+            Unverified: {
+              tags: 'settled',
+              after: { askAgain: 'Verifying' },
+              on: { 'plane.ready': 'Verifying', 'connection.restored': 'Verifying', 'join.requested': 'Verifying' },
+            },
+          },
+          on: {
+            'class.live': {
+              target: '#durable-membership.Subscribed.JoinedLive.Resting',
+              actions: [causeOf, 'countFailure'],
+            },
+            'connection.lost': 'DurableCutOff',
+          },
+        },
+
+        /** Posts made meanwhile are still owed and arrive as copies. */
+        DurableCutOff: {
+          tags: ['durable', 'settled'],
+          on: { 'connection.restored': 'JoinedDurable.Verifying' },
+        },
+      },
+      on: {
+        'live.refused': { target: 'Left', actions: whyOf },
+        'live.lost': { target: 'SubscribingAgain', actions: [whyOf, 'countFailure'] },
+        'membership.closed': closes,
+        'leave.requested': { target: 'Closing', actions: 'begin' },
+      },
+    },
+
+    /** The subscription ended, but was not refused. */
+    SubscribingAgain: {
+      tags: 'settled',
+      after: { subscribeAgain: 'Subscribed' },
+      on: {
+        'connection.restored': 'Subscribed',
+        'join.requested': 'Subscribed',
+        'leave.requested': { target: 'Closing', actions: 'begin' },
+      },
+    },
+
+    /** Nothing of this channel is surfaced any more. The leave is repeated until it is answered. */
+    Closing: {
+      invoke: {
+        id: 'followPlane',
+        src: 'followPlane',
+        input: ({ context }) => ({ channel: context.channel, urgent: true }),
+        onError: { target: '.Resting', reenter: true, actions: [brokenBy, 'countFailure'] },
+      },
+      initial: 'Asking',
+      states: {
+        Asking: {
+          invoke: { id: 'closeDurable', src: 'closeDurable', input: known, ...ends },
+          on: {
+            'leave.closed': {
+              target: '#durable-membership.Left',
+              actions: [
+                { type: 'keepClosed', params: fact },
+                { type: 'keepDropped', params: fact },
+              ],
+            },
+            'leave.absent': { target: '#durable-membership.Left', actions: 'keepLeaveSettled' },
+            'leave.refused': { target: '#durable-membership.Left', actions: [whyOf, 'keepLeaveSettled'] },
+            'leave.unanswered': { target: 'Resting', actions: [whyOf, 'countFailure'] },
+            'effect.failed': {
+              target: 'Resting',
+              actions: [
+                { type: 'keepWhy', params: ({ event }) => ({ reason: `${event.effect} failed: ${event.message}` }) },
+                'countFailure',
+              ],
+            },
+          },
+        },
+        Resting: {
+          tags: 'settled',
+          after: { askAgain: 'Asking' },
+          on: { 'plane.ready': 'Asking', 'connection.restored': 'Asking', 'leave.requested': 'Asking' },
+        },
+      },
+      on: { 'join.requested': { target: 'Subscribed', actions: ['begin', 'keepLeaveOwed'] } },
+    },
+  },
+});

@@ -1,0 +1,206 @@
+/**
+ * system: the root machine of the daemon process. It starts the daemon, watches the broker once there is a connection,
+ * and ends when the daemon ends, with the daemon's reason.
+ *
+ *   B1  only events of the connection itself say whether the broker is there
+ *   B5  an expired credential suspends the broker watch; the credential machine handles the outage instead
+ *   B6  events of a replaced connection are ignored
+ *   T4  the timer writer runs while the daemon serves; if it fails, that is logged and nothing else stops
+ *   U1  this machine has the tag `serving` only while its daemon reports that it serves
+ */
+import { assign, raise, sendTo, setup } from 'xstate';
+import { deafToLateFailures, fact, heard, reasonOf } from '../effects.ts';
+import { timerWriterMachine } from '../timers/timer-writer.machine.ts';
+import {
+  type BrokerWatchInput,
+  type BrokerWatchReport,
+  brokerWatchMachine,
+  type ConnectionFact,
+} from './broker-watch.machine.ts';
+import { type CredentialInput, type CredentialReport, credentialMachine } from './credential.machine.ts';
+import { type DaemonEnd, type DaemonInput, type DaemonReport, daemonMachine } from './daemon.machine.ts';
+
+export type SystemEvent =
+  | ConnectionFact
+  | BrokerWatchReport
+  | CredentialReport
+  | DaemonReport
+  | { type: 'connection.lost-track'; why: string }
+  | LivenessFact
+  | { type: 'stop.requested'; signal: string };
+
+/** Liveness requests are no longer answered. Nothing else stops because of that. */
+export type LivenessFact = { type: 'liveness.lost'; why: string };
+
+export interface SystemInput {
+  readonly daemon: DaemonInput;
+  readonly brokerWatch: BrokerWatchInput;
+  readonly credential: CredentialInput;
+}
+
+export interface SystemContext extends SystemInput {
+  /** Number of the current resident connection. */
+  readonly connection: number;
+  readonly end: DaemonEnd;
+  readonly message: string;
+}
+
+type Expiry = Extract<ConnectionFact, { type: 'credential.expired' }>;
+type Replacement = Extract<CredentialReport, { type: 'connection.replaced' }>;
+type Lapse = Extract<CredentialReport, { type: 'credential.lapsed' }>;
+type DaemonNews = { type: 'broker.disconnected' | 'broker.gone' | 'connection.replaced' };
+
+const system = setup({
+  types: {
+    context: {} as SystemContext,
+    events: {} as SystemEvent,
+    input: {} as SystemInput,
+    output: {} as { end: DaemonEnd; message: string },
+  },
+  actors: {
+    daemon: daemonMachine,
+    brokerWatch: brokerWatchMachine,
+    credential: credentialMachine,
+    timerWriter: timerWriterMachine,
+    hearConnection: heard<ConnectionFact, undefined>('hearConnection'),
+    answerLiveness: heard<LivenessFact, undefined>('answerLiveness'),
+  },
+  actions: {
+    lost: raise(({ event }): SystemEvent => ({ type: 'connection.lost-track', why: reasonOf({ event }) })),
+    unanswered: raise(({ event }): SystemEvent => ({ type: 'liveness.lost', why: reasonOf({ event }) })),
+    keepEnd: assign((_, { end, message }: { end: DaemonEnd; message: string }) => ({ end, message })),
+    keepConnection: assign((_, { connection }: { connection: number }) => ({ connection })),
+    toWatch: sendTo('brokerWatch', (_, news: ConnectionFact | Replacement) => news),
+    toCredential: sendTo('credential', (_, news: Expiry | { type: 'daemon.started' }) => news),
+    toDaemon: sendTo('daemon', (_, news: Lapse | DaemonNews) => news),
+    stopDaemon: sendTo('daemon', (_, { signal }: { signal: string }) => ({ type: 'stop.requested', signal }) as const),
+    tellGone: (_, _facts: BrokerWatchReport) => {},
+    tellStarted: (_, _facts: { type: 'daemon.started' }) => {},
+    tellQuiesced: (_, _facts: { why: string }) => {},
+    tellLivenessLost: (_, _facts: { why: string }) => {},
+    tellTimersLost: (_, _facts: { why: string }) => {},
+  },
+  guards: {
+    isResident: ({ context }, { connection }: { connection: number }) => connection === context.connection,
+  },
+});
+
+const surprise = ({ event }: { event: { error: unknown } }) => ({
+  end: 'faulted' as const,
+  message: String(event.error),
+});
+const resident = { type: 'isResident', params: fact } as const;
+const outage = {
+  guard: resident,
+  actions: [
+    { type: 'toWatch', params: fact },
+    { type: 'toDaemon', params: { type: 'broker.disconnected' } },
+  ],
+} as const;
+const gone = {
+  target: 'Ending',
+  actions: [
+    { type: 'tellGone', params: fact },
+    { type: 'toDaemon', params: { type: 'broker.gone' } },
+  ],
+} as const;
+
+export const systemMachine = system.createMachine({
+  id: 'system',
+  context: ({ input }) => ({ ...input, connection: input.credential.connection, end: 'stopped', message: '' }),
+  invoke: {
+    id: 'daemon',
+    systemId: 'daemon',
+    src: 'daemon',
+    input: ({ context }) => context.daemon,
+    onDone: '.Ended',
+    onError: { target: '.Ended', actions: { type: 'keepEnd', params: surprise } },
+  },
+  initial: 'Starting',
+  on: {
+    ...deafToLateFailures,
+    'stop.requested': { actions: { type: 'stopDaemon', params: fact } },
+    'daemon.ended': { actions: { type: 'keepEnd', params: fact } },
+  },
+  states: {
+    Starting: { on: { 'daemon.connected': 'Watching' } },
+    /** From here on the broker is watched, through the resident connection only. */
+    Watching: {
+      invoke: [
+        {
+          id: 'brokerWatch',
+          src: 'brokerWatch',
+          input: ({ context }) => context.brokerWatch,
+          onError: { actions: 'lost' },
+        },
+        {
+          id: 'credential',
+          systemId: 'credential',
+          src: 'credential',
+          input: ({ context }) => context.credential,
+          onError: { actions: 'lost' },
+        },
+        { id: 'hearConnection', src: 'hearConnection', onError: { actions: 'lost' } },
+        {
+          id: 'answerLiveness',
+          src: 'answerLiveness',
+          onError: { actions: 'unanswered' },
+        },
+      ],
+      initial: 'Binding',
+      states: {
+        Binding: { on: { 'daemon.serving': 'Serving' } },
+        Serving: {
+          tags: 'serving',
+          invoke: {
+            id: 'timerWriter',
+            systemId: 'timer-writer',
+            src: 'timerWriter',
+            onError: { actions: { type: 'tellTimersLost', params: ({ event }) => ({ why: reasonOf({ event }) }) } },
+          },
+          on: {
+            'daemon.started': {
+              actions: [
+                { type: 'tellStarted', params: fact },
+                { type: 'toCredential', params: fact },
+              ],
+            },
+            'daemon.quiesced': { target: 'Binding', actions: { type: 'tellQuiesced', params: fact } },
+          },
+        },
+      },
+      on: {
+        'broker.disconnected': outage,
+        'broker.closed': outage,
+        'broker.reconnected': { guard: resident, actions: { type: 'toWatch', params: fact } },
+        'credential.expired': {
+          guard: resident,
+          actions: [
+            { type: 'toWatch', params: fact },
+            { type: 'toCredential', params: fact },
+          ],
+        },
+        /** Everything in the daemon uses the old connection, so it starts a new serving period on the new one. */
+        'connection.replaced': {
+          actions: [
+            { type: 'keepConnection', params: fact },
+            { type: 'toWatch', params: fact },
+            { type: 'toDaemon', params: { type: 'connection.replaced' } },
+          ],
+        },
+        'credential.lapsed': { target: 'Ending', actions: { type: 'toDaemon', params: fact } },
+        'broker.gone': gone,
+        'broker.past-backstop': gone,
+        'liveness.lost': { actions: { type: 'tellLivenessLost', params: fact } },
+        'connection.lost-track': {
+          target: 'Ending',
+          actions: { type: 'stopDaemon', params: ({ event }) => ({ signal: event.why }) },
+        },
+      },
+    },
+    /** The broker watch or the credential has ended, so the daemon ends too. Connection events no longer matter. */
+    Ending: {},
+    Ended: { type: 'final' },
+  },
+  output: ({ context }) => ({ end: context.end, message: context.message }),
+});

@@ -1,0 +1,174 @@
+/**
+ * rail-wait: repeats one request on a rail until a daemon answers it or the time is up.
+ *
+ *   W1  a request is repeated only after a timeout, or if there was no responder or no connection
+ *   W2  the pauses get shorter toward the deadline, and the last attempt still has time to be answered
+ *   W3  at the deadline everything stops, including an attempt that is still connecting; nothing is sent afterwards
+ *   W4  a refusal or an unreadable reply ends the wait at once, with the daemon's reason
+ *   W5  if nobody answered, the result names the rail
+ *
+ * The machine has no clock: each attempt reports when the first one began and how much time is left.
+ */
+import { assign, raise, setup } from 'xstate';
+import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';
+import { gapBefore } from '../../domain/pacing.ts';
+import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, fact, surpriseOf } from '../effects.ts';
+
+export type RailFact =
+  | { type: 'rail.answered'; data: unknown }
+  | { type: 'rail.refused'; code: string; message: string }
+  | { type: 'rail.denied'; subject: string; operation: string }
+  | { type: 'rail.unreadable' }
+  /** `since`: start of the first attempt, by the caller's clock. `leftMs`: time left. `why`: empty if none was left. */
+  | { type: 'rail.silent'; why: string; since: number; leftMs: number };
+
+/** How a wait ended. `message` is meant for people. Only `wait.answered` is a success. */
+export type RailWaitOutcome =
+  | { type: 'wait.answered'; data: unknown }
+  | { type: 'wait.refused'; code: string; message: string }
+  | { type: 'wait.unreadable'; message: string }
+  | { type: 'wait.denied'; message: string }
+  | { type: 'wait.silent'; attempts: number; message: string }
+  | { type: 'wait.failed'; message: string };
+
+export interface RailQuestion {
+  readonly op: string;
+  readonly args: unknown;
+}
+
+export interface RailWaitInput extends RailQuestion, RailWaitBounds {
+  /** Used in messages, for example `ctl.delivery-admin`. */
+  readonly rail: string;
+}
+
+export interface RailWaitContext extends RailWaitInput {
+  /** Attempts without an answer. */
+  readonly attempts: number;
+  readonly since: number | null;
+  readonly leftMs: number;
+  readonly why: string;
+  readonly outcome: RailWaitOutcome;
+}
+
+/** Input of one attempt. */
+export interface Attempt extends RailQuestion {
+  readonly since: number | null;
+  readonly waitMs: number;
+  readonly attemptMs: number;
+}
+
+const railWait = setup({
+  types: {
+    context: {} as RailWaitContext,
+    events: {} as RailFact | EffectFailed,
+    input: {} as RailWaitInput,
+    output: {} as RailWaitOutcome,
+  },
+  actors: { askRail: asked<RailFact, Attempt>('askRail') },
+  actions: {
+    told: raise(answerOf<RailFact>()),
+    faulted: raise(surpriseOf),
+    keepSilence: assign(({ context }, { why, since, leftMs }: { why: string; since: number; leftMs: number }) => ({
+      attempts: context.attempts + 1,
+      why: why === '' ? context.why : why,
+      since,
+      leftMs,
+    })),
+    keepOutcome: assign((_, outcome: RailWaitOutcome) => ({ outcome })),
+    keepTimeUp: assign(({ context }) => ({ outcome: silence(context) })),
+  },
+  guards: {
+    hasRoom: ({ context }, { leftMs }: { leftMs: number }) =>
+      gapBefore(context.attempts + 1, leftMs, context) !== undefined,
+  },
+  delays: {
+    deadline: ({ context }) => context.waitMs,
+    nextGap: ({ context }) => gapBefore(context.attempts, context.leftMs, context) ?? context.waitMs,
+  },
+});
+
+function silence({ rail, op, waitMs, attempts, why }: RailWaitContext): RailWaitOutcome {
+  const last = why === '' ? 'an attempt was still under way' : `last: ${why}`;
+  return {
+    type: 'wait.silent',
+    attempts,
+    message: `nobody answered ${op} on ${rail} within ${waitMs / 1000} s (${last})`,
+  };
+}
+
+const ending = <E>(target: string, outcome: (context: RailWaitContext, event: E) => RailWaitOutcome) =>
+  ({
+    target,
+    actions: {
+      type: 'keepOutcome',
+      params: ({ context, event }: { context: RailWaitContext; event: E }) => outcome(context, event),
+    },
+  }) as const;
+
+export const railWaitMachine = railWait.createMachine({
+  id: 'rail-wait',
+  context: ({ input }) => ({
+    ...input,
+    attempts: 0,
+    since: null,
+    leftMs: input.waitMs,
+    why: '',
+    outcome: { type: 'wait.failed', message: 'it has not ended' },
+  }),
+  initial: 'Waiting',
+  output: ({ context }) => context.outcome,
+  on: { ...deafToLateFailures },
+  states: {
+    Waiting: {
+      after: { deadline: { target: 'Silent', actions: 'keepTimeUp' } },
+      initial: 'Asking',
+      states: {
+        Asking: {
+          invoke: {
+            id: 'askRail',
+            src: 'askRail',
+            input: ({ context: { op, args, since, waitMs, attemptMs } }) => ({ op, args, since, waitMs, attemptMs }),
+            ...ends,
+          },
+          on: {
+            'rail.answered': ending('#rail-wait.Answered', (_, { data }) => ({ type: 'wait.answered', data })),
+            'rail.refused': ending('#rail-wait.Refused', (_, { code, message }) => ({
+              type: 'wait.refused',
+              code,
+              message,
+            })),
+            'rail.unreadable': ending('#rail-wait.Unreadable', ({ rail, op }) => ({
+              type: 'wait.unreadable',
+              message: `the reply to ${op} on ${rail} cannot be read`,
+            })),
+            'rail.denied': ending('#rail-wait.Denied', (_, { operation, subject }) => ({
+              type: 'wait.denied',
+              message: `${operation} on ${subject} was denied`,
+            })),
+            'rail.silent': [
+              {
+                guard: { type: 'hasRoom', params: fact },
+                target: 'Resting',
+                actions: { type: 'keepSilence', params: fact },
+              },
+              { target: 'Spent', actions: { type: 'keepSilence', params: fact } },
+            ],
+            'effect.failed': ending('#rail-wait.Failed', (_, { effect, message }) => ({
+              type: 'wait.failed',
+              message: `${effect} failed: ${message}`,
+            })),
+          },
+        },
+        Resting: { after: { nextGap: 'Asking' } },
+        /** Another attempt could not be answered in time, so wait for the deadline. */
+        Spent: {},
+      },
+    },
+    Answered: { type: 'final' },
+    Refused: { type: 'final' },
+    Unreadable: { type: 'final' },
+    Denied: { type: 'final' },
+    Silent: { type: 'final' },
+    Failed: { type: 'final' },
+  },
+});

@@ -1,0 +1,232 @@
+/**
+ * fanout: the writer. It turns posts into entries for everyone who is entitled to them, in rounds.
+ *
+ *   F1  posts are acknowledged only after every entry of the round is stored; a repeated round finds them
+ *   F5  one bad post or one full member never delays others: entries of a refused round are stored one by one
+ *   F6  a post whose entry would exceed the payload limit is refused once, by name
+ *
+ * The broker may deliver posts to the socket of a paused daemon or of a dead connection. An idle writer therefore
+ * checks whether the broker counts posts as delivered that never arrived here (F1).
+ *
+ * The service keeps the posts of a round until they are acknowledged, so an interrupted round is simply routed again.
+ */
+import { assign, raise, sendParent, setup } from 'xstate';
+import { backOff } from '../../domain/pacing.ts';
+import {
+  answerOf,
+  asked,
+  deafToLateFailures,
+  type EffectFailed,
+  ends,
+  fact,
+  heard,
+  reasonOf,
+  surpriseOf,
+} from '../effects.ts';
+
+export type OpenFact =
+  | { type: 'posts.opened'; position: number }
+  /** The broker does not answer, or refuses. */
+  | { type: 'posts.unopened'; message: string };
+export type PostFact =
+  | { type: 'posts.waiting'; count: number }
+  /** The pull ended, or its consumer is gone. */
+  | { type: 'posts.lost'; why: string };
+export type RouteFact =
+  | { type: 'round.routed'; posts: number; entries: number }
+  | { type: 'round.empty'; met: number }
+  | { type: 'broker.silent' };
+export type StoreFact =
+  | { type: 'entries.stored' }
+  /** An entry with the same id exists already, so the broker stored nothing of the batch. */
+  | { type: 'entries.duplicated' }
+  | { type: 'store.refused'; code: string }
+  | { type: 'broker.silent' };
+export type AuditFact = { type: 'posts.audited' } | { type: 'broker.silent' };
+/** `members`: those that got entries and have room in their window. */
+export type SettleFact = { type: 'posts.settled'; posts: number; members: string[] };
+
+export type FanoutEvent = OpenFact | AuditFact | PostFact | RouteFact | StoreFact | SettleFact | EffectFailed;
+export type FanoutReport =
+  | { type: 'fanout.opened'; position: number }
+  | { type: 'stores.unopened'; why: string }
+  | { type: 'members.owed'; members: string[] };
+
+export interface FanoutContext {
+  /** Posts that were announced and not yet routed. */
+  readonly waiting: number;
+  readonly failures: number;
+  readonly posts: number;
+}
+
+const fanout = setup({
+  types: { context: {} as FanoutContext, events: {} as FanoutEvent },
+  actors: {
+    openPosts: asked<OpenFact, undefined>('openPosts'),
+    hearPosts: heard<PostFact, undefined>('hearPosts'),
+    auditPosts: asked<AuditFact, undefined>('auditPosts'),
+    routeRound: asked<RouteFact, { waiting: number }>('routeRound'),
+    storeRound: asked<StoreFact, undefined>('storeRound'),
+    storeEach: asked<StoreFact, undefined>('storeEach'),
+    settleRound: asked<SettleFact, undefined>('settleRound'),
+  },
+  actions: {
+    told: raise(answerOf<FanoutEvent>()),
+    faulted: raise(surpriseOf),
+    lost: raise(({ event }): FanoutEvent => ({ type: 'posts.lost', why: reasonOf({ event }) })),
+    countWaiting: assign(({ context }, { count }: { count: number }) => ({ waiting: context.waiting + count })),
+    countMet: assign(({ context }, { met }: { met: number }) => ({ waiting: Math.max(0, context.waiting - met) })),
+    countSettled: assign(({ context }, { posts }: { posts: number }) => ({
+      posts: context.posts + posts,
+      failures: 0,
+    })),
+    countFailure: assign(({ context }) => ({ failures: context.failures + 1 })),
+    report: sendParent((_, report: FanoutReport) => report),
+    tellHolding: (_, _facts: { why: string; failures: number }) => {},
+    tellReopening: (_, _facts: { why: string }) => {},
+  },
+  guards: {
+    hasWaiting: ({ context }) => context.waiting > 0,
+    hasEntries: (_, { entries }: { entries: number }) => entries > 0,
+    isOwed: (_, { members }: { members: readonly string[] }) => members.length > 0,
+  },
+  delays: { auditEvery: 5_000, backOff: ({ context }) => backOff(context.failures, 250, 30_000) },
+});
+
+const unopened = {
+  target: 'Reopening',
+  actions: [
+    'countFailure',
+    {
+      type: 'report',
+      params: ({ event }: { event: { message: string } }) => ({ type: 'stores.unopened' as const, why: event.message }),
+    },
+  ],
+} as const;
+const held = <E>(why: (event: E) => string) =>
+  ({
+    target: '#fanout.Pulling.Holding',
+    actions: [
+      'countFailure',
+      {
+        type: 'tellHolding',
+        params: ({ context, event }: { context: FanoutContext; event: E }) => ({
+          why: why(event),
+          failures: context.failures,
+        }),
+      },
+    ],
+  }) as const;
+const silent = held(() => 'the broker did not answer');
+const failed = held<EffectFailed>(({ effect, message }) => `${effect} failed: ${message}`);
+
+export const fanoutMachine = fanout.createMachine({
+  id: 'fanout',
+  context: { waiting: 0, failures: 0, posts: 0 },
+  initial: 'Opening',
+  on: { ...deafToLateFailures },
+  states: {
+    Opening: {
+      invoke: { id: 'openPosts', src: 'openPosts', ...ends },
+      on: {
+        'posts.opened': {
+          target: 'Pulling',
+          actions: {
+            type: 'report',
+            params: ({ event }) => ({ type: 'fanout.opened', position: event.position }),
+          },
+        },
+        'posts.unopened': unopened,
+        'effect.failed': unopened,
+      },
+    },
+
+    Pulling: {
+      invoke: { id: 'hearPosts', src: 'hearPosts', onError: { actions: 'lost' } },
+      initial: 'Idle',
+      states: {
+        Idle: {
+          tags: 'serving',
+          always: { guard: 'hasWaiting', target: 'Routing' },
+          after: { auditEvery: 'Auditing' },
+        },
+        Auditing: {
+          tags: 'serving',
+          invoke: { id: 'auditPosts', src: 'auditPosts', ...ends },
+          on: { 'posts.audited': 'Idle', 'broker.silent': 'Idle', 'effect.failed': 'Idle' },
+        },
+        Routing: {
+          tags: 'serving',
+          invoke: {
+            id: 'routeRound',
+            src: 'routeRound',
+            input: ({ context }) => ({ waiting: context.waiting }),
+            ...ends,
+          },
+          on: {
+            'round.routed': [
+              { guard: { type: 'hasEntries', params: fact }, target: 'Storing' },
+              { target: 'Settling' },
+            ],
+            'round.empty': { target: 'Idle', actions: { type: 'countMet', params: fact } },
+            'broker.silent': silent,
+            'effect.failed': failed,
+          },
+        },
+        Storing: {
+          tags: 'serving',
+          invoke: { id: 'storeRound', src: 'storeRound', ...ends },
+          on: {
+            'entries.stored': 'Settling',
+            'entries.duplicated': 'StoringEach',
+            'store.refused': 'StoringEach',
+            'broker.silent': silent,
+            'effect.failed': failed,
+          },
+        },
+        StoringEach: {
+          tags: 'serving',
+          invoke: { id: 'storeEach', src: 'storeEach', ...ends },
+          on: {
+            'entries.stored': 'Settling',
+            'store.refused': held<{ code: string }>(({ code }) => code),
+            'broker.silent': silent,
+            'effect.failed': failed,
+          },
+        },
+        Settling: {
+          tags: 'serving',
+          invoke: { id: 'settleRound', src: 'settleRound', ...ends },
+          on: {
+            'posts.settled': [
+              {
+                guard: { type: 'isOwed', params: fact },
+                target: 'Routing',
+                actions: [
+                  { type: 'countSettled', params: fact },
+                  {
+                    type: 'report',
+                    params: ({ event }) => ({ type: 'members.owed', members: event.members }),
+                  },
+                ],
+              },
+              { target: 'Routing', actions: { type: 'countSettled', params: fact } },
+            ],
+            'effect.failed': failed,
+          },
+        },
+        /** The posts of the round remain unacknowledged; the round is routed again. */
+        Holding: { after: { backOff: 'Routing' } },
+      },
+      on: {
+        'posts.waiting': { actions: { type: 'countWaiting', params: fact } },
+        'posts.lost': {
+          target: 'Reopening',
+          actions: ['countFailure', { type: 'tellReopening', params: fact }],
+        },
+      },
+    },
+
+    Reopening: { after: { backOff: 'Opening' } },
+  },
+});

@@ -1,0 +1,60 @@
+/**
+ * The administrative requests that the daemon answers for managers: prove which secret store it reads, say whether a
+ * principal is connected, and disconnect principals.
+ */
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { attestationText, proofText } from '../../domain/manager/store-proof.ts';
+import { type Credential, newPair, signText } from '../credential.ts';
+import type { Sweeper } from '../nats/system/sweep.ts';
+import type { SecretStore } from '../ports.ts';
+import type { Handlers } from './rail-work.ts';
+
+/**
+ * Proves which store this process reads. The key pair is new in every process; the lease row publishes its public key,
+ * signed by the daemon's credential.
+ */
+export class ProcessProof {
+  readonly #pair = newPair('user');
+  readonly #of: { readonly space: string; readonly holder: string; readonly incarnation: string };
+
+  constructor(of: { space: string; holder: string; incarnation: string }) {
+    this.#of = of;
+  }
+
+  /** The proof fields of the lease row. `credential` is the one that the daemon read from its store and serves with. */
+  row(credential: Pick<Credential, 'pair'>): { proofKey: string; proofAttestation: string } {
+    const proofKey = this.#pair.publicKey;
+    return { proofKey, proofAttestation: signText(credential.pair, attestationText({ ...this.#of, proofKey })) };
+  }
+
+  answer(store: Pick<SecretStore, 'identity'>, challenge: string) {
+    const { space, incarnation } = this.#of;
+    const identity = store.identity();
+    const signature = signText(this.#pair, proofText({ space, incarnation, challenge, identity }));
+    return { identity, challenge, incarnation, signature };
+  }
+}
+
+export function adminHandlers(of: {
+  proof: ProcessProof;
+  store(): SecretStore;
+  sweeper(): Sweeper;
+  /** The principal that this daemon itself connects as. */
+  own(): string;
+}): Handlers {
+  return {
+    reloadStoreIdentity: async ({ args: { challenge } }) => of.proof.answer(of.store(), challenge),
+    principalLiveness: async ({ args: { principal } }) => of.sweeper().liveness(principal),
+    evictPrincipals: async ({ args: { principals } }) => {
+      const reason = refusePrincipals(principals, of.own());
+      if (reason !== undefined) throw new Plane3Error('rail.bad-args', { op: 'evictPrincipals', reason });
+      return of.sweeper().evict(principals);
+    },
+  };
+}
+
+function refusePrincipals(principals: readonly string[], own: string): string | undefined {
+  if (principals.includes(own)) return `${own} is this daemon itself`;
+  const twice = principals.find((principal, at) => principals.indexOf(principal) !== at);
+  return twice === undefined ? undefined : `${twice} is named twice`;
+}

@@ -1,0 +1,136 @@
+/**
+ * Keeps the delivery credential of this process. Everything that dials the broker asks here each time, so that it uses
+ * the freshest credential (C6) and never an expired one (C1). A credential is expired by its own date, or if the broker
+ * has rejected it as expired.
+ */
+import { accountOf } from '../../domain/auth/claims.ts';
+import { isExpired, nextLook } from '../../domain/daemon/credential-life.ts';
+import { describeError, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { type Credential, fingerprintOf, readCreds } from '../credential.ts';
+import type { Clock } from '../ports.ts';
+
+export interface CredentialSource {
+  /** The file name of the credential, for messages. */
+  readonly name: string;
+  /** The current text of the creds file; undefined if there is none. */
+  read(): Promise<string | undefined>;
+}
+
+export type Look =
+  /** A credential other than the current one. It becomes the candidate. */
+  | { kind: 'found'; fingerprint: string }
+  | { kind: 'unchanged'; fingerprint: string }
+  | { kind: 'unusable'; why: string };
+
+export class CredentialKeeper {
+  readonly #source: CredentialSource;
+  readonly #clock: Clock;
+  #current: Credential | undefined;
+  #candidate: Credential | undefined;
+  #looks = 0;
+  /** The last credential used with each user key. A connection keeps its key when it reconnects. */
+  readonly #byKey = new Map<string, Credential>();
+  /** Fingerprints of the credentials that the broker has rejected as expired. */
+  readonly #expired = new Set<string>();
+
+  constructor({ source, clock }: { source: CredentialSource; clock: Clock }) {
+    this.#source = source;
+    this.#clock = clock;
+  }
+
+  /**
+   * Reads the first credential.
+   * @throws Plane3Error `start.credential` naming what is missing or expired, `credential.unreadable`.
+   */
+  async begin(): Promise<Credential> {
+    const text = await this.#source.read();
+    if (text === undefined) throw new Plane3Error('start.credential', { reason: `${this.#source.name} is missing` });
+    const credential = readCreds(text, this.#source.name);
+    const expired = this.#whyExpired(credential);
+    if (expired !== undefined) throw new Plane3Error('start.credential', { reason: expired });
+    this.#use(credential);
+    return credential;
+  }
+
+  /** The current credential, even if it has expired. */
+  get current(): Credential {
+    if (this.#current === undefined) throw new Error('no credential was read yet');
+    return this.#current;
+  }
+
+  /**
+   * The credential to dial with.
+   * @throws Plane3Error `credential.expired`.
+   */
+  freshest(): Credential {
+    return this.#presentable(this.current);
+  }
+
+  /**
+   * The freshest credential with this user key, for a connection that reconnects.
+   * @throws Plane3Error `credential.expired`.
+   */
+  freshestOf(publicKey: string): Credential {
+    return this.#presentable(this.#byKey.get(publicKey) ?? this.current);
+  }
+
+  /** Remembers that the broker has rejected this credential as expired. */
+  expired({ jwt }: Pick<Credential, 'jwt'>): void {
+    this.#expired.add(fingerprintOf(jwt));
+  }
+
+  nextLook(): { isDue: boolean; waitMs: number } {
+    return nextLook(this.current.claims, this.#clock.now().wallMs);
+  }
+
+  /** Reads the source again. A usable credential becomes the candidate, unless another look has begun meanwhile. */
+  async look(): Promise<Look> {
+    const look = ++this.#looks;
+    this.#candidate = undefined;
+    const { name } = this.#source;
+    try {
+      const text = await this.#source.read();
+      if (text === undefined) return { kind: 'unusable', why: `${name} is missing` };
+      const found = readCreds(text, name);
+      const expired = this.#whyExpired(found);
+      if (expired !== undefined) return { kind: 'unusable', why: expired };
+      if (accountOf(found.claims) !== accountOf(this.current.claims)) {
+        return { kind: 'unusable', why: `${name} is of another account` };
+      }
+      if (look === this.#looks) this.#candidate = found;
+      const fingerprint = fingerprintOf(found.jwt);
+      return { kind: fingerprint === fingerprintOf(this.current.jwt) ? 'unchanged' : 'found', fingerprint };
+    } catch (error) {
+      return { kind: 'unusable', why: describeError(error).message };
+    }
+  }
+
+  /** The credential that the last `look` found. */
+  get candidate(): Credential {
+    if (this.#candidate === undefined) throw new Error('no candidate was found');
+    return this.#candidate;
+  }
+
+  /** Makes the candidate the current credential. */
+  adopt(): void {
+    this.#use(this.candidate);
+  }
+
+  #use(credential: Credential): void {
+    this.#current = credential;
+    this.#byKey.set(credential.publicKey, credential);
+  }
+
+  #presentable(credential: Credential): Credential {
+    const why = this.#whyExpired(credential);
+    if (why !== undefined) throw new Plane3Error('credential.expired', { reason: why });
+    return credential;
+  }
+
+  #whyExpired({ jwt, claims }: Credential): string | undefined {
+    const { name } = this.#source;
+    const at = claims.exp === undefined ? '' : ` at ${new Date(claims.exp * 1000).toISOString()}`;
+    if (isExpired(claims, this.#clock.now().wallMs)) return `${name} expired${at}`;
+    return this.#expired.has(fingerprintOf(jwt)) ? `the broker has called ${name} expired` : undefined;
+  }
+}

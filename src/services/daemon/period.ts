@@ -1,0 +1,216 @@
+/**
+ * One serving period: everything that has effects, from the moment the lease is held until it is in doubt. A period is
+ * opened and closed as a whole. Work that outlives it finds its gate closed (L3, D5). The next period reads everything
+ * from the store again, except for posts that were delivered but not acknowledged, which it takes over.
+ */
+
+import type { Numbers } from '../../domain/daemon/numbers.ts';
+import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { memberKey } from '../../domain/names.ts';
+import type { Ask, JoinAnswer, LeaveAnswer } from '../../domain/registry/membership.ts';
+import { RoutingIndex } from '../../domain/writer/routing.ts';
+import type { Clock, DeliveryPorts, FollowedRows, Journal, Silent, Stoppable } from '../ports.ts';
+import { Inventory } from '../reader/inventory.ts';
+import { LaneStates } from '../reader/lane-states.ts';
+import { LaneWork } from '../reader/lane-work.ts';
+import { type ReviewOf, Reviews } from '../reader/reviews.ts';
+import { Survey } from '../reader/survey.ts';
+import { Withdrawals } from '../reader/withdrawals.ts';
+import { MembershipWork } from '../registry/membership-work.ts';
+import type { Tally } from '../tally.ts';
+import { Copier } from '../writer/copier.ts';
+import { FanoutWork, type Unsettled } from '../writer/fanout-work.ts';
+import { OwedCounts } from '../writer/owed.ts';
+import { RevisionWaiters } from '../writer/revision-waiters.ts';
+import { Shortfalls } from '../writer/shortfalls.ts';
+import { PendingRequests } from './pending-requests.ts';
+import { answerRequest, deliveryHandlers, type Handlers } from './rail-work.ts';
+import { RequestLimit } from './request-limit.ts';
+
+export interface PeriodSetting {
+  readonly space: string;
+  readonly writerIdentity: string;
+  readonly window: number;
+  readonly batchSize: number;
+  readonly quota: number;
+  /** If at least this many members need a new lane, both stores are read once for all of them. */
+  readonly inventoryFrom: number;
+  readonly clock: Clock;
+  readonly journal: Journal;
+  readonly tally: Tally;
+  /** Operations on the rails that other parts of the daemon handle. */
+  readonly handlers: Handlers;
+}
+
+/** What a period reports to the daemon. */
+export type PeriodNews =
+  | { type: 'rows.changed'; members: string[] }
+  | { type: 'members.owed'; members: string[] }
+  | { type: 'review.asked'; member: string }
+  | { type: 'membership.asked'; key: string; ask: Ask }
+  | { type: 'stores.lost'; why: string };
+
+const NOT_FOLLOWED: Silent = { kind: 'silent', why: 'no rows are followed' };
+
+export class ServingPeriod {
+  readonly index = new RoutingIndex();
+  readonly copier: Copier;
+  readonly fanout: FanoutWork;
+  readonly laneStates = new LaneStates();
+  readonly inventory: Inventory;
+  readonly lanes: LaneWork;
+  readonly withdrawals: Withdrawals;
+  readonly memberships: MembershipWork;
+  readonly survey: Survey;
+  readonly pendingRequests = new PendingRequests<JoinAnswer | LeaveAnswer>();
+  readonly ports: DeliveryPorts;
+  readonly #setting: PeriodSetting;
+  readonly #tell: (news: PeriodNews) => void;
+  readonly #reviews = new Reviews();
+  readonly #revisions = new RevisionWaiters((channel) => this.index.classRevision(channel));
+  #watch: FollowedRows | undefined;
+  #isOver = false;
+
+  constructor(of: {
+    ports: DeliveryPorts;
+    setting: PeriodSetting;
+    tell: (news: PeriodNews) => void;
+    unsettled?: Unsettled;
+  }) {
+    const { ports, setting } = of;
+    // Work that outlives the period must not ask anything of the next one.
+    const tell = (news: PeriodNews) => {
+      if (!this.#isOver) of.tell(news);
+    };
+    this.ports = ports;
+    this.#setting = setting;
+    this.#tell = tell;
+    const owed = new OwedCounts();
+    const shortfalls = new Shortfalls({ rows: ports.rows, clock: setting.clock });
+    const doubt = (member: string) => this.laneStates.doubt(member);
+    const shared = { ...ports, ...setting, index: this.index, owed, reviews: this.#reviews, shortfalls, doubt };
+    const owe = (members: string[]) => tell({ type: 'members.owed', members });
+    const isLiving = (member: string) => this.laneStates.isLiving(member);
+    this.inventory = new Inventory({ ...shared, isLiving });
+    this.lanes = new LaneWork({ ...shared, inventory: this.inventory }, this.laneStates);
+    this.withdrawals = new Withdrawals(shared, this.laneStates);
+    this.copier = new Copier({ ...shared, lanes: this.lanes });
+    const isFull = (member: string) => this.laneStates.isFull(member, setting.window);
+    const grantsTold = async () => (await this.#watch?.caughtUp()) ?? NOT_FOLLOWED;
+    this.fanout = new FanoutWork({ ...shared, copier: this.copier, grantsTold, isFull }, of.unsettled);
+    const passedOver = (member: string) => void this.#review(member, { again: true });
+    this.survey = new Survey({ ...shared, isLiving, passedOver });
+    this.memberships = new MembershipWork({
+      ...shared,
+      copier: this.copier,
+      fanout: this.fanout,
+      review: ({ member, ...of }) => this.#review(member, of),
+      owe: (member) => owe([member]),
+    });
+  }
+
+  /** Starts to follow the rows that posts are routed by. Resolves once all existing rows are known. */
+  async open(): Promise<{ kind: 'open' } | Silent> {
+    const followed = await this.ports.rowWatch.follow({
+      channel: (key, row, revision) => {
+        this.index.applyChannel(key, row, revision);
+        this.#revisions.applied(key);
+      },
+      member: (channel, member, row, revision) => {
+        this.index.applyMember(channel, member, row, revision);
+        if (this.#watch === undefined) return;
+        const key = memberKey(member);
+        if (this.laneStates.tellRow(key)) this.#tell({ type: 'members.owed', members: [key] });
+      },
+      unreadable: (channel, member) => this.index.applyUnreadable(channel, member),
+      acl: (member, acl, revision) => {
+        this.index.applyAcl(member, acl, revision);
+        if (this.#watch === undefined) return;
+        const key = memberKey(member);
+        this.laneStates.doubt(key);
+        // A review without a row to judge by is not complete, and the lane that made it may have ended since.
+        const isReviewOpen = this.#reviews.of(key).length > 0;
+        this.#tell(isReviewOpen ? { type: 'review.asked', member: key } : { type: 'rows.changed', members: [key] });
+      },
+      lost: (why) => this.#tell({ type: 'stores.lost', why }),
+    });
+    if (followed.kind === 'silent') return followed;
+    if (this.#isOver) {
+      void followed.watch.stop();
+      return { kind: 'silent', why: 'the period was closed meanwhile' };
+    }
+    this.#watch = followed.watch;
+    return { kind: 'open' };
+  }
+
+  serveRails(listener: { bound(): void; lost(why: string): void }): Stoppable {
+    const { handlers, space, clock } = this.#setting;
+    const all: Handlers = {
+      ...deliveryHandlers({
+        ...this.ports,
+        space,
+        clock,
+        index: this.index,
+        window: this.#setting.window,
+        uncopied: () => this.fanout.uncopied,
+        ask: (key, ask) => this.#ask(key, ask),
+        channelSeen: (channel, revision) => this.#revisions.wait(channel, revision),
+        handOff: (member) => {
+          this.laneStates.forgetUpcoming(member);
+          this.#tell({ type: 'members.owed', members: [member] });
+        },
+        review: (member) => this.#review(member, {}),
+      }),
+      ...handlers,
+    };
+    const requestLimit = new RequestLimit(this.#setting);
+    return this.ports.rails.serve({
+      ...listener,
+      request: (request) => {
+        const answered = requestLimit.take(request, () => answerRequest(all, request));
+        answered.catch((error: unknown) => {
+          const message = messageOf(error);
+          this.#setting.journal.tell('rail.fault', { rail: request.rail, message });
+        });
+      },
+    });
+  }
+
+  #ask(key: string, ask: { kind: 'join' } | { kind: 'leave'; generation: number }): Promise<JoinAnswer | LeaveAnswer> {
+    const { ticket, answer } = this.pendingRequests.open(key);
+    this.#tell({ type: 'membership.asked', key, ask: { ...ask, ticket } });
+    return answer;
+  }
+
+  #review(member: string, of: ReviewOf) {
+    const answer = this.#reviews.ask(member, of);
+    this.laneStates.doubt(member);
+    this.#tell({ type: 'review.asked', member });
+    return answer;
+  }
+
+  /** The messages of a retired lifecycle could not be removed: refuses the requests that wait for that (K4). */
+  refuseReviews(member: string): void {
+    this.#reviews.refuse(member, new Plane3Error('rail.not-removed', { member }));
+  }
+
+  /** Ends the period. Requests that are still waiting get no answer. */
+  close(): Unsettled {
+    this.#isOver = true;
+    this.pendingRequests.clear();
+    this.#reviews.clear();
+    this.#revisions.clear();
+    this.laneStates.clear();
+    void this.#watch?.stop();
+    return this.fanout.unsettled();
+  }
+}
+
+/** What the machines of a serving period are bound to. */
+export interface DeliveryServices {
+  /** The current serving period. Machines that use it run only while there is one. */
+  period(): ServingPeriod;
+  readonly journal: Journal;
+  readonly tally: Tally;
+  readonly numbers: Numbers;
+}

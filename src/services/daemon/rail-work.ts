@@ -1,0 +1,240 @@
+/**
+ * The operations of the rails. A handler returns the operation's data, refuses by throwing a `Plane3Error`, or returns
+ * `silent` because the broker did not answer. The caller then gets no reply and may ask again.
+ */
+import { describeError, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { type Member, memberKey } from '../../domain/names.ts';
+import type { JoinAnswer, LeaveAnswer } from '../../domain/registry/membership.ts';
+import { readPost } from '../../domain/wire/message.ts';
+import {
+  type AdminOp,
+  type ArgsOf,
+  type DataOf,
+  type DeliveryOp,
+  HISTORY_DEFAULT,
+  OWED_MAX,
+  readRequest,
+} from '../../domain/wire/rail.ts';
+import { type AclState, mayRead } from '../../domain/wire/rows.ts';
+import { memberRowKey } from '../../domain/wire/subjects.ts';
+import type { RoutingIndex } from '../../domain/writer/routing.ts';
+import type { Clock, Copies, Entries, Posts, RailRequest, Rows, StoredPost } from '../ports.ts';
+import { owedTo, owedToAll } from '../reader/owed-answers.ts';
+
+/**
+ * Carries out the joins and leaves of each principal in the order in which it asked for them, separately for each
+ * channel. The sender of a request may have given up waiting while it is still in progress, for example because the
+ * broker does not answer. What it asks for next must not overtake that request.
+ */
+class InOrder {
+  /** The last change of each channel that is in progress, by principal. */
+  readonly #last = new Map<string, Map<string, Promise<unknown>>>();
+
+  async run<T>(principal: string, channel: string, change: () => Promise<T>): Promise<T> {
+    const ofAll = this.#last.get(principal) ?? new Map<string, Promise<unknown>>();
+    this.#last.set(principal, ofAll);
+    const earlier = ofAll.get(channel);
+    const answer = earlier === undefined ? change() : earlier.then(change, change);
+    ofAll.set(channel, answer);
+    try {
+      return await answer;
+    } finally {
+      if (ofAll.get(channel) === answer) ofAll.delete(channel);
+      if (ofAll.size === 0) this.#last.delete(principal);
+    }
+  }
+
+  /** Resolves when everything that the principal has asked for so far was carried out. */
+  async settled(principal: string): Promise<void> {
+    await Promise.allSettled(this.#last.get(principal)?.values() ?? []);
+  }
+}
+
+export type Silence = 'silent';
+type Handler<O extends DeliveryOp | AdminOp> = (asked: {
+  principal: string;
+  args: ArgsOf<O>;
+}) => Promise<DataOf<O> | Silence>;
+export type Handlers = { [O in DeliveryOp | AdminOp]?: Handler<O> };
+
+export interface RailPorts {
+  readonly space: string;
+  readonly rows: Rows;
+  readonly posts: Posts;
+  readonly entries: Entries;
+  readonly copies: Copies;
+  readonly index: RoutingIndex;
+  readonly clock: Clock;
+  readonly window: number;
+  maxPayload(): number;
+  /** Number of posts that the writer currently fails to copy; undefined if it cannot even see them. */
+  uncopied(): number | undefined;
+  /** Sends a request to the actor of this membership. Resolves with its answer, or never. */
+  ask(key: string, ask: { kind: 'join' } | { kind: 'leave'; generation: number }): Promise<JoinAnswer | LeaveAnswer>;
+  /** Resolves once posts are routed with this revision of the channel's row. */
+  channelSeen(channel: string, revision: number): Promise<void>;
+  /** Has the member's lane read its entries from the store, and hand off what is new. */
+  handOff(member: string): void;
+  /** Has the member's lane review its copies. */
+  review(member: string): Promise<{ withdrawn: number; removed: number }>;
+}
+
+/** Answers one request, at most once. */
+export async function answerRequest(handlers: Handlers, request: RailRequest): Promise<void> {
+  const read = readRequest(request.rail, request.principal, request.body);
+  const op = read.kind === 'request' ? read.op : 'request';
+  try {
+    if (read.kind === 'refused') throw read.error;
+    const handler = handlers[read.op] as Handler<DeliveryOp> | undefined;
+    if (handler === undefined) throw new Plane3Error('rail.not-wired', { op, reason: 'it was started without it' });
+    const data = await handler({ principal: request.principal, args: read.args });
+    if (data !== 'silent') request.reply(op, { ok: true, data });
+  } catch (error) {
+    if (!(error instanceof Plane3Error)) throw error;
+    request.reply(op, { ok: false, error: describeError(error) });
+  }
+}
+
+/** The operations of `ctl.delivery`, and those of `ctl.delivery-admin` that need only the delivery stores. */
+export function deliveryHandlers(ports: RailPorts): Handlers {
+  const { rows, posts, index, space } = ports;
+  const changes = new InOrder();
+
+  /** The only live lifecycle of a principal. Callers can never choose one themselves. */
+  const lifecycleOf = async (principal: string): Promise<{ member: Member; acl: AclState } | Silence> => {
+    const found = await rows.lifecycles({ principal });
+    if (found.kind === 'silent') return 'silent';
+    const [only, ...others] = found.members;
+    if (only === undefined) throw new Plane3Error('rail.no-lifecycle', { principal });
+    if (others.length > 0) throw new Plane3Error('rail.several-lifecycles', { principal, count: found.members.length });
+    return only;
+  };
+
+  /** Refuses to answer while the writer fails to copy posts: the entries then do not show all that is pending. */
+  const mustCopy = (): void => {
+    const posts = ports.uncopied();
+    if (posts !== 0) throw new Plane3Error('rail.uncopied', { posts: posts ?? 'their number is unknown' });
+  };
+
+  return {
+    durableJoin: ({ principal, args: { channel } }) =>
+      changes.run(principal, channel, async () => {
+        const lifecycle = await lifecycleOf(principal);
+        if (lifecycle === 'silent') return 'silent';
+        const answer = await ports.ask(memberRowKey(channel, lifecycle.member), { kind: 'join' });
+        if (!('durable' in answer)) return 'silent';
+        const row = index.membership(channel, lifecycle.member);
+        return {
+          ...answer,
+          lifecycleUid: lifecycle.member.uid,
+          ...(answer.durable && row?.shortfall !== undefined ? { shortfall: row.shortfall } : {}),
+        };
+      }),
+
+    durableLeave: ({ principal, args: { channel, generation, lifecycleUid } }) =>
+      changes.run(principal, channel, async () => {
+        const key = memberRowKey(channel, memberOf(principal, lifecycleUid));
+        const answer = await ports.ask(key, { kind: 'leave', generation });
+        return 'left' in answer ? answer : 'silent';
+      }),
+
+    listMemberships: async ({ principal, args: { lifecycleUid } }) => {
+      await changes.settled(principal);
+      const key = memberKey(memberOf(principal, lifecycleUid));
+      const memberships = [...index.memberships()]
+        .filter(({ member }) => memberKey(member) === key)
+        .map(({ row }) => row);
+      return { memberships, unreadable: index.unreadableOf(key) };
+    },
+
+    readHistory: async ({ principal, args: { channel, limit = HISTORY_DEFAULT } }) => {
+      const lifecycle = await lifecycleOf(principal);
+      if (lifecycle === 'silent') return 'silent';
+      if (!mayRead(lifecycle.acl, channel)) throw new Plane3Error('rail.not-readable', { principal, channel });
+      const read = await posts.last({ channel, limit });
+      return read.kind === 'silent' ? 'silent' : fitted(space, read.posts, ports.maxPayload());
+    },
+
+    channelRoute: async ({ principal, args: { channel, lifecycleUid } }) => {
+      const member = memberOf(principal, lifecycleUid);
+      const [acl, row] = [index.acl(member), index.membership(channel, member)];
+      if (acl !== undefined && acl.kind !== 'unknown' && !mayRead(acl, channel)) return { route: 'denied' };
+      const left = row?.state === 'left' ? { leftGeneration: row.generation } : {};
+      if (index.classOf(channel) === 'live') return { route: 'live', ...left };
+      const isCopied = row !== undefined && row.state !== 'left' && ports.uncopied() === 0;
+      return { route: isCopied ? 'copies' : 'unserved', ...left };
+    },
+
+    pendingCount: async ({ principal }) => {
+      mustCopy();
+      const lifecycle = await lifecycleOf(principal);
+      if (lifecycle === 'silent') return 'silent';
+      return owedTo(ports, lifecycle.member);
+    },
+
+    channelSeen: async ({ args: { channel, revision } }) => {
+      await ports.channelSeen(channel, revision);
+      return { seen: true, class: index.classOf(channel) };
+    },
+
+    owed: async ({ args: { principal, after = '', limit = OWED_MAX } }) => {
+      mustCopy();
+      if (principal === undefined) {
+        const [owed, kept] = await Promise.all([owedToAll(ports, { after, limit }), rows.floor()]);
+        if (owed === 'silent' || kept.kind === 'silent') return 'silent';
+        return { ...owed, discarded: kept.row?.discarded };
+      }
+      const lifecycle = await lifecycleOf(principal);
+      if (lifecycle === 'silent') return 'silent';
+      const owed = await owedTo(ports, lifecycle.member);
+      return owed === 'silent'
+        ? 'silent'
+        : { members: [{ member: memberKey(lifecycle.member), ...owed }], more: false };
+    },
+
+    handOff: async ({ args: { principal } }) => {
+      const lifecycle = await lifecycleOf(principal);
+      if (lifecycle === 'silent') return 'silent';
+      ports.handOff(memberKey(lifecycle.member));
+      return { asked: true };
+    },
+
+    reauthorize: async ({ args: { principal, lifecycleUid } }) =>
+      ports.review(memberKey(memberOf(principal, lifecycleUid))),
+  };
+}
+
+/** Both arguments were validated with the request. */
+function memberOf(principal: string, uid: string): Member {
+  const [owner = '', actor = ''] = principal.split('.');
+  return { owner, actor, uid };
+}
+
+/** Bytes reserved for the reply around its items. */
+const FRAME = 1_024;
+
+/**
+ * The newest posts that fit into one reply, oldest first. For a post that fits into no reply, only its size is given.
+ */
+function fitted(space: string, posts: readonly StoredPost[], limit: number): DataOf<'readHistory'> {
+  const items: DataOf<'readHistory'>['items'] = [];
+  const omitted: { seq: number; bytes: number }[] = [];
+  let room = limit - FRAME;
+  let complete = true;
+  for (const post of [...posts].reverse()) {
+    const read = readPost(space, post.subject, post.data);
+    if (read.kind === 'poison') continue;
+    const bytes = Buffer.byteLength(JSON.stringify({ seq: post.seq, msg: read.message })) + 1;
+    if (bytes > limit - FRAME) {
+      omitted.push({ seq: post.seq, bytes });
+      continue;
+    }
+    if (bytes > room) {
+      complete = false;
+      break;
+    }
+    room -= bytes;
+    items.unshift({ seq: post.seq, msg: read.message });
+  }
+  return { items, complete, ...(omitted.length === 0 ? {} : { omitted }) };
+}

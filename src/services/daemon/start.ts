@@ -1,0 +1,182 @@
+/**
+ * The steps of the daemon's start (D1). Each step keeps its result for the next ones, or throws an error that says what
+ * is wrong. Nothing is written to the broker before the lease is held (D2).
+ */
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { accountsIn } from '../../domain/auth/claims.ts';
+import { unfitForLease } from '../../domain/daemon/lease.ts';
+import type { Numbers } from '../../domain/daemon/numbers.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { reachableHost } from '../../domain/launcher/mesh-settings.ts';
+import { storeName } from '../../domain/manager/store-proof.ts';
+import { bucketStream, buckets } from '../../domain/wire/subjects.ts';
+import { readIfThere } from '../local/files.ts';
+import { fsStore } from '../local/fs-store.ts';
+import { findMesh } from '../local/mesh-registry.ts';
+import { readSettings } from '../local/saved-settings.ts';
+import { authFolder, brokerFolder, workspaceRoot } from '../local/workspace.ts';
+import { connectOnce, type Dial } from '../nats/connection/connect.ts';
+import { CurrentConnection } from '../nats/connection/current-connection.ts';
+import { parseDriverError, unresolvedName, whyOf } from '../nats/connection/driver-errors.ts';
+import { readMaxAge } from '../nats/rows/rows.ts';
+import { admit, type SweepSource } from '../nats/system/sweep.ts';
+import type { Clock, SecretStore } from '../ports.ts';
+import { CredentialKeeper } from './credential-keeper.ts';
+
+export interface StartRequest {
+  readonly space: string;
+  /** Workspace root. Default: the nearest `.cotal` at or above the working directory. */
+  readonly root?: string;
+  /** Broker URL. Refused if this machine's mesh registry has another one for the space. */
+  readonly server?: string;
+  readonly tls?: { readonly caFile?: string };
+  /** File of the delivery credential, instead of the one in the store. */
+  readonly creds?: string;
+  /** An injected store. Needs no workspace root and ignores the mesh registry. */
+  readonly store?: SecretStore;
+  readonly numbers: Numbers;
+  readonly clock: Clock;
+}
+
+const LOCAL_DEFAULT = 'nats://127.0.0.1:4222';
+
+export class Start {
+  readonly #asked: StartRequest;
+  readonly keeper: CredentialKeeper;
+  readonly connections: CurrentConnection;
+  #root: string | undefined;
+  #store: SecretStore | undefined;
+  #broker: Omit<Dial, 'credential'> | undefined;
+
+  constructor(asked: StartRequest) {
+    const { clock, numbers, creds = 'delivery.creds' } = asked;
+    this.#asked = asked;
+    this.#store = asked.store;
+    this.keeper = new CredentialKeeper({ source: { name: creds, read: () => this.store.read('delivery') }, clock });
+    this.connections = new CurrentConnection({ clock, ...numbers, presenter: this.keeper });
+  }
+
+  /** Undefined if the store was injected. */
+  get root(): string | undefined {
+    return this.#root;
+  }
+  get store(): SecretStore {
+    return known(this.#store);
+  }
+  /** How to connect to the broker with the freshest credential. Call it before every dial (C6). */
+  dial(): Dial {
+    return { ...this.broker, credential: this.keeper.freshest() };
+  }
+  /** How to connect to the broker, for callers with their own credential. */
+  get broker(): Omit<Dial, 'credential'> {
+    return known(this.#broker);
+  }
+
+  async findRoot(): Promise<void> {
+    const { root, store, space, creds } = this.#asked;
+    if (store === undefined) this.#root = workspaceRoot(root);
+    const own = store ?? fsStore({ root: known(this.#root), space });
+    this.#store = creds === undefined ? own : withCreds(own, creds);
+  }
+
+  async readCredential(): Promise<void> {
+    await this.keeper.begin();
+  }
+
+  async findBroker(): Promise<void> {
+    const { space, server, tls, store, numbers } = this.#asked;
+    const record = store === undefined ? findMesh({ space }) : undefined;
+    if (record !== undefined && server !== undefined && server !== record.url) {
+      throw new Plane3Error('start.server', { input: server, space, recorded: record.url });
+    }
+    const demanded = tls === undefined ? record?.tls : { ...record?.tls, ...tls };
+    this.#broker = {
+      url: record?.url ?? server ?? this.#localBroker(),
+      name: 'delivery',
+      timeoutMs: numbers.dialTimeoutMs,
+      ...(demanded === undefined ? {} : { tls: demanded.caFile === undefined ? {} : { caFile: demanded.caFile } }),
+    };
+  }
+
+  /** The specified default is for a daemon that was only given credentials. A workspace with a broker uses that one. */
+  #localBroker(): string {
+    const root = this.#root;
+    if (root === undefined || ![brokerFolder(root), authFolder(root)].some(existsSync)) return LOCAL_DEFAULT;
+    const saved = readSettings(root);
+    if (saved === undefined) throw new Plane3Error('place.no-broker', { root, space: this.#asked.space });
+    return `nats://${reachableHost(saved.host)}:${saved.port}`;
+  }
+
+  /**
+   * Checks on a temporary connection that the broker accepts the credential, and that the lease bucket keeps rows for a
+   * suitable time.
+   */
+  async reachBroker(): Promise<void> {
+    const { space, numbers } = this.#asked;
+    const bucket = bucketStream(buckets(space).delivery);
+    const maxAgeMs = await this.#dialled(async (dial) => {
+      const connection = await connectOnce(dial);
+      const age = await readMaxAge({ connection, stream: bucket, timeoutMs: numbers.dialTimeoutMs });
+      await connection.close();
+      return age;
+    });
+    const unfit = maxAgeMs === undefined ? undefined : unfitForLease(maxAgeMs, numbers);
+    if (unfit !== undefined)
+      throw new Plane3Error('start.layout', { reason: `the lease cannot be held in ${bucket}: ${unfit}` });
+  }
+
+  async admitObserver(): Promise<void> {
+    await admit(this.sweepSource);
+  }
+
+  /**
+   * What is needed to find and end connections on the broker: the store with the credentials for it, and the accounts of
+   * the credential in use. The daemon also checks this at its start (`admitObserver`).
+   */
+  get sweepSource(): SweepSource {
+    const { name: _, ...dial } = this.broker;
+    const accounts = accountsIn(this.keeper.current.claims);
+    return { store: this.store, accounts, dial, nowMs: () => this.#asked.clock.now().wallMs };
+  }
+
+  async openEndpoint(): Promise<void> {
+    await this.#dialled((dial) => this.connections.open(dial));
+  }
+
+  async #dialled<T>(work: (dial: Dial) => Promise<T>): Promise<T> {
+    const dial = this.dial();
+    try {
+      return await work(dial);
+    } catch (error) {
+      const nameless = unresolvedName(error);
+      if (nameless !== undefined) throw new Plane3Error('start.nameless', nameless, { cause: error });
+      const { kind } = parseDriverError(error);
+      const reason = whyOf(error);
+      if (kind === 'unauthorized' || kind === 'expired') {
+        const path = this.#asked.creds ?? 'delivery.creds';
+        throw new Plane3Error('start.unauthorized', { url: dial.url, path, reason }, { cause: error });
+      }
+      throw new Plane3Error('start.unreachable', { url: dial.url, reason }, { cause: error });
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.connections.close();
+  }
+}
+
+/**
+ * The store with its delivery credential replaced by a file. It has an identity of its own, because whoever renews the
+ * credential has to know about the file.
+ */
+const withCreds = (store: SecretStore, path: string): SecretStore => ({
+  identity: () => ({ kind: 'injected', coordinate: `${storeName(store.identity())} with ${resolve(path)}` }),
+  read: async (name) => (name === 'delivery' ? readIfThere(path) : store.read(name)),
+});
+
+/** Returns the result of an earlier step. If it is missing, the steps ran in the wrong order, which is a bug. */
+function known<T>(value: T | undefined): T {
+  if (value === undefined) throw new Error('a step of the start was taken out of order');
+  return value;
+}

@@ -1,0 +1,134 @@
+/**
+ * A connection of the daemon that reconnects, and the only source of events about the broker (B1). Connections are
+ * numbered, so that events of a replaced one can be recognized (B6). At every reconnect it presents the newest
+ * credential of its key. It never presents an expired one (C1); instead it reports `credential.expired` and closes for
+ * good.
+ */
+import { type Authenticator, type NatsConnection, UserAuthenticationExpiredError } from '@nats-io/nats-core';
+import { inboxPrefix } from '../../../domain/auth/permissions.ts';
+import type { Credential } from '../../credential.ts';
+import type { Clock } from '../../ports.ts';
+import { authenticatorOf, connectLasting, type Dial } from './connect.ts';
+
+export type ConnectionNews =
+  | { type: 'broker.disconnected'; connection: number; at: number }
+  | { type: 'broker.reconnected'; connection: number }
+  | { type: 'broker.closed'; connection: number; at: number }
+  | { type: 'credential.expired'; connection: number; at: number };
+
+/** Decides which credential may be presented. */
+export interface Presenter {
+  /** @throws if the newest credential of this key has expired. */
+  freshestOf(publicKey: string): Credential;
+  /** Called when the broker rejected this credential as expired. */
+  expired(credential: Credential): void;
+}
+
+export interface ConnectionSetting {
+  readonly clock: Clock;
+  readonly pingIntervalMs: number;
+  readonly maxPingOut: number;
+  /** Without it, the credential of the dial is always presented. */
+  readonly presenter?: Presenter;
+}
+
+/** The state of the connection, according to the client's events. */
+type Phase = 'up' | 'down' | 'closed';
+
+export class DaemonConnection {
+  readonly number: number;
+  readonly inboxPrefix: string;
+  readonly #clock: Clock;
+  readonly #presenter: Presenter | undefined;
+  #connection: NatsConnection | undefined;
+  #phase: Phase = 'up';
+  #presented: Credential | undefined;
+  #listener: ((news: ConnectionNews) => void) | undefined;
+  /** Events from the time when nobody listened. */
+  #untold: ConnectionNews[] = [];
+
+  private constructor(dial: Dial, { clock, presenter }: ConnectionSetting, number: number) {
+    this.number = number;
+    this.inboxPrefix = dial.credential === undefined ? '_INBOX' : inboxPrefix(dial.credential.publicKey);
+    this.#clock = clock;
+    this.#presenter = presenter;
+  }
+
+  /** Opens a connection that reconnects until it is closed. Rejects with the client's error. */
+  static async open(dial: Dial, setting: ConnectionSetting, number: number): Promise<DaemonConnection> {
+    const resident = new DaemonConnection(dial, setting, number);
+    const { credential } = dial;
+    resident.#connection = await connectLasting(dial, {
+      ...(credential === undefined ? {} : { authenticator: resident.#authenticator(credential) }),
+      reconnectJitter: 100,
+      reconnectJitterTLS: 100,
+      pingInterval: setting.pingIntervalMs,
+      maxPingOut: setting.maxPingOut,
+    });
+    void resident.#follow(resident.#connection);
+    return resident;
+  }
+
+  get connection(): NatsConnection {
+    if (this.#connection === undefined) throw new Error('the connection is not open yet');
+    return this.#connection;
+  }
+
+  #authenticator(dialled: Credential): Authenticator {
+    return authenticatorOf(() => {
+      try {
+        this.#presented = this.#presenter?.freshestOf(dialled.publicKey) ?? dialled;
+        return this.#presented;
+      } catch (error) {
+        this.#tellExpired();
+        throw error;
+      }
+    });
+  }
+
+  isUp(): boolean {
+    return this.#phase === 'up' && !this.connection.isClosed();
+  }
+
+  /** Reports all events from now on, after those that nobody has heard yet. */
+  hear(listener: (news: ConnectionNews) => void): () => void {
+    this.#listener = listener;
+    for (const news of this.#untold.splice(0)) listener(news);
+    return () => {
+      if (this.#listener === listener) this.#listener = undefined;
+    };
+  }
+
+  #tell(news: ConnectionNews): void {
+    if (this.#listener === undefined) this.#untold.push(news);
+    else this.#listener(news);
+  }
+
+  #tellExpired(): void {
+    this.#tell({ type: 'credential.expired', connection: this.number, at: this.#clock.now().monotonicMs });
+  }
+
+  #tellLost(type: 'broker.disconnected' | 'broker.closed'): void {
+    this.#phase = type === 'broker.closed' ? 'closed' : 'down';
+    this.#tell({ type, connection: this.number, at: this.#clock.now().monotonicMs });
+  }
+
+  async #follow(connection: NatsConnection): Promise<void> {
+    void connection.closed().then(() => this.#tellLost('broker.closed'));
+    for await (const status of connection.status()) {
+      if (status.type === 'disconnect') {
+        this.#tellLost('broker.disconnected');
+      } else if (status.type === 'reconnect') {
+        this.#phase = 'up';
+        this.#tell({ type: 'broker.reconnected', connection: this.number });
+      } else if (status.type === 'error' && status.error instanceof UserAuthenticationExpiredError) {
+        if (this.#presented !== undefined) this.#presenter?.expired(this.#presented);
+        this.#tellExpired();
+      }
+    }
+  }
+
+  close(): Promise<void> {
+    return this.connection.close();
+  }
+}

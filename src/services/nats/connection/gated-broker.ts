@@ -1,0 +1,182 @@
+/**
+ * The broker behind a gate. Every publish, request and reply of the daemon's work goes through here, and the gate is
+ * checked immediately before it is sent (D5). A closed gate, a missing answer and a lost connection are all reported as
+ * `silent`.
+ */
+import type { Msg, NatsConnection } from '@nats-io/nats-core';
+import { z } from 'zod';
+import { readJson, shaped } from '../../../domain/wire/message.ts';
+import type { Gate } from '../../fence.ts';
+import type { Conflict, Denied, Refused, Silent, Stored } from '../../ports.ts';
+import {
+  type BatchOutcome,
+  type EachOutcome,
+  type NotStored,
+  type Outgoing,
+  publishBatch,
+  publishEach,
+} from '../streams/batch.ts';
+import { isLeaderless } from '../streams/leaderless.ts';
+import { parseDriverError, wordsOfFailure } from './driver-errors.ts';
+
+const errorSchema = z.looseObject({ error: z.looseObject({ err_code: z.number(), description: z.string() }) });
+
+/** Bytes of answers that may be on their way. The broker cuts a connection on which 64 MiB are pending. */
+const IN_FLIGHT_BYTES = 32 * 1024 * 1024;
+/** Requests in flight at a time. More would only wait in the broker until they time out. */
+const AT_ONCE = 32;
+
+export class GatedBroker {
+  #freeBytes = IN_FLIGHT_BYTES;
+  readonly #turns: { readonly bytes: number; start(): void }[] = [];
+
+  readonly connection: NatsConnection;
+  readonly timeoutMs: number;
+  readonly #gate: Gate;
+
+  readonly inboxPrefix: string;
+
+  constructor(of: { connection: NatsConnection; gate: Gate; timeoutMs: number; inboxPrefix: string }) {
+    const { connection, gate, timeoutMs, inboxPrefix } = of;
+    this.connection = connection;
+    this.inboxPrefix = inboxPrefix;
+    this.#gate = gate;
+    this.timeoutMs = timeoutMs;
+  }
+
+  /** Why nothing may be sent now; undefined while the gate is open. */
+  shut(): Silent | undefined {
+    const why = this.#gate();
+    return why === undefined ? undefined : { kind: 'silent', why };
+  }
+
+  get maxPayload(): number {
+    return this.connection.info?.max_payload ?? 1_048_576;
+  }
+
+  /** Publishes without waiting for an answer. Returns whether the message was sent. */
+  publish(subject: string, data?: Uint8Array | string): boolean {
+    if (this.shut() !== undefined || this.connection.isClosed()) return false;
+    this.connection.publish(subject, data);
+    return true;
+  }
+
+  async batch(messages: readonly Outgoing[]): Promise<BatchOutcome | Silent> {
+    return this.shut() ?? publishBatch({ connection: this.connection, messages, timeoutMs: this.timeoutMs });
+  }
+
+  async each(messages: readonly Outgoing[]): Promise<EachOutcome[] | Silent> {
+    const { connection, timeoutMs } = this;
+    const isShut = () => this.shut() !== undefined;
+    return this.shut() ?? publishEach({ connection, messages, timeoutMs, isShut });
+  }
+
+  /**
+   * Writes a row by compare-and-set. Any refusal other than a conflict leaves the row's state unknown, so it is
+   * reported as `silent`.
+   */
+  async guarded(
+    message: Outgoing & { readonly expectLastSubjectSeq: number },
+  ): Promise<Stored | Conflict | Denied | Silent> {
+    const outcomes = await this.each([message]);
+    if (!Array.isArray(outcomes)) return outcomes;
+    const [outcome] = outcomes;
+    if (outcome === undefined) return { kind: 'silent', why: 'no outcome' };
+    if (outcome.kind === 'stored' || outcome.kind === 'duplicate') return { kind: 'stored', revision: outcome.seq };
+    if (outcome.kind === 'conflict') return outcome;
+    const why = notStored(outcome);
+    return why.kind === 'refused' ? { kind: 'silent', why: why.code } : why;
+  }
+
+  /**
+   * Runs `work`, in the order of the calls, once there is room for its answer. Its time limit starts only then.
+   * @param answerBytes How large the answer can be.
+   */
+  async inTurn<T>(work: () => Promise<T>, answerBytes = this.maxPayload): Promise<T> {
+    const bytes = Math.min(IN_FLIGHT_BYTES, Math.max(answerBytes, IN_FLIGHT_BYTES / AT_ONCE));
+    if (this.#turns.length === 0 && bytes <= this.#freeBytes) this.#freeBytes -= bytes;
+    else await new Promise<void>((start) => this.#turns.push({ bytes, start }));
+    try {
+      return await work();
+    } finally {
+      this.#freeBytes += bytes;
+      for (let next = this.#turns[0]; next !== undefined && next.bytes <= this.#freeBytes; next = this.#turns[0]) {
+        this.#turns.shift();
+        this.#freeBytes -= next.bytes;
+        next.start();
+      }
+    }
+  }
+
+  /** Sends a request and waits for the reply. */
+  async request(subject: string, body?: object): Promise<{ kind: 'reply'; message: Msg } | Refused | Denied | Silent> {
+    const shut = this.shut();
+    if (shut !== undefined) return shut;
+    try {
+      const data = body === undefined ? undefined : JSON.stringify(body);
+      return { kind: 'reply', message: await this.connection.request(subject, data, { timeout: this.timeoutMs }) };
+    } catch (error) {
+      return failureOf(error);
+    }
+  }
+
+  /**
+   * Sends a request to the JetStream API and reads the reply through `schema`. Stream or consumer info from a server
+   * that knows no leader may be old, and counts as `silent`.
+   */
+  async api<T>(
+    subject: string,
+    body: object,
+    schema: z.ZodType<T>,
+  ): Promise<{ kind: 'reply'; value: T } | Refused | Denied | Silent> {
+    const reply = await this.inTurn(() => this.request(`$JS.API.${subject}`, body));
+    if (reply.kind !== 'reply') return reply;
+    const json = readJson(reply.message.data);
+    const refused = shaped(errorSchema, json);
+    if (refused !== undefined) {
+      return { kind: 'refused', code: String(refused.error.err_code), message: refused.error.description };
+    }
+    if (subject.includes('.INFO.') && isLeaderless(json)) return { kind: 'silent', why: 'no leader' };
+    const value = shaped(schema, json);
+    return value === undefined
+      ? { kind: 'refused', code: 'unreadable', message: `the reply to ${subject} has another shape` }
+      : { kind: 'reply', value };
+  }
+}
+
+/** Translates an error of the client into an outcome of the ports. Unexpected errors are rethrown. */
+export function failureOf(error: unknown): Refused | Denied | Silent {
+  const failure = parseDriverError(error);
+  switch (failure.kind) {
+    case 'denied':
+      return failure;
+    case 'refused':
+      return { kind: 'refused', code: String(failure.code), message: failure.message };
+    case 'unexpected':
+      throw error;
+    default:
+      return { kind: 'silent', why: failure.kind };
+  }
+}
+
+/** Translates the outcome of a publish that was not stored into an outcome of the ports. */
+export function notStored(outcome: NotStored): Refused | Denied | Silent {
+  switch (outcome.kind) {
+    case 'denied':
+      return outcome;
+    case 'unanswered':
+      return { kind: 'silent', why: outcome.why };
+    case 'refused':
+      return { kind: 'refused', code: String(outcome.code), message: outcome.message };
+    case 'conflict':
+      return { kind: 'refused', code: 'conflict', message: 'another write came first' };
+  }
+}
+
+/** Tells a person why there is no answer. */
+export const wordsOf = (outcome: Refused | Silent): string =>
+  outcome.kind === 'silent' ? outcome.why : outcome.message;
+
+/** Turns a refusal or denial into `silent`, for ports that do not distinguish them. */
+export const silence = (outcome: Refused | Denied | Silent): Silent =>
+  outcome.kind === 'silent' ? outcome : { kind: 'silent', why: wordsOfFailure(outcome) };

@@ -1,0 +1,57 @@
+/**
+ * Subscribes to subjects. Whatever ends this (a denied subscription, a connection that closes) is reported to `lost`
+ * once. It is never thrown, and not reported after `stop`.
+ */
+import type { Msg } from '@nats-io/nats-core';
+import { messageOf } from '../../../domain/errors/catalogue.ts';
+import type { GatedBroker } from './gated-broker.ts';
+
+export interface Listener {
+  readonly to: readonly { readonly subject: string; readonly queue?: string; message(message: Msg): void }[];
+  /** The broker has registered every subscription: it answered a ping that was sent after them. */
+  bound?(): void;
+  lost(why: string): void;
+}
+
+export interface Listening {
+  /** Whether it was stopped or lost. */
+  isOver(): boolean;
+  stop(): void;
+}
+
+export function listen({ connection }: GatedBroker, { to, bound, lost }: Listener): Listening {
+  let over = false;
+  const subscriptions: { unsubscribe(): void }[] = [];
+  const stop = () => {
+    over = true;
+    for (const subscription of subscriptions) subscription.unsubscribe();
+  };
+  const lose = (why: string) => {
+    if (over) return;
+    stop();
+    lost(why);
+  };
+  try {
+    for (const { subject, queue, message } of to) {
+      const subscription = connection.subscribe(subject, {
+        callback: (error, heard) => {
+          if (over) return;
+          if (error === null) message(heard);
+          else lose(error.message);
+        },
+        ...(queue === undefined ? {} : { queue }),
+      });
+      subscriptions.push(subscription);
+      void subscription.closed.then((error) => error instanceof Error && lose(error.message));
+    }
+  } catch (error) {
+    queueMicrotask(() => lose(messageOf(error)));
+  }
+  if (bound !== undefined) {
+    connection.flush().then(
+      () => over || bound(),
+      (error: unknown) => lose(messageOf(error)),
+    );
+  }
+  return { isOver: () => over, stop };
+}

@@ -1,0 +1,103 @@
+/**
+ * Sends a request to a rail. The reply arrives on a subject below the request's own subject. Outcomes are an answer, a
+ * refusal with the daemon's reason, or `silent`, after which the request may or may not have been carried out.
+ */
+import { ClosedConnectionError, type Msg, type NatsConnection, nuid } from '@nats-io/nats-core';
+import { readJson, shaped } from '../../../domain/wire/message.ts';
+import {
+  type AdminOp,
+  type ArgsOf,
+  adminOps,
+  type DataOf,
+  type DeliveryOp,
+  deliveryOps,
+  replySchema,
+} from '../../../domain/wire/rail.ts';
+import { type RailName, railSubject, replyPrefix } from '../../../domain/wire/subjects.ts';
+import type { Denied, Refused, Silent } from '../../ports.ts';
+import { failureOf, type GatedBroker } from '../connection/gated-broker.ts';
+
+export type RailAnswer<O extends DeliveryOp | AdminOp> =
+  | { kind: 'answered'; data: DataOf<O> }
+  | Refused
+  | Denied
+  | Silent
+  /** The answer is not a valid reply to this operation. */
+  | { kind: 'unreadable' };
+
+export interface RailQuestion<O extends DeliveryOp | AdminOp> {
+  readonly broker: GatedBroker;
+  readonly space: string;
+  /** `owner.actor` of the caller. It is part of the subject, so the broker's permissions enforce it. */
+  readonly principal: string;
+  readonly op: O;
+  readonly args: ArgsOf<O>;
+}
+
+const railOf = (op: DeliveryOp | AdminOp): RailName => (op in deliveryOps ? 'delivery' : 'delivery-admin');
+
+export async function askRail<O extends DeliveryOp | AdminOp>(asked: RailQuestion<O>): Promise<RailAnswer<O>> {
+  const { broker, space, principal, op, args } = asked;
+  const shut = broker.shut();
+  if (shut !== undefined) return shut;
+  const subject = railSubject(space, railOf(op), principal);
+  const { connection, timeoutMs } = broker;
+  try {
+    return readAnswer(op, await requestOnRail({ connection, subject, principal, op, args, timeoutMs }));
+  } catch (error) {
+    return failureOf(error);
+  }
+}
+
+/**
+ * Sends a request to any rail, and returns the reply.
+ * @throws the client's error, also if the connection is closed before there is a reply.
+ */
+export function requestOnRail(of: {
+  connection: NatsConnection;
+  subject: string;
+  principal: string;
+  op: string;
+  args: unknown;
+  timeoutMs: number;
+}): Promise<Msg> {
+  const { connection, subject, principal, op, args, timeoutMs: timeout } = of;
+  const body = JSON.stringify({ op, args, from: { id: principal, name: principal.slice(principal.indexOf('.') + 1) } });
+  const reply = `${replyPrefix(subject)}${nuid.next()}`;
+  return orClosed(connection, connection.request(subject, body, { timeout, noMux: true, reply }));
+}
+
+/** Pending requests by connection. They share one listener for the connection's end. */
+const waiting = new WeakMap<NatsConnection, Set<() => void>>();
+
+/**
+ * The reply; rejects if the connection is closed first. The client library then drops the request's subscription and
+ * its timeout, so that `asking` never settles.
+ */
+export function orClosed(connection: NatsConnection, asking: Promise<Msg>): Promise<Msg> {
+  const ends = waiting.get(connection) ?? new Set();
+  if (!waiting.has(connection)) {
+    waiting.set(connection, ends);
+    void connection.closed().then(() => {
+      for (const end of ends) end();
+    });
+  }
+  return new Promise((resolve, reject) => {
+    const end = () => reject(new ClosedConnectionError());
+    ends.add(end);
+    void asking.then(resolve, reject).finally(() => ends.delete(end));
+  });
+}
+
+function readAnswer<O extends DeliveryOp | AdminOp>(op: O, message: Msg): RailAnswer<O> {
+  const reply = shaped(replySchema, readJson(message.data));
+  if (reply === undefined) return { kind: 'unreadable' };
+  if (!reply.ok) {
+    return reply.error === undefined
+      ? { kind: 'unreadable' }
+      : { kind: 'refused', code: reply.error.code, message: reply.error.message };
+  }
+  const { data: schema } = { ...deliveryOps, ...adminOps }[op];
+  const data = shaped<unknown>(schema, reply.data);
+  return data === undefined ? { kind: 'unreadable' } : { kind: 'answered', data: data as DataOf<O> };
+}

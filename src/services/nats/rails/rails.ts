@@ -1,0 +1,51 @@
+/**
+ * The port `Rails`: answers requests on both rails, in a queue group named after the rail. Replies are only sent to
+ * subjects below the request's own subject.
+ */
+import type { Msg } from '@nats-io/nats-core';
+import { readJson } from '../../../domain/wire/message.ts';
+import { encodeReply } from '../../../domain/wire/rail.ts';
+import { isReplyOf, RAILS, type RailName, railSubjects, readRequester } from '../../../domain/wire/subjects.ts';
+import type { Journal, Rails } from '../../ports.ts';
+import type { Tally } from '../../tally.ts';
+import type { GatedBroker } from '../connection/gated-broker.ts';
+import { listen } from '../connection/listening.ts';
+
+export function natsRails(of: { broker: GatedBroker; space: string; journal: Journal; tally: Tally }): Rails {
+  const { broker, space, journal, tally } = of;
+  return {
+    serve(listener) {
+      const hear = (rail: RailName, message: Msg) => {
+        const principal = readRequester(message.subject);
+        if (principal === undefined || !isReplyOf(message.subject, message.reply)) {
+          tally.add('rails.dropped', rail);
+          journal.tell('rail.dropped', { rail, subject: message.subject });
+          return;
+        }
+        const { reply } = message;
+        tally.add('rails.requests', rail);
+        let answered = false;
+        listener.request({
+          rail,
+          principal,
+          body: readJson(message.data),
+          reply: (op, answer) => {
+            if (answered) throw new Error('a request is answered once');
+            answered = true;
+            if (!listening.isOver()) broker.publish(reply, encodeReply(op, answer, broker.maxPayload));
+          },
+        });
+      };
+      const listening = listen(broker, {
+        to: RAILS.map((rail) => ({
+          subject: railSubjects(space, rail),
+          queue: rail,
+          message: (message) => hear(rail, message),
+        })),
+        bound: () => listener.bound(),
+        lost: (why) => listener.lost(why),
+      });
+      return { stop: async () => listening.stop() };
+    },
+  };
+}

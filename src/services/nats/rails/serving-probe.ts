@@ -1,0 +1,89 @@
+/**
+ * Checks from outside whether a daemon serves the space: the lease row must say that it is ready, and the holder of the
+ * lease must answer a liveness request with `bound` (U1).
+ */
+import type { NatsConnection } from '@nats-io/nats-core';
+import { inboxPrefix } from '../../../domain/auth/permissions.ts';
+import { MANAGER_TTL_MS } from '../../../domain/wire/layout.ts';
+import { GatedBroker } from '../connection/gated-broker.ts';
+import { natsLeaseRows } from '../rows/lease-rows.ts';
+import { askLiveness, type LivenessAnswer } from './liveness.ts';
+
+export interface Plane {
+  /** `unknown`: the broker did not answer the request for the row. */
+  readonly lease:
+    | {
+        readonly kind: 'held';
+        readonly holder: string;
+        readonly incarnation: string;
+        readonly ready: boolean;
+        readonly ageMs: number;
+      }
+    | { readonly kind: 'absent' }
+    | { readonly kind: 'unreadable'; readonly ageMs: number }
+    | { readonly kind: 'unknown'; readonly why: string };
+  /** The answer of the daemon that holds the lease; absent if it did not answer. */
+  readonly responder?: LivenessAnswer['responder'];
+  /** Why that daemon does not serve or cannot open the posts, if it knows. */
+  readonly why?: LivenessAnswer['why'];
+  readonly answers: readonly LivenessAnswer[];
+}
+
+export const servesAs = ({ lease, responder }: Plane, incarnation?: string): boolean =>
+  lease.kind === 'held' &&
+  lease.ready &&
+  responder === 'bound' &&
+  (incarnation === undefined || lease.incarnation === incarnation);
+
+interface LeaseAsked {
+  readonly connection: NatsConnection;
+  /** Public key of the connection's credential. */
+  readonly publicKey: string;
+  readonly space: string;
+  readonly timeoutMs: number;
+}
+
+/** Reads a lease row. */
+export async function lookAtLease(asked: LeaseAsked & { whose: 'delivery' | 'manager' }): Promise<Plane['lease']> {
+  const { connection, publicKey, space, timeoutMs, whose } = asked;
+  const gate = () => undefined;
+  const broker = new GatedBroker({ connection, inboxPrefix: inboxPrefix(publicKey), gate, timeoutMs });
+  const read = await natsLeaseRows({ broker, space, whose }).read();
+  switch (read.kind) {
+    case 'absent':
+      return { kind: 'absent' };
+    case 'unreadable':
+      return { kind: 'unreadable', ageMs: read.ageMs };
+    case 'silent':
+      return { kind: 'unknown', why: read.why };
+    case 'denied':
+      return { kind: 'unknown', why: `${read.operation} on ${read.subject} was denied` };
+    case 'row': {
+      const { holder, incarnation, ready } = read.row;
+      return { kind: 'held', holder, incarnation, ready, ageMs: read.ageMs };
+    }
+  }
+}
+
+export async function lookAtPlane(asked: LeaseAsked & { principal: string }): Promise<Plane> {
+  const { connection, space, principal, timeoutMs } = asked;
+  const lease = await lookAtLease({ ...asked, whose: 'delivery' });
+  if (lease.kind !== 'held') return { lease, answers: [] };
+  const { incarnation } = lease;
+  const answers = await askLiveness({ connection, space, principal, instance: incarnation, timeoutMs });
+  const own = answers.find((answer) => answer.instance === incarnation);
+  return {
+    lease,
+    answers,
+    ...(own === undefined ? {} : { responder: own.responder, why: own.why }),
+  };
+}
+
+/** The manager whose lease row says that it is ready. Undefined if there is none, or if that is unknown. */
+export async function lookAtManager(asked: LeaseAsked): Promise<{ incarnation: string } | undefined> {
+  const lease = await lookAtLease({ ...asked, whose: 'manager' });
+  // A store that refuses writes also keeps an expired row, so the age is checked here.
+  return lease.kind === 'held' && lease.ready && lease.ageMs <= MANAGER_TTL_MS
+    ? { incarnation: lease.incarnation }
+    : undefined;
+}

@@ -1,0 +1,111 @@
+/** The port `Copies` on the stream DLV, including the events that tell when a member confirmed or terminated a copy. */
+import type { Msg } from '@nats-io/nats-core';
+import { z } from 'zod';
+import { copyHeaders } from '../../../domain/wire/copy.ts';
+import { readJson, shaped } from '../../../domain/wire/message.ts';
+import { heldCopy } from '../../../domain/wire/stored.ts';
+import {
+  barrierSubject,
+  copiesOf,
+  copySubject,
+  deliveryConsumer,
+  everybodys,
+  readDeliveryConsumer,
+  streams,
+} from '../../../domain/wire/subjects.ts';
+import type { Copies, HeldCopy } from '../../ports.ts';
+import { CONSUMER_NOT_FOUND } from '../connection/driver-errors.ts';
+import { type GatedBroker, silence } from '../connection/gated-broker.ts';
+import { listen } from '../connection/listening.ts';
+import { countsOf, pageOfAll, removeSubjects } from './entries.ts';
+import { StreamStore } from './stream-store.ts';
+import { WriteBatcher } from './write-batcher.ts';
+import { WriteFence } from './write-fence.ts';
+
+/** Copies in one page. A member has at most a window of them, unless somebody forged more. */
+const PAGE = 256;
+const placeSchema = z.looseObject({
+  ack_floor: z.looseObject({ stream_seq: z.int() }),
+  delivered: z.looseObject({ stream_seq: z.int() }),
+  num_pending: z.int(),
+  num_ack_pending: z.int(),
+});
+const eventSchema = z.looseObject({ stream: z.string(), consumer: z.string(), stream_seq: z.int().min(1) });
+
+export function natsCopies({
+  broker,
+  space,
+  incarnation,
+}: {
+  broker: GatedBroker;
+  space: string;
+  incarnation: string;
+}): Copies {
+  const stream = streams(space).dlv;
+  const store = new StreamStore(broker, stream);
+  const fence = new WriteFence({ broker, stream, subject: barrierSubject(space) });
+  const batcher = new WriteBatcher(fence);
+  return {
+    storeAll: ({ member, copies }) =>
+      batcher.store(
+        copies.map(({ entrySeq, channel, data }) => ({
+          subject: copySubject(space, member, channel),
+          data,
+          headers: copyHeaders({ member, entrySeq, incarnation }),
+        })),
+      ),
+    barrier: () => fence.barrier(),
+    async held({ member }) {
+      const copies: HeldCopy[] = [];
+      for (let after = 0; ; ) {
+        const page = await store.page({ filter: copiesOf(space, member), after, limit: PAGE });
+        if (page.kind !== 'read' && page.damaged === true) break;
+        if (page.kind !== 'read') return page;
+        copies.push(...page.messages.map((message) => heldCopy(space, member, message)));
+        // A copy that the broker skipped counts as pending, so a single page without any is complete.
+        if (page.pending === 0 && after === 0) return { kind: 'read', copies };
+        if (page.pending === 0 || page.messages.length === 0) break;
+        after = page.messages.at(-1)?.seq ?? after;
+      }
+      const stored = await countsOf(store, space, 'dlv', member);
+      if (stored.kind !== 'read') return stored;
+      const [count = 0] = stored.counts.values();
+      return count > copies.length ? { kind: 'read', copies, damaged: true } : { kind: 'read', copies };
+    },
+    pageOfAll: (of) =>
+      pageOfAll(store, everybodys(space, 'dlv'), of, (member, message) => heldCopy(space, member, message)),
+    remove: ({ seqs }) => store.remove(seqs),
+    purge: ({ member, channel, upTo }) =>
+      store.purge({
+        filter: channel === undefined ? copiesOf(space, member) : copySubject(space, member, channel),
+        upTo,
+      }),
+    async place({ member }) {
+      const durable = deliveryConsumer(member);
+      const info = await broker.api(`CONSUMER.INFO.${stream}.${durable}`, {}, placeSchema);
+      if (info.kind === 'refused' && info.code === String(CONSUMER_NOT_FOUND)) return { kind: 'absent' };
+      if (info.kind !== 'reply') return silence(info);
+      const { ack_floor, delivered, num_pending, num_ack_pending } = info.value;
+      const floor = num_ack_pending === 0 ? delivered.stream_seq : ack_floor.stream_seq;
+      return { kind: 'read', floor, pending: num_pending, unconfirmed: num_ack_pending };
+    },
+    counts: ({ member }) => countsOf(store, space, 'dlv', member),
+    removeForeign: ({ subjects, upTo }) => removeSubjects(store, subjects, upTo),
+    hearSettled(listener) {
+      const hear = (event: string, how: 'confirmed' | 'terminated') => ({
+        subject: `$JS.EVENT.${event}.${stream}.>`,
+        message: ({ data }: Msg) => {
+          const read = shaped(eventSchema, readJson(data));
+          const member = read === undefined ? undefined : readDeliveryConsumer(read.consumer);
+          if (read?.stream === stream && member !== undefined) listener.settled({ member, seq: read.stream_seq, how });
+        },
+      });
+      const listening = listen(broker, {
+        to: [hear('METRIC.CONSUMER.ACK', 'confirmed'), hear('ADVISORY.CONSUMER.MSG_TERMINATED', 'terminated')],
+        bound: () => listener.bound(),
+        lost: (why) => listener.lost(why),
+      });
+      return { stop: async () => listening.stop() };
+    },
+  };
+}

@@ -1,0 +1,113 @@
+/** Reads messages of a stream by direct get, singly or in batches. Any replica may answer, even one that is behind. */
+import { createInbox, type Msg } from '@nats-io/nats-core';
+import { messageOf } from '../../../domain/errors/catalogue.ts';
+import type { StoredMessage } from '../../../domain/wire/stored.ts';
+import type { Denied, Refused, Silent } from '../../ports.ts';
+import { takeDenial, watchDenials } from '../connection/denials.ts';
+import type { GatedBroker } from '../connection/gated-broker.ts';
+import { listen } from '../connection/listening.ts';
+
+const NOT_FOUND = 404;
+const TOO_MANY = 413;
+const STORE_ERROR = 500;
+const END_OF_BATCH = 204;
+
+export type Single = { kind: 'found'; message: StoredMessage } | { kind: 'absent' } | Refused | Denied | Silent;
+
+export interface Page {
+  readonly kind: 'read';
+  readonly messages: StoredMessage[];
+  readonly pending: number;
+}
+/**
+ * `upTo`: the last stream sequence of the replica that answered. It is 0 where the replica does not say: only a
+ * `multi_last` request that found something has it.
+ *
+ * `end`: only if it is `counted` does `pending` say how many more there are. `unread`: the next message is missing or
+ * cannot be read. `too-many`: a `multi_last` request matches more subjects than the broker allows.
+ */
+type Collected = (Page & { readonly upTo: number; readonly end: 'counted' | 'unread' | 'too-many' }) | Silent;
+
+/** The broker ends its answer with the message that reaches `max_bytes`. */
+type BatchQuery = { readonly max_bytes: number; readonly batch?: number } & Readonly<Record<string, unknown>>;
+
+/** Collects the replies to a batched direct get, which is sent once the connection has room for them. */
+export function collect(broker: GatedBroker, stream: string, query: BatchQuery): Promise<Collected> {
+  const { max_bytes, batch = Number.POSITIVE_INFINITY } = query;
+  return broker.inTurn(
+    async () => broker.shut() ?? replies(broker, `$JS.API.DIRECT.GET.${stream}`, query),
+    Math.min(max_bytes + broker.maxPayload, batch * broker.maxPayload),
+  );
+}
+
+/** The last reply has a status and no message. */
+function replies(broker: GatedBroker, subject: string, query: BatchQuery): Promise<Collected> {
+  const { connection, timeoutMs, inboxPrefix } = broker;
+  const inbox = createInbox(inboxPrefix);
+  watchDenials(connection);
+  return new Promise((resolve) => {
+    const messages: StoredMessage[] = [];
+    const late = () => {
+      const denied = takeDenial(connection, new Set([subject]));
+      finish({ kind: 'silent', why: denied === undefined ? 'timeout' : `publish on ${denied} was denied` });
+    };
+    let timer = setTimeout(late, timeoutMs);
+    const finish = (outcome: Collected) => {
+      clearTimeout(timer);
+      listening.stop();
+      resolve(outcome);
+    };
+    const take = (message: Msg) => {
+      const code = message.headers?.code ?? 0;
+      if (code === 0) {
+        messages.push(stored(message));
+        clearTimeout(timer);
+        timer = setTimeout(late, timeoutMs);
+      } else if (code === NOT_FOUND || code === TOO_MANY || code === STORE_ERROR) {
+        const end =
+          code === TOO_MANY ? 'too-many' : message.headers?.description === 'No Results' ? 'counted' : 'unread';
+        finish({ kind: 'read', messages, pending: 0, upTo: 0, end });
+      } else if (code === END_OF_BATCH) {
+        const count = (name: string) => Number(message.headers?.get(name) ?? 0);
+        finish({
+          kind: 'read',
+          messages,
+          pending: count('Nats-Num-Pending'),
+          upTo: count('Nats-UpTo-Sequence'),
+          end: 'counted',
+        });
+      } else {
+        finish({ kind: 'silent', why: `status ${code} ${message.headers?.description ?? ''}` });
+      }
+    };
+    const listening = listen(broker, {
+      to: [{ subject: inbox, message: take }],
+      lost: (why) => finish({ kind: 'silent', why }),
+    });
+    try {
+      connection.publish(subject, JSON.stringify(query), { reply: inbox });
+    } catch (error) {
+      finish({ kind: 'silent', why: messageOf(error) });
+    }
+  });
+}
+
+/** Reads the reply to a direct get of one message. `absent` is also the answer for a damaged one. */
+export function single(reply: { kind: 'reply'; message: Msg } | Refused | Denied | Silent): Single {
+  if (reply.kind !== 'reply') return reply;
+  const code = reply.message.headers?.code ?? 0;
+  if (code === NOT_FOUND) return { kind: 'absent' };
+  if (code !== 0) return { kind: 'refused', code: String(code), message: reply.message.headers?.description ?? '' };
+  return { kind: 'found', message: stored(reply.message) };
+}
+
+function stored(message: Msg): StoredMessage {
+  const header = (name: string) => message.headers?.get(name) ?? '';
+  return {
+    seq: Number(header('Nats-Sequence')),
+    subject: header('Nats-Subject'),
+    storedAt: Date.parse(header('Nats-Time-Stamp')),
+    data: message.data,
+    header,
+  };
+}

@@ -1,0 +1,236 @@
+/** The port `Posts` on the stream CHAT: the writer's durable consumer, and reading the posts of a channel. */
+
+import type { Msg } from '@nats-io/nats-core';
+import { z } from 'zod';
+import type { StoredMessage } from '../../../domain/wire/stored.ts';
+import { chatOfChannel, FANOUT_CONSUMER, streams } from '../../../domain/wire/subjects.ts';
+import type { DeliveredPost, Place, Posts, Silent, StoredPost } from '../../ports.ts';
+import { CONSUMER_NOT_FOUND } from '../connection/driver-errors.ts';
+import { type GatedBroker, silence } from '../connection/gated-broker.ts';
+import { ackDenial } from './acks.ts';
+import { type Pull, startPull } from './pull.ts';
+import { StreamStore } from './stream-store.ts';
+
+/**
+ * How long one pull request lasts. Posts delivered to a paused daemon are stuck until their ack deadline. Therefore its
+ * pull must end before another daemon can take over the lease.
+ */
+const PULL_EXPIRES_MS = 5_000;
+/** Posts in one page. */
+const PAGE = 256;
+const ACK = '+ACK';
+const NAK = '-NAK';
+/** The broker answers a pull with an invalid heartbeat by a refusal, and delivers nothing. */
+const INVALID_PULL = { expires: 1, idle_heartbeat: 1 };
+
+const placeSchema = z.looseObject({ stream_seq: z.number() });
+const consumerSchema = z.looseObject({ delivered: placeSchema, ack_floor: placeSchema, num_ack_pending: z.number() });
+
+export function natsPosts({ broker, space }: { broker: GatedBroker; space: string }): Posts {
+  const stream = streams(space).chat;
+  const store = new StreamStore(broker, stream);
+  const consumer = `${stream}.${FANOUT_CONSUMER}`;
+  let pullMore = () => {};
+  return {
+    async frontier() {
+      const info = await store.info();
+      return info.kind === 'reply' ? { kind: 'frontier', seq: info.value.state.last_seq } : silence(info);
+    },
+
+    async place() {
+      const info = await broker.api(`CONSUMER.INFO.${consumer}`, {}, consumerSchema);
+      return info.kind === 'reply' ? { kind: 'place', ...placeIn(info.value) } : silence(info);
+    },
+
+    async open({ floor }) {
+      const info = await broker.api(`CONSUMER.INFO.${consumer}`, {}, consumerSchema);
+      if (info.kind === 'reply') {
+        const denied = await ackDenial(broker, stream, FANOUT_CONSUMER);
+        if (denied !== undefined) return silence(denied);
+        // INFO does not need the permission to pull. Without it, no post would ever arrive.
+        const answered = await broker.request(`$JS.API.CONSUMER.MSG.NEXT.${consumer}`, INVALID_PULL);
+        return answered.kind === 'reply' ? { kind: 'opened', ...placeIn(info.value), made: false } : silence(answered);
+      }
+      if (info.kind !== 'refused' || info.code !== String(CONSUMER_NOT_FOUND)) return silence(info);
+      const made = await broker.api(
+        `CONSUMER.CREATE.${consumer}`,
+        { stream_name: stream, config: remade(floor), action: 'create' },
+        consumerSchema,
+      );
+      return made.kind === 'reply'
+        ? { kind: 'opened', position: floor, floor, unsettled: 0, made: true }
+        : silence(made);
+    },
+
+    pull(listener) {
+      let running: Pull | undefined;
+      let stopped = false;
+      pullMore = () => {
+        const batch = listener.room();
+        if (stopped || running !== undefined || batch < 1) return;
+        running = startPull({
+          broker,
+          stream,
+          durable: FANOUT_CONSUMER,
+          batch,
+          waitMs: PULL_EXPIRES_MS,
+          message: (message) => {
+            const post = delivered(message);
+            if (!stopped) listener.post(post);
+            // The pull is over, so the post is returned at once. Otherwise it would be stuck until its ack deadline.
+            else broker.publish(post.receipt, NAK);
+          },
+          end: (how) => {
+            running = undefined;
+            if (stopped) return;
+            if (how === 'full' || how === 'empty') return pullMore();
+            stopped = true;
+            listener.lost(how === 'gone' ? 'the consumer was deleted' : 'the pull was not answered');
+          },
+        });
+      };
+      pullMore();
+      return {
+        stop: async () => {
+          stopped = true;
+          await running?.cancel();
+        },
+      };
+    },
+
+    settle({ posts }) {
+      for (const { receipt } of posts) broker.publish(receipt, ACK);
+      pullMore();
+    },
+
+    async between({ after, upTo }) {
+      const posts: DeliveredPost[] = [];
+      for (let at = after; at < upTo; ) {
+        const limit = Math.min(PAGE, upTo - at);
+        const page = await store.page({ filter: `cotal.${space}.chat.>`, after: at, limit });
+        if (page.kind !== 'read') return page;
+        const read = page.messages.map((message) => ({ ...asPost(message), receipt: receiptFor(stream, message.seq) }));
+        posts.push(...read.filter((post) => post.seq <= upTo));
+        const last = page.messages.at(-1)?.seq;
+        if (last === undefined || page.pending === 0) break;
+        at = last;
+      }
+      return { kind: 'read', posts };
+    },
+
+    async range({ channel, after, upTo }, take) {
+      const filter = chatOfChannel(space, channel);
+      for (let at = after; at < upTo; ) {
+        const page = await store.page({ filter, after: at, limit: PAGE });
+        if (page.kind !== 'read') return page;
+        const posts = page.messages.map(asPost).filter((post) => post.seq <= upTo);
+        if (posts.length > 0 && !(await take(posts))) return { kind: 'silent', why: 'the reading was given up' };
+        const last = page.messages.at(-1)?.seq;
+        if (last === undefined || page.pending === 0) break;
+        at = last;
+      }
+      return firstComplete(store, filter);
+    },
+
+    async last({ channel, limit }) {
+      const filter = chatOfChannel(space, channel);
+      const start = await startOfLast(store, filter, limit);
+      if ('kind' in start) return start;
+      const posts: StoredPost[] = [];
+      for (let after = start.seq - 1; ; ) {
+        const page = await store.page({ filter, after, limit: Math.min(PAGE, limit) });
+        if (page.kind !== 'read') return page;
+        posts.push(...page.messages.map(asPost));
+        after = page.messages.at(-1)?.seq ?? after;
+        if (page.pending === 0 || page.messages.length === 0) break;
+      }
+      // Posts that arrived during the read displace the oldest ones.
+      return { kind: 'read', posts: posts.slice(-limit), complete: start.isFirst && posts.length <= limit };
+    },
+
+    async fullSubjects() {
+      const read = await store.subjects(`cotal.${space}.chat.>`);
+      if (read.kind !== 'read') return silence(read);
+      const full = [...read.subjects].filter(([, count]) => read.perSubject > 0 && count >= read.perSubject);
+      return { kind: 'read', subjects: full.map(([subject]) => subject) };
+    },
+  };
+}
+
+const placeIn = ({ delivered, ack_floor, num_ack_pending }: z.infer<typeof consumerSchema>): Place => ({
+  position: delivered.stream_seq,
+  floor: ack_floor.stream_seq,
+  unsettled: num_ack_pending,
+});
+
+/** The consumer's configuration. It equals that of `cotal up` except for where it starts. */
+const remade = (floor: number) => ({
+  durable_name: FANOUT_CONSUMER,
+  ack_policy: 'explicit',
+  deliver_policy: 'by_start_sequence',
+  opt_start_seq: floor + 1,
+  ack_wait: 60_000_000_000,
+  max_deliver: -1,
+  max_ack_pending: 1000,
+});
+
+const asPost = ({ seq, subject, data }: StoredMessage): StoredPost => ({ seq, subject, data });
+
+/** The subject on which a delivery is acknowledged also has the sequence of its post. */
+function delivered({ subject, data, reply: receipt = '' }: Msg): DeliveredPost {
+  return { seq: Number(receipt.split('.')[5]), subject, data, receipt };
+}
+
+/**
+ * The subject on which a post is acknowledged, whichever delivery it came from. The broker only looks at the stream
+ * sequence and ignores the delivery count, the consumer sequence and the time.
+ */
+const receiptFor = (stream: string, seq: number): string => `$JS.ACK.${stream}.${FANOUT_CONSUMER}.1.${seq}.${seq}.0.0`;
+
+/**
+ * The sequence from which on no post is missing. A subject that is at its limit may have lost posts older than the
+ * first one that it still has.
+ */
+async function firstComplete(store: StreamStore, filter: string): Promise<{ kind: 'read'; first: number } | Silent> {
+  const read = await store.subjects(filter);
+  if (read.kind !== 'read') return silence(read);
+  let first = 0;
+  for (const [subject, count] of read.subjects) {
+    if (read.perSubject <= 0 || count < read.perSubject) continue;
+    const page = await store.page({ filter: subject, after: 0, limit: 1 });
+    if (page.kind !== 'read') return page;
+    first = Math.max(first, page.messages[0]?.seq ?? 0);
+  }
+  return { kind: 'read', first };
+}
+
+/**
+ * Finds a sequence from which on at most `limit` messages match the filter. It is a binary search, using the counts
+ * that come with each page.
+ */
+async function startOfLast(
+  store: StreamStore,
+  filter: string,
+  limit: number,
+): Promise<{ seq: number; isFirst: boolean } | Silent> {
+  const from = async (seq: number) => {
+    const page = await store.page({ filter, after: seq - 1, limit: 1 });
+    if (page.kind !== 'read') return page;
+    return { count: page.messages.length + page.pending, first: page.messages[0]?.seq ?? seq };
+  };
+  const all = await from(1);
+  if ('kind' in all) return all;
+  if (all.count <= limit) return { seq: 1, isFirst: true };
+  const info = await store.info();
+  if (info.kind !== 'reply') return silence(info);
+  let [tooMany, enough] = [all.first, info.value.state.last_seq + 1];
+  while (enough - tooMany > 1) {
+    const middle = Math.floor((tooMany + enough) / 2);
+    const there = await from(middle);
+    if ('kind' in there) return there;
+    if (there.count > limit) tooMany = Math.max(middle, there.first);
+    else enough = middle;
+    if (there.count === limit) return { seq: middle, isFirst: false };
+  }
+  return { seq: enough, isFirst: false };
+}

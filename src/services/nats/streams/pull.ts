@@ -1,0 +1,124 @@
+/**
+ * One pull request to an existing durable consumer. It ends after a number of messages or a time limit. Cancelling
+ * loses nothing: messages that the broker sent before it knew of the cancellation are still passed to `message`.
+ *
+ * A cluster sends a message only once its delivery is replicated, so the status that ends a pull can overtake messages.
+ * The pull waits for as many as that status accounts for.
+ */
+import { createInbox, type Msg } from '@nats-io/nats-core';
+import type { GatedBroker } from '../connection/gated-broker.ts';
+import { ackSubjectV1 } from './acks.ts';
+
+export type PullEnd =
+  /** All requested messages arrived, or as many bytes as one pull may bring. */
+  | 'full'
+  /** There are no (more) messages now, or none arrived in time. */
+  | 'empty'
+  /** The consumer was deleted. */
+  | 'gone'
+  | 'cancelled'
+  /** The connection was lost, the broker refused, or heartbeats were missed. The caller may pull again. */
+  | 'lost';
+
+export interface PullRequest {
+  readonly broker: GatedBroker;
+  readonly stream: string;
+  readonly durable: string;
+  /** Most messages to receive, at least 1. */
+  readonly batch: number;
+  /** How long to wait for messages; 0: take only what is there now. */
+  readonly waitMs: number;
+  /**
+   * For a pull from another account, where a cluster does not notice that its reader is gone, and the next message would
+   * be stuck until its ack deadline. The request that waits has room for no message, so the broker only ends it when there
+   * is one; a second request takes what is there.
+   */
+  readonly imported?: boolean;
+  /** `reply` is in the v1 format, whichever the server uses. */
+  message(message: Msg): void;
+  end(how: PullEnd): void;
+}
+
+export interface Pull {
+  /** Resolves when no further message can arrive. */
+  cancel(): Promise<void>;
+}
+
+const HEARTBEAT_MS = 2_000;
+/** How long the broker may be silent after the pull should have ended. */
+const GRACE_MS = 5_000;
+/** A pull brings at most this much and one message. The broker cuts a connection on which 64 MiB are pending. */
+const PULL_BYTES = 16 * 1024 * 1024;
+const MILLISECOND = 1_000_000;
+
+export function startPull(asked: PullRequest): Pull {
+  const { broker, stream, durable, batch, waitMs } = asked;
+  const { connection } = broker;
+  let taken = 0;
+  let over = false;
+  let due: { count: number; how: PullEnd } = { count: batch, how: 'full' };
+  /** Whether the request may wait at the broker. Otherwise its answers are already on their way. */
+  let isWaiting = waitMs > 0;
+  let ended = (): void => {};
+  const end = new Promise<void>((resolve) => {
+    ended = resolve;
+  });
+  const beats = waitMs > 2 * HEARTBEAT_MS;
+  const patience = beats ? 2 * HEARTBEAT_MS + GRACE_MS : waitMs + GRACE_MS;
+
+  const subscription = connection.subscribe(createInbox(broker.inboxPrefix), {
+    callback: (error, message) => {
+      if (error !== null) return finish('lost');
+      clearTimeout(alarm);
+      if (!over) alarm = setTimeout(() => finish('lost'), patience);
+      const code = message.headers?.code ?? 0;
+      if (code === 0) {
+        asked.message(Object.defineProperty(message, 'reply', { value: ackSubjectV1(message.reply ?? '') }));
+        if (++taken >= due.count) finish(due.how);
+        return;
+      }
+      if (code === 100) return;
+      const words = message.headers?.description ?? '';
+      const isFull = /exceeds maxbytes|batch completed/i.test(words);
+      if (!isFull && code !== 404 && code !== 408) return finish(/consumer deleted/i.test(words) ? 'gone' : 'lost');
+      isWaiting = false;
+      const count = Math.max(taken, batch - Number(message.headers?.get('Nats-Pending-Messages') || batch));
+      if (isFull && count === 0 && !over) return request({ no_wait: true });
+      due = { count, how: isFull ? 'full' : 'empty' };
+      if (taken >= count) finish(due.how);
+    },
+  });
+  let alarm = setTimeout(() => finish('lost'), patience);
+
+  function finish(how: PullEnd): void {
+    if (over) return;
+    over = true;
+    clearTimeout(alarm);
+    if (how !== 'cancelled') subscription.unsubscribe();
+    ended();
+    asked.end(how);
+  }
+
+  function request(query: object): void {
+    const subject = `$JS.API.CONSUMER.MSG.NEXT.${stream}.${durable}`;
+    const body = { batch, max_bytes: PULL_BYTES + broker.maxPayload, ...query };
+    connection.publish(subject, JSON.stringify(body), { reply: subscription.getSubject() });
+  }
+
+  request({
+    ...(waitMs > 0 ? { expires: waitMs * MILLISECOND } : { no_wait: true }),
+    ...(waitMs > 0 && asked.imported === true ? { max_bytes: 1 } : {}),
+    ...(beats ? { idle_heartbeat: HEARTBEAT_MS * MILLISECOND } : {}),
+  });
+
+  return {
+    cancel: async () => {
+      if (over) return;
+      if (!isWaiting && broker.shut() === undefined) return end;
+      finish('cancelled');
+      // Draining tells the broker, and first receives everything that it had already sent.
+      if (broker.shut() === undefined) await subscription.drain();
+      else subscription.unsubscribe();
+    },
+  };
+}

@@ -1,0 +1,287 @@
+/**
+ * Reads and removes messages of a stream: INBOX, DLV, CHAT and those of the buckets. Pages are read by direct get,
+ * counts come from stream info. No consumer is created.
+ */
+import { z } from 'zod';
+import type { StoredMessage } from '../../../domain/wire/stored.ts';
+import type { Denied, Refused, Silent } from '../../ports.ts';
+import { type GatedBroker, silence } from '../connection/gated-broker.ts';
+import { collect, type Page, type Single, single } from './direct-get.ts';
+import { damaged, LASTS, READ_ATTEMPTS, readLasts } from './last-messages.ts';
+import { readByLeader } from './leader-reads.ts';
+
+/** Largest page in bytes. It limits what one lane holds in memory. */
+const PAGE_BYTES = 4 * 1024 * 1024;
+/**
+ * Average distance between wanted sequences above which each message is requested singly. A page would have to search
+ * through everything in between.
+ */
+const SPARSE = 100;
+/** Single messages requested at a time. A result may exceed the page size by this many. */
+const AT_ONCE = 8;
+/** Deletes in flight at a time. */
+const PIPELINE = 128;
+
+/**
+ * Whether a refused delete proves that the sequence has no message. 10057 wraps every error of the store, a full disk
+ * too, so only its text can tell.
+ */
+const provesAbsence = ({ code, message }: Refused): boolean =>
+  code === '10043' || (code === '10057' && ['no message found', 'stream store EOF'].includes(message));
+
+const infoSchema = z.object({
+  total: z.number().optional(),
+  state: z.object({
+    first_seq: z.number(),
+    last_seq: z.number(),
+    messages: z.number(),
+    subjects: z.record(z.string(), z.number()).optional(),
+  }),
+  config: z.looseObject({ max_msgs_per_subject: z.number(), num_replicas: z.int().default(1) }),
+});
+const doneSchema = z.looseObject({ success: z.literal(true), purged: z.number().optional() });
+
+/** `damaged`: there are further messages, but the broker can read none of them. */
+type NoPage = Silent & { readonly damaged?: true };
+
+interface Waiting {
+  settle(outcome: Single): void;
+  fail(error: unknown): void;
+}
+
+export class StreamStore {
+  readonly #broker: GatedBroker;
+  readonly stream: string;
+  /** Whether the stream has replicas, which may be behind. Undefined until the broker has told. */
+  #isReplicated: boolean | undefined;
+  /** Subjects whose last message was requested in this turn of the event loop, with the callers that wait for it. */
+  #asked = new Map<string, Waiting[]>();
+
+  constructor(broker: GatedBroker, stream: string) {
+    this.#broker = broker;
+    this.stream = stream;
+  }
+
+  /** Stream info from the leader. */
+  async info() {
+    const info = await this.#broker.api(`STREAM.INFO.${this.stream}`, {}, infoSchema);
+    if (info.kind === 'reply') this.#isReplicated = info.value.config.num_replicas > 1;
+    return info;
+  }
+
+  /** The number of messages on each subject, in as many requests as needed. */
+  async subjects(
+    filter: string,
+  ): Promise<
+    { kind: 'read'; subjects: Map<string, number>; lastSeq: number; perSubject: number } | Refused | Denied | Silent
+  > {
+    const subjects = new Map<string, number>();
+    for (;;) {
+      const query = { subjects_filter: filter, offset: subjects.size };
+      const reply = await this.#broker.api(`STREAM.INFO.${this.stream}`, query, infoSchema);
+      if (reply.kind !== 'reply') return reply;
+      const page = Object.entries(reply.value.state.subjects ?? {});
+      for (const [subject, count] of page) subjects.set(subject, count);
+      if (page.length === 0 || subjects.size >= (reply.value.total ?? 0)) {
+        const { state, config } = reply.value;
+        return { kind: 'read', subjects, lastSeq: state.last_seq, perSubject: config.max_msgs_per_subject };
+      }
+    }
+  }
+
+  /**
+   * The next messages that match a subject filter, in ascending order. There are at least `pending` more; 0 is
+   * confirmed by the leader. The broker skips a damaged message that is followed by a readable one.
+   */
+  async page(of: { filter: string; after: number; limit: number }): Promise<Page | NoPage> {
+    const page = await this.#pageOfReplica(of);
+    if (page.kind === 'silent' || page.pending > 0) return page;
+    const replicated = await this.#replicated();
+    if (replicated !== true) return replicated === false ? page : replicated;
+    const seq = (page.messages.at(-1)?.seq ?? of.after) + 1;
+    const next = await readByLeader(this.#broker, this.stream, { next_by_subj: of.filter, seq });
+    if (next.kind === 'absent') return page;
+    if (next.kind !== 'found') return silence(next);
+    const isFull = page.messages.length >= of.limit;
+    return { ...page, messages: isFull ? page.messages : [...page.messages, next.message], pending: 1 };
+  }
+
+  async #pageOfReplica({
+    filter,
+    after,
+    limit,
+  }: {
+    filter: string;
+    after: number;
+    limit: number;
+  }): Promise<Page | NoPage> {
+    const query = { seq: after + 1, next_by_subj: filter, batch: limit, max_bytes: PAGE_BYTES };
+    for (let attempt = 0; attempt < READ_ATTEMPTS; attempt++) {
+      const page = await collect(this.#broker, this.stream, query);
+      if (page.kind === 'silent' || page.end === 'counted') return page;
+      const holds = await this.holds([filter], { from: after + 1 });
+      if (holds !== true) return holds === false ? page : holds;
+    }
+    return { ...silence(damaged(this.stream, filter)), damaged: true };
+  }
+
+  /** Whether a replica may have a message on these filters in a range of sequences, readable or not. False is proven. */
+  async holds(filters: readonly string[], range: { from: number; upTo?: number }): Promise<boolean | Silent> {
+    for (let at = 0; at < filters.length; at += LASTS) {
+      const part = filters.slice(at, at + LASTS);
+      const query = { multi_last: part, seq: range.from, up_to_seq: range.upTo, batch: 1, max_bytes: 1 };
+      const read = await collect(this.#broker, this.stream, query);
+      if (read.kind === 'silent') return read;
+      if (read.end === 'unread' || read.messages.length > 0) return true;
+      if (read.end === 'counted') continue;
+      for (const filter of part) {
+        const listed = await this.subjects(filter);
+        const holds = listed.kind === 'read' ? await this.holds([...listed.subjects.keys()], range) : silence(listed);
+        if (holds !== false) return holds;
+      }
+    }
+    return false;
+  }
+
+  /**
+   * The messages at these sequences, which must be ascending and match the filter. Sequences up to `readTo` were read.
+   * That a message is missing is confirmed by the leader.
+   */
+  async at(of: { filter: string; seqs: readonly number[] }): Promise<MessagesAt | Silent> {
+    const { filter, seqs } = of;
+    const [first = 0, last = 0] = [seqs[0], seqs.at(-1)];
+    if (last - first < seqs.length * SPARSE) {
+      const page = await this.page({ filter, after: first - 1, limit: seqs.length });
+      if (page.kind === 'silent') return page;
+      const messages = page.messages.filter(({ seq }) => seq <= last);
+      const isPast = messages.length < page.messages.length || page.pending === 0;
+      const readTo = isPast ? last : messages.at(-1)?.seq;
+      return readTo === undefined ? { kind: 'silent', why: 'an empty page' } : { kind: 'read', messages, readTo };
+    }
+    const messages: StoredMessage[] = [];
+    let [readTo, bytes] = [0, 0];
+    for (let from = 0; from < seqs.length && bytes < PAGE_BYTES; from += AT_ONCE) {
+      const part = seqs.slice(from, from + AT_ONCE);
+      for (const found of await Promise.all(part.map((seq) => this.#one(filter, seq)))) {
+        if (found.kind === 'absent') continue;
+        if (found.kind !== 'found') return silence(found);
+        messages.push(found.message);
+        bytes += found.message.data.length;
+      }
+      readTo = part.at(-1) ?? readTo;
+    }
+    return { kind: 'read', messages, readTo };
+  }
+
+  async #one(filter: string, seq: number): Promise<Single> {
+    const subject = `$JS.API.DIRECT.GET.${this.stream}`;
+    const read = single(await this.#broker.inTurn(() => this.#broker.request(subject, { seq })));
+    if (read.kind !== 'absent') return read;
+    const page = await this.page({ filter, after: seq - 1, limit: 1 });
+    if (page.kind === 'silent') return page;
+    const [message] = page.messages;
+    return message?.seq === seq ? { kind: 'found', message } : read;
+  }
+
+  async #replicated(): Promise<boolean | Silent> {
+    if (this.#isReplicated !== undefined) return this.#isReplicated;
+    const info = await this.info();
+    return info.kind === 'reply' ? info.value.config.num_replicas > 1 : silence(info);
+  }
+
+  /**
+   * The last message on a subject without wildcards. Calls in the same turn of the event loop share one request. It is
+   * sent after everything that was requested before.
+   */
+  last(subject: string): Promise<Single> {
+    return new Promise((settle, fail) => {
+      if (this.#asked.size === 0) setImmediate(() => void this.#askLasts());
+      this.#asked.set(subject, [...(this.#asked.get(subject) ?? []), { settle, fail }]);
+    });
+  }
+
+  async #askLasts(): Promise<void> {
+    const asked = [...this.#asked];
+    this.#asked = new Map();
+    for (let at = 0; at < asked.length; at += LASTS) {
+      const part = asked.slice(at, at + LASTS);
+      const waiting = part.flatMap(([, each]) => each);
+      try {
+        const outcome = await this.#lasts(part.map(([subject]) => subject));
+        for (const [subject, each] of part) for (const { settle } of each) settle(outcome(subject));
+      } catch (error) {
+        for (const { fail } of waiting) fail(error);
+      }
+    }
+  }
+
+  /**
+   * Like `last`, but sent at once and in a request of its own, which also reports a missing permission. It takes a
+   * damaged message for absent, so nothing may be removed or overwritten on its word.
+   */
+  async lastAlone(subject: string): Promise<Single> {
+    return single(await this.#broker.request(`$JS.API.DIRECT.GET.${this.stream}.${subject}`));
+  }
+
+  async #lasts(subjects: readonly string[]): Promise<(subject: string) => Single> {
+    const replicated = await this.#replicated();
+    if (typeof replicated === 'object') return () => replicated;
+    // Asked in parallel: a replica's answer that reaches the leader's last sequence is then no older than this call.
+    const [read, leader] = await Promise.all([
+      readLasts(this.#broker, this.stream, subjects),
+      replicated ? this.info() : undefined,
+    ]);
+    if (leader !== undefined && leader.kind !== 'reply') return () => silence(leader);
+    const { outcomes, upTo } = read;
+    if (leader !== undefined && upTo < leader.value.state.last_seq) {
+      await Promise.all(subjects.map(async (subject) => outcomes.set(subject, await this.#lastByLeader(subject))));
+    }
+    return (subject) => outcomes.get(subject) ?? { kind: 'silent', why: 'no outcome' };
+  }
+
+  /** The leader also finds no message if it cannot read it, so its index has to agree. */
+  async #lastByLeader(subject: string): Promise<Single> {
+    for (let attempt = 0; attempt < READ_ATTEMPTS; attempt++) {
+      const read = await readByLeader(this.#broker, this.stream, { last_by_subj: subject });
+      if (read.kind !== 'absent') return read;
+      const listed = await this.subjects(subject);
+      if (listed.kind !== 'read') return listed;
+      if (listed.subjects.size === 0) return read;
+    }
+    return damaged(this.stream, subject);
+  }
+
+  /** Removes messages by sequence. One that is already gone counts as removed. */
+  async remove(seqs: readonly number[]): Promise<{ kind: 'removed' } | Refused | Denied | Silent> {
+    for (let from = 0; from < seqs.length; from += PIPELINE) {
+      const outcomes = await Promise.all(
+        seqs
+          .slice(from, from + PIPELINE)
+          .map((seq) => this.#broker.api(`STREAM.MSG.DELETE.${this.stream}`, { seq, no_erase: true }, doneSchema)),
+      );
+      for (const outcome of outcomes) {
+        if (outcome.kind === 'reply' || (outcome.kind === 'refused' && provesAbsence(outcome))) continue;
+        return outcome;
+      }
+    }
+    return { kind: 'removed' };
+  }
+
+  /** Removes everything that matches a subject filter, up to and including sequence `upTo`. */
+  async purge(of: {
+    filter: string;
+    upTo: number;
+  }): Promise<{ kind: 'removed'; count: number } | Refused | Denied | Silent> {
+    // The broker would read "below 1" as "everything".
+    if (of.upTo < 1) return { kind: 'removed', count: 0 };
+    const query = { filter: of.filter, seq: of.upTo + 1 };
+    const reply = await this.#broker.api(`STREAM.PURGE.${this.stream}`, query, doneSchema);
+    return reply.kind === 'reply' ? { kind: 'removed', count: reply.value.purged ?? 0 } : reply;
+  }
+}
+
+interface MessagesAt {
+  readonly kind: 'read';
+  readonly messages: StoredMessage[];
+  readonly readTo: number;
+}

@@ -1,0 +1,70 @@
+/**
+ * Finds streams that the server has stopped. When the disk refuses a write, nats-server stops the stream until the
+ * server is restarted. Publishers are not told and stream info does not show it; only the server's health report does.
+ * Asking for that writes nothing.
+ */
+import type { NatsConnection } from '@nats-io/nats-core';
+import { z } from 'zod';
+import { isAtLeast, TELLS_STOPPED_STORES } from '../../../domain/launcher/versions.ts';
+import { readJson, shaped } from '../../../domain/wire/message.ts';
+import { whyOf } from '../connection/driver-errors.ts';
+
+export interface StoppedStore {
+  readonly store: string;
+  readonly why: string;
+}
+export type StoreHealth =
+  /** If `stopped` is empty, no write was refused since the server started. */
+  | { readonly kind: 'told'; readonly stopped: readonly StoppedStore[] }
+  | { readonly kind: 'unknown'; readonly why: string };
+
+const healthSchema = z.object({
+  server: z.object({ ver: z.string(), cluster: z.string().optional() }),
+  data: z.object({
+    status: z.string(),
+    error: z.string().optional(),
+    errors: z.array(z.object({ type: z.string(), stream: z.string().optional(), error: z.string() })).optional(),
+  }),
+});
+/** The part of the server's message before the error of the operating system. */
+const WRITE_ERROR = /^.* write error: (?:\w+ \S+: )?/;
+
+/**
+ * @param asked `connection`: of the system account, with the permissions of the health profile. `account`: public key.
+ */
+export async function askStoreHealth(asked: {
+  connection: NatsConnection;
+  account: string;
+  timeoutMs: number;
+}): Promise<StoreHealth> {
+  const { connection, account, timeoutMs } = asked;
+  try {
+    const request = JSON.stringify({ account, details: true });
+    const reply = await connection.request('$SYS.REQ.SERVER.PING.HEALTHZ', request, { timeout: timeoutMs });
+    return readHealth(readJson(reply.data));
+  } catch (error) {
+    return { kind: 'unknown', why: whyOf(error) };
+  }
+}
+
+/** Reads a server's health report. */
+export function readHealth(reply: unknown): StoreHealth {
+  const read = shaped(healthSchema, reply);
+  if (read === undefined) return { kind: 'unknown', why: 'the reply of the broker is invalid' };
+  const { server, data } = read;
+  const errors = data.errors ?? [];
+  const stopped = errors.flatMap(({ type, stream, error }) =>
+    type === 'STREAM' && stream !== undefined ? [{ store: stream, why: error.replace(WRITE_ERROR, '') }] : [],
+  );
+  if (stopped.length > 0) return { kind: 'told', stopped };
+  // The server also reports an error for an account that has no store yet.
+  if (data.status !== 'ok')
+    return { kind: 'unknown', why: errors[0]?.error ?? data.error ?? `the broker says "${data.status}"` };
+  if (server.cluster !== undefined) {
+    return { kind: 'unknown', why: 'in a cluster, a server only knows about itself' };
+  }
+  if (!isAtLeast(server.ver, TELLS_STOPPED_STORES)) {
+    return { kind: 'unknown', why: `nats-server ${server.ver} does not report this; ${TELLS_STOPPED_STORES} does` };
+  }
+  return { kind: 'told', stopped };
+}

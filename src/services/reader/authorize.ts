@@ -1,0 +1,61 @@
+/** Decides by the current rows what a member may still get (R3). Nothing is cached. */
+
+import { type Member, readMember } from '../../domain/names.ts';
+import { type Disposition, disposition, isMention, type MembershipState } from '../../domain/reader/disposition.ts';
+import { ANY_GENERATION } from '../../domain/wire/entry.ts';
+import type { AclState } from '../../domain/wire/rows.ts';
+import type { HeldCopy, HeldEntry, Rows, Silent } from '../ports.ts';
+
+interface Judged {
+  readonly channel: string;
+  readonly seq: number;
+  readonly generation: number;
+}
+
+export interface Judge {
+  readonly kind: 'judge';
+  readonly acl: AclState;
+  disposition(of: Judged): Disposition;
+  /** The entry with the generation of its membership row, if that could not be read when the entry was stored. */
+  placed(held: HeldEntry): HeldEntry;
+}
+
+/** Reads the current rows that are needed to judge `of`. */
+export async function openJudge(rows: Rows, member: Member, of: readonly Judged[]): Promise<Judge | Silent> {
+  const channels = [...new Set(of.filter((each) => !isMention(each)).map((each) => each.channel))];
+  const [acl, ...memberships] = await Promise.all([
+    rows.acl({ member }),
+    ...channels.map((channel) => rows.membership({ channel, member })),
+  ]);
+  if (acl.kind === 'silent') return acl;
+  const states = new Map<string, MembershipState>();
+  for (const [i, read] of memberships.entries()) {
+    if (read.kind === 'silent') return read;
+    states.set(channels[i] ?? '', read.kind === 'unreadable' ? { kind: 'unknown' } : read);
+  }
+  return {
+    kind: 'judge',
+    acl: acl.acl,
+    disposition: (each) => disposition(each, acl.acl, states.get(each.channel) ?? { kind: 'absent' }),
+    placed: (held) => {
+      const { entry } = held;
+      const state = entry?.generation === ANY_GENERATION ? states.get(entry.channel) : undefined;
+      if (entry === undefined || state?.kind !== 'row') return held;
+      return { ...held, entry: { ...entry, generation: state.row.generation } };
+    },
+  };
+}
+
+/** The facts that a copy is judged by. */
+export const asJudged = (copy: HeldCopy): Judged => ({
+  channel: copy.channel,
+  seq: copy.post,
+  generation: copy.generation,
+});
+
+/** The member of a lane. Lanes are started for valid names only. */
+export function memberOf(key: string): Member {
+  const member = readMember(key);
+  if (member === undefined) throw new Error(`"${key}" is not a member`);
+  return member;
+}

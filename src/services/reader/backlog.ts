@@ -1,0 +1,69 @@
+/** What the stores hold for one member. Its lane recovers its state from this (`src/domain/reader/lane-plan.ts`). */
+
+import { type Member, memberKey } from '../../domain/names.ts';
+import type { PlannedEntry } from '../../domain/reader/lane-plan.ts';
+import { encodeCopy } from '../../domain/wire/copy.ts';
+import type { LaneMark } from '../../domain/wire/rows.ts';
+import type { Copies, CopyToStore, Entries, HeldCopy, HeldEntry, Journal, Rows } from '../ports.ts';
+
+export interface Backlog {
+  readonly copies: readonly HeldCopy[];
+  readonly mark: LaneMark;
+  /** When the broker stored the mark. */
+  readonly markedAt: number;
+  /** Entries up to the last one that was handed off. Those whose copies all match their post may be missing. */
+  readonly entries: readonly PlannedEntry[];
+  /** The foreign messages among them. */
+  readonly foreign: readonly HeldEntry[];
+  /** Everything of the member up to this sequence was read … */
+  readonly lookedTo: number;
+  /** … and there is something above it. */
+  readonly more: boolean;
+}
+
+/** The last entry that was handed off, according to the mark and the copies. */
+export const handedUpTo = (mark: LaneMark, copies: readonly HeldCopy[]): number =>
+  copies.reduce((last, { entrySeq }) => Math.max(last, entrySeq), mark.handedTo);
+
+/** Reads the stores for one member. Undefined: the broker did not answer. */
+export async function readBacklog(
+  ports: { entries: Entries; copies: Copies; rows: Rows; journal: Journal; window: number },
+  member: Member,
+): Promise<Backlog | undefined> {
+  const { copies, rows } = ports;
+  // After the barrier, a hand-off with an unknown outcome is either among the copies or will never be stored. A full
+  // store refuses the barrier, but it would refuse the hand-off too.
+  if ((await copies.barrier()).kind === 'silent') return undefined;
+  const [held, marked] = await Promise.all([copies.held({ member }), rows.mark({ member })]);
+  if (held.kind === 'silent' || marked.kind === 'silent') return undefined;
+  if (held.damaged) ports.journal.tell('copies.damaged', { member: memberKey(member) });
+  // Any entry without a readable copy may be that of the damaged one, so none counts as handed off.
+  const mark = held.damaged ? { ...marked.mark, handedTo: 0 } : marked.mark;
+  const upTo = handedUpTo(mark, held.copies);
+  const entries: PlannedEntry[] = [];
+  const foreign: HeldEntry[] = [];
+  for (let lookedTo = 0; ; ) {
+    const limit = lookedTo < upTo ? ports.window : 1;
+    const page = await ports.entries.page({ member, after: lookedTo, limit });
+    if (page.kind === 'silent') return undefined;
+    const met = page.entries.filter(({ seq }) => seq <= upTo);
+    for (const held of met) {
+      entries.push({ seq: held.seq, storedAt: held.storedAt, post: held.entry?.seq, channel: held.entry?.channel });
+      if (held.entry === undefined) foreign.push(held);
+    }
+    lookedTo = met.at(-1)?.seq ?? lookedTo;
+    const more = met.length < page.entries.length;
+    if (more || !page.more)
+      return { copies: held.copies, mark, markedAt: marked.storedAt, entries, foreign, lookedTo, more };
+  }
+}
+
+/** The copy to hand off for an entry; none if the message is foreign. */
+export function toCopy({ seq, entry, post }: HeldEntry): { copy: CopyToStore; held: HeldCopy }[] {
+  if (entry === undefined) return [];
+  const { channel, generation } = entry;
+  const data = encodeCopy(post, { channel, seq: entry.seq, generation });
+  return [
+    { copy: { entrySeq: seq, channel, data }, held: { seq: 0, channel, generation, post: entry.seq, entrySeq: seq } },
+  ];
+}

@@ -1,0 +1,91 @@
+/** Binds the reader, its lanes and the inventory to the work of the serving period. No decisions are made here. */
+import { memberKey } from '../../domain/names.ts';
+import { inventoryMachine } from '../../machines/reader/inventory.machine.ts';
+import { laneMachine } from '../../machines/reader/lane.machine.ts';
+import { readerMachine } from '../../machines/reader/reader.machine.ts';
+import { askLogged, listen } from '../bind-effects.ts';
+import type { DeliveryServices } from '../daemon/period.ts';
+
+function bindLane({ period, journal, numbers }: DeliveryServices) {
+  const ask = askLogged(journal);
+  return laneMachine.provide({
+    actors: {
+      recoverPlace: ask(({ member }) => period().lanes.recover(member)),
+      authorizeBatch: ask(({ member, waiting }) => period().lanes.authorize(member, waiting)),
+      handOff: ask(({ member }) => period().lanes.handOff(member)),
+      markHandedOff: ask(({ member }) => period().lanes.markHandedOff(member)),
+      removeSettled: ask(({ member, settled }) => period().withdrawals.removeSettled(member, settled)),
+      removeEverything: ask(({ member }) => period().withdrawals.removeEverything(member)),
+      reviewCopies: ask(({ member, reviews }) => period().withdrawals.review(member, reviews)),
+      markGivenUp: ask(({ member, attempts }) => period().lanes.markGivenUp(member, attempts)),
+    },
+    actions: {
+      tellGivenUp: (_, facts) => journal.tell('lane.given-up', facts),
+      tellRemovalGivenUp: (_, facts) => journal.tell('lane.removal-given-up', facts),
+      refuseReviews: (_, { member }) => period().refuseReviews(member),
+      tellRefusedStore: (_, facts) => journal.tell('lane.refused-store', facts),
+    },
+    delays: {
+      laneRest: numbers.laneRestMs,
+      unknownRetry: numbers.giveUpSpacingMs,
+      removalRetry: numbers.giveUpSpacingMs,
+      removalDelay: numbers.removalDelayMs,
+    },
+  });
+}
+
+export function bindInventory({ period, journal }: DeliveryServices) {
+  const ask = askLogged(journal);
+  return inventoryMachine.provide({
+    actors: {
+      readRound: ask(({ members }, signal) => period().inventory.read(members, signal)),
+      handOut: ask((_, signal) => period().inventory.handOut(signal)),
+    },
+  });
+}
+
+export function bindReader(services: DeliveryServices) {
+  const { period, tally, journal, numbers } = services;
+  const ask = askLogged(journal);
+  return readerMachine.provide({
+    actors: {
+      lane: bindLane(services),
+      inventory: bindInventory(services),
+      survey: ask((of) => period().survey.make(of)),
+      hearConfirmations: listen((tell) => {
+        const serving = period();
+        let came = new Map<string, number>();
+        const flush = () => {
+          const members = [...came].map(([member, count]) => ({ member, count }));
+          came = new Map();
+          tell({ type: 'confirmations.came', members });
+        };
+        return serving.ports.copies.hearSettled({
+          bound: () => tell({ type: 'confirmations.bound' }),
+          lost: (why) => tell({ type: 'confirmations.lost', why }),
+          settled: ({ member, seq, how }) => {
+            const key = memberKey(member);
+            const isKnown = serving.lanes.settled({ key, copySeq: seq, how });
+            tally.add('copies.settled', how);
+            // All confirmations of one turn of the event loop are reported together.
+            if (came.size === 0) setImmediate(flush);
+            came.set(key, (came.get(key) ?? 0) + (isKnown ? 1 : 0));
+          },
+        });
+      }),
+    },
+    actions: {
+      forgetLane: (_, { member, end }) => {
+        const serving = period();
+        if (end === 'rested') serving.laneStates.rest(member);
+        else serving.laneStates.drop(member);
+        // If the member still has something pending, the next survey starts a lane for it again. After giving up, it
+        // does so only if the member's counts have changed.
+        if (end !== 'given-up') serving.survey.forget(member);
+      },
+      tellFailed: (_, facts) => journal.tell('daemon.fault', { stack: facts.message, ...facts }),
+      tellLost: (_, facts) => journal.tell('confirmations.lost', facts),
+    },
+    delays: { surveyEvery: numbers.surveyMs },
+  });
+}

@@ -1,0 +1,92 @@
+/** What an inventory has read for one member: the same that the member's lane would have read by itself. */
+import type { PlannedEntry } from '../../domain/reader/lane-plan.ts';
+import type { LaneMark } from '../../domain/wire/rows.ts';
+import type { HeldCopy, HeldEntry } from '../ports.ts';
+import { type Backlog, handedUpTo } from './backlog.ts';
+import type { HowSettled } from './lane-state.ts';
+import { Upcoming } from './upcoming.ts';
+
+/** A slice as the lane gets it, with the confirmations that have arrived since. */
+export interface Taken {
+  readonly backlog: Backlog;
+  /** Copies that were settled since reading began: DLV sequence → how. */
+  readonly early: ReadonlyMap<number, HowSettled>;
+  /** The entries above `found.lookedTo`, as far as they were read and the window has room for them. */
+  readonly upcoming: Upcoming;
+}
+
+export class InventorySlice {
+  readonly early = new Map<number, HowSettled>();
+  readonly #window: number;
+  /** Limit for the copies, and for the entries without a matching copy. */
+  readonly #limit: number;
+  readonly #copies: HeldCopy[] = [];
+  readonly #entries: PlannedEntry[] = [];
+  readonly #foreign: HeldEntry[] = [];
+  /** INBOX sequence of an entry → the post of its copies. NaN, which matches no post, if its copies differ. */
+  readonly #posts = new Map<number, number>();
+  #mark: LaneMark = { handedTo: 0 };
+  #markedAt = 0;
+  #upTo = 0;
+  /** The first entry that was not handed off yet. */
+  #above: number | undefined;
+  /** The entries from there on that the window has room for. */
+  readonly #upcoming: number[] = [];
+  #isCut = false;
+
+  constructor(window: number) {
+    this.#window = window;
+    this.#limit = 2 * window;
+  }
+
+  /** Returns false if the member has too many copies for a slice. */
+  takeCopy(copy: HeldCopy): boolean {
+    this.#copies.push(copy);
+    const { entrySeq, post } = copy;
+    this.#posts.set(entrySeq, (this.#posts.get(entrySeq) ?? post) === post ? post : Number.NaN);
+    return this.#copies.length <= this.#limit;
+  }
+
+  /** Sets the lane's mark. Returns the sequence up to which the member's entries have to be read. */
+  marked(mark: LaneMark, markedAt: number): number {
+    this.#mark = mark;
+    this.#markedAt = markedAt;
+    this.#upTo = handedUpTo(mark, this.#copies);
+    return this.#upTo;
+  }
+
+  takeEntry(held: HeldEntry): boolean {
+    const { seq, storedAt, entry } = held;
+    if (seq > this.#upTo) {
+      this.#above ??= seq;
+      if (this.#upcoming.length < this.#window - this.#copies.length) this.#upcoming.push(seq);
+      else this.#isCut = true;
+      return true;
+    }
+    if (entry === undefined) this.#foreign.push(held);
+    if (entry === undefined || this.#posts.get(seq) !== entry.seq)
+      this.#entries.push({ seq, storedAt, post: entry?.seq, channel: entry?.channel });
+    return this.#entries.length <= this.#limit;
+  }
+
+  /** How many of the entries that the lane hands off next are known. */
+  get ahead(): number {
+    return this.#upcoming.length;
+  }
+
+  /** @param readTo Highest INBOX sequence that was read. */
+  taken(readTo: number): Taken {
+    const lookedTo = this.#above === undefined ? readTo : this.#above - 1;
+    const backlog: Backlog = {
+      copies: this.#copies,
+      mark: this.#mark,
+      markedAt: this.#markedAt,
+      entries: this.#entries,
+      foreign: this.#foreign,
+      lookedTo,
+      more: this.#above !== undefined,
+    };
+    const knownTo = this.#isCut ? (this.#upcoming.at(-1) ?? lookedTo) : readTo;
+    return { backlog, early: this.early, upcoming: new Upcoming(this.#upcoming, knownTo) };
+  }
+}

@@ -1,0 +1,106 @@
+/** The memory of a lane: the lists behind the counts in its machine. It is rebuilt from the store if necessary. */
+import type { Withheld } from '../../domain/reader/lane-plan.ts';
+import type { LaneMark } from '../../domain/wire/rows.ts';
+import type { HeldCopy, HeldEntry } from '../ports.ts';
+import { Upcoming } from './upcoming.ts';
+
+export interface Batch {
+  readonly release: readonly HeldEntry[];
+  /** Highest sequence that was looked at. */
+  readonly last: number;
+  /** Entries that wait for a readable membership row, as of the end of this batch. */
+  readonly withheld: Withheld;
+}
+
+export const NO_BATCH: Batch = { release: [], last: 0, withheld: [] };
+
+export type HowSettled = 'confirmed' | 'terminated';
+
+export class LaneState {
+  /** Copies that were handed off and are not confirmed yet: DLV sequence → INBOX sequence of the entry. */
+  readonly awaiting = new Map<number, number>();
+  /** Copies that are foreign or no longer allowed. */
+  refused: HeldCopy[] = [];
+  /** INBOX sequences of settled entries, which have to be removed. */
+  settled: number[] = [];
+  /** Copies that were settled before the lane knew of them: DLV sequence → how. */
+  readonly early = new Map<number, HowSettled>();
+  /** The lane has looked at all entries up to this sequence. */
+  after = 0;
+  /** The entries above `after`, as far as they are known. */
+  upcoming = new Upcoming();
+  /** Entries that were stored while the lane reads the store. Undefined: it is not reading, or has missed some. */
+  heard: HeldEntry[] | undefined;
+  mark: LaneMark = { handedTo: 0 };
+  batch = NO_BATCH;
+  /** A readable membership row of this member was written, or one was deleted, since the last look. */
+  isRowTold = false;
+
+  /** An entry of this member was stored. At most one window of entries is kept with the posts. */
+  offer(entry: HeldEntry, window: number): void {
+    this.upcoming.add(this.upcoming.size < window ? entry : entry.seq, window);
+    if (this.heard === undefined) return;
+    if (this.heard.length < window) this.heard.push(entry);
+    else this.heard = undefined;
+  }
+
+  /**
+   * Every entry up to this sequence is settled: the lane has looked at it, and no copy of it waits for a confirmation.
+   * `kept`: entries that are not settled, although they have no waiting copy.
+   */
+  settledUpTo(kept: Iterable<number>): number {
+    let first = this.after + 1;
+    for (const seq of this.awaiting.values()) first = Math.min(first, seq);
+    for (const seq of kept) first = Math.min(first, seq);
+    return Math.min(first, this.withheldFrom) - 1;
+  }
+
+  /** The first sequence at which entries are withheld; `Infinity` if none are. */
+  get withheldFrom(): number {
+    return Math.min(Number.POSITIVE_INFINITY, ...(this.mark.withheld ?? []).map(([, from]) => from));
+  }
+
+  /** Goes back to the withheld entries if one of the membership rows that they wait for may have become readable. */
+  lookAgain(): void {
+    if (this.isRowTold && this.withheldFrom <= this.after) {
+      this.after = this.withheldFrom - 1;
+      this.forgetUpcoming();
+    }
+    this.isRowTold = false;
+  }
+
+  forgetUpcoming(): void {
+    this.upcoming = new Upcoming();
+    this.heard = undefined;
+  }
+
+  /** Handles a settled copy. Returns true if the lane knew it; otherwise it is remembered in `early`. */
+  settle(copySeq: number, how: HowSettled): boolean {
+    const entrySeq = this.awaiting.get(copySeq);
+    if (entrySeq === undefined) {
+      this.early.set(copySeq, how);
+      return false;
+    }
+    this.awaiting.delete(copySeq);
+    this.settled.push(entrySeq);
+    return true;
+  }
+
+  /**
+   * Adds copies that were stored, and returns those that were already settled. All later copies have higher sequences,
+   * so older records in `early` are dropped.
+   */
+  await(copies: readonly HeldCopy[]): { seq: number; how: HowSettled }[] {
+    const settled: { seq: number; how: HowSettled }[] = [];
+    for (const copy of copies) {
+      this.awaiting.set(copy.seq, copy.entrySeq);
+      const how = this.early.get(copy.seq);
+      if (how === undefined) continue;
+      this.settle(copy.seq, how);
+      settled.push({ seq: copy.seq, how });
+    }
+    const last = copies.at(-1)?.seq ?? 0;
+    for (const seq of this.early.keys()) if (seq <= last) this.early.delete(seq);
+    return settled;
+  }
+}

@@ -1,0 +1,307 @@
+/**
+ * The work of the lanes. Each method is one effect of the lane machine and returns its facts. What is pending, handed
+ * off and settled is read from the store (R1). A lane's state remembers only what the lane has done since.
+ *
+ * Longer than 300 lines: the effects of one machine, in the order of its chart.
+ */
+
+import { type Member, memberKey } from '../../domain/names.ts';
+import { isWithheld, planLane, withheldNow } from '../../domain/reader/lane-plan.ts';
+import { carriedSize } from '../../domain/wire/entry.ts';
+import type { Clock, Copies, Entries, HeldEntry, Journal, Rows, Silent } from '../ports.ts';
+import type { Tally } from '../tally.ts';
+import { asJudged, memberOf, openJudge } from './authorize.ts';
+import { readBacklog, toCopy } from './backlog.ts';
+import type { Inventory } from './inventory.ts';
+import { type HowSettled, type LaneState, NO_BATCH } from './lane-state.ts';
+import type { LaneStates } from './lane-states.ts';
+import { Upcoming } from './upcoming.ts';
+
+export interface LanePorts {
+  readonly entries: Entries;
+  readonly copies: Copies;
+  readonly rows: Rows;
+  readonly journal: Journal;
+  readonly tally: Tally;
+  readonly clock: Clock;
+  readonly inventory: Inventory;
+  readonly window: number;
+  maxPayload(): number;
+}
+
+const SILENT = { type: 'broker.silent' } as const;
+const RETIRED = { type: 'lifecycle.retired' } as const;
+const UNKNOWN = { type: 'lifecycle.unknown' } as const;
+
+export class LaneWork {
+  readonly #ports: LanePorts;
+  readonly #laneStates: LaneStates;
+
+  constructor(ports: LanePorts, laneStates: LaneStates) {
+    this.#ports = ports;
+    this.#laneStates = laneStates;
+  }
+
+  /** Tells the member's lane about a stored entry. A lane that is up to date does not read it back. */
+  offer(key: string, entry: HeldEntry): void {
+    this.#laneStates.offer(key, entry, this.#ports.window);
+  }
+
+  /** Entries were stored for this member, at unknown sequences: its lane has to read the store. */
+  forgetUpcoming(key: string): void {
+    this.#laneStates.forgetUpcoming(key);
+  }
+
+  /** Somebody else stored entries below this sequence, for unknown members: every lane has to read the store. */
+  forgetAllUpcoming(seq: number): void {
+    this.#laneStates.forgetAllUpcoming();
+    this.#ports.inventory.given(seq);
+  }
+
+  /** Handles a settled copy. Returns true if the member's lane knew it. */
+  settled({ key, copySeq, how }: { key: string; copySeq: number; how: HowSettled }): boolean {
+    const isKnown = this.#laneStates.settle(key, copySeq, how);
+    this.#ports.inventory.hear(key, copySeq, how);
+    if (isKnown) this.#tellSettled(key, [{ seq: copySeq, how }]);
+    return isKnown;
+  }
+
+  #tellSettled(member: string, settled: readonly { seq: number; how: HowSettled }[]): void {
+    for (const { seq, how } of settled)
+      if (how === 'terminated') this.#ports.journal.tell('copies.terminated', { member, seq });
+  }
+
+  /**
+   * Recovers the lane's state: from the member's last lane, from an inventory, or from the stores. The lane takes its
+   * slice of the inventory before anything else, because from now on it changes what the stores hold.
+   */
+  async recover(key: string) {
+    const { rows, tally, inventory } = this.#ports;
+    const member = memberOf(key);
+    const counted = inventory.take(key);
+    const kept = this.#laneStates.resume(key);
+    if (kept !== undefined) {
+      tally.add('lanes.placed', 'kept');
+      return resumed(kept);
+    }
+    tally.add('lanes.placed', counted === undefined ? 'read' : 'counted');
+    const lane = this.#laneStates.renew(key);
+    // Set before anything is awaited, so that it can be invalidated while the state is being recovered.
+    if (counted !== undefined) lane.upcoming = counted.upcoming;
+    for (const [seq, how] of counted?.early ?? []) lane.settle(seq, how);
+    const backlog = counted?.backlog ?? (await readBacklog(this.#ports, member));
+    if (backlog === undefined) return SILENT;
+    const { mark, markedAt, entries, more } = backlog;
+    for (const held of backlog.foreign) this.#tally('foreign', held);
+    const foreign = backlog.copies.filter((copy) => copy.entrySeq === 0);
+    const all = backlog.copies.filter((copy) => copy.entrySeq > 0);
+    // If the store has assigned an entry's sequence again, a copy of the earlier post does not count for the new entry.
+    const posts = new Map(entries.map(({ seq, post }) => [seq, post]));
+    const ours = all.filter(({ entrySeq, post }) => (posts.get(entrySeq) ?? post) === post);
+    const copied = new Set(ours.map((copy) => copy.entrySeq));
+    const plan = planLane(entries, copied, { ...mark, storedAt: markedAt });
+    lane.mark = { ...mark, handedTo: plan.handedTo };
+    if (plan.handedTo < mark.handedTo)
+      this.#ports.journal.tell('lane.mark-ahead', { member: key, seq: plan.handedTo + 1 });
+    const judge = await openJudge(rows, member, all.map(asJudged));
+    if (judge.kind === 'silent') return SILENT;
+    if (judge.acl.kind === 'retired') return RETIRED;
+    const firstWaiting = plan.waiting[0] ?? Number.POSITIVE_INFINITY;
+    lane.after = Math.min(backlog.lookedTo, firstWaiting - 1, lane.withheldFrom - 1);
+    // The list starts above the waiting entries, so it cannot be used.
+    if (plan.waiting.length > 0) lane.forgetUpcoming();
+    lane.settled.push(...plan.settled);
+    const early = lane.await(ours);
+    this.#tellSettled(key, early);
+    const confirmed = early.length;
+    lane.refused = [...foreign, ...all.filter((copy) => judge.disposition(asJudged(copy)).kind === 'refuse')];
+    const isWaiting = more || plan.waiting.length > 0;
+    if (judge.acl.kind === 'unknown' && isWaiting) return this.#verdict(member, lane);
+    return {
+      type: 'place.recovered',
+      // Further entries may have been stored since the inventory was read.
+      waiting: isWaiting || counted !== undefined ? 1 : 0,
+      outstanding: ours.length - confirmed,
+      settled: plan.settled.length + confirmed,
+      refused: lane.refused.length,
+    } as const;
+  }
+
+  /**
+   * There is no ACL row. If an earlier lane gave up for that reason, its verdict still holds and now covers newer
+   * entries.
+   */
+  async #verdict(member: Member, lane: LaneState) {
+    const { entries, rows } = this.#ports;
+    const { givenUp } = lane.mark;
+    if (givenUp === undefined) return UNKNOWN;
+    const counts = await entries.counts({ member });
+    if (counts.kind === 'silent') return SILENT;
+    const count = (counts.counts.get(memberKey(member)) ?? 0) - lane.awaiting.size;
+    lane.mark = { ...lane.mark, givenUp: { ...givenUp, upTo: counts.lastSeq, count } };
+    const written = await rows.writeMark({ member, mark: lane.mark });
+    return written.kind === 'stored' ? ({ type: 'verdict.stands' } as const) : SILENT;
+  }
+
+  async authorize(key: string, waiting: number) {
+    const { rows } = this.#ports;
+    const member = memberOf(key);
+    const lane = this.#laneStates.of(key);
+    lane.lookAgain();
+    const page = await this.#next(member, lane);
+    if (page.kind === 'silent') return SILENT;
+    const last = page.entries.at(-1)?.seq;
+    if (last === undefined) return { type: 'batch.empty', met: waiting } as const;
+    const copied = new Set([...lane.awaiting.values(), ...lane.settled]);
+    const { withheld = [] } = lane.mark;
+    // An entry at or below the mark that was neither copied nor withheld is newer than the mark: the store has assigned
+    // its sequence again.
+    const anew = page.entries.find(
+      ({ seq, entry }) => !copied.has(seq) && !isWithheld(withheld, { seq, channel: entry?.channel }),
+    );
+    if (anew !== undefined && anew.seq <= lane.mark.handedTo) lane.mark = { ...lane.mark, handedTo: anew.seq - 1 };
+    const met = page.more ? 0 : waiting;
+    const judge = await openJudge(
+      rows,
+      member,
+      page.entries.flatMap(({ entry }) => entry ?? []),
+    );
+    if (judge.kind === 'silent') return SILENT;
+    if (judge.acl.kind === 'retired') return RETIRED;
+    if (judge.acl.kind === 'unknown') return this.#verdict(member, lane);
+    const release: HeldEntry[] = [];
+    const refused: number[] = [];
+    const kept: HeldEntry[] = [];
+    for (const held of page.entries.map(judge.placed)) {
+      if (copied.has(held.seq)) continue;
+      const verdict = held.entry === undefined ? 'foreign' : judge.disposition(held.entry).kind;
+      if (verdict === 'withhold') kept.push(held);
+      else if (verdict === 'release' && this.#fits(key, held)) release.push(held);
+      else refused.push(held.seq);
+      this.#tally(verdict, held);
+    }
+    const first = new Map(kept.reverse().map(({ seq, entry }) => [entry?.channel ?? '', seq]));
+    for (const channel of first.keys())
+      if (!withheld.some(([of]) => of === channel)) this.#ports.journal.tell('lane.withheld', { member: key, channel });
+    const place = { after: lane.after, last, handedTo: lane.mark.handedTo };
+    lane.batch = { release, last, withheld: withheldNow(withheld, first, place) };
+    lane.settled.push(...refused);
+    return { type: 'batch.authorized', release: release.length, refuse: refused.length, met } as const;
+  }
+
+  /** The next entries: known ones if there are certainly no others before them, otherwise a page from the store. */
+  async #next(member: Member, lane: LaneState): Promise<Next | Silent> {
+    const { entries, window } = this.#ports;
+    const limit = Math.max(1, window - lane.awaiting.size);
+    const { upcoming } = lane;
+    while (upcoming.size > 0) {
+      const read = await this.#known(member, upcoming.first(limit));
+      if (read.kind === 'silent') return read;
+      // The store has assigned sequences again, or the list was discarded meanwhile: it is no longer valid.
+      if (read.kind === 'given-anew' || lane.upcoming !== upcoming) {
+        lane.forgetUpcoming();
+        break;
+      }
+      upcoming.dropTo(read.readTo);
+      const more = upcoming.size > 0 || !upcoming.isAll;
+      if (read.entries.length > 0) return { kind: 'read', entries: read.entries, more };
+    }
+    if (lane.upcoming.isAll) return { kind: 'read', entries: [], more: false };
+    lane.heard = [];
+    const after = Math.max(lane.after, lane.upcoming.knownTo);
+    const page = await entries.page({ member, after, limit });
+    if (page.kind === 'read' && !page.more && lane.heard !== undefined) {
+      const last = page.entries.at(-1)?.seq ?? after;
+      lane.upcoming = new Upcoming(lane.heard, Number.POSITIVE_INFINITY);
+      lane.upcoming.dropTo(last);
+    }
+    lane.heard = undefined;
+    return page;
+  }
+
+  /** Reads entries that are known by sequence. Those that were removed in the meantime are left out. */
+  async #known(member: Member, known: { posts: HeldEntry[] } | { seqs: number[] }) {
+    if ('seqs' in known) return this.#ports.entries.at({ member, seqs: known.seqs });
+    const { posts } = known;
+    return { kind: 'read', entries: posts, readTo: posts.at(-1)?.seq ?? 0 } as const;
+  }
+
+  #fits(key: string, { entry, post }: HeldEntry): boolean {
+    if (entry === undefined) return false;
+    const bytes = carriedSize(post, entry.channel);
+    const limit = this.#ports.maxPayload();
+    if (bytes <= limit) return true;
+    this.#ports.tally.add('entries.oversize');
+    this.#ports.journal.tell('entry.oversize', { member: key, bytes, limit });
+    return false;
+  }
+
+  #tally(verdict: string, held: HeldEntry): void {
+    const { tally, journal } = this.#ports;
+    if (verdict === 'refuse') tally.add('entries.refused');
+    if (verdict !== 'foreign') return;
+    const why = held.why ?? 'unknown';
+    if (tally.get('entries.foreign', why) === 0) journal.tell('entry.foreign', { store: 'INBOX', why });
+    tally.add('entries.foreign', why);
+  }
+
+  async handOff(key: string) {
+    const lane = this.#laneStates.of(key);
+    const batch = lane.batch.release.flatMap(toCopy);
+    const outcome = await this.#ports.copies.storeAll({ member: memberOf(key), copies: batch.map(({ copy }) => copy) });
+    if (outcome.kind === 'silent') return SILENT;
+    if (outcome.kind !== 'stored') {
+      return { type: 'store.refused', code: outcome.kind === 'refused' ? outcome.code : outcome.kind } as const;
+    }
+    const first = outcome.lastSeq - batch.length + 1;
+    const early = lane.await(batch.map(({ held }, i) => ({ ...held, seq: first + i })));
+    this.#tellSettled(key, early);
+    this.#ports.tally.add('copies.handed-off', '', batch.length);
+    return { type: 'copies.stored', count: batch.length, confirmed: early.length } as const;
+  }
+
+  async markHandedOff(key: string) {
+    const lane = this.#laneStates.of(key);
+    const { last, withheld, release } = lane.batch;
+    lane.after = Math.max(lane.after, last);
+    const handedTo = Math.max(lane.mark.handedTo, last);
+    const post = release.at(-1)?.entry?.seq ?? lane.mark.post;
+    lane.mark = withheld.length === 0 ? { handedTo, post } : { handedTo, withheld };
+    lane.batch = NO_BATCH;
+    return this.#mark(key, lane);
+  }
+
+  async markGivenUp(key: string, attempts: number) {
+    const { entries, clock } = this.#ports;
+    const lane = this.#laneStates.of(key);
+    const counts = await entries.counts({ member: memberOf(key) });
+    if (counts.kind === 'silent') return SILENT;
+    const count = (counts.counts.get(key) ?? 0) - lane.awaiting.size;
+    const givenUp = { upTo: counts.lastSeq, at: clock.now().wallMs, attempts, count };
+    lane.mark = { ...lane.mark, givenUp };
+    this.#ports.tally.add('lanes.given-up');
+    return this.#mark(key, lane);
+  }
+
+  async #mark(key: string, lane: LaneState) {
+    const written = await this.#ports.rows.writeMark({ member: memberOf(key), mark: lane.mark });
+    return written.kind === 'stored' ? ({ type: 'mark.stored' } as const) : SILENT;
+  }
+}
+
+interface Next {
+  readonly kind: 'read';
+  readonly entries: readonly HeldEntry[];
+  /** There are further entries, or there may be. */
+  readonly more: boolean;
+}
+
+/** The state that an idle lane left. Entries that have arrived since are in its list or have to be read. */
+const resumed = ({ awaiting, settled, refused }: LaneState) =>
+  ({
+    type: 'place.recovered',
+    waiting: 1,
+    outstanding: awaiting.size,
+    settled: settled.length,
+    refused: refused.length,
+  }) as const;

@@ -1,0 +1,88 @@
+/**
+ * Answers what is pending for members, in numbers: entries, copies, and entries that were given up. Never any content.
+ */
+
+import { type Member, memberKey, readMember } from '../../domain/names.ts';
+import { isOpen } from '../../domain/registry/interval.ts';
+import type { DataOf } from '../../domain/wire/rail.ts';
+import type { Shortfall } from '../../domain/wire/rows.ts';
+import type { RoutingIndex } from '../../domain/writer/routing.ts';
+import type { Clock, Copies, Counts, Entries, Rows } from '../ports.ts';
+import { together } from '../writer/shortfalls.ts';
+
+export interface OwedPorts {
+  readonly rows: Rows;
+  readonly entries: Entries;
+  readonly copies: Copies;
+  readonly index: RoutingIndex;
+  readonly clock: Clock;
+  /** The copies that a member may have at a time. */
+  readonly window: number;
+}
+
+type Owed = DataOf<'pendingCount'>;
+
+/** What is pending for one member. */
+export async function owedTo(ports: OwedPorts, member: Member): Promise<Owed | 'silent'> {
+  const [owed, held] = await Promise.all([ports.entries.counts({ member }), ports.copies.counts({ member })]);
+  if (owed.kind === 'silent' || held.kind === 'silent') return 'silent';
+  return owedOf(ports, { member, owed, held, shortfall: shortfalls(ports).get(memberKey(member)) });
+}
+
+/** A page of all members, by key, that have something pending or did not get some posts because of their quota. */
+export async function owedToAll(
+  ports: OwedPorts,
+  { after, limit }: { after: string; limit: number },
+): Promise<DataOf<'owed'> | 'silent'> {
+  const [owed, held] = await Promise.all([ports.entries.counts({}), ports.copies.counts({})]);
+  if (owed.kind === 'silent' || held.kind === 'silent') return 'silent';
+  const short = shortfalls(ports);
+  const keys = new Set([...owed.counts.keys(), ...held.counts.keys(), ...short.keys()]);
+  const all = [...keys].sort().filter((key) => key > after);
+  const members: DataOf<'owed'>['members'] = [];
+  for (const key of all.slice(0, limit)) {
+    const member = readMember(key);
+    if (member === undefined) continue;
+    const answer = await owedOf(ports, { member, owed, held, shortfall: short.get(key) });
+    if (answer === 'silent') return 'silent';
+    members.push({ member: key, ...answer });
+  }
+  return { members, more: all.length > limit };
+}
+
+/** What members did not get because of their quota, summed over their open memberships. */
+function shortfalls({ index }: OwedPorts): Map<string, Shortfall> {
+  const all = new Map<string, Shortfall>();
+  for (const { member, row } of index.memberships()) {
+    if (row.shortfall === undefined || !isOpen(row)) continue;
+    const key = memberKey(member);
+    all.set(key, together(all.get(key), row.shortfall));
+  }
+  return all;
+}
+
+async function owedOf(
+  ports: OwedPorts,
+  { member, owed, held, shortfall }: { member: Member; owed: Counts; held: Counts; shortfall: Shortfall | undefined },
+): Promise<Owed | 'silent'> {
+  const key = memberKey(member);
+  const mark = await ports.rows.mark({ member });
+  if (mark.kind === 'silent') return 'silent';
+  const { givenUp } = mark.mark;
+  const first = await ports.entries.page({ member, after: givenUp?.upTo ?? 0, limit: 1 });
+  if (first.kind === 'silent') return 'silent';
+  const oldest = first.entries[0];
+  const handedOff = held.counts.get(key) ?? 0;
+  // A member that is away has a full window too, but has not read it.
+  const place = handedOff >= ports.window ? await ports.copies.place({ member }) : undefined;
+  if (place?.kind === 'silent') return 'silent';
+  const isBlocked = place?.kind === 'read' && place.unconfirmed >= ports.window;
+  return {
+    pending: Math.max(0, (owed.counts.get(key) ?? 0) - (givenUp?.count ?? 0)),
+    handedOff,
+    oldestAgeMs: oldest === undefined ? null : Math.max(0, ports.clock.now().wallMs - oldest.storedAt),
+    givenUp: givenUp?.count ?? 0,
+    ...(isBlocked ? { blocked: true } : {}),
+    ...(shortfall === undefined ? {} : { shortfall }),
+  };
+}

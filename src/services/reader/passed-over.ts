@@ -1,0 +1,100 @@
+/**
+ * Repairs copies on DLV that the member's durable consumer will never deliver, because it counts their sequences as
+ * settled. This happens if the broker lost the end of the stream (full disk, failed machine) and assigned its sequences
+ * again.
+ *
+ * The entry is still pending (R2), so it is handed off again before the old copy is removed. A crash in between leaves
+ * two copies of one post, which the receiver treats as one.
+ */
+import type { Member } from '../../domain/names.ts';
+import type { Copies, DurablePlace, Entries, HeldCopy, Journal, Silent, StoreOutcome } from '../ports.ts';
+import type { Tally } from '../tally.ts';
+import { memberOf } from './authorize.ts';
+import { toCopy } from './backlog.ts';
+import type { LaneState } from './lane-state.ts';
+
+/** Consumers that one survey checks. The next surveys check the others. */
+const LOOKS = 64;
+
+const passedOver = (held: readonly HeldCopy[], { floor }: DurablePlace): HeldCopy[] =>
+  held.filter(({ seq, entrySeq }) => entrySeq > 0 && seq <= floor);
+
+/**
+ * Finds members whose consumers have passed over copies. A consumer settles a confirmed copy shortly before the stream
+ * removes it. A member is therefore reported only if two checks in a row find too many copies.
+ */
+export class Suspicions {
+  readonly #copies: Copies;
+  #suspected: ReadonlySet<string> = new Set();
+  #turn = 0;
+
+  constructor(copies: Copies) {
+    this.#copies = copies;
+  }
+
+  /** `held`: number of copies by member. */
+  async confirm(held: ReadonlyMap<string, number>): Promise<string[]> {
+    const suspected = new Set<string>();
+    const sure: string[] = [];
+    const look = async (key: string) => {
+      const place = await this.#copies.place({ member: memberOf(key) });
+      if (place.kind !== 'read' || place.pending + place.unconfirmed >= (held.get(key) ?? 0)) return;
+      if (this.#suspected.has(key)) sure.push(key);
+      else suspected.add(key);
+    };
+    await Promise.all([...this.#due([...held.keys()])].map(look));
+    this.#suspected = suspected;
+    return sure;
+  }
+
+  #due(members: readonly string[]): Set<string> {
+    const sorted = [...members].sort();
+    const from = sorted.length > LOOKS ? this.#turn % sorted.length : 0;
+    this.#turn = from + LOOKS;
+    const again = sorted.filter((key) => this.#suspected.has(key));
+    return new Set([...again, ...[...sorted.slice(from), ...sorted.slice(0, from)].slice(0, LOOKS)]);
+  }
+}
+
+export interface HandOffAgain {
+  readonly kind: 'done';
+  /** By how many the number of outstanding copies has decreased. */
+  readonly fewer: number;
+  /** How many of these were confirmed in the meantime, so that their entries can be removed. */
+  readonly settled: number;
+}
+
+export async function handOffAgain(
+  ports: { entries: Entries; copies: Copies; journal: Journal; tally: Tally },
+  { key, member, lane }: { key: string; member: Member; lane: LaneState },
+): Promise<HandOffAgain | Silent> {
+  const { entries, copies, journal, tally } = ports;
+  const place = await copies.place({ member });
+  if (place.kind === 'silent') return place;
+  const held = await copies.held({ member });
+  if (held.kind === 'silent') return held;
+  const passed = place.kind === 'read' ? passedOver(held.copies, place) : [];
+  if (passed.length === 0) return { kind: 'done', fewer: 0, settled: 0 };
+  const old = new Set(passed.map(({ seq }) => seq));
+  const wanted = new Set(passed.map(({ entrySeq }) => entrySeq));
+  for (const copy of held.copies) if (!old.has(copy.seq)) wanted.delete(copy.entrySeq);
+  const pages = await Promise.all([...wanted].map((seq) => entries.page({ member, after: seq - 1, limit: 1 })));
+  const again = [];
+  for (const page of pages) {
+    if (page.kind === 'silent') return page;
+    again.push(...page.entries.filter(({ seq }) => wanted.has(seq)).flatMap(toCopy));
+  }
+  const stored: StoreOutcome =
+    again.length === 0
+      ? { kind: 'stored', lastSeq: 0 }
+      : await copies.storeAll({ member, copies: again.map(({ copy }) => copy) });
+  if (stored.kind !== 'stored') return { kind: 'silent', why: `copies that were passed over: ${stored.kind}` };
+  const first = stored.lastSeq - again.length + 1;
+  const awaited = passed.filter(({ seq }) => lane.awaiting.delete(seq)).length;
+  const early = lane.await(again.map((each, i) => ({ ...each.held, seq: first + i })));
+  if ((await copies.remove({ seqs: [...old] })).kind !== 'removed')
+    return { kind: 'silent', why: 'copies that were passed over are not removed' };
+  tally.add('copies.passed-over', '', passed.length);
+  journal.tell('copies.passed-over', { member: key, count: passed.length, again: again.length });
+  return { kind: 'done', fewer: awaited - again.length + early.length, settled: early.length };
+}

@@ -1,0 +1,85 @@
+/** Lets a client request timers, check one, and list them all. */
+import type { NatsConnection } from '@nats-io/nats-core';
+import {
+  readTimer,
+  readTimerSubject,
+  type Timer,
+  type TimerName,
+  timerBody,
+  timerSubject,
+  timerSubjects,
+} from '../../domain/timers/timers.ts';
+import { streams } from '../../domain/wire/subjects.ts';
+import { GatedBroker, notStored } from '../nats/connection/gated-broker.ts';
+import { publishOne } from '../nats/streams/batch.ts';
+import { StreamStore } from '../nats/streams/stream-store.ts';
+import type { Denied, Refused, Silent } from '../ports.ts';
+
+export interface TimerSide {
+  readonly connection: NatsConnection;
+  readonly inboxPrefix: string;
+  readonly space: string;
+}
+const PAGE = 500;
+
+export class Timers {
+  readonly #broker: GatedBroker;
+  readonly #space: string;
+
+  constructor({ connection, inboxPrefix, space }: TimerSide) {
+    this.#broker = new GatedBroker({ connection, inboxPrefix, gate: () => undefined, timeoutMs: 5_000 });
+    this.#space = space;
+  }
+
+  /** Requests a timer. `asked`: the request is stored, but the timer is not armed yet. */
+  async ask(name: TimerName, timer: Timer): Promise<{ kind: 'asked'; seq: number } | Refused | Denied | Silent> {
+    const message = { subject: timerSubject(this.#space, name, 'schedule'), data: timerBody(timer) };
+    const { connection, timeoutMs } = this.#broker;
+    const outcome = await publishOne({ connection, message, timeoutMs });
+    return outcome.kind === 'stored' || outcome.kind === 'duplicate'
+      ? { kind: 'asked', seq: outcome.seq }
+      : notStored(outcome);
+  }
+
+  /** The state of this generation of a timer. Undefined if it is not armed yet. */
+  async stateOf(name: TimerName, { generation }: Timer): Promise<'armed' | 'fired' | undefined> {
+    const store = new StreamStore(this.#broker, streams(this.#space).timers);
+    for (const [verb, state] of [
+      ['armed', 'armed'],
+      ['fire', 'fired'],
+    ] as const) {
+      const read = await store.last(timerSubject(this.#space, name, verb));
+      if (read.kind === 'found' && (readTimer(read.message.data)?.generation ?? 0) >= generation) return state;
+    }
+    return undefined;
+  }
+
+  /** All timers that are armed or have fired. `waiting`: the number of requests that nobody has processed yet. */
+  async list(): Promise<
+    | {
+        kind: 'read';
+        timers: { name: TimerName; state: 'armed' | 'fired'; timer: Timer | undefined }[];
+        waiting: number;
+      }
+    | Refused
+    | Denied
+    | Silent
+  > {
+    const store = new StreamStore(this.#broker, streams(this.#space).timers);
+    const timers: { name: TimerName; state: 'armed' | 'fired'; timer: Timer | undefined }[] = [];
+    for (let after = 0; ; ) {
+      const page = await store.page({ filter: timerSubjects(this.#space, '*'), after, limit: PAGE });
+      if (page.kind !== 'read') return page;
+      for (const { subject, data } of page.messages) {
+        const read = readTimerSubject(this.#space, subject);
+        if (read === undefined || read.verb === 'schedule') continue;
+        timers.push({ name: read.name, state: read.verb === 'armed' ? 'armed' : 'fired', timer: readTimer(data) });
+      }
+      after = page.messages.at(-1)?.seq ?? after;
+      if (page.pending === 0 || page.messages.length === 0) break;
+    }
+    const requests = await new StreamStore(this.#broker, streams(this.#space).timerRequests).info();
+    if (requests.kind !== 'reply') return requests;
+    return { kind: 'read', timers, waiting: requests.value.state.messages };
+  }
+}

@@ -1,0 +1,143 @@
+/**
+ * Stores entries for rounds and catch-ups, and tells lanes about them. Lanes that are up to date then need not read
+ * them.
+ */
+import { inBatches } from '../../domain/wire/batches.ts';
+import type { Clock, Entries, EntryToStore, Journal } from '../ports.ts';
+import type { LaneWork } from '../reader/lane-work.ts';
+import type { Tally } from '../tally.ts';
+import type { OwedCounts } from './owed.ts';
+
+/** Tracks for which members entries are being stored, and whether several calls store entries of the same member. */
+interface Addressed {
+  readonly key: string;
+}
+
+class Storing {
+  readonly #calls = new Map<string, { running: number; crossed: boolean }>();
+
+  begin(entries: readonly Addressed[]): void {
+    for (const key of keysOf(entries)) {
+      const running = (this.#calls.get(key)?.running ?? 0) + 1;
+      this.#calls.set(key, { running, crossed: running > 1 });
+    }
+  }
+
+  /** Ends a call. Returns the members for whom no other call was running at any time during this one. */
+  end(entries: readonly Addressed[]): ReadonlySet<string> {
+    const alone = new Set<string>();
+    for (const key of keysOf(entries)) {
+      const { running, crossed } = this.#calls.get(key) ?? { running: 1, crossed: false };
+      if (!crossed) alone.add(key);
+      if (running > 1) this.#calls.set(key, { running: running - 1, crossed });
+      else this.#calls.delete(key);
+    }
+    return alone;
+  }
+}
+
+const keysOf = (entries: readonly Addressed[]): Set<string> => new Set(entries.map(({ key }) => key));
+
+/**
+ * Notices when somebody else has written to INBOX. Sequences have no gaps. If a batch does not directly follow the last
+ * acknowledged one, something was stored in between: a late batch of an earlier daemon, a batch whose acknowledgement
+ * was lost, or a foreign message.
+ */
+class OwnWrites {
+  #last = 0;
+
+  /** Adds an acknowledged batch. Returns false if anything else was stored before it. */
+  follow({ first, count }: { first: number; count: number }): boolean {
+    const follows = first === this.#last + 1;
+    this.#last = first + count - 1;
+    return follows;
+  }
+}
+
+export interface CopierPorts {
+  readonly entries: Entries;
+  readonly lanes: Pick<LaneWork, 'offer' | 'forgetUpcoming' | 'forgetAllUpcoming'>;
+  readonly owed: OwedCounts;
+  readonly journal: Journal;
+  readonly clock: Clock;
+  readonly tally: Tally;
+  readonly batchSize: number;
+}
+
+export class Copier {
+  readonly #ports: CopierPorts;
+  readonly #storing = new Storing();
+  readonly #own = new OwnWrites();
+
+  constructor(ports: CopierPorts) {
+    this.#ports = ports;
+  }
+
+  /** Stores the entries in atomic batches, or one by one if the broker refuses a batch. */
+  async store(entries: readonly EntryToStore[]) {
+    const whole = await this.storeAll(entries);
+    return whole.kind === 'duplicate' || whole.kind === 'refused' ? this.storeEach(entries) : whole;
+  }
+
+  /**
+   * Stores the entries in atomic batches. A duplicate id, or any other problem with one entry, rejects the whole batch.
+   */
+  async storeAll(entries: readonly EntryToStore[]) {
+    for (const part of inBatches(entries, this.#ports.batchSize, ({ data }) => data.length)) {
+      this.#storing.begin(part);
+      const outcome = await this.#ports.entries.storeAll({ entries: part });
+      const alone = this.#storing.end(part);
+      if (outcome.kind !== 'stored') {
+        this.#forgetUpcoming(part);
+        return outcome;
+      }
+      this.#offer(part, outcome.lastSeq - part.length + 1, alone);
+      this.#count(part);
+    }
+    return { kind: 'stored' } as const;
+  }
+
+  /**
+   * Stores the entries one by one. Existing ones count as stored; those that the broker rejects are logged and dropped.
+   */
+  async storeEach(entries: readonly EntryToStore[]) {
+    this.#storing.begin(entries);
+    const outcome = await this.#ports.entries.storeEach({ entries });
+    this.#storing.end(entries);
+    this.#forgetUpcoming(entries);
+    if (outcome.kind !== 'stored') return outcome;
+    for (const { index, code } of outcome.refused) {
+      const entry = entries[index];
+      this.#ports.tally.add('copies.refused', code);
+      this.#ports.journal.tell('copy.refused', { code, member: entry?.key });
+    }
+    const others = new Set([...outcome.known, ...outcome.refused.map(({ index }) => index)]);
+    this.#count(entries.filter((_, index) => !others.has(index)));
+    return { kind: 'stored' } as const;
+  }
+
+  /** The sequences of these entries are unknown, so the members' lanes have to read the store. */
+  #forgetUpcoming(entries: readonly EntryToStore[]): void {
+    for (const { key } of entries) this.#ports.lanes.forgetUpcoming(key);
+  }
+
+  /**
+   * Tells lanes about stored entries. A lane continues after the highest entry that it was told about, and may purge
+   * what is settled below it. It must therefore be told about an entry only if there are no unknown entries of its
+   * member below. This is uncertain if a round and a catch-up store for the same member at the same time, or if
+   * somebody else has written to INBOX. The lanes then read the store.
+   */
+  #offer(entries: readonly EntryToStore[], firstSeq: number, alone: ReadonlySet<string>): void {
+    const storedAt = this.#ports.clock.now().wallMs;
+    if (!this.#own.follow({ first: firstSeq, count: entries.length })) this.#ports.lanes.forgetAllUpcoming(firstSeq);
+    for (const [i, { key, entry, post }] of entries.entries()) {
+      if (alone.has(key)) this.#ports.lanes.offer(key, { seq: firstSeq + i, storedAt, entry, post });
+      else this.#ports.lanes.forgetUpcoming(key);
+    }
+  }
+
+  #count(entries: readonly EntryToStore[]): void {
+    for (const entry of entries) this.#ports.owed.add(entry.key, 1);
+    this.#ports.tally.add('copies.stored', '', entries.length);
+  }
+}

@@ -1,0 +1,86 @@
+/**
+ * Posts that the broker counts as delivered, but that never arrived here: they went to an earlier or paused daemon, or
+ * into a dead connection. The broker would redeliver them only after their ack deadline, so they are read from CHAT at
+ * once.
+ *
+ * They are also acknowledged here. Otherwise a later daemon could not tell them from posts that were delivered to this
+ * one. If the broker's own delivery still arrives, the post is not copied again.
+ */
+import type { DeliveredPost, Place, Posts, Silent } from '../ports.ts';
+
+/** Posts that one `look` reads at most. */
+const LOOK = 1_000;
+
+export class EarlyPosts {
+  /** Read early and not stored yet; with the broker's delivery, if it has arrived in the meantime. */
+  readonly #waiting = new Map<number, DeliveredPost | undefined>();
+  /** Read early, stored and acknowledged. The broker's delivery may still arrive. */
+  readonly #copied = new Set<number>();
+  /** Acknowledged, and no delivery is expected. Kept until the consumer's floor has passed them. */
+  readonly #acknowledged = new Set<number>();
+  /** Above this sequence only this daemon acknowledges posts, so it knows exactly which ones are missing. */
+  #ours = 0;
+
+  /** Called when the writer opens. Returns the posts that were delivered but not acknowledged, if identifiable. */
+  async open(posts: Posts, place: Place): Promise<{ kind: 'read'; posts: DeliveredPost[] } | Silent> {
+    this.#ours = place.position;
+    if (place.unsettled === 0) return { kind: 'read', posts: [] };
+    const read = await posts.between({ after: place.floor, upTo: place.position });
+    if (read.kind === 'silent') return read;
+    // If some posts in this range were acknowledged, the broker does not say which. Then wait for its redeliveries.
+    return { kind: 'read', posts: read.posts.length === place.unsettled ? read.posts : [] };
+  }
+
+  /** Called regularly. Returns posts that may have been lost on the way since. `buffer`: the posts that did arrive. */
+  async look(posts: Posts, place: Place, buffer: readonly DeliveredPost[]): Promise<DeliveredPost[]> {
+    for (const settled of [this.#acknowledged, this.#copied]) {
+      for (const seq of settled) if (seq <= place.floor) settled.delete(seq);
+    }
+    const after = Math.max(place.floor, this.#ours);
+    if (place.unsettled === 0 || place.position <= after || this.#knows(after + 1, buffer)) return [];
+    const read = await posts.between({ after, upTo: Math.min(place.position, after + LOOK) });
+    return read.kind === 'silent' ? [] : read.posts;
+  }
+
+  /** Adds the posts that are not known here to the buffer, and returns it in ascending order. */
+  join(buffer: readonly DeliveredPost[], read: readonly DeliveredPost[]): DeliveredPost[] {
+    const inFlight = new Set(buffer.map((post) => post.seq));
+    const missing = read.filter(
+      ({ seq }) => !inFlight.has(seq) && !this.#copied.has(seq) && !this.#acknowledged.has(seq),
+    );
+    for (const { seq } of missing) this.#waiting.set(seq, undefined);
+    return [...buffer, ...missing].sort((a, b) => a.seq - b.seq);
+  }
+
+  /** Whether the post was read early and is not settled yet. */
+  has(seq: number): boolean {
+    return this.#waiting.has(seq);
+  }
+
+  #knows(seq: number, buffer: readonly DeliveredPost[]): boolean {
+    return this.#acknowledged.has(seq) || this.#copied.has(seq) || buffer.some((post) => post.seq === seq);
+  }
+
+  /** Handles a delivery. Returns true if its post was read early; it is then acknowledged here, or with its round. */
+  meets(posts: Posts, post: DeliveredPost): boolean {
+    if (this.#copied.delete(post.seq)) {
+      this.#acknowledged.add(post.seq);
+      posts.settle({ posts: [post] });
+      return true;
+    }
+    if (!this.#waiting.has(post.seq)) return false;
+    this.#waiting.set(post.seq, post);
+    return true;
+  }
+
+  /** What to acknowledge for a stored round: the broker's own delivery, if it has arrived. */
+  settle(round: readonly DeliveredPost[]): DeliveredPost[] {
+    return round.map((post) => {
+      const delivered = this.#waiting.get(post.seq);
+      const isStillToCome = this.#waiting.has(post.seq) && delivered === undefined;
+      this.#waiting.delete(post.seq);
+      (isStillToCome ? this.#copied : this.#acknowledged).add(post.seq);
+      return delivered ?? post;
+    });
+  }
+}

@@ -1,0 +1,463 @@
+/**
+ * The work of the writer (machine `fanout`). Posts stay in the buffer until their round is stored and acknowledged, so
+ * an interrupted round is simply repeated (F1). A round is routed in one synchronous step. Whether a post comes before
+ * or after a join therefore depends only on sequences (docs/architecture.md, "Joins and leaves").
+ *
+ * Longer than 300 lines: position, buffer and rounds always change together.
+ */
+import { createHash } from 'node:crypto';
+import { BATCH_BYTES } from '../../domain/wire/batches.ts';
+import { carriedSize, type Entry, encodeEntry, entryIdentity } from '../../domain/wire/entry.ts';
+import { readPost } from '../../domain/wire/message.ts';
+import type { Discarded, Shortfall } from '../../domain/wire/rows.ts';
+import type { RoutingIndex, Target } from '../../domain/writer/routing.ts';
+import type {
+  Clock,
+  DeliveredPost,
+  Entries,
+  EntryToStore,
+  Journal,
+  Posts,
+  Rows,
+  Silent,
+  Stoppable,
+  StoredPost,
+} from '../ports.ts';
+import type { Tally } from '../tally.ts';
+import type { Copier } from './copier.ts';
+import { EarlyPosts } from './early-posts.ts';
+import type { OwedCounts } from './owed.ts';
+import { type Shortfalls, together } from './shortfalls.ts';
+
+export interface FanoutPorts {
+  readonly space: string;
+  readonly posts: Posts;
+  readonly entries: Entries;
+  readonly rows: Rows;
+  readonly index: RoutingIndex;
+  readonly owed: OwedCounts;
+  readonly shortfalls: Shortfalls;
+  readonly journal: Journal;
+  readonly clock: Clock;
+  readonly tally: Tally;
+  readonly batchSize: number;
+  readonly quota: number;
+  /** Largest message that the broker accepts, in bytes. */
+  maxPayload(): number;
+  readonly copier: Copier;
+  /** Resolves once every ACL row that existed at the call is in the index. */
+  readonly grantsTold: () => Promise<{ kind: 'told' } | Silent>;
+  /** True if the member's lane is idle with a full window. */
+  readonly isFull: (member: string) => boolean;
+}
+
+const LOOK_EVERY_MS = 5_000;
+/** Bytes of posts that are pulled ahead: the round that is being stored, and the next one. */
+const BUFFER_BYTES = 2 * BATCH_BYTES;
+
+/**
+ * Something to count or log about a post. It is reported only when the round is settled, so that a repeated round or a
+ * catch-up does not report it again.
+ */
+interface Remark {
+  /** The member concerned, if it is about a single entry. */
+  readonly key?: string;
+  say(): void;
+}
+interface Copies {
+  readonly entries: readonly EntryToStore[];
+  readonly remarks: readonly Remark[];
+}
+interface Round extends Copies {
+  readonly posts: readonly DeliveredPost[];
+}
+const NOTHING: Round = { posts: [], entries: [], remarks: [] };
+
+/** Sequences between two deliveries that did not arrive. */
+interface Gap {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** Posts that were delivered but not acknowledged, the highest sequence that was delivered, and the gaps below it. */
+export interface Unsettled {
+  readonly posts: readonly DeliveredPost[];
+  readonly position: number;
+  readonly gaps: readonly Gap[];
+}
+
+/** `waiting`: further posts wait. `lost`: the pull has ended. */
+export interface FanoutListener {
+  waiting(count: number): void;
+  lost(why: string): void;
+}
+
+export class FanoutWork {
+  readonly #ports: FanoutPorts;
+  #buffer: DeliveredPost[] = [];
+  #round: Round = NOTHING;
+  /** Calls of `route` so far. */
+  #routes = 0;
+  #next: Round | undefined;
+  /** Highest sequence that was delivered to the writer's durable consumer, by this daemon or an earlier one. */
+  #position = 0;
+  /** Mentions in posts up to here can be resolved: the index has every ACL row that existed before them. */
+  #namedTo = 0;
+  readonly #early = new EarlyPosts();
+  readonly #passed: { seq: number; pass: () => void }[] = [];
+  #lookedAt = 0;
+  /** Gaps of which it is not known yet whether retention removed their posts. */
+  readonly #gaps: Set<Gap>;
+  /** Rounds that were started since the last one was settled. */
+  #attempts = 0;
+  /** Posts that retention removed before they were copied, including those that earlier daemons reported. */
+  #discarded: Discarded | undefined;
+  /** The machine, while posts are pulled for it. */
+  #listener: FanoutListener | undefined;
+
+  constructor(ports: FanoutPorts, before: Unsettled = { posts: [], position: 0, gaps: [] }) {
+    this.#ports = ports;
+    this.#buffer = [...before.posts];
+    this.#position = before.position;
+    this.#gaps = new Set(before.gaps);
+  }
+
+  /** What the next serving period takes over. It reads early posts again by itself, so they are left out. */
+  unsettled(): Unsettled {
+    const posts = this.#buffer.filter(({ seq }) => !this.#early.has(seq));
+    return { posts, position: this.#position, gaps: [...this.#gaps] };
+  }
+
+  /** Highest sequence that was delivered. Later posts are routed with the current index, so a join catches up to it. */
+  get position(): number {
+    return this.#position;
+  }
+
+  async open() {
+    const { posts, rows, entries, owed, journal } = this.#ports;
+    this.#letPass();
+    const floor = await rows.floor();
+    if (floor.kind === 'silent') return floor;
+    const counts = await entries.counts({});
+    if (counts.kind === 'silent') return counts;
+    owed.restart(counts.counts);
+    this.#discarded = floor.row?.discarded;
+    const opened = await posts.open({ floor: floor.row?.floor ?? this.#smallestJoin() });
+    if (opened.kind !== 'opened') return opened;
+    this.#position = Math.max(this.#position, opened.position);
+    if (opened.made) journal.tell('fanout.remade', { position: opened.position });
+    if (floor.row === undefined) await this.#keep(opened.floor);
+    const dropped = await this.#dropCopied(opened.floor);
+    if (dropped.kind === 'silent') return dropped;
+    const read = await this.#early.open(posts, opened);
+    if (read.kind === 'silent') return read;
+    this.#buffer = this.#early.join(this.#buffer, read.posts);
+    return opened;
+  }
+
+  /**
+   * Drops the posts that another daemon copied while this one was frozen: the consumer's floor has passed them, and CHAT
+   * still has them. A post that retention removed is passed as well, but was perhaps never copied.
+   */
+  async #dropCopied(floor: number): Promise<{ kind: 'read' } | Silent> {
+    const passed = this.#buffer.map(({ seq }) => seq).filter((seq) => seq <= floor);
+    if (passed.length === 0) return { kind: 'read' };
+    const read = await this.#ports.posts.between({ after: Math.min(...passed) - 1, upTo: Math.max(...passed) });
+    if (read.kind === 'silent') return read;
+    this.#buffer = this.#buffer.filter((post) => post.seq > floor || !read.posts.some((each) => isSame(each, post)));
+    return read;
+  }
+
+  /** Where to start the consumer if no floor was stored: no member is entitled to posts up to its join cursor. */
+  #smallestJoin(): number {
+    let smallest = Number.POSITIVE_INFINITY;
+    for (const { row } of this.#ports.index.memberships()) smallest = Math.min(smallest, row.joinCursor);
+    return Number.isFinite(smallest) ? smallest : 0;
+  }
+
+  hear(listener: FanoutListener): Stoppable {
+    this.#listener = listener;
+    if (this.#buffer.length > 0) listener.waiting(this.#buffer.length);
+    const { posts } = this.#ports;
+    const stopped = () => {
+      if (this.#listener === listener) this.#listener = undefined;
+    };
+    const pull = posts.pull({
+      post: (post) => {
+        if (this.#early.meets(posts, post)) return;
+        // Its ack deadline has passed while it waits here. The receipt of the first delivery is still valid.
+        if (post.seq <= this.#position && this.#buffer.some((each) => isSame(each, post))) return;
+        this.#reach(post.seq);
+        this.#buffer.push(post);
+        listener.waiting(1);
+      },
+      room: () => this.#room(),
+      lost: (why) => {
+        stopped();
+        listener.lost(why);
+      },
+    });
+    return {
+      stop: () => {
+        stopped();
+        return pull.stop();
+      },
+    };
+  }
+
+  /** How many posts fit into the buffer, even if each is as large as the broker accepts. */
+  #room(): number {
+    const bytes = this.#buffer.reduce((sum, { data }) => sum + data.length, 0);
+    return Math.ceil((BUFFER_BYTES - bytes) / this.#ports.maxPayload());
+  }
+
+  #reach(seq: number): void {
+    if (seq > this.#position + 1) this.#gaps.add({ from: this.#position + 1, to: seq - 1 });
+    this.#position = Math.max(this.#position, seq);
+  }
+
+  /**
+   * Number of waiting posts if the last attempt to copy them failed; 0 while copying works. Undefined while no posts
+   * are pulled: nobody knows how many wait then.
+   */
+  get uncopied(): number | undefined {
+    if (this.#listener === undefined) return undefined;
+    return this.#attempts > 1 ? this.#buffer.length : 0;
+  }
+
+  /**
+   * Takes the next posts, as many as fit into one batch, and decides who gets an entry. A post may arrive before the
+   * grant of an agent that it mentions, even if the grant was written first. Such a post waits until the index has
+   * every grant that existed before it.
+   */
+  async route(): Promise<{ posts: number; entries: number } | undefined | Silent> {
+    const call = ++this.#routes;
+    const sinceLook = this.#ports.clock.now().monotonicMs - this.#lookedAt;
+    if (this.#gaps.size > 0 || sinceLook >= LOOK_EVERY_MS) await this.look();
+    else await this.#ports.shortfalls.flush();
+    if (this.#buffer.length > 0) this.#attempts++;
+    this.#letPass();
+    let ready = this.#next?.posts[0] === this.#buffer[0] ? this.#next : this.#compose(0);
+    this.#next = undefined;
+    if (ready === undefined && this.#buffer.length > 0) {
+      const upTo = this.#buffer.reduce((last, { seq }) => Math.max(last, seq), 0);
+      const told = await this.#ports.grantsTold();
+      if (told.kind === 'silent') return told;
+      this.#namedTo = Math.max(this.#namedTo, upTo);
+      ready = this.#compose(0);
+    }
+    if (ready === undefined) return undefined;
+    // The pull was lost while this call waited, and a later call has begun a round, which is perhaps being stored.
+    if (call !== this.#routes) return { kind: 'silent', why: 'a later round was begun' };
+    this.#round = ready;
+    return { posts: ready.posts.length, entries: ready.entries.length };
+  }
+
+  /**
+   * The next round, starting here in the buffer. It ends before the first post whose mentions cannot be resolved yet.
+   */
+  #compose(from: number): Round | undefined {
+    const posts: DeliveredPost[] = [];
+    const entries: EntryToStore[] = [];
+    const remarks: Remark[] = [];
+    let bytes = 0;
+    for (const post of this.#buffer.slice(from, from + this.#ports.batchSize)) {
+      const copies = this.#entriesOf(post);
+      if (copies === undefined) break;
+      const count = entries.length + copies.entries.length;
+      bytes += post.data.length * copies.entries.length;
+      if (entries.length > 0 && (count > this.#ports.batchSize || bytes > BATCH_BYTES)) break;
+      for (const copy of copies.entries) entries.push(copy);
+      remarks.push(...copies.remarks);
+      posts.push(post);
+      if (entries.length >= this.#ports.batchSize) break;
+    }
+    return posts.length === 0 ? undefined : { posts, entries, remarks };
+  }
+
+  /** A post's entries for one member that joined later. Bytes and ids are the same as if a round had made them. */
+  entriesFor(post: StoredPost, only: string): EntryToStore[] {
+    const { entries, remarks } = this.#entriesOf(post) ?? NOTHING;
+    for (const remark of remarks) if (remark.key === only) remark.say();
+    return entries.filter((entry) => entry.key === only);
+  }
+
+  /** Undefined if the post mentions somebody, and the index may not have all grants that existed before it. */
+  #entriesOf(post: StoredPost): Copies | undefined {
+    const { space, index, journal, tally } = this.#ports;
+    const read = readPost(space, post.subject, post.data);
+    if (read.kind === 'poison') {
+      const say = () => {
+        if (tally.get('posts.poison', read.why) === 0) journal.tell('post.poison', { why: read.why, seq: post.seq });
+        tally.add('posts.poison', read.why);
+      };
+      return { entries: [], remarks: [{ say }] };
+    }
+    const { principal: sender, channel, message } = read;
+    const route = index.route(message, sender, post.seq);
+    if (route.isByName && post.seq > this.#namedTo) return undefined;
+    const remarks: Remark[] = route.misses.map(({ why }) => ({ say: () => tally.add('mentions.missed', why) }));
+    const size = carriedSize(post.data, channel);
+    const limit = this.#ports.maxPayload();
+    if (route.targets.length > 0 && size > limit) {
+      const say = () => {
+        tally.add('posts.oversize');
+        journal.tell('post.oversize', { seq: post.seq, channel, bytes: size, limit });
+      };
+      return { entries: [], remarks: [...remarks, { say }] };
+    }
+    const bodies = new Map<string, { entry: Entry; data: Uint8Array }>();
+    const entries: EntryToStore[] = [];
+    for (const target of route.targets) {
+      if (this.#ports.owed.of(target.key) < this.#ports.quota) {
+        entries.push(toEntry(post, sender, channel, message.id, target, bodies));
+        continue;
+      }
+      const say = () => {
+        tally.add('copies.over-quota');
+        this.#ports.shortfalls.note({ channel, ...target, seq: post.seq });
+      };
+      remarks.push({ key: target.key, say });
+    }
+    return { entries, remarks };
+  }
+
+  /** Stores the round in atomic batches. A post with more entries than fit into one batch needs several. */
+  async storeRound() {
+    const storing = this.#ports.copier.storeAll(this.#round.entries);
+    // Route the next round while the broker stores this one. Its posts are already at or below `position`: if somebody
+    // joins meanwhile, the catch-up copies them; if somebody leaves, the reader removes their entries.
+    this.#next = this.#compose(this.#round.posts.length);
+    return storing;
+  }
+
+  /**
+   * Stores the round entry by entry. Existing ones count as stored; those that the broker rejects are logged and
+   * dropped.
+   */
+  async storeEach() {
+    return this.#ports.copier.storeEach(this.#round.entries);
+  }
+
+  /**
+   * Acknowledges the round's posts. Returns the members that got entries and have room in their window. It waits for
+   * nothing: if the machine left its state meanwhile, nobody would tell the members' lanes.
+   */
+  async settle(): Promise<{ type: 'posts.settled'; posts: number; members: string[] }> {
+    const { posts, entries, remarks } = this.#round;
+    for (const remark of remarks) remark.say();
+    // They need not be the first ones: `look` may have found earlier posts while the round was stored.
+    const settled = new Set(posts);
+    this.#buffer = this.#buffer.filter((post) => !settled.has(post));
+    this.#ports.posts.settle({ posts: this.#early.settle(posts) });
+    this.#round = NOTHING;
+    this.#attempts = 0;
+    this.#ports.tally.add('posts.settled', '', posts.length);
+    this.#letPass();
+    const members = [...new Set(entries.map((entry) => entry.key))].filter((key) => !this.#ports.isFull(key));
+    return { type: 'posts.settled', posts: posts.length, members };
+  }
+
+  /**
+   * Takes over posts that the broker delivered but that never arrived here, and reports those that it can never
+   * deliver. Also stores the consumer's floor separately, in case somebody deletes the consumer.
+   */
+  async look(): Promise<{ kind: 'looked' } | Silent> {
+    const { posts, clock } = this.#ports;
+    this.#lookedAt = clock.now().monotonicMs;
+    await this.#ports.shortfalls.flush();
+    const place = await posts.place();
+    if (place.kind === 'silent') return place;
+    const read = await this.#early.look(posts, place, this.#buffer);
+    const joined = this.#early.join(this.#buffer, read);
+    const strays = joined.length - this.#buffer.length;
+    if (strays > 0) {
+      this.#buffer = joined;
+      this.#next = undefined;
+      for (const { seq } of joined) this.#reach(seq);
+      this.#ports.tally.add('posts.strayed', '', strays);
+      this.#listener?.waiting(strays);
+    }
+    const lost = await this.#lostInGaps();
+    if (lost !== undefined) this.#discarded = { ...together(this.#discarded, lost), last: lost.since };
+    await this.#keep(place.floor);
+    if (lost !== undefined) await this.#tellLost(lost);
+    return { kind: 'looked' };
+  }
+
+  #keep(floor: number) {
+    return this.#ports.rows.writeFloor({
+      floor,
+      ...(this.#discarded === undefined ? {} : { discarded: this.#discarded }),
+    });
+  }
+
+  /**
+   * The posts of the gaps that retention removed before they were copied (F7). Those that CHAT still has were delivered
+   * to somebody else, and will be taken over.
+   */
+  async #lostInGaps(): Promise<Shortfall | undefined> {
+    const { posts, clock } = this.#ports;
+    const gaps = [...this.#gaps];
+    const reads = await Promise.all(gaps.map(({ from, to }) => posts.between({ after: from - 1, upTo: to })));
+    let lost: Shortfall | undefined;
+    for (const [i, gap] of gaps.entries()) {
+      const left = reads[i];
+      if (left?.kind !== 'read' || !this.#gaps.delete(gap)) continue;
+      const count = gap.to - gap.from + 1 - left.posts.length;
+      if (count === 0) continue;
+      lost = together(lost, { since: clock.now().wallMs, count, firstSeq: gap.from, lastSeq: gap.to });
+    }
+    return lost;
+  }
+
+  async #tellLost({ count, firstSeq: from, lastSeq: to }: Shortfall): Promise<void> {
+    const { posts, tally, journal } = this.#ports;
+    tally.add('posts.skipped', '', count);
+    const full = await posts.fullSubjects();
+    const subjects = full.kind === 'read' ? full.subjects.slice(0, 20).join(' ') || 'none now' : 'unknown';
+    journal.tell('posts.skipped', { count, from, to, subjects });
+  }
+
+  /** Resolves when the writer has settled every post up to this sequence, or fails to copy posts. */
+  settledTo(seq: number): Promise<void> {
+    return new Promise((pass) => {
+      this.#passed.push({ seq, pass });
+      this.#letPass();
+    });
+  }
+
+  #letPass(): void {
+    const isFailing = this.uncopied !== 0;
+    for (const waiter of this.#passed.splice(0)) {
+      const isSettled = this.#position >= waiter.seq && this.#buffer.every((post) => post.seq > waiter.seq);
+      if (isFailing || isSettled) waiter.pass();
+      else this.#passed.push(waiter);
+    }
+  }
+}
+
+/** The sequence alone is not enough: after the broker lost the end of CHAT, it assigns the same sequences again. */
+const isSame = (one: StoredPost, other: StoredPost): boolean =>
+  one.seq === other.seq && Buffer.compare(one.data, other.data) === 0;
+
+/** @param bodies The entries of this post that are encoded already. */
+export function toEntry(
+  post: StoredPost,
+  sender: string,
+  channel: string,
+  id: string,
+  { member, key, generation, reason }: Target,
+  bodies: Map<string, { entry: Entry; data: Uint8Array }>,
+): EntryToStore {
+  const form = `${generation}/${reason}`;
+  let body = bodies.get(form);
+  if (body === undefined) {
+    const entry = { channel, seq: post.seq, reason, generation };
+    body = { entry, data: encodeEntry(post.data, entry) };
+    bodies.set(form, body);
+  }
+  const identity = entryIdentity({ sender, channel, id, member, generation });
+  const hashed = identity === undefined ? undefined : createHash('sha256').update(identity).digest('base64url');
+  return { member, key, channel, id: hashed, post: post.data, ...body };
+}

@@ -1,0 +1,85 @@
+/**
+ * Records what members did not get because they were at their quota. It is written to the member row, so that status,
+ * pending and join can report it: at once the first time, then at most once per second and row.
+ */
+
+import { type Member, memberKey } from '../../domain/names.ts';
+import { ANY_GENERATION } from '../../domain/wire/entry.ts';
+import type { Shortfall } from '../../domain/wire/rows.ts';
+import type { Clock, Rows } from '../ports.ts';
+
+interface Membership {
+  readonly channel: string;
+  readonly member: Member;
+  readonly generation: number;
+}
+interface Noted extends Membership {
+  /** What was not copied since this record was created. */
+  since: Shortfall;
+  /** What the row said before, from an earlier daemon or serving period. */
+  before?: { readonly shortfall: Shortfall | undefined };
+  triedAt: number;
+  dirty: boolean;
+}
+
+const SPACING_MS = 1_000;
+
+export class Shortfalls {
+  readonly #rows: Rows;
+  readonly #clock: Clock;
+  readonly #noted = new Map<string, Noted>();
+
+  constructor({ rows, clock }: { rows: Rows; clock: Clock }) {
+    this.#rows = rows;
+    this.#clock = clock;
+  }
+
+  /** `generation`: of the membership that did not get the post. */
+  note({ seq, ...of }: Membership & { seq: number }): void {
+    this.#add(of, { since: this.#clock.now().wallMs, count: 1, firstSeq: seq, lastSeq: seq });
+  }
+
+  #add({ channel, member, generation }: Membership, since: Shortfall): void {
+    const key = `${channel}/${memberKey(member)}/${generation}`;
+    const noted = this.#noted.get(key);
+    if (noted === undefined)
+      this.#noted.set(key, { channel, member, generation, since, triedAt: -SPACING_MS, dirty: true });
+    else Object.assign(noted, { since: together(noted.since, since), dirty: true });
+  }
+
+  /** Writes what is due. */
+  async flush(): Promise<void> {
+    const now = this.#clock.now().monotonicMs;
+    const due = [...this.#noted].filter(([, each]) => each.dirty && now - each.triedAt >= SPACING_MS);
+    await Promise.all(
+      due.map(async ([key, noted]) => {
+        const { channel, member, generation } = noted;
+        noted.triedAt = now;
+        const read = await this.#rows.membership({ channel, member });
+        if (read.kind === 'silent' || read.kind === 'unreadable') return;
+        if (read.kind === 'row' && generation === ANY_GENERATION) {
+          this.#noted.delete(key);
+          return this.#add({ channel, member, generation: read.row.generation }, noted.since);
+        }
+        // The membership has ended, and its shortfall with it.
+        if (read.kind === 'absent' || read.row.generation !== generation) return void this.#noted.delete(key);
+        noted.before ??= { shortfall: read.row.shortfall };
+        noted.dirty = false;
+        const row = { ...read.row, shortfall: together(noted.before.shortfall, noted.since) };
+        const written = await this.#rows.writeMembership({ channel, member, row, revision: read.revision });
+        if (written.kind !== 'stored') noted.dirty = true;
+      }),
+    );
+  }
+}
+
+/** The range that covers both, with the sum of their counts. */
+export const together = (one: Shortfall | undefined, other: Shortfall): Shortfall =>
+  one === undefined
+    ? other
+    : {
+        since: Math.min(one.since, other.since),
+        count: one.count + other.count,
+        firstSeq: Math.min(one.firstSeq, other.firstSeq),
+        lastSeq: Math.max(one.lastSeq, other.lastSeq),
+      };

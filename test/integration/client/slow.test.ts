@@ -1,0 +1,260 @@
+/** Agents whose handlers take long or throw. A handler is slow here by waiting for a fact while it holds its post. */
+import { jetstreamManager } from '@nats-io/jetstream';
+import { encodeUser } from '@nats-io/jwt';
+import { describe, expect, it } from 'vitest';
+import type { Agent, Surfaced } from '../../../src/client/client.ts';
+import { memberKey } from '../../../src/domain/names.ts';
+import { memberConsumer } from '../../../src/domain/wire/layout.ts';
+import { buckets } from '../../../src/domain/wire/subjects.ts';
+import { credsText } from '../../../src/services/credential.ts';
+import { writeRow } from '../../../src/services/nats/rows/rows.ts';
+import { groundOfEachTest, joinDurably, readAll, textOf, untilHandedOff } from '../../support/agents.ts';
+import { TestJournal } from '../../support/delivery/daemon.ts';
+import { until } from '../../support/until.ts';
+
+const ground = groundOfEachTest();
+const channel = 'team.general';
+const idleMs = 60_000;
+const texts = (from: number, to: number) => Array.from({ length: to - from + 1 }, (_, n) => String(from + n));
+
+/** Bob has joined with the client `reader`. */
+async function joined({ ackWaitMs = 60_000 } = {}) {
+  await ground.serve();
+  const [alice, bob] = [await ground.connect(await ground.add('alice')), await ground.add('bob')];
+  const { consumers } = await jetstreamManager(await ground.mesh.connect('manager'), { checkAPI: false });
+  const { stream, config } = memberConsumer('main', bob.member);
+  await consumers.update(stream, config.durable_name, { ack_wait: ackWaitMs * 1_000_000 });
+  const journal = new TestJournal();
+  const reader = await ground.connect(bob, { journal });
+  await joinDurably(reader, channel);
+  const send = async (from: number, to: number) => {
+    for (const text of texts(from, to)) await alice.post({ channel, text });
+  };
+  const consumer = {
+    info: () => consumers.info(stream, config.durable_name),
+    remove: () => consumers.delete(stream, config.durable_name),
+    create: () => consumers.add(stream, config),
+  };
+  return { alice, bob, reader, send, consumer, journal };
+}
+
+/** One loop, which the test advances by hand. */
+function loopOf(agent: Agent): () => Promise<Surfaced> {
+  const reading = agent.read({ follow: true });
+  return async () => (await reading.next()).value ?? expect.fail('the loop has ended');
+}
+
+describe('after a clean close', () => {
+  it('nothing comes again that a reader confirmed while it was behind the sender', async () => {
+    const { bob, reader, send } = await joined();
+    await send(1, 140);
+    expect((await readAll(reader, { limit: 140, idleMs })).map(textOf)).toEqual(texts(1, 140));
+    await reader.close();
+    await send(141, 141);
+    expect((await readAll(await ground.connect(bob), { limit: 1, idleMs })).map(textOf)).toEqual(['141']);
+  });
+
+  it('nothing comes again that was confirmed live while no daemon ran', async () => {
+    const { bob, reader, send } = await joined();
+    await ground.unserve();
+    await send(1, 5);
+    const live = await readAll(reader, { limit: 3, idleMs });
+    expect(live.map((post) => `${textOf(post)} ${post.source}`)).toEqual(['1 live', '2 live', '3 live']);
+    await ground.serve();
+    await untilHandedOff(reader, 5);
+    await reader.close();
+    expect((await readAll(await ground.connect(bob), { idleMs: 0 })).map(textOf)).toEqual(['4', '5']);
+  });
+
+  it('a mention on a live channel does not come again, and had its place among the other posts', async () => {
+    const { alice, bob, reader } = await joined();
+    await ground.unserve();
+    await ground.setClass('team.live', 'live');
+    await ground.serve();
+    await reader.join('team.live');
+    for (const text of texts(1, 3))
+      await alice.post({ channel: 'team.live', text, mentions: text === '2' ? ['bob'] : [] });
+    await untilHandedOff(reader, 1);
+    expect((await readAll(reader, { limit: 3, idleMs })).map(textOf)).toEqual(texts(1, 3));
+    await reader.close();
+    expect(await readAll(await ground.connect(bob), { idleMs: 0 })).toEqual([]);
+  });
+});
+
+describe('a durable channel surfaces in order', () => {
+  it.each([
+    { daemon: true, backfill: 0 },
+    { daemon: true, backfill: 10 },
+    { daemon: false, backfill: 0 },
+  ])('when a member joins with 100 pending and a new post comes: %o', async ({ daemon, backfill }) => {
+    const { bob, reader, send } = await joined();
+    await send(1, 100);
+    await untilHandedOff(reader, 100);
+    await reader.close();
+    if (!daemon) await ground.unserve();
+    const back = await ground.connect(bob);
+    await back.join(channel, { backfill });
+    await send(101, 101);
+    expect((await readAll(back, { limit: 101, idleMs })).map(textOf)).toEqual(texts(1, 101));
+  });
+
+  it('when posts that came live still wait as the membership becomes durable', async () => {
+    const { send } = await joined();
+    await ground.unserve();
+    const carol = await ground.connect(await ground.add('carol'));
+    await carol.join(channel);
+    await send(1, 3);
+    await ground.serve();
+    await joinDurably(carol, channel);
+    await send(4, 6);
+    expect((await readAll(carol, { limit: 6, idleMs })).map(textOf)).toEqual(texts(1, 6));
+  });
+
+  it('and goes on live when the channel becomes live before the client has noticed', async () => {
+    const { bob, send } = await joined();
+    const reader = await ground.connect(bob, { watch: { urgentMs: 600_000, calmMs: 600_000 } });
+    await joinDurably(reader, channel);
+    await ground.setClass(channel, 'live');
+    await send(1, 3);
+    expect((await readAll(reader, { limit: 3, idleMs })).map(textOf)).toEqual(texts(1, 3));
+  });
+});
+
+describe('while the agent handles a post', () => {
+  /** Lets the second pass for which a post may outlive its withdrawal, and shows that the broker has none. */
+  const nothingComesTo = async (agent: Agent) => expect(await readAll(agent, { idleMs: 1_000 })).toEqual([]);
+
+  it.each([1, 40])('a leave by another process ends the channel at post %i', async (at) => {
+    const { alice, bob, reader, send } = await joined();
+    await joinDurably(reader, 'team.other');
+    await send(1, at + 29);
+    await untilHandedOff(reader, at + 29);
+    const next = loopOf(reader);
+    for (let n = 1; n < at; n++) await (await next()).confirm();
+    await next();
+    const other = await ground.connect(bob);
+    expect(await other.leave(channel)).toMatchObject({ left: true });
+    await send(0, 0);
+    await nothingComesTo(other);
+    await alice.post({ channel: 'team.other', text: 'other' });
+    expect(textOf(await next())).toBe('other');
+    await until(
+      () => reader.standings()[0]?.state === 'left',
+      () => reader.standings(),
+    );
+  });
+
+  it('a narrowed grant ends the backfill that waits', async () => {
+    const { alice, send } = await joined();
+    await send(1, 30);
+    const carol = await ground.add('carol');
+    const reader = await ground.connect(carol);
+    await joinDurably(reader, 'team.other');
+    await joinDurably(reader, channel, { backfill: 30 });
+    const next = loopOf(reader);
+    expect(textOf(await next())).toBe('1');
+    const value = {
+      name: 'carol',
+      allowSubscribe: ['team.other'],
+      issuedAllowSubscribe: ['team.>'],
+      revision: 2,
+      updatedAt: 1,
+    };
+    const connection = await ground.mesh.connect('manager');
+    await writeRow({ connection, bucket: buckets('main').acl, key: memberKey(carol.member), value });
+    await nothingComesTo(await ground.connect(carol));
+    await alice.post({ channel: 'team.other', text: 'other' });
+    expect(textOf(await next())).toBe('other');
+  });
+
+  it('a second reader gets all other posts, and none that is held, however many ack waits pass', async () => {
+    const { bob, reader, send } = await joined({ ackWaitMs: 2_000 });
+    const second = await ground.connect(bob);
+    await joinDurably(second, channel);
+    await send(1, 10);
+    const next = loopOf(reader);
+    (await next()).hold();
+    await next();
+    const seen: string[] = [];
+    // The last post is left unconfirmed: each of its redeliveries shows that an ack wait has passed.
+    for await (const post of second.read({ follow: true, limit: 10 })) {
+      seen.push(`${textOf(post)}/${post.attempt}`);
+      if (textOf(post) !== '10') await post.confirm();
+    }
+    expect(seen).toEqual([...texts(3, 10).map((text) => `${text}/1`), '10/2', '10/3']);
+  });
+});
+
+describe('a handler that throws', () => {
+  it('sees its attempts counted across clients, puts the post off, and gets the later ones', async () => {
+    const { bob, send } = await joined();
+    await send(1, 5);
+    const seen: string[] = [];
+    while (seen.length < 7) {
+      const agent = await ground.connect(bob);
+      for await (const post of agent.read({ follow: true, limit: 7 - seen.length })) {
+        seen.push(`${textOf(post)}/${post.attempt}`);
+        if (textOf(post) === '2') {
+          if (post.attempt === 3) await post.retryLater({ delayMs: 600_000 });
+          break;
+        }
+        await post.confirm();
+      }
+      await agent.close();
+    }
+    expect(seen).toEqual(['1/1', '2/1', '2/2', '2/3', '3/1', '4/1', '5/1']);
+  });
+
+  it.each(['durable', 'live'])('gets a %s post again that it put off, and not before its time', async (source) => {
+    const { reader, send } = await joined();
+    if (source === 'live') await ground.unserve();
+    await send(1, 1);
+    const next = loopOf(reader);
+    const post = await next();
+    await expect(post.retryLater({ delayMs: -1 })).rejects.toMatchObject({ code: 'client.delay' });
+    const since = performance.now();
+    await post.retryLater({ delayMs: 600 });
+    expect(await next()).toMatchObject({ message: post.message, source, attempt: 2 });
+    expect(performance.now() - since).toBeGreaterThan(590);
+  });
+});
+
+it('a live channel that always has a post waiting does not starve the copies', async () => {
+  const { alice, reader, send } = await joined();
+  await ground.setClass('team.live', 'live');
+  await reader.join('team.live');
+  const chat = () => alice.post({ channel: 'team.live', text: 'chat' });
+  for (let n = 0; n < 5; n++) await chat();
+  await send(1, 1);
+  const next = loopOf(reader);
+  let post = await next();
+  for (; !post.durable; post = await next()) await chat();
+  expect([textOf(post), textOf(await next())]).toEqual(['1', 'chat']);
+});
+
+it('a denied acknowledgement is reported with its subject', async () => {
+  const { bob, send } = await joined();
+  const { claims, pair } = bob.credential;
+  const { account, signing } = ground.mesh.keys;
+  const rights = {
+    ...(claims.nats as object),
+    pub: { allow: [...(claims.nats.pub?.allow ?? [])], deny: ['$JS.ACK.>'] },
+  };
+  const jwt = await encodeUser(claims.name, pair, account, rights, { signer: signing });
+  const journal = new TestJournal();
+  const next = loopOf(await ground.connect(bob, { creds: credsText({ jwt, pair }), journal }));
+  await send(1, 1);
+  expect(await (await next()).confirm()).toEqual({ kind: 'unanswered', why: expect.stringContaining('$JS.ACK.') });
+  expect(journal.count('client.ack-denied')).toBe(1);
+});
+
+it('a following reader says that its consumer is missing, and goes on once it is back', async () => {
+  const { reader, send, consumer, journal } = await joined();
+  const coming = loopOf(reader)();
+  await until(async () => (await consumer.info()).num_waiting > 0, 'nobody pulls');
+  await consumer.remove();
+  await until(() => journal.count('client.durable-missing') === 1, 'it says nothing');
+  await consumer.create();
+  await send(1, 1);
+  expect(await (await coming).confirm()).toEqual({ kind: 'confirmed' });
+});

@@ -1,0 +1,54 @@
+/** Processes that `cotal up` cannot start, cannot record, or has to start again. */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { readNumbers } from '../../../src/domain/config.ts';
+import { Plane3Error } from '../../../src/domain/errors/catalogue.ts';
+import { childServices, type PlaneProbe } from '../../../src/launcher/children.ts';
+import { planeProbe } from '../../../src/launcher/plane-probe.ts';
+import { lookAt } from '../../../src/services/local/processes.ts';
+import { TestJournal } from '../../support/delivery/daemon.ts';
+
+let root: string;
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), 'plane3-children-'));
+});
+afterEach(() => rmSync(root, { recursive: true, force: true }));
+
+const connectAs = () => Promise.reject(new Error('there is no broker'));
+const noBroker = planeProbe({ mesh: { connectAs }, space: 'main', timeoutMs: 1_000 });
+
+const children = (plane: PlaneProbe = noBroker) =>
+  childServices({
+    root,
+    space: 'main',
+    numbers: readNumbers({}),
+    journal: new TestJournal(),
+    output: 'inherit',
+    broker: () => ({ url: 'nats://127.0.0.1:1', tls: false }),
+    prepareCredentials: async () => {},
+    plane,
+  });
+const spawn = (): Promise<unknown> => children().spawn('delivery', new AbortController().signal);
+
+it('a process that cannot be recorded is gone when the start is refused', async () => {
+  writeFileSync(join(root, '.cotal'), 'not a folder');
+  const error = await spawn().catch((thrown: unknown) => thrown);
+  if (!(error instanceof Plane3Error)) throw error;
+  const [, pid] = /\.starting\.(\d+)$/.exec(String(error.facts.path)) ?? [];
+  expect(lookAt(Number(pid))).toEqual({ kind: 'gone' });
+});
+
+it('a process that the system does not start is a refused start, and nothing else fails', async () => {
+  rmSync(root, { recursive: true });
+  await expect(spawn()).rejects.toThrow('could not be started');
+});
+
+it('the next start of a daemon waits for the lease of the last one, that of a manager does not', async () => {
+  const lease = { kind: 'held', holder: 'local.delivery', incarnation: 'a', ready: true, ageMs: 29_000 } as const;
+  const { explain } = children({ ...noBroker, look: async () => ({ lease, answers: [] }) });
+  const exit = { pid: 0, code: 1, signal: null };
+  expect(await explain({ name: 'delivery', ...exit })).toMatchObject({ waitMs: 1_250 });
+  expect(await explain({ name: 'manager', ...exit })).toMatchObject({ waitMs: 30_000 });
+});

@@ -1,0 +1,4 @@
+import { provesPaths } from '../../support/paths/prove.ts';
+import { samples } from './durable-membership.samples.ts';
+
+provesPaths('durable-membership', samples);

@@ -1,0 +1,4 @@
+import { provesPaths } from '../../support/paths/prove.ts';
+import { samples } from './broker-watch.samples.ts';
+
+provesPaths('broker-watch', samples);

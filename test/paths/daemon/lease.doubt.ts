@@ -1,0 +1,100 @@
+import type { ContextFrom } from 'xstate';
+import type { leaseMachine } from '../../../src/machines/daemon/lease.machine.ts';
+import type { PathPromise } from '../../support/paths/samples.ts';
+
+/** L3: doubting. */
+export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = [
+  {
+    clause: 'L3',
+    says: 'every reason for a doubt leads to the state Doubtful',
+    when: (step) =>
+      step.before.is('Held') &&
+      (step.heard('write.conflicted', 'write.unanswered', 'effect.failed', 'doubt.raised') ||
+        (step.before.tagged('serving') &&
+          (step.heard('watch.lost') ||
+            (step.heard('row.foreign', 'row.gone') && step.fact.revision > step.before.context.revision)))),
+    holds: ({ after }) => after.is('Doubtful') || 'it goes on as if nothing were',
+  },
+  {
+    clause: 'L3',
+    says: 'a doubt is reported with its reason before the row is read',
+    when: ({ before, after }) => before.is('Held') && after.is('Doubtful'),
+    holds: (step) => {
+      const report = step.effects.findIndex(({ kind }) => kind === 'report');
+      const asking = step.effects.findIndex((effect) => effect.kind === 'start' && effect.id === 'inquireLease');
+      const why: unknown = step.reported('lease.doubted')?.why;
+      if (typeof why !== 'string' || why === '') return 'it is not reported';
+      if (step.heard('doubt.raised') && why !== step.fact.why) return 'the reason is another one';
+      if (asking !== -1 && asking < report) return 'it is asked about first';
+      return !(step.after.running('renewLease') || step.after.running('watchLease')) || 'an effect goes on';
+    },
+  },
+  {
+    clause: 'L3',
+    says: 'after an unexpected failure the row is read only after a pause, to avoid a busy loop',
+    when: (step) => step.heard('effect.failed') && step.after.is('Doubtful'),
+    holds: (step) => step.armed('askAgain') || 'it spins',
+  },
+  {
+    clause: 'L3',
+    says: 'a change of the row that is not newer than the known revision raises no doubt',
+    when: (step) =>
+      step.before.tagged('serving') &&
+      step.heard('row.foreign', 'row.gone') &&
+      step.fact.revision <= step.before.context.revision,
+    holds: (step) => step.ignored || 'an old change is doubted',
+  },
+  {
+    clause: 'L3',
+    says: 'a claim with an unknown outcome is a doubt',
+    when: (step) => step.before.is('Claiming.Wanted') && step.heard('write.unanswered', 'effect.failed'),
+    holds: ({ after }) => after.is('Doubtful') || 'nobody knows whose the row is',
+  },
+  {
+    clause: 'L3',
+    says: 'otherwise the row is read at once',
+    when: ({ before, after, fact }) => !before.is('Doubtful') && after.is('Doubtful') && fact.type !== 'effect.failed',
+    holds: (step) => step.started('inquireLease') !== undefined || 'the question waits',
+  },
+  {
+    clause: 'L3',
+    says: 'in doubt the row is read again and again',
+    when: ({ after }) => after.is('Doubtful'),
+    holds: ({ after, armed, before, ignored }) =>
+      after.is('Doubtful.Asking') === after.running('inquireLease') &&
+      (!after.is('Doubtful.Resting') || ignored || before.is('Doubtful.Resting') || armed('askAgain'))
+        ? true
+        : 'nobody asks',
+  },
+  {
+    clause: 'L3',
+    says: 'the pause between two reads ends with a read',
+    when: (step) => step.elapsed === 'askAgain',
+    holds: (step) => step.started('inquireLease') !== undefined || 'nobody asks',
+  },
+  {
+    clause: 'L3',
+    says: 'only the content of the row, or a stop, ends a doubt',
+    when: ({ before, after }) => before.is('Doubtful') && !after.is('Doubtful'),
+    holds: (step) => step.from === 'inquireLease' || step.heard('stop.requested') || `it ended by ${step.fact.type}`,
+  },
+  {
+    clause: 'L3',
+    says: 'if the row is ours, the lease is held again; if it is gone, it is claimed again',
+    when: (step) => step.before.is('Doubtful') && step.heard('row.ours', 'row.absent'),
+    holds: ({ after, fact }) =>
+      after.is(fact.type === 'row.ours' ? 'Held' : 'Claiming.Wanted') || 'the row tells otherwise',
+  },
+  {
+    clause: 'L3',
+    says: 'the lease is then held as not ready, until the service says that it is ready',
+    when: ({ before, after }) => !before.is('Held') && after.is('Held'),
+    holds: ({ after }) => after.is('Held.NotReady') || 'it is ready without a word of the service',
+  },
+  {
+    clause: 'L3',
+    says: 'the row is renewed before anything else, because the last renewal may be old',
+    when: (step) => step.before.is('Doubtful') && step.heard('row.ours'),
+    holds: (step) => step.started('renewLease')?.revision === step.fact.revision || 'it is held by an old renewal',
+  },
+];

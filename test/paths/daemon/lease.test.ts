@@ -1,0 +1,4 @@
+import { provesPaths } from '../../support/paths/prove.ts';
+import { samples } from './lease.samples.ts';
+
+provesPaths('lease', samples);

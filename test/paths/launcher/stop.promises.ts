@@ -1,0 +1,179 @@
+import type { ContextFrom } from 'xstate';
+import type { stopMachine } from '../../../src/machines/launcher/stop.machine.ts';
+import type { PathPromise } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/seen.ts';
+
+type StopStep = Step<ContextFrom<typeof stopMachine>>;
+
+const signals = ['terminate', 'kill'] as const;
+const signalled = (step: StopStep) => signals.find((id) => step.started(id) !== undefined);
+const acts = (step: StopStep) =>
+  [...signals, 'mark', 'findProcess', 'removeTraces'].some((id) => step.started(id) !== undefined);
+
+export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] = [
+  {
+    clause: 'S1',
+    says: 'it starts with the reservation',
+    when: ({ before }) => !before.begun,
+    holds: (step) => (step.started('reserve') !== undefined && !acts(step)) || 'it begins with something else',
+  },
+  {
+    clause: 'S1',
+    says: 'without the reservation it does nothing and names the process that has it',
+    when: (step) => step.heard('reservation.held'),
+    holds: (step) =>
+      (step.after.is('Ended') &&
+        !acts(step) &&
+        step.after.context.end === 'held' &&
+        step.after.context.pid === step.fact.pid &&
+        step.after.context.message.includes(String(step.fact.pid))) ||
+      'a second stop goes on',
+  },
+  {
+    clause: 'S1',
+    says: 'a reservation that was not obtained is not released',
+    when: ({ before, after }) => before.is('Reserving') && after.is('Ended'),
+    holds: (step) => step.started('release') === undefined || "somebody else's reservation would go",
+  },
+  {
+    clause: 'S1',
+    says: 'a reservation is always released, whatever the result',
+    when: ({ before, after }) => before.is('Reserved') && !after.is('Reserved'),
+    holds: (step) => step.started('release') !== undefined || 'the reservation stays',
+  },
+  {
+    clause: 'S1',
+    says: 'it ends only after the reservation was released, or that has failed',
+    when: ({ before, after }) => before.is('Leaving') && !after.is('Leaving'),
+    holds: (step) =>
+      (step.after.is('Ended') && step.from === 'release' && step.heard('reservation.released', 'effect.failed')) ||
+      `it ends by ${step.fact.type}`,
+  },
+  {
+    clause: 'S1',
+    says: 'if the reservation fails, it ends as failed',
+    when: (step) => step.before.is('Reserving') && step.heard('effect.failed'),
+    holds: ({ after, fact }) =>
+      (after.is('Ended') && after.context.end === 'failed' && after.context.message === fact.message) ||
+      'it is not told',
+  },
+  {
+    clause: 'down',
+    says: 'a target that other running processes need is left alone, and they are named',
+    when: (step) => step.heard('dependants.running'),
+    holds: (step) =>
+      (!acts(step) && step.after.context.end === 'needed' && step.after.context.message === step.fact.names) ||
+      'it goes on',
+  },
+  {
+    clause: 'S6',
+    says: 'the processes are looked for only after the mark was written',
+    when: (step) => step.started('findProcess') !== undefined && step.before.is('Reserved.Marking'),
+    holds: (step) => step.heard('target.marked') || 'whoever starts it again would not see it',
+  },
+  {
+    clause: 'S6',
+    says: 'the mark is written before anything is looked for',
+    when: (step) => step.before.is('Reserved.Checking') && step.heard('dependants.none'),
+    holds: (step) => (step.started('mark') !== undefined && !step.after.is('Reserved.Looking')) || 'it is not marked',
+  },
+  {
+    clause: 'S6',
+    says: 'after every death it looks again',
+    when: (step) =>
+      step.heard('process.gone') &&
+      (step.from !== undefined || step.before.is('Reserved.Waiting') || step.before.is('Reserved.Confirming')),
+    holds: (step) => step.started('findProcess') !== undefined || 'another one may run',
+  },
+  {
+    clause: 'S6',
+    says: 'it is finished only when no process is found',
+    when: (step) => step.started('removeTraces') !== undefined,
+    holds: (step) => step.heard('process.none') || `it is over by ${step.fact.type}`,
+  },
+  {
+    clause: 'S6',
+    says: 'a process that is found gets SIGTERM first',
+    when: (step) => step.heard('process.found'),
+    holds: (step) =>
+      (step.started('terminate')?.pid === step.fact.pid && step.started('kill') === undefined) || 'it is not asked',
+  },
+  {
+    clause: 'S2',
+    says: 'a signal goes only to the process that was found last, identified by pid and start time',
+    when: (step) => signalled(step) !== undefined,
+    holds: (step) => {
+      const { pid, start } = step.after.context;
+      const given = step.started(signalled(step) ?? 'kill');
+      if (step.heard('process.found') && (pid !== step.fact.pid || start !== step.fact.start)) return 'to another one';
+      return (given?.pid === pid && given.start === start && pid !== 0) || 'to another one';
+    },
+  },
+  {
+    clause: 'S2',
+    says: 'SIGKILL is sent only after the grace period, and is logged',
+    when: (step) => step.started('kill') !== undefined,
+    holds: (step) =>
+      (step.elapsed === 'stopGrace' &&
+        step.before.is('Reserved.Waiting') &&
+        step.effects.some((effect) => effect.kind === 'act' && effect.action === 'tellKilling')) ||
+      'it comes too early, or in silence',
+  },
+  {
+    clause: 'S2',
+    says: 'after each signal it waits for the death, for a limited time',
+    when: (step) => step.heard('signal.sent') && !step.ignored,
+    holds: (step) =>
+      (step.started('awaitDeath')?.pid === step.after.context.pid &&
+        step.armed(step.before.is('Reserved.Terminating') ? 'stopGrace' : 'stopConfirm')) ||
+      'nobody watches',
+  },
+  {
+    clause: 'S2',
+    says: 'if a signal is not permitted, it ends as failed, with the reason',
+    when: (step) => step.heard('signal.denied') && !step.ignored,
+    holds: ({ after, fact }) =>
+      (after.is('Leaving') && after.context.end === 'failed' && after.context.message === fact.message) ||
+      'it is not told',
+  },
+  {
+    clause: 'S3',
+    says: 'the credential is removed only if the death is confirmed: a process that was found is gone, or a recorded one is dead',
+    when: (step) => step.started('removeTraces') !== undefined,
+    holds: (step) => {
+      const wasFound = step.before.context.pid !== 0;
+      const { record } = step.fact as unknown as { record: string };
+      const right = record === 'dead' || (record === 'absent' && wasFound);
+      return step.started('removeTraces')?.confirmed === right || 'the credential of a living daemon may go';
+    },
+  },
+  {
+    clause: 'S3',
+    says: 'a process that survives SIGKILL is reported, and nothing of it is removed',
+    when: (step) => step.elapsed === 'stopConfirm' && !step.ignored,
+    holds: (step) =>
+      (step.after.is('Leaving') &&
+        step.after.context.end === 'survived' &&
+        step.started('removeTraces') === undefined &&
+        step.after.context.pid !== 0) ||
+      'it counts as stopped',
+  },
+  {
+    clause: 'S4',
+    says: 'if no process is found, none is signalled, and the record is removed',
+    when: (step) => step.heard('process.none'),
+    holds: (step) =>
+      (signalled(step) === undefined &&
+        step.after.is('Reserved.Cleaning') &&
+        step.after.context.end === (step.before.context.pid === 0 ? 'absent' : 'stopped')) ||
+      'it is not cleared',
+  },
+  {
+    clause: 'S6',
+    says: 'an unexpected failure ends it as failed, naming what failed',
+    when: (step) => step.before.is('Reserved') && step.heard('effect.failed'),
+    holds: ({ after, fact }) =>
+      (after.is('Leaving') && after.context.end === 'failed' && after.context.message === fact.message) ||
+      'it goes on as if nothing were',
+  },
+];

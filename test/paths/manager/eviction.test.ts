@@ -1,0 +1,4 @@
+import { provesPaths } from '../../support/paths/prove.ts';
+import { samples } from './eviction.samples.ts';
+
+provesPaths('eviction', samples);

@@ -1,0 +1,4 @@
+import { provesPaths } from '../../support/paths/prove.ts';
+import { samples } from './rail-wait.samples.ts';
+
+provesPaths('rail-wait', samples);

@@ -1,4 +1,0 @@
-import { provesPaths } from '../support/paths/prove.ts';
-import { samples } from './samples/name-wait.ts';
-
-provesPaths('name-wait', samples);

@@ -1,0 +1,122 @@
+import type { ContextFrom } from 'xstate';
+import type { providerSocketMachine } from '../../../src/machines/provider/provider-socket.machine.ts';
+import type { PathPromise } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/seen.ts';
+
+type Context = ContextFrom<typeof providerSocketMachine>;
+type SocketStep = Step<Context>;
+
+const ended = (at: SocketStep['after']) => at.status === 'done';
+const sinceUnbound = ({ before, fact }: SocketStep) => Math.abs(Number(fact.at) - before.context.unboundSince);
+const sinceAsked = ({ before, fact }: SocketStep) => Math.abs(Number(fact.at) - before.context.registerAskedAt);
+const silence = ({ fact }: SocketStep) => Number(fact.at) - Number(fact.lastSeen);
+
+export const promises: readonly PathPromise<Context>[] = [
+  {
+    clause: 'P1',
+    says: 'a socket becomes bound only by a register that was accepted on this very connection',
+    when: ({ before, after }) => after.tagged('bound') && !before.tagged('bound'),
+    holds: (step) =>
+      (step.heard('register.accepted') && step.before.is('Unbound.Registering')) || `bound by ${step.fact.type}`,
+  },
+  {
+    clause: 'P1',
+    says: 'it is bound to the accepted provider, in the accepted mode',
+    when: (step) => step.heard('register.accepted') && !step.ignored,
+    holds: ({ after, fact }) => {
+      const mode = fact.mode === 'agent_scoped' ? 'Bound.AgentScoped' : 'Bound.Immediate';
+      return (
+        (after.is(mode) && after.context.provider === fact.provider && after.context.registerAskedAt === 0) ||
+        'it is bound as somebody else'
+      );
+    },
+  },
+  {
+    clause: 'P1',
+    says: 'a deliverable socket is bound, and a bound one has a provider',
+    when: ({ after }) => after.tagged('deliverable') || after.tagged('bound'),
+    holds: ({ after }) => (after.tagged('bound') && after.context.provider !== null) || 'it is bound to nobody',
+  },
+  {
+    clause: 'P1',
+    says: 'an accepted register that was not requested binds nothing',
+    when: (step) => step.heard('register.accepted') && step.before.is('Unbound.Waiting'),
+    holds: (step) => step.ignored || 'it is bound unasked',
+  },
+  {
+    clause: 'P1',
+    says: 'after a deregistration the socket has no provider, and may register again',
+    when: (step) => step.heard('provider.deregistered') && step.before.tagged('bound'),
+    holds: ({ after, fact }) =>
+      (after.is('Unbound.Waiting') && after.context.provider === null && after.context.unboundSince === fact.at) ||
+      'something is held',
+  },
+  {
+    clause: 'P3',
+    says: 'after a failed register nothing is deliverable',
+    when: (step) => step.heard('register.failed') && (step.before.tagged('bound') || step.before.is('Unbound')),
+    holds: ({ before, after }) =>
+      (!after.tagged('deliverable') &&
+        after.is(before.tagged('bound') ? 'Bound.Withdrawn' : 'Unbound.Waiting') &&
+        after.context.registerAskedAt === 0) ||
+      'something is deliverable',
+  },
+  {
+    clause: 'P4',
+    says: 'the time of a requested register is kept',
+    when: (step) => step.heard('register.asked') && !ended(step.before),
+    holds: ({ before, after, fact }) =>
+      (after.context.registerAskedAt === fact.at &&
+        after.tagged('bound') === before.tagged('bound') &&
+        (after.tagged('bound') || after.is('Unbound.Registering'))) ||
+      'it is forgotten',
+  },
+  {
+    clause: 'P4',
+    says: 'an unbound socket is reaped exactly when its time is over, but not while its register is within the deadline',
+    when: (step) => step.heard('time.passed') && step.before.is('Unbound'),
+    holds: (step) => {
+      const { unboundMs, registerMs } = step.before.context.bounds;
+      const isOver = sinceUnbound(step) >= unboundMs;
+      const isUnanswered = !step.before.is('Unbound.Registering') || sinceAsked(step) >= registerMs;
+      return step.after.is('Reaped') === (isOver && isUnanswered) || 'it is reaped too early, or kept for too long';
+    },
+  },
+  {
+    clause: 'P5',
+    says: 'a bound socket is reaped exactly when its peer has been silent for the time limit',
+    when: (step) => step.heard('time.passed') && step.before.tagged('bound'),
+    holds: (step) =>
+      step.after.is('Reaped') === silence(step) >= step.before.context.bounds.reapMs ||
+      'it is reaped too early, or kept for too long',
+  },
+  {
+    clause: 'P5',
+    says: 'passing time only reaps, and changes nothing else',
+    when: (step) => step.heard('time.passed') && !step.after.is('Reaped'),
+    holds: (step) => step.ignored || 'time changed something',
+  },
+  {
+    clause: 'P6',
+    says: 'an accepted challenger supersedes only a bound socket',
+    when: (step) => step.heard('challenger.accepted'),
+    holds: ({ before, after, ignored }) =>
+      (before.tagged('bound') ? after.is('Superseded') : ignored) || 'the wrong one is superseded',
+  },
+  {
+    clause: 'P6',
+    says: 'a close and an overflow end the connection in every state',
+    when: (step) => step.heard('socket.closed', 'queue.overflowed') && !ended(step.before),
+    holds: ({ after, fact }) =>
+      after.is(fact.type === 'socket.closed' ? 'Closed' : 'Overloaded') || 'the connection goes on',
+  },
+  {
+    clause: 'P6',
+    says: 'after its end nothing changes, and nothing is deliverable',
+    when: ({ before, after }) => ended(before) || ended(after),
+    holds: (step) => {
+      if (step.after.tagged('bound') || step.after.tagged('deliverable')) return 'it is deliverable';
+      return !ended(step.before) || step.ignored || 'it changed';
+    },
+  },
+];

@@ -1,0 +1,221 @@
+import type { ContextFrom } from 'xstate';
+import { planMembership, type RowReading } from '../../../src/domain/registry/membership.ts';
+import type { membershipMachine } from '../../../src/machines/registry/membership.machine.ts';
+import type { PathPromise } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/seen.ts';
+
+type Context = ContextFrom<typeof membershipMachine>;
+type MembershipStep = Step<Context>;
+
+const effects = ['readRow', 'openRow', 'catchUp', 'activateRow', 'closeRow', 'withdraw'];
+const startedIn = (step: MembershipStep) => effects.filter((id) => step.started(id) !== undefined);
+/** What the row that was read asks for, given the request that is being met. */
+const planOf = ({ before, fact }: MembershipStep) =>
+  planMembership(before.context.asks[0] ?? { kind: 'resume' }, fact as unknown as RowReading);
+const isPlan = (step: MembershipStep, kind: string) => step.heard('row.read') && planOf(step).kind === kind;
+const answerIn = (step: MembershipStep) => step.reported('request.answered')?.answer;
+const written = (step: MembershipStep, by: string) => step.from === by && step.heard('row.written');
+const isTrouble = (step: MembershipStep) => step.from !== undefined && step.heard('broker.silent', 'effect.failed');
+
+export const promises: readonly PathPromise<Context>[] = [
+  {
+    clause: 'M1',
+    says: "the catch-up starts only after the pending row was written or found, and from the row's cursor",
+    when: (step) => step.started('catchUp') !== undefined,
+    holds: (step) => {
+      const cursor = written(step, 'openRow') ? step.fact.joinCursor : step.fact.row?.joinCursor;
+      const inTime = written(step, 'openRow') || isPlan(step, 'catch-up');
+      return (inTime && step.started('catchUp')?.joinCursor === cursor) || `it begins on ${step.fact.type}`;
+    },
+  },
+  {
+    clause: 'M2',
+    says: 'a new row gets the next generation; the request cannot choose a cursor',
+    when: (step) => isPlan(step, 'open') || step.started('openRow') !== undefined,
+    holds: (step) => {
+      const { key, generation, ...more } = step.started('openRow') ?? {};
+      const next = (step.fact.row?.generation ?? step.before.context.generation) + 1;
+      return (
+        (isPlan(step, 'open') &&
+          key === step.before.context.key &&
+          generation === next &&
+          Object.keys(more).length === 0) ||
+        'it is opened wrongly'
+      );
+    },
+  },
+  {
+    clause: 'M3',
+    says: 'a join is answered as durable only if the row is active',
+    when: (step) => answerIn(step)?.durable === true,
+    holds: (step) => written(step, 'activateRow') || isPlan(step, 'stands') || `it is answered on ${step.fact.type}`,
+  },
+  {
+    clause: 'M3',
+    says: "a row becomes active only after the posts up to the writer's position were copied",
+    when: (step) => step.started('activateRow') !== undefined || step.heard('copies.complete'),
+    holds: (step) =>
+      (step.heard('copies.complete') && step.started('activateRow')?.generation === step.before.context.generation) ||
+      `it becomes active on ${step.fact.type}`,
+  },
+  {
+    clause: 'M3',
+    says: "the answer has the row's generation and cursor",
+    when: (step) => isPlan(step, 'stands') || written(step, 'activateRow'),
+    holds: (step) => {
+      const read = isPlan(step, 'stands') ? step.fact.row : undefined;
+      const { generation, joinCursor } = read ?? step.before.context;
+      const answer = answerIn(step);
+      return (
+        (answer?.durable === true && answer.generation === generation && answer.joinCursor === joinCursor) ||
+        'it is not'
+      );
+    },
+  },
+  {
+    clause: 'M4',
+    says: 'a pending row is completed, whoever wrote it',
+    when: (step) => isPlan(step, 'catch-up'),
+    holds: (step) => step.started('catchUp')?.generation === step.fact.row?.generation || 'it stays pending',
+  },
+  {
+    clause: 'M5',
+    says: 'if retention has removed part of the catch-up, that is logged and the generation is closed',
+    when: (step) => step.heard('retention.ate'),
+    holds: (step) => {
+      const told = step.effects.some(
+        (effect) =>
+          effect.kind === 'act' &&
+          effect.action === 'tellLostToRetention' &&
+          (effect.params as { first?: number }).first === step.fact.first,
+      );
+      const closes = step.started('closeRow')?.generation === step.before.context.generation;
+      return (told && closes && step.after.is('Abandoning')) || 'it passes for whole';
+    },
+  },
+  {
+    clause: 'M5',
+    says: 'that join is answered as not durable, with the reason',
+    when: (step) => step.before.is('Abandoning') && written(step, 'closeRow'),
+    holds: (step) => {
+      const answer = answerIn(step);
+      return (answer?.durable === false && String(answer.reason).includes('retention')) || 'it is answered otherwise';
+    },
+  },
+  {
+    clause: 'M6',
+    says: 'a refused request changes nothing and is answered with the reason',
+    when: (step) => isPlan(step, 'refuse'),
+    holds: (step) => {
+      const plan = planOf(step);
+      const refused = plan.kind === 'refuse' && answerIn(step)?.reason === plan.reason;
+      const isLeave = step.before.context.asks[0]?.kind === 'leave';
+      const shape = isLeave ? answerIn(step)?.left === false : answerIn(step)?.durable === false;
+      return (refused && shape && startedIn(step).every((id) => id === 'readRow')) || 'it changes something';
+    },
+  },
+  {
+    clause: 'M6',
+    says: 'after a conflicting write the row is read again',
+    when: (step) => step.heard('write.conflicted'),
+    holds: (step) => (step.started('readRow') !== undefined && answerIn(step) === undefined) || 'it goes on blindly',
+  },
+  {
+    clause: 'M6',
+    says: 'requests are handled one at a time, in order, and each is answered once',
+    when: (step) => answerIn(step) !== undefined,
+    holds: (step) => {
+      const { asks, met } = step.before.context;
+      const [ask, ...rest] = asks;
+      const ticket = ask === undefined || ask.kind === 'resume' ? '' : ask.ticket;
+      const isNext = step.reported('request.answered')?.ticket === ticket;
+      const { asks: left, met: now } = step.after.context;
+      return (isNext && JSON.stringify(left) === JSON.stringify(rest) && now === met + 1) || 'the order is lost';
+    },
+  },
+  {
+    clause: 'M6',
+    says: 'only one effect runs at a time',
+    when: ({ after }) => after.status === 'active',
+    holds: ({ after }) => effects.filter((id) => after.running(id)).length <= 1 || 'two run',
+  },
+  {
+    clause: 'M6',
+    says: 'requests are queued in every state, and handled at once if nothing else is in progress',
+    when: (step) => step.heard('request.asked'),
+    holds: (step) => {
+      const queued = step.after.context.asks.at(-1) === step.fact.ask;
+      const more = step.after.context.asks.length === step.before.context.asks.length + 1;
+      return (queued && more && (!step.before.is('Settled') || step.started('readRow') !== undefined)) || 'it is lost';
+    },
+  },
+  {
+    clause: 'M6',
+    says: 'after an answer the next request is handled; if there is none, it reports that it may end',
+    when: (step) => answerIn(step) !== undefined,
+    holds: (step) => {
+      if (step.after.context.asks.length > 0) return step.started('readRow') !== undefined || 'the next one waits';
+      const quiet = step.reported('membership.quiet');
+      return (step.after.is('Settled') && quiet?.asks === step.after.context.met) || 'nobody is told';
+    },
+  },
+  {
+    clause: 'M7',
+    says: 'a leave is answered only after the copies were withdrawn and the entries removed, with their number',
+    when: (step) => answerIn(step)?.left === true || step.heard('member.withdrawn'),
+    holds: (step) =>
+      (step.heard('member.withdrawn') &&
+        answerIn(step)?.left === true &&
+        answerIn(step)?.dropped === step.fact.dropped) ||
+      `it is answered on ${step.fact.type}`,
+  },
+  {
+    clause: 'M7',
+    says: 'a generation is closed before it is withdrawn, and a closed one is withdrawn again',
+    when: (step) =>
+      step.started('withdraw') !== undefined ||
+      isPlan(step, 'withdraw') ||
+      (step.before.is('Closing') && written(step, 'closeRow')),
+    holds: (step) => {
+      const due = isPlan(step, 'withdraw') || (step.before.is('Closing') && written(step, 'closeRow'));
+      const generation = isPlan(step, 'withdraw') ? step.fact.row?.generation : step.before.context.generation;
+      return (due && step.started('withdraw')?.generation === generation) || 'it is withdrawn too early, or not';
+    },
+  },
+  {
+    clause: 'M7',
+    says: 'the generation that is closed is the one in the row',
+    when: (step) => isPlan(step, 'close'),
+    holds: (step) => step.started('closeRow')?.generation === step.fact.row?.generation || 'another one is closed',
+  },
+  {
+    clause: 'M4',
+    says: 'if the broker does not answer or an effect fails, nothing is answered: the row is read again after a growing pause',
+    when: isTrouble,
+    holds: (step) => {
+      const counted = step.after.context.failures === step.before.context.failures + 1;
+      return (
+        (step.after.is('Resting') && step.armed('backOff') && counted && answerIn(step) === undefined) || 'it goes on'
+      );
+    },
+  },
+  {
+    clause: 'M4',
+    says: 'every successful read or write resets the pauses',
+    when: (step) => step.heard('row.read') || written(step, 'openRow'),
+    holds: (step) => isPlan(step, 'refuse') || step.after.context.failures === 0 || 'the pauses stay long',
+  },
+  {
+    clause: 'M4',
+    says: 'the pause ends with reading the row',
+    when: (step) => step.elapsed === 'backOff',
+    holds: (step) => step.started('readRow')?.key === step.before.context.key || 'nothing is read',
+  },
+  {
+    clause: 'M6',
+    says: 'it starts without requests and reports that it may end',
+    when: ({ before }) => !before.begun,
+    holds: (step) =>
+      (step.after.is('Settled') && step.reported('membership.quiet')?.asks === 0) || 'it begins elsewhere',
+  },
+];

@@ -1,0 +1,134 @@
+import type { ContextFrom } from 'xstate';
+import { registryMachine } from '../../../src/machines/registry/registry.machine.ts';
+import { named, samplesOf } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/seen.ts';
+
+type RegistryStep = Step<ContextFrom<typeof registryMachine>>;
+
+const rowOf = ({ after }: RegistryStep, key: string) => after.context.rows[key];
+const knownRow = ({ before }: RegistryStep, key: string) => before.context.rows?.[key];
+/** What was sent to the actor of a row. */
+const sentTo = (step: RegistryStep, key: string) =>
+  step.effects.flatMap((effect) =>
+    effect.kind === 'send' && effect.to.startsWith(`membership.${key}.`) ? [effect.event] : [],
+  );
+const startedFor = (step: RegistryStep, key: string) =>
+  step.effects.filter((effect) => effect.kind === 'start' && effect.id.startsWith(`membership.${key}.`)).length;
+
+const join = (key: string) =>
+  named(`${key} asks to join`, { type: 'membership.asked', key, ask: { kind: 'join', ticket: `t-${key}` } } as const);
+const quiet = (key: string, asks: number) => ({ type: 'membership.quiet', key, asks }) as const;
+
+export const samples = samplesOf(registryMachine, {
+  inputs: { only: undefined },
+  events: [
+    join('a'),
+    join('b'),
+    quiet('a', 1),
+    quiet('a', 2),
+    quiet('b', 1),
+    { type: 'request.answered', ticket: 't-a', answer: { durable: true, generation: 1, joinCursor: 7 } },
+  ],
+  answers: {
+    listPending: [
+      { type: 'rows.pending', keys: [] },
+      { type: 'rows.pending', keys: ['a', 'b'] },
+      { type: 'broker.silent' },
+    ],
+  },
+  spawned: ['membership.a.0', 'membership.b.0', 'membership.b.1'],
+  clampChild: (id) => id.split('.').slice(0, -1).join('.'),
+  clamp: ({ rows, failures }) => ({
+    rows: Object.fromEntries(
+      Object.entries(rows)
+        .sort()
+        .map(([key, { sent }]) => [key, Math.min(sent, 3)]),
+    ),
+    failed: failures > 0,
+  }),
+  bounded: { Registering: 'whoever asks next, or the daemon, which stops it' },
+  happy: ['Resuming', 'Registering'],
+  promises: [
+    {
+      clause: 'M4',
+      says: 'at the start every pending row gets an actor that completes it',
+      when: (step) => step.heard('rows.pending'),
+      holds: (step) => {
+        const keys: string[] = step.fact.keys;
+        const resumed = keys.every((key) => sentTo(step, key).some(({ ask }) => ask.kind === 'resume'));
+        return (resumed && step.after.is('Registering')) || 'a row stays pending';
+      },
+    },
+    {
+      clause: 'M4',
+      says: 'the pending rows are listed at the start and after every pause',
+      when: (step) => !step.before.begun || step.elapsed === 'backOff',
+      holds: (step) =>
+        (step.after.is('Resuming') && step.started('listPending') !== undefined) || 'they are not asked for',
+    },
+    {
+      clause: 'M4',
+      says: 'if the broker does not answer or the list fails, it is requested again after a growing pause',
+      when: (step) =>
+        step.before.is('Resuming') &&
+        (step.heard('broker.silent') || (step.from === 'listPending' && step.heard('effect.failed'))),
+      holds: ({ before, after, armed }) =>
+        (after.is('BackingOff') && armed('backOff') && after.context.failures === before.context.failures + 1) ||
+        'the rows stay pending',
+    },
+    {
+      clause: 'M6',
+      says: 'all requests for one row go to one actor, in order, in every state',
+      when: (step) => step.heard('membership.asked'),
+      holds: (step) => {
+        const { key, ask } = step.fact;
+        const known = knownRow(step, key);
+        const sent = sentTo(step, key);
+        if (startedFor(step, key) !== (known === undefined ? 1 : 0)) return 'two actors, or none';
+        const toOne = sent.length === 1 && sent[0]?.ask === ask;
+        return (toOne && rowOf(step, key)?.sent === (known?.sent ?? 0) + 1) || 'it is not handed on, or not counted';
+      },
+    },
+    {
+      clause: 'M6',
+      says: 'an actor is ended exactly when it has handled every request',
+      when: (step) => step.heard('membership.quiet') && knownRow(step, step.fact.key) !== undefined,
+      holds: (step) => {
+        const { key, asks } = step.fact;
+        const known = knownRow(step, key);
+        const isMet = known?.sent === asks;
+        const isGone = rowOf(step, key) === undefined && (known === undefined || step.stopped(known.id));
+        return (
+          (isMet ? isGone : rowOf(step, key)?.sent === known?.sent && step.ignored) ||
+          'it is let go too early or too late'
+        );
+      },
+    },
+    {
+      clause: 'M6',
+      says: 'a failed actor is forgotten, and its requests end; others are not affected',
+      when: (step) => step.from?.startsWith('membership.') === true && step.heard('effect.failed'),
+      holds: ({ before, after, from, effects }) => {
+        const [key] = Object.keys(before.context.rows).filter((each) => before.context.rows[each]?.id === from);
+        const ended = effects.flatMap((effect) =>
+          effect.kind === 'act' && effect.action === 'endRequests' ? [effect.params] : [],
+        );
+        if (JSON.stringify(ended) !== JSON.stringify([{ key }])) return 'somebody waits for ever';
+        const ids = (rows: Context['rows']) => Object.values(rows).map(({ id }) => id);
+        const kept = ids(before.context.rows).filter((id) => id !== from);
+        const same = JSON.stringify(ids(after.context.rows)) === JSON.stringify(kept);
+        return (same && JSON.stringify(after.value) === JSON.stringify(before.value)) || 'others are touched';
+      },
+    },
+    {
+      clause: 'K4',
+      says: 'every answer is passed to its caller',
+      when: (step) => step.heard('request.answered'),
+      holds: ({ effects, fact }) =>
+        effects.some((effect) => effect.kind === 'act' && effect.action === 'answer' && effect.params === fact) ||
+        'it is not handed on',
+    },
+  ],
+});
+
+type Context = ContextFrom<typeof registryMachine>;

@@ -1,0 +1,197 @@
+import type { ContextFrom } from 'xstate';
+import { fanoutMachine } from '../../../src/machines/writer/fanout.machine.ts';
+import { samplesOf } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/seen.ts';
+
+type FanoutStep = Step<ContextFrom<typeof fanoutMachine>>;
+
+/** The facts that a service told about, by the name of the action. */
+const told = ({ effects }: FanoutStep, action: string): Record<string, unknown> | undefined => {
+  for (const effect of effects) if (effect.kind === 'act' && effect.action === action) return effect.params as never;
+  return undefined;
+};
+const isTrouble = (step: FanoutStep) =>
+  step.from !== undefined &&
+  step.from !== 'hearPosts' &&
+  step.from !== 'auditPosts' &&
+  step.before.is('Pulling') &&
+  (step.heard('effect.failed', 'broker.silent') ||
+    (step.before.is('Pulling.StoringEach') && step.heard('store.refused')));
+
+export const samples = samplesOf(fanoutMachine, {
+  inputs: { only: undefined },
+  events: [
+    { type: 'posts.waiting', count: 1 },
+    { type: 'posts.waiting', count: 2 },
+    { type: 'posts.lost', why: 'the consumer is gone' },
+  ],
+  answers: {
+    openPosts: [
+      { type: 'posts.opened', position: 7 },
+      { type: 'posts.unopened', message: 'it is refused' },
+    ],
+    auditPosts: [{ type: 'posts.audited' }, { type: 'broker.silent' }],
+    routeRound: [
+      { type: 'round.routed', posts: 2, entries: 3 },
+      { type: 'round.routed', posts: 1, entries: 0 },
+      { type: 'round.empty', met: 1 },
+      { type: 'round.empty', met: 2 },
+      { type: 'broker.silent' },
+    ],
+    storeRound: [
+      { type: 'entries.stored' },
+      { type: 'entries.duplicated' },
+      { type: 'store.refused', code: 'maximum-bytes' },
+      { type: 'broker.silent' },
+    ],
+    storeEach: [
+      { type: 'entries.stored' },
+      { type: 'store.refused', code: 'maximum-bytes' },
+      { type: 'broker.silent' },
+    ],
+    settleRound: [
+      { type: 'posts.settled', posts: 2, members: ['a', 'b'] },
+      { type: 'posts.settled', posts: 1, members: [] },
+    ],
+  },
+  clamp: ({ waiting, failures }) => ({ waiting: Math.min(waiting, 3), failed: failures > 0 }),
+  happy: ['Opening', 'Pulling.Idle', 'Pulling.Routing', 'Pulling.Storing', 'Pulling.Settling'],
+  promises: [
+    {
+      clause: 'F1',
+      says: 'a round is settled only after all of its entries were stored, or if it has none',
+      when: (step) => step.started('settleRound') !== undefined,
+      holds: (step) =>
+        ((step.from === 'storeRound' || step.from === 'storeEach') && step.heard('entries.stored')) ||
+        (step.heard('round.routed') && step.fact.entries === 0) ||
+        `it is settled on ${step.fact.type}`,
+    },
+    {
+      clause: 'F1',
+      says: 'a round with entries is stored as one batch, and settled after that',
+      when: (step) => step.heard('round.routed', 'entries.stored'),
+      holds: (step) => {
+        const next = step.heard('round.routed') && step.fact.entries > 0 ? 'storeRound' : 'settleRound';
+        return step.started(next) !== undefined || 'the round is forgotten';
+      },
+    },
+    {
+      clause: 'F5',
+      says: 'if the batch is refused, the entries are stored one by one',
+      when: (step) => step.before.is('Pulling.Storing') && step.heard('entries.duplicated', 'store.refused'),
+      holds: (step) => step.started('storeEach') !== undefined || 'it is not stored',
+    },
+    {
+      clause: 'F5',
+      says: 'a round that cannot be finished is logged with the reason, and routed again after a growing pause',
+      when: isTrouble,
+      holds: (step) => {
+        const why: unknown = told(step, 'tellHolding')?.why;
+        const counted = step.after.context.failures === step.before.context.failures + 1;
+        const held = step.after.is('Pulling.Holding') && step.armed('backOff') && counted;
+        if (!held || typeof why !== 'string' || why === '') return 'it is not held and told';
+        const wanted = step.fact.code ?? step.fact.message ?? 'did not answer';
+        return why.includes(String(wanted)) || `it is told with another reason: ${why}`;
+      },
+    },
+    {
+      clause: 'F1',
+      says: 'after a pause, and after a settled round, the next round starts with everything that waits',
+      when: (step) => step.heard('posts.settled') || (step.before.is('Pulling.Holding') && step.elapsed === 'backOff'),
+      holds: (step) => step.started('routeRound')?.waiting === step.before.context.waiting || 'nothing is routed',
+    },
+    {
+      clause: 'F1',
+      says: 'the reader is told which members have new entries after the round was settled, if there are any',
+      when: (step) => step.heard('posts.settled') || step.reported('members.owed') !== undefined,
+      holds: (step) => {
+        const members: string[] = step.fact.type === 'posts.settled' ? step.fact.members : [];
+        const report = step.reported('members.owed');
+        return (members.length > 0 ? report?.members === members : report === undefined) || 'they are told wrongly';
+      },
+    },
+    {
+      clause: 'F1',
+      says: 'a settled round is counted and resets the pauses',
+      when: (step) => step.heard('posts.settled'),
+      holds: ({ before, after, fact }) =>
+        (after.context.failures === 0 && after.context.posts === before.context.posts + fact.posts) ||
+        'the count is another one',
+    },
+    {
+      clause: 'F1',
+      says: 'waiting posts are routed at once if nothing else is in progress',
+      when: ({ after }) => after.is('Pulling.Idle'),
+      holds: ({ after }) => after.context.waiting === 0 || 'they wait for nothing',
+    },
+    {
+      clause: 'F1',
+      says: 'announced posts are counted in every state',
+      when: (step) => step.before.is('Pulling') && step.heard('posts.waiting'),
+      holds: ({ before, after, fact }) =>
+        after.context.waiting === before.context.waiting + fact.count || 'they are forgotten',
+    },
+    {
+      clause: 'F1',
+      says: 'an empty round subtracts exactly what it has handled; posts that arrived meanwhile remain',
+      when: (step) => step.heard('round.empty'),
+      holds: ({ before, after, fact }) => {
+        const left = Math.max(0, before.context.waiting - fact.met);
+        return (
+          (after.context.waiting === left && after.is(left > 0 ? 'Pulling.Routing' : 'Pulling.Idle')) || 'it does not'
+        );
+      },
+    },
+    {
+      clause: 'F1',
+      says: 'an idle writer looks for posts that were delivered but never arrived, and continues whatever the result',
+      when: (step) => step.elapsed === 'auditEvery' || step.from === 'auditPosts',
+      holds: (step) => {
+        if (step.elapsed === 'auditEvery') return step.started('auditPosts') !== undefined || 'nobody looks';
+        const next = step.before.context.waiting > 0 ? 'Pulling.Routing' : 'Pulling.Idle';
+        return step.after.is(next) || 'it goes on for ever';
+      },
+    },
+    {
+      clause: 'F1',
+      says: 'posts are received exactly while rounds are processed',
+      when: ({ before, after }) => after.is('Pulling') || before.is('Pulling'),
+      holds: ({ after }) =>
+        after.running('hearPosts') === after.is('Pulling') || 'nobody listens, or somebody still does',
+    },
+    {
+      clause: 'F1',
+      says: 'if the pull is lost or fails, the reason is logged, and it is opened again after a pause',
+      when: (step) =>
+        step.before.is('Pulling') &&
+        (step.heard('posts.lost') || (step.from === 'hearPosts' && step.heard('effect.failed'))),
+      holds: (step) => {
+        const why: unknown = told(step, 'tellReopening')?.why;
+        const counted = step.after.context.failures === step.before.context.failures + 1;
+        return (why === (step.fact.why ?? step.fact.message) && step.after.is('Reopening') && counted) || 'it is not';
+      },
+    },
+    {
+      clause: 'F1',
+      says: 'if the posts cannot be opened, the reason is reported and they are opened again after a growing pause',
+      when: (step) => step.before.is('Opening') && step.heard('posts.unopened', 'effect.failed'),
+      holds: (step) => {
+        const { before, after, armed, fact } = step;
+        const isReported = step.reported('stores.unopened')?.why === fact.message;
+        const counted = after.context.failures === before.context.failures + 1;
+        return (isReported && after.is('Reopening') && armed('backOff') && counted) || 'they are not';
+      },
+    },
+    {
+      clause: 'F1',
+      says: 'it starts by opening the posts, also after that pause, and reports the position',
+      when: (step) =>
+        !step.before.begun || step.heard('posts.opened') || (step.before.is('Reopening') && step.elapsed === 'backOff'),
+      holds: (step) =>
+        (step.heard('posts.opened')
+          ? step.after.is(step.before.context.waiting > 0 ? 'Pulling.Routing' : 'Pulling.Idle') &&
+            step.reported('fanout.opened')?.position === step.fact.position
+          : step.started('openPosts') !== undefined) || 'they are not opened',
+    },
+  ],
+});

@@ -1,0 +1,35 @@
+/** The ports of one serving period on the in-memory broker. They send only while the gate of that period is open. */
+import type { Gate } from '../../../src/services/fence.ts';
+import type { DeliveryPorts, Journal } from '../../../src/services/ports.ts';
+import type { Tally } from '../../../src/services/tally.ts';
+import type { MemoryBroker } from './broker.ts';
+import { memoryCopies } from './copies.ts';
+import { memoryEntries } from './entries.ts';
+import type { Faults } from './faults.ts';
+import { memoryPosts } from './posts.ts';
+import { memoryRails } from './rails.ts';
+import { memoryRowWatch } from './row-watch.ts';
+import { memoryRows } from './rows.ts';
+import { type Pace, Wire } from './wire.ts';
+
+export function memoryDeliveryPorts(of: {
+  broker: MemoryBroker;
+  incarnation: string;
+  journal: Journal;
+  tally: Tally;
+  gate?: Gate;
+  faults?: Faults;
+  pace?: Pace;
+}): DeliveryPorts {
+  const { broker, incarnation, journal, tally } = of;
+  const wire = new Wire(of);
+  return {
+    posts: memoryPosts(wire),
+    entries: memoryEntries({ wire, incarnation }),
+    copies: memoryCopies({ wire, incarnation }),
+    rows: memoryRows(wire),
+    rowWatch: memoryRowWatch(wire),
+    rails: memoryRails({ wire, journal, tally }),
+    maxPayload: () => broker.maxPayload,
+  };
+}

@@ -1,0 +1,13 @@
+import { styleText } from 'node:util';
+import { expect, it } from 'vitest';
+import { aligned } from '../../../src/cli/table.ts';
+
+it('columns stand below each other, whatever is coloured or left out', () => {
+  const red = (text: string) => styleText('red', text, { validateStream: false });
+  const rows = [
+    ['a', red('long'), 'x'],
+    [red('abc'), 'b', ''],
+  ];
+  expect(aligned(rows)).toEqual([`a    ${red('long')}  x`, `${red('abc')}  b`]);
+  expect(aligned([])).toEqual([]);
+});

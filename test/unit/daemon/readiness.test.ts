@@ -1,0 +1,91 @@
+/** When a daemon says that it is ready (D1, L1): on its lease row, by which everybody outside goes, and to its own system. */
+import { expect, it } from 'vitest';
+import { numbers } from '../../../src/domain/daemon/numbers.ts';
+import { startAlone } from '../../support/world/alone.ts';
+
+it('a daemon is ready when its subscription to the confirmations is bound, and not before', async () => {
+  const { ready, bind, wait } = await startAlone();
+  await wait(numbers.leaseRenewMs);
+  expect(await ready()).toEqual([false, false]);
+  await bind();
+  expect(await ready()).toEqual([true, true]);
+});
+
+it('one that hears no confirmations any more is not ready until it hears them again, and says why', async () => {
+  const { ready, bind, lose, told } = await startAlone();
+  await bind();
+  await lose();
+  expect(await ready()).toEqual([false, false]);
+  expect(told('confirmations.lost')).toBe(1);
+  expect(told('daemon.quiesced')).toBe(1);
+  await bind();
+  expect(await ready()).toEqual([true, true]);
+});
+
+it('one that gets no requests any more is not ready until it gets them again, and says why', async () => {
+  const { ready, bind, loseRequests, told } = await startAlone();
+  await bind();
+  await loseRequests();
+  expect([await ready(), told('rails.lost'), told('daemon.quiesced')]).toEqual([[false, false], 1, 1]);
+  await bind();
+  expect(await ready()).toEqual([true, true]);
+});
+
+it('one that may not subscribe to requests goes on asking for it, says why, and does not begin anew for that', async () => {
+  const { daemon, faults, ready, bind, wait, told } = await startAlone({ denied: 'rails.serve' });
+  await bind();
+  await wait(250);
+  expect([await ready(), told('rails.lost'), told('daemon.quiesced')]).toEqual([[false, false], 2, 0]);
+  expect(daemon.actor.system.get('daemon').getSnapshot().context.why).toBe('denied');
+  faults.clear();
+  await wait(500);
+  expect(await ready()).toEqual([true, true]);
+});
+
+it.each([
+  ['open its stores', 'rowWatch.follow'],
+  ['open the posts in them', 'posts.open'],
+])('one that may not %s says why, and is ready when it may', async (_what, denied) => {
+  const { daemon, faults, ready, bind, wait, told } = await startAlone({ denied });
+  await bind();
+  for (let i = 0; i < 3; i++) await wait(500);
+  expect(told('stores.unopened')).toBeGreaterThan(0);
+  expect(daemon.actor.system.get('daemon').getSnapshot().context.why).toBe('denied');
+  expect(await ready()).toEqual([false, false]);
+  faults.clear();
+  await wait(2_000);
+  await bind();
+  expect(await ready()).toEqual([true, true]);
+  expect(daemon.actor.system.get('daemon').getSnapshot().context.why).toBeNull();
+});
+
+it.each(['rowWatch.follow', 'posts.open'])(
+  'one without the right for %s tries again and again, and says so once',
+  async (denied) => {
+    const { wait, told } = await startAlone({ denied });
+    for (let i = 0; i < 5; i++) await wait(1_000);
+    expect(told('stores.unopened')).toBe(1);
+  },
+);
+
+it('one whose posts cannot be opened any more does not say that nothing waits', async () => {
+  const { daemon, faults, bind, wait } = await startAlone();
+  await bind();
+  expect(daemon.serving?.fanout.uncopied).toBe(0);
+  faults.deny('posts.open');
+  const { fanout } = daemon.actor.system.get('daemon').getSnapshot().children;
+  fanout.send({ type: 'posts.lost', why: 'the consumer is gone' });
+  await wait(1_000);
+  expect(daemon.serving?.fanout.uncopied).toBeUndefined();
+});
+
+it('one whose subscription is refused goes on asking for it, says so each time, and does not begin anew for that', async () => {
+  const { ready, bind, wait, told } = await startAlone({ refusals: 2 });
+  await bind();
+  await wait(1_000);
+  await bind();
+  await wait(1_000);
+  expect([told('confirmations.lost'), told('daemon.quiesced'), await ready()]).toEqual([2, 0, [false, false]]);
+  await bind();
+  expect(await ready()).toEqual([true, true]);
+});

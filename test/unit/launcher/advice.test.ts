@@ -1,0 +1,26 @@
+import { expect, it } from 'vitest';
+import { readNumbers } from '../../../src/domain/config.ts';
+import { adviceFor } from '../../../src/launcher/doctor/advice.ts';
+import { fact } from '../../../src/launcher/doctor/fact.ts';
+
+const place = { root: '/mesh', space: 'main', numbers: readNumbers({}) };
+const advice = (...names: string[]) =>
+  adviceFor(
+    names.map((name) => fact(name, false, null, '')),
+    place,
+  );
+const DELIVERY = ['delivery.process', 'delivery.lease', 'delivery.rail', 'credential.delivery'];
+
+it('doctor says only the first step where that one helps the rest too', () => {
+  expect(advice('broker.process', 'broker.answers', 'manager.process', ...DELIVERY)).toEqual([
+    'start the mesh with "cotal up"',
+  ]);
+  expect(advice(...DELIVERY)).toEqual([expect.stringContaining('start the delivery daemon with "cotal up"')]);
+});
+
+it('doctor names the log of a part that runs and does not serve, and says each advice once', () => {
+  expect(advice('manager.lease', 'manager.rail')).toEqual([
+    expect.stringContaining('/mesh/.cotal/manager.6d61696e.log'),
+  ]);
+  expect(advice('credential.delivery', 'credential.observer')).toHaveLength(1);
+});

@@ -1,0 +1,31 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { portsOf } from '../../../src/services/local/broker.ts';
+import { brokerFolder, nearestRoot, workspaceRoot } from '../../../src/services/local/workspace.ts';
+
+let home: string;
+beforeEach(() => {
+  home = mkdtempSync(join(tmpdir(), 'plane3-workspace-'));
+});
+afterEach(() => rmSync(home, { recursive: true, force: true }));
+
+it('a workspace is found from below; a home directory is none until a mesh is started in it', () => {
+  const project = join(home, 'project', 'src');
+  mkdirSync(project, { recursive: true });
+  for (const name of ['bin', 'meshes']) mkdirSync(join(home, '.cotal', name), { recursive: true });
+  expect(nearestRoot(project)).toBeUndefined();
+  expect(() => workspaceRoot(home)).toThrow(`${home} is not a workspace`);
+  mkdirSync(join(home, '.cotal', 'broker'));
+  expect(nearestRoot(project)).toBe(home);
+  mkdirSync(join(home, 'project', '.cotal'));
+  expect(nearestRoot(project)).toBe(join(home, 'project'));
+});
+
+it('the port of a broker is found in a directory with any name', () => {
+  const root = join(home, 'app [id] {a,b}');
+  mkdirSync(brokerFolder(root), { recursive: true });
+  writeFileSync(join(brokerFolder(root), 'nats-server_7.ports'), '{"nats":["nats://127.0.0.1:4222"]}');
+  expect([portsOf(root, 7), portsOf(root, 8)]).toEqual(['nats://127.0.0.1:4222', undefined]);
+});

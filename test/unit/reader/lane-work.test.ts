@@ -1,0 +1,313 @@
+/**
+ * What a lane does when answers are late, missing or out of order.
+ *
+ * Longer than 300 lines: one bench for all of it.
+ */
+import { expect, it } from 'vitest';
+import { memberKey } from '../../../src/domain/names.ts';
+import type { MemberRow } from '../../../src/domain/wire/rows.ts';
+import type { ServingPeriod } from '../../../src/services/daemon/period.ts';
+import { bench, memberNamed } from '../../support/period.ts';
+import { until } from '../../support/until.ts';
+
+const ann = memberNamed('ann');
+const key = memberKey(ann);
+
+it('two stores for one member at a time lose nothing, whichever is answered first and whenever the daemon dies', async () => {
+  const { period, grant, entry, faults, broker } = bench();
+  grant(ann);
+  const serving = await period();
+  await serving.lanes.recover(key);
+  expect(await serving.lanes.authorize(key, 1)).toEqual({ type: 'batch.empty', met: 1 });
+  const release = faults.hold('entries.storeAll', 1);
+  const first = serving.copier.store([entry(ann, { channel: 'ops', seq: 1, id: 'one' })]);
+  await serving.copier.store([entry(ann, { channel: 'ops', seq: 2, id: 'two' })]);
+  expect(broker.inbox.size).toBe(2);
+  await serving.lanes.authorize(key, 1);
+  await serving.lanes.handOff(key);
+  await serving.lanes.markHandedOff(key);
+  // The daemon dies here. What was handed off or not is known from the store alone.
+  const next = await period();
+  expect(await next.lanes.recover(key)).toMatchObject({ type: 'place.recovered', settled: 0, outstanding: 2 });
+  release();
+  await first;
+});
+
+it('a store whose answer was lost is found by the lane, though later entries were handed to it directly', async () => {
+  const { period, grant, entry, faults } = bench();
+  grant(ann);
+  const serving = await period();
+  await serving.lanes.recover(key);
+  await serving.lanes.authorize(key, 1);
+  faults.loseAnswer('entries.storeAll', 1);
+  expect(await serving.copier.store([entry(ann, { channel: 'ops', seq: 1, id: 'one' })])).toMatchObject({
+    kind: 'silent',
+  });
+  await serving.copier.store([entry(ann, { channel: 'ops', seq: 2, id: 'two' })]);
+  expect(await serving.lanes.authorize(key, 1)).toMatchObject({ type: 'batch.authorized', release: 2 });
+});
+
+/** Two posts to her, of which the second is stored, and not acknowledged yet. */
+async function unacknowledged() {
+  const world = bench();
+  world.grant(ann);
+  const serving = await world.period();
+  const store = (seq: number) => serving.copier.store([world.entry(ann, { channel: 'ops', seq, id: `p${seq}` })]);
+  await store(1);
+  await serving.lanes.recover(key);
+  const acknowledge = world.faults.hold('entries.storeAll', 1);
+  const storing = store(2);
+  await until(
+    () => world.broker.inbox.size === 2,
+    () => 'not stored',
+  );
+  const told = async () => {
+    acknowledge();
+    await storing;
+  };
+  /** Both are handed off, confirmed and removed. */
+  const deliver = async () => {
+    await serving.lanes.handOff(key);
+    await serving.lanes.markHandedOff(key);
+    for (const { seq } of world.broker.dlv.page({ filter: '>', after: 0, limit: 9 }).kept) {
+      world.broker.dlv.remove(seq);
+      serving.lanes.settled({ key, copySeq: seq, how: 'confirmed' });
+    }
+    await serving.withdrawals.removeSettled(key, 2);
+    expect(world.broker.inbox.size).toBe(0);
+  };
+  return { ...world, serving, told, deliver };
+}
+
+it('an entry that is acknowledged while it is judged already is not handed off again', async () => {
+  const { serving, faults, told, deliver } = await unacknowledged();
+  const judged = faults.hold('rows.acl', 1);
+  const authorized = serving.lanes.authorize(key, 1);
+  await until(
+    () => serving.laneStates.of(key).upcoming.isAll,
+    () => 'the page is not read',
+  );
+  await told();
+  judged();
+  expect(await authorized).toMatchObject({ release: 2 });
+  await deliver();
+  expect(await serving.lanes.authorize(key, 1)).toEqual({ type: 'batch.empty', met: 1 });
+});
+
+it('an entry that is acknowledged when its lane rests already is not handed off again', async () => {
+  const { serving, told, deliver } = await unacknowledged();
+  expect(await serving.lanes.authorize(key, 1)).toMatchObject({ release: 2 });
+  await deliver();
+  serving.laneStates.rest(key);
+  await told();
+  await serving.lanes.recover(key);
+  expect(await serving.lanes.authorize(key, 1)).toEqual({ type: 'batch.empty', met: 1 });
+});
+
+it('a batch of the period before that arrives late is found by the lane, though what came after it was handed over directly', async () => {
+  const { period, grant, entry } = bench();
+  grant(ann);
+  const before = await period();
+  const serving = await period();
+  await serving.lanes.recover(key);
+  await serving.copier.store([entry(ann, { channel: 'ops', seq: 1, id: 'one' })]);
+  expect(await serving.lanes.authorize(key, 1)).toMatchObject({ release: 1 });
+  await serving.lanes.handOff(key);
+  await serving.lanes.markHandedOff(key);
+  expect(await serving.lanes.authorize(key, 1)).toEqual({ type: 'batch.empty', met: 1 });
+  await before.copier.store([entry(ann, { channel: 'ops', seq: 2, id: 'two' })]);
+  await serving.copier.store([entry(ann, { channel: 'ops', seq: 3, id: 'three' })]);
+  expect(await serving.lanes.authorize(key, 1)).toMatchObject({ type: 'batch.authorized', release: 2 });
+  await serving.lanes.handOff(key);
+  await serving.lanes.markHandedOff(key);
+  expect(await (await period()).lanes.recover(key)).toMatchObject({ settled: 0, outstanding: 3 });
+});
+
+it('nor is one missed that arrives while the lane asks the store', async () => {
+  const { period, grant, entry, faults } = bench();
+  grant(ann);
+  const before = await period();
+  const serving = await period();
+  await serving.lanes.recover(key);
+  await serving.copier.store([entry(ann, { channel: 'ops', seq: 1, id: 'one' })]);
+  const release = faults.hold('entries.page', 1);
+  const asked = serving.lanes.authorize(key, 1);
+  await before.copier.store([entry(ann, { channel: 'ops', seq: 2, id: 'two' })]);
+  await serving.copier.store([entry(ann, { channel: 'ops', seq: 3, id: 'three' })]);
+  release();
+  expect(await asked).toMatchObject({ release: 1 });
+  await serving.lanes.handOff(key);
+  await serving.lanes.markHandedOff(key);
+  expect(await serving.lanes.authorize(key, 1)).toMatchObject({ release: 2 });
+});
+
+/** Two entries of ann's were handed off, confirmed and removed; then INBOX lost its end, and a new period begins. */
+async function rewound() {
+  const world = bench();
+  world.grant(ann);
+  const before = await world.period();
+  await before.lanes.recover(key);
+  await before.copier.store(['one', 'two'].map((id, n) => world.entry(ann, { channel: 'ops', seq: n + 1, id })));
+  await handOff(before);
+  for (const { seq } of world.broker.deliveries.take(ann, 2)) {
+    world.broker.deliveries.confirm(ann, seq);
+    before.lanes.settled({ key, copySeq: seq, how: 'confirmed' });
+  }
+  await before.withdrawals.removeSettled(key, 2);
+  expect([world.broker.inbox.size, world.broker.inbox.lastSeq]).toEqual([0, 2]);
+  world.broker.inbox.rewind(0);
+  world.clock.advance(1_000);
+  const serving = await world.period();
+  const arrive = (id: string) => serving.copier.store([world.entry(ann, { channel: 'ops', seq: 3, id })]);
+  return { ...world, serving, arrive };
+}
+
+async function handOff({ lanes }: ServingPeriod) {
+  const batch = await lanes.authorize(key, 1);
+  await lanes.handOff(key);
+  await lanes.markHandedOff(key);
+  return batch;
+}
+
+it('an entry on a sequence that INBOX gave out again is handed off, though its mark is ahead of it', async () => {
+  const { serving, arrive, journal, period } = await rewound();
+  await arrive('three');
+  await arrive('four');
+  expect(await serving.lanes.recover(key)).toMatchObject({ waiting: 1, outstanding: 0, settled: 0 });
+  expect(journal.told('lane.mark-ahead')).toEqual([{ member: key, seq: 1 }]);
+  expect(await handOff(serving)).toMatchObject({ release: 2 });
+  expect(await serving.ports.rows.mark({ member: ann })).toMatchObject({ mark: { handedTo: 2 } });
+  expect(await (await period()).lanes.recover(key)).toMatchObject({ outstanding: 2, settled: 0 });
+});
+
+it('so is one that comes after the lane found its place, and those behind it are still owed after the next stop', async () => {
+  const { serving, arrive, period } = await rewound();
+  expect(await serving.lanes.recover(key)).toMatchObject({ waiting: 0, settled: 0 });
+  await arrive('three');
+  expect(await handOff(serving)).toMatchObject({ release: 1 });
+  await arrive('four');
+  expect(await (await period()).lanes.recover(key)).toMatchObject({ waiting: 1, outstanding: 1, settled: 0 });
+});
+
+it.each([
+  ['looks for its place later when DLV is silent', 'silent', 'broker.silent'],
+  ['finds its place though DLV is full', 'refuse', 'place.recovered'],
+  ['finds its place though it may not write to DLV', 'deny', 'place.recovered'],
+] as const)('a lane %s', async (_what, fault, answer) => {
+  const { period, grant, faults } = bench();
+  grant(ann);
+  const { lanes } = await period();
+  if (fault === 'refuse') faults.refuse('copies.barrier', '10077', 1);
+  else faults[fault]('copies.barrier', 1);
+  expect(await lanes.recover(key)).toMatchObject({ type: answer });
+});
+
+/** Five entries of ann's, of which the first, third and fifth are of a channel whose membership row cannot be read. */
+async function withheld({ window = 256, wrong = { state: 'nonsense' } as object } = {}) {
+  const world = bench({ window, inventoryFrom: 1 });
+  world.grant(ann);
+  const serving = await world.period();
+  const { rows } = serving.ports;
+  const row = (channel: string): MemberRow => ({
+    channel,
+    owner: 'local.ann',
+    lifecycleUid: ann.uid,
+    state: 'active',
+    joinCursor: 0,
+    generation: 2,
+    writerIdentity: 'test',
+    updatedAt: 1,
+  });
+  const broken = { ...row('broken'), ...wrong } as MemberRow;
+  const { revision } = (await rows.writeMembership({ channel: 'broken', member: ann, row: broken, revision: 0 })) as {
+    revision: number;
+  };
+  await rows.writeMembership({ channel: 'fine', member: ann, row: row('fine'), revision: 0 });
+  const mend = () => rows.writeMembership({ channel: 'broken', member: ann, row: row('broken'), revision });
+  const channels = ['broken', 'fine', 'broken', 'fine', 'broken'];
+  await serving.copier.store(
+    channels.map((channel, i) => world.entry(ann, { channel, seq: i + 1, id: `p${i + 1}`, generation: 2 })),
+  );
+  /** What lies on DLV, by the sequence of its entry. */
+  const copied = async () => {
+    const held = await serving.ports.copies.held({ member: ann });
+    return held.kind === 'read' ? held.copies.map(({ entrySeq }) => entrySeq) : held;
+  };
+  const confirm = (of: ServingPeriod) => {
+    for (const { seq } of world.broker.deliveries.take(ann, 9)) {
+      world.broker.deliveries.confirm(ann, seq);
+      of.lanes.settled({ key, copySeq: seq, how: 'confirmed' });
+    }
+  };
+  await serving.lanes.recover(key);
+  return { ...world, serving, mend, copied, confirm };
+}
+
+it.each([
+  ['cannot be read', { state: 'nonsense' }],
+  ['is older than they are', { generation: 1 }],
+])(
+  'entries whose membership row %s are passed over, told of once, and stay when others are removed',
+  async (_what, wrong) => {
+    const { serving, copied, confirm, broker, journal } = await withheld({ wrong });
+    expect(await handOff(serving)).toMatchObject({ release: 2, refuse: 0 });
+    expect(await copied()).toEqual([2, 4]);
+    confirm(serving);
+    await serving.withdrawals.removeSettled(key, 2);
+    expect(broker.inbox.size).toBe(3);
+    expect(journal.told('lane.withheld')).toEqual([{ member: key, channel: 'broken' }]);
+  },
+);
+
+it('they are handed off when the row can be read, and what was handed off before is not handed off again', async () => {
+  const { serving, mend, copied, news } = await withheld();
+  await handOff(serving);
+  await mend();
+  await until(
+    () => news.some(({ type }) => type === 'members.owed'),
+    () => JSON.stringify(news),
+  );
+  expect(await handOff(serving)).toMatchObject({ release: 3 });
+  expect(await copied()).toEqual([2, 4, 1, 3, 5]);
+  expect(await serving.ports.rows.mark({ member: ann })).toMatchObject({ mark: { handedTo: 5 } });
+  expect(await await serving.lanes.authorize(key, 1)).toEqual({ type: 'batch.empty', met: 1 });
+});
+
+it.each([1, 2, 256])(
+  'nor is one lost, or handed off twice, when a new daemon comes after every %i entries that were looked at',
+  async (window) => {
+    const { serving, period, mend, confirm, broker, journal, tally } = await withheld({ window });
+    const goOn = async (daemon: ServingPeriod) => {
+      const batch = await daemon.lanes.authorize(key, 1);
+      if (batch.type !== 'batch.authorized') return false;
+      await daemon.lanes.handOff(key);
+      await daemon.lanes.markHandedOff(key);
+      // Their entries are not removed: only the mark tells them from those that wait.
+      confirm(daemon);
+      return true;
+    };
+    while (await goOn(serving));
+    await mend();
+    let last: ServingPeriod;
+    do {
+      last = await period();
+      await last.lanes.recover(key);
+    } while (await goOn(last));
+    expect(tally.get('copies.handed-off')).toBe(5);
+    expect(journal.told('lane.withheld')).toHaveLength(1);
+    expect(last.laneStates.of(key).settled).toHaveLength(5);
+    await last.withdrawals.removeSettled(key, 5);
+    expect(broker.inbox.size).toBe(0);
+  },
+);
+
+it('nor is one lost whose place was found by an inventory', async () => {
+  const { serving, period, mend, tally } = await withheld();
+  await handOff(serving);
+  await mend();
+  const next = await period();
+  await next.inventory.read([key], new AbortController().signal);
+  expect(await next.lanes.recover(key)).toMatchObject({ waiting: 1, outstanding: 2, settled: 0 });
+  expect(tally.get('lanes.placed', 'counted')).toBe(1);
+  expect(await handOff(next)).toMatchObject({ release: 3 });
+});

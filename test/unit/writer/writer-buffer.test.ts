@@ -1,0 +1,205 @@
+/** The posts that the writer has received and not settled yet. */
+import { expect, it } from 'vitest';
+import { memberKey } from '../../../src/domain/names.ts';
+import { BATCH_BYTES } from '../../../src/domain/wire/batches.ts';
+import { buckets, chatSubject, keySubject, memberRowKey } from '../../../src/domain/wire/subjects.ts';
+import { FanoutConsumer } from '../../support/memory/fanout-consumer.ts';
+import { encodeRow } from '../../support/memory/rows.ts';
+import { bench, memberNamed, SPACE } from '../../support/period.ts';
+import { until } from '../../support/until.ts';
+
+const ann = memberNamed('ann');
+const ACK_WAIT_MS = 60_000;
+
+/** A writer that copies the posts of a channel to ann. */
+async function writing() {
+  const world = bench();
+  world.grant(ann);
+  const row = { channel: 'ops', owner: 'local.ann', lifecycleUid: ann.uid, state: 'active', joinCursor: 0 };
+  world.broker.members.publish({
+    subject: keySubject(buckets(SPACE).members, memberRowKey('ops', ann)),
+    data: encodeRow({ ...row, generation: 1, writerIdentity: 'w', updatedAt: 1 }),
+  });
+  const { fanout } = await world.period();
+  await fanout.open();
+  const post = (id: string, { channel = 'ops', mentions = [] as string[] } = {}) => {
+    const message = JSON.parse(new TextDecoder().decode(world.post('local.bob', channel, id)));
+    const subject = chatSubject(SPACE, 'local.bob', channel);
+    world.broker.chat.publish({ subject, data: encodeRow({ ...message, mentions }) });
+  };
+  const hear = () => fanout.hear({ waiting: () => {}, lost: () => {} });
+  const received = (seq: number) => until(() => fanout.position >= seq, `post ${seq} is received`);
+  const copied = () => world.broker.inbox.all().filter(({ subject }) => subject.includes(memberKey(ann))).length;
+  return { ...world, fanout, post, hear, received, copied };
+}
+
+it('a post that is delivered again while it cannot be stored waits there once, and is copied once', async () => {
+  const { fanout, faults, clock, post, hear, received, copied } = await writing();
+  hear();
+  post('');
+  await received(1);
+  const lift = faults.silent('entries.*');
+  for (let minutes = 0; minutes < 3; minutes++) {
+    await fanout.route();
+    expect(await fanout.storeRound()).toMatchObject({ kind: 'silent' });
+    clock.advance(ACK_WAIT_MS);
+  }
+  post('');
+  await received(2);
+  lift();
+  expect(await fanout.route()).toMatchObject({ posts: 2, entries: 2 });
+  await fanout.storeRound();
+  await fanout.settle();
+  expect(copied()).toBe(2);
+  expect(await fanout.route()).toBeUndefined();
+});
+
+it('a new post on a sequence that the broker has assigned again is copied beside the one that waits', async () => {
+  const { fanout, broker, clock, post, hear, received, copied } = await writing();
+  hear();
+  post('lost');
+  await received(1);
+  broker.chat.rewind(0);
+  broker.fanout = new FanoutConsumer({ clock, stream: broker.chat, after: 0 });
+  hear();
+  post('new');
+  await until(async () => {
+    const routed = await fanout.route();
+    return routed !== undefined && 'posts' in routed && routed.posts === 2;
+  }, 'both wait');
+  await fanout.storeRound();
+  expect(copied()).toBe(2);
+});
+
+/** The same, with a first post that the broker gave to somebody else, for example to a daemon that is paused. */
+async function strayed() {
+  const writer = await writing();
+  writer.post('p1');
+  writer.broker.fanout?.next();
+  writer.hear();
+  return writer;
+}
+
+it('a post that is found while a later one is stored is not taken for settled with it', async () => {
+  const { fanout, faults, post, received, copied } = await strayed();
+  post('p2');
+  await received(2);
+  faults.silent('posts.place', 1);
+  expect(await fanout.route()).toMatchObject({ posts: 1 });
+  const lift = faults.hold('entries.storeAll');
+  const storing = fanout.storeRound();
+  await fanout.look();
+  lift();
+  await storing;
+  await fanout.settle();
+  expect(await fanout.route()).toMatchObject({ posts: 1 });
+  await fanout.storeRound();
+  expect(copied()).toBe(2);
+});
+
+it('a post that went to somebody else is taken over when the next one arrives, and not reported as removed by retention', async () => {
+  const { fanout, journal, post, received } = await strayed();
+  post('p2');
+  await received(2);
+  expect(await fanout.route()).toMatchObject({ posts: 2 });
+  expect(journal.told('posts.skipped')).toEqual([]);
+});
+
+it('posts that retention removed are reported once, as soon as that is certain', async () => {
+  const { fanout, broker, faults, journal, post, hear, received } = await writing();
+  for (const id of ['p1', 'p2', 'p3']) post(id);
+  for (const seq of [1, 2]) broker.chat.remove(seq);
+  hear();
+  await received(3);
+  faults.silent('posts.between', 2);
+  await fanout.route();
+  expect(journal.told('posts.skipped')).toEqual([]);
+  for (let i = 0; i < 2; i++) await fanout.look();
+  expect(journal.told('posts.skipped')).toMatchObject([{ count: 2, from: 1, to: 2 }]);
+});
+
+it('whoever got entries is told at once, also while the broker does not say where the consumer is', async () => {
+  const { fanout, faults, clock, post, hear, received } = await writing();
+  hear();
+  post('p1');
+  await received(1);
+  await fanout.route();
+  await fanout.storeRound();
+  clock.advance(10_000);
+  faults.hold('posts.place');
+  const settled = fanout.settle();
+  await new Promise(setImmediate);
+  expect(await Promise.race([settled, 'nobody yet'])).toMatchObject({ members: [memberKey(ann)] });
+});
+
+it('a round that is being stored is not replaced by one whose routing was given up', async () => {
+  const { fanout, faults, broker, post, hear, received, copied } = await writing();
+  const live = keySubject(buckets(SPACE).channels, 'lobby');
+  broker.channels.publish({ subject: live, data: encodeRow({ deliveryClass: 'live' }) });
+  hear();
+  post('names ann', { channel: 'lobby', mentions: ['ann'] });
+  await received(1);
+  const grants = faults.hold('rowWatch.caughtUp', 1);
+  const givenUp = fanout.route();
+  expect(await fanout.route()).toMatchObject({ posts: 1, entries: 1 });
+  const answer = faults.hold('entries.storeAll');
+  const storing = fanout.storeRound();
+  post('later');
+  await received(2);
+  grants();
+  await givenUp;
+  answer();
+  await storing;
+  expect(await fanout.settle()).toMatchObject({ posts: 1 });
+  await fanout.route();
+  await fanout.storeRound();
+  expect(copied()).toBe(2);
+});
+
+it('large posts are pulled ahead up to a number of bytes, and further ones when some are settled', async () => {
+  const { fanout, broker, hear, received } = await writing();
+  const data = new Uint8Array(broker.maxPayload);
+  for (let n = 0; n < 100; n++) broker.chat.publish({ subject: chatSubject(SPACE, 'local.bob', 'ops'), data });
+  hear();
+  const most = (2 * BATCH_BYTES) / data.length;
+  await received(most);
+  expect(broker.fanout?.place().position).toBe(most);
+  await fanout.route();
+  await fanout.storeRound();
+  await fanout.settle();
+  await received(most + 1);
+});
+
+it('nobody knows how many posts wait while the pull is lost', async () => {
+  const { fanout, broker, hear } = await writing();
+  hear();
+  expect(fanout.uncopied).toBe(0);
+  broker.deleteFanout();
+  await until(() => fanout.uncopied === undefined, 'the number is unknown');
+  await fanout.open();
+  hear();
+  expect(fanout.uncopied).toBe(0);
+});
+
+it.each([
+  ['is not copied again by one that was frozen with it in hand', false, undefined],
+  ['is copied by it if retention removed the post, because it was perhaps never copied', true, { posts: 1 }],
+])('a post that another daemon has settled %s', async (_, isRemoved, routed) => {
+  const { period, broker, fanout, post, hear, received, copied } = await writing();
+  hear();
+  post('');
+  await received(1);
+  const inFlight = fanout.unsettled();
+  const { fanout: other } = await period();
+  await other.open();
+  await other.route();
+  await other.storeRound();
+  await other.settle();
+  expect(copied()).toBe(1);
+  if (isRemoved) broker.chat.remove(1);
+  const { fanout: again } = await period(inFlight);
+  await again.open();
+  const round = await again.route();
+  if (routed === undefined) expect(round).toBeUndefined();
+  else expect(round).toMatchObject(routed);
+});
