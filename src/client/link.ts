@@ -7,6 +7,7 @@ import { inboxPrefix } from '../domain/auth/permissions.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { Credential } from '../services/credential.ts';
 import { connectLasting } from '../services/nats/connection/connect.ts';
+import { watchOf } from '../services/nats/connection/connection-watch.ts';
 import { whyOf } from '../services/nats/connection/driver-errors.ts';
 import { GatedBroker } from '../services/nats/connection/gated-broker.ts';
 
@@ -37,7 +38,6 @@ export class Link {
   /** Known to this agent alone, and the same for its whole lifecycle. Empty in open mode. */
   readonly secret: string;
   readonly #listeners = new Set<LinkListener>();
-  #up = true;
 
   private constructor(connection: NatsConnection, { credential, timeoutMs }: LinkOptions) {
     this.connection = connection;
@@ -47,9 +47,17 @@ export class Link {
       inboxPrefix: credential === undefined ? '_INBOX' : inboxPrefix(credential.publicKey),
       timeoutMs,
       gate: () =>
-        connection.isClosed() ? 'the connection is closed' : this.#up ? undefined : 'the connection is down',
+        connection.isClosed() ? 'the connection is closed' : this.isUp() ? undefined : 'the connection is down',
     });
-    void this.#follow();
+    watchOf(connection).hear({
+      lost: () => {
+        for (const listener of this.#listeners) listener.lost?.();
+      },
+      reconnected: () => void this.#prove(),
+      closed: (why) => {
+        for (const listener of this.#listeners) listener.closed?.(why);
+      },
+    });
   }
 
   /** @throws Plane3Error `broker.unreachable` with the URL and the reason. */
@@ -65,28 +73,12 @@ export class Link {
   }
 
   isUp(): boolean {
-    return this.#up && !this.connection.isClosed();
+    return watchOf(this.connection).isUp();
   }
 
   hear(listener: LinkListener): () => void {
     this.#listeners.add(listener);
     return () => void this.#listeners.delete(listener);
-  }
-
-  async #follow(): Promise<void> {
-    void this.connection.closed().then((error) => {
-      const why = error instanceof Error ? error.message : 'the connection was closed';
-      for (const listener of this.#listeners) listener.closed?.(why);
-    });
-    for await (const status of this.connection.status()) {
-      if (status.type === 'disconnect') {
-        this.#up = false;
-        for (const listener of this.#listeners) listener.lost?.();
-      }
-      if (status.type !== 'reconnect') continue;
-      this.#up = true;
-      void this.#prove();
-    }
   }
 
   /**

@@ -1,8 +1,6 @@
 /**
  * The steps of `cotal up` that bring up the mesh: settings, broker, store, credentials, and the mesh registry of this
  * machine. Each step succeeds or throws an error that says what is wrong. Nothing that exists is changed silently.
- *
- * Longer than 300 lines, because each step uses the results of the one before and they read best in order.
  */
 import type { ChildProcess } from 'node:child_process';
 import type { NatsConnection } from '@nats-io/nats-core';

@@ -19,14 +19,12 @@ import { authenticatorOf, connectLasting } from '../services/nats/connection/con
 import type { Clock } from '../services/ports.ts';
 import { isTrouble } from './auth-rows.ts';
 import { activeRow, type Family, rowKeyOf } from './bind-family.ts';
-import { Losses } from './losses.ts';
 import type { Workstation } from './workstation.ts';
 
 interface Kept {
   /** The credential for the next (re)connect. */
   readonly presents: { credential: Credential };
   readonly connection: NatsConnection;
-  readonly losses: Losses;
 }
 
 export interface KeptIdentitiesOptions {
@@ -105,6 +103,6 @@ export class KeptIdentities {
         maxPingOut: numbers.maxPingOut,
       },
     );
-    this.#open.set(name, { presents, connection, losses: new Losses(connection) });
+    this.#open.set(name, { presents, connection });
   }
 }

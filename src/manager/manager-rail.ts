@@ -8,14 +8,13 @@ import { type ManagerArgs, type ManagerOp, readManagerRequest } from '../domain/
 import { readJson } from '../domain/wire/message.ts';
 import { encodeReply, type RailReply } from '../domain/wire/rail.ts';
 import { isReplyOf, managerSubject, readRequester } from '../domain/wire/subjects.ts';
+import { watchOf } from '../services/nats/connection/connection-watch.ts';
 import type { Journal, Stoppable } from '../services/ports.ts';
-import type { Losses } from './losses.ts';
 
 export type ManagerHandlers = { [O in ManagerOp]: (args: ManagerArgs<O>) => Promise<object> };
 
 export function serveManagerRail(of: {
   connection: NatsConnection;
-  losses: Losses;
   space: string;
   handlers: ManagerHandlers;
   /** Whether answers may be sent now. */
@@ -65,7 +64,10 @@ export function serveManagerRail(of: {
       if (!over) of.lost(error.message);
     },
   );
-  const unheard = of.losses.hear((why) => of.lost(why));
+  const unheard = watchOf(of.connection).hear({
+    lost: () => of.lost('its connection was lost'),
+    closed: () => of.lost('its connection was closed'),
+  });
   return {
     stop: async () => {
       over = true;

@@ -13,6 +13,7 @@ import { Fence } from '../services/fence.ts';
 import { systemClock } from '../services/local/clock.ts';
 import { managerIdentity } from '../services/local/manager-identity.ts';
 import { processRecord } from '../services/local/process-record.ts';
+import { watchOf } from '../services/nats/connection/connection-watch.ts';
 import { unresolvedName, whyOf } from '../services/nats/connection/driver-errors.ts';
 import { GatedBroker } from '../services/nats/connection/gated-broker.ts';
 import { natsLeaseRows } from '../services/nats/rows/lease-rows.ts';
@@ -22,7 +23,6 @@ import { bindStoreProof } from './bind-rail.ts';
 import { bindRenewal } from './bind-renewal.ts';
 import { clearingBounds, railBounds } from './embed.ts';
 import { KeptIdentities } from './kept-identities.ts';
-import { Losses } from './losses.ts';
 import { serveManagerRail } from './manager-rail.ts';
 import { managerHandlers } from './manager-work.ts';
 import { standingCredentials } from './standing.ts';
@@ -100,7 +100,6 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
   opened.catch(() => record.remove());
   const station = await opened;
   const { ports, keys, store } = station;
-  const losses = new Losses(station.connection);
   const family = { endpoint: MANAGER_ENDPOINT, instance: identity.instance };
   const fence = new Fence({ clock, fenceMs: numbers.leaseFenceMs });
   let processEpoch = 0;
@@ -137,7 +136,7 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
         proof: () => ({ proofKey: '', proofAttestation: '' }),
         rows: () => {
           const { connection } = station;
-          const gate = () => (losses.isLost ? 'the connection is down' : undefined);
+          const gate = () => (watchOf(station.connection).isUp() ? undefined : 'the connection is down');
           const prefix = inboxPrefix(station.credential().publicKey);
           const broker = new GatedBroker({ connection, inboxPrefix: prefix, gate, timeoutMs: numbers.effectTimeoutMs });
           return natsLeaseRows({ broker, space, whose: 'manager' });
@@ -168,7 +167,6 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
         if (serve === undefined) throw new Error('the serve identity is not connected');
         return serveManagerRail({
           connection: serve.connection,
-          losses: serve.losses,
           space,
           handlers,
           holds: () => fence.holds(),

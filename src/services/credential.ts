@@ -5,10 +5,35 @@
  * 15 to 50 ms for a signature, and as long to derive a public key. `@nats-io/jwt` accepts these pairs as keys.
  */
 import { createHash, createPrivateKey, createPublicKey, randomBytes, sign, verify } from 'node:crypto';
-import type { KeyPair } from '@nats-io/nkeys';
+import { type KeyPair, Prefix } from '@nats-io/nkeys';
+import { Codec } from '@nats-io/nkeys/lib/codec.js';
 import { readUserClaims, type UserClaims } from '../domain/auth/claims.ts';
-import { type KeyKind, publicKeyText, readPublicKey, readSeed, seedText } from '../domain/auth/nkeys.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
+
+const PREFIX = { operator: Prefix.Operator, account: Prefix.Account, user: Prefix.User } as const;
+export type KeyKind = keyof typeof PREFIX;
+const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
+
+/** Undefined if the text is not a seed. */
+export function readSeed(text: string): { kind: KeyKind; seed: Uint8Array } | undefined {
+  try {
+    const { prefix, buf: seed } = Codec.decodeSeed(Buffer.from(text));
+    const kind = (Object.keys(PREFIX) as KeyKind[]).find((each) => PREFIX[each] === prefix);
+    return kind !== undefined && textOf(Codec.encodeSeed(prefix, seed)) === text ? { kind, seed } : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function readPublicKey(kind: KeyKind, text: string): Uint8Array | undefined {
+  try {
+    return text.length === 56 ? Codec.decode(PREFIX[kind], Buffer.from(text)) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+export const isPublicKey = (kind: KeyKind, text: string): boolean => readPublicKey(kind, text) !== undefined;
 
 /** Prefix that turns a raw Ed25519 seed into a PKCS #8 document. */
 const PKCS8 = Buffer.from('302e020100300506032b657004220420', 'hex');
@@ -31,8 +56,8 @@ export function pairFromSeed(text: string): SigningPair {
 function pairOf(kind: KeyKind, raw: Uint8Array): SigningPair {
   const secret = createPrivateKey({ key: Buffer.concat([PKCS8, raw]), format: 'der', type: 'pkcs8' });
   const open = createPublicKey(secret);
-  const publicKey = publicKeyText(kind, open.export({ format: 'der', type: 'spki' }).subarray(-32));
-  const seed = seedText(kind, raw);
+  const publicKey = textOf(Codec.encode(PREFIX[kind], open.export({ format: 'der', type: 'spki' }).subarray(-32)));
+  const seed = textOf(Codec.encodeSeed(PREFIX[kind], raw));
   const no = (): never => {
     throw new Error('a signing key neither seals nor opens, and is not cleared');
   };

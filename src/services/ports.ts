@@ -4,8 +4,6 @@
  *
  * Every request to the broker can end as `silent`: there was no answer in time, there is no connection, or nothing was
  * sent because the local fence does not hold. Callers must not conclude anything from it.
- *
- * Longer than 300 lines: everything that an implementation has to provide is on one page.
  */
 
 import type { Instant } from '../domain/daemon/lease.ts';

@@ -1,7 +1,5 @@
 /**
  * The send of the object (rule 9), and the HTTP table where it is not about sockets.
- *
- * Longer than 300 lines: every test of delivery runs over both kinds of the server.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { DeliverFrame } from '../../src/domain/provider/server-frames.ts';

@@ -1,7 +1,5 @@
 /**
  * The provider link against a peer that does what no server of ours would: its own rules, alone.
- *
- * Longer than 300 lines: it is one list.
  */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { resolving } from '../support/resolver.ts';

@@ -5,7 +5,7 @@ export const deliveryErrors = defineErrors({
   'rail.unknown-op': {
     kind: 'refuse',
     template: '{rail} has no operation "{op}"',
-    help: 'Nothing was changed. docs/contract.md lists the operations of each rail.',
+    help: 'Nothing was changed. docs/protocol.md lists the operations of each rail.',
   },
   'rail.bad-args': {
     kind: 'refuse',

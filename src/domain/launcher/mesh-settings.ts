@@ -1,6 +1,6 @@
 /**
  * The settings that a mesh was created with. They are stored under its root, so that an omitted option keeps its value
- * and never silently returns to a default (UPD-20). While the broker runs, an option with another value is refused by
+ * and never silently returns to a default. While the broker runs, an option with another value is refused by
  * name.
  */
 import { z } from 'zod';

@@ -14,7 +14,7 @@ import { FANOUT_CONSUMER, memberRowKey, streams } from '../../domain/wire/subjec
 import { RoutingIndex } from '../../domain/writer/routing.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
 import type { EntryToStore } from '../../services/ports.ts';
-import { toEntry } from '../../services/writer/fanout-work.ts';
+import { toEntry } from '../../services/writer/route-post.ts';
 import { grantedMembers } from './agents.ts';
 import { must, PRINCIPAL, type Store } from './store.ts';
 

@@ -18,8 +18,6 @@
  *       receiving them is a doubt
  *
  * The children of `Serving` live as long as that state. After a doubt they start again from the store.
- *
- * Longer than 300 lines, because the order of the start is only readable in one place.
  */
 import { assign, raise, sendParent, sendTo, setup } from 'xstate';
 import type { Ask } from '../../domain/registry/membership.ts';

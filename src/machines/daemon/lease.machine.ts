@@ -9,8 +9,6 @@
  *   L7  once another daemon has taken the lease, the row is not touched again
  *
  * L4 is the fence that stops a paused process when it wakes up. It is checked before every effect (`domain/daemon/lease.ts`).
- *
- * Longer than 300 lines: one chart and the facts it receives.
  */
 import { assign, raise, sendParent, setup } from 'xstate';
 import type { Claimant } from '../../domain/daemon/lease.ts';

@@ -5,8 +5,6 @@
  *   G2  the repair applies to the freeze that it saw first; if the gate has changed since, it refuses as `raced`
  *   G3  a registration whose commit was stored is completed, not repeated; otherwise the gate is reopened as it was
  *   G4  the gate is reopened only after the family was cleared; every refusal has a name and leaves the gate as it is
- *
- * Longer than 300 lines: one chart and the facts it receives.
  */
 import { assign, raise, setup } from 'xstate';
 import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';

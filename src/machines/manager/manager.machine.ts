@@ -7,8 +7,6 @@
  *   MG3  it serves only while the lease is ready; any doubt ends serving first
  *   MG4  it renews credentials only if the store proof matched; otherwise it logs that and serves without renewal
  *   MG5  once another manager has taken the lease, the row is not touched again
- *
- * Longer than 300 lines: one chart and the facts it receives.
  */
 import { assign, raise, sendTo, setup } from 'xstate';
 import { type LeaseInput, type LeaseReport, leaseMachine } from '../daemon/lease.machine.ts';

@@ -9,8 +9,6 @@
  *   R9  the reader reports when it receives confirmations and when it no longer does; the daemon needs them to be ready
  *
  * A lane reports how many nudges it has handled. The reader ends it only if that is every nudge it was sent.
- *
- * Longer than 300 lines: one chart and the facts it receives.
  */
 import { assign, enqueueActions, raise, sendParent, sendTo, setup } from 'xstate';
 import { backOff } from '../../domain/pacing.ts';

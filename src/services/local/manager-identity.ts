@@ -5,9 +5,8 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { readSeed } from '../../domain/auth/nkeys.ts';
 import { spaceKey } from '../../domain/names.ts';
-import { newPair, pairFromSeed, type SigningPair } from '../credential.ts';
+import { newPair, pairFromSeed, readSeed, type SigningPair } from '../credential.ts';
 import { withFileLock } from './file-lock.ts';
 import { readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';
 import { cotalFolder } from './workspace.ts';

@@ -4,9 +4,9 @@
  */
 import { isAbsolute, join } from 'node:path';
 import { z } from 'zod';
-import { isPublicKey } from '../../domain/auth/nkeys.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { spaceKey } from '../../domain/names.ts';
+import { isPublicKey } from '../credential.ts';
 import { namesIn, readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';
 import { cotalHome } from './nats-binary.ts';
 

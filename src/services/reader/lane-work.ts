@@ -1,8 +1,6 @@
 /**
  * The work of the lanes. Each method is one effect of the lane machine and returns its facts. What is pending, handed
  * off and settled is read from the store (R1). A lane's state remembers only what the lane has done since.
- *
- * Longer than 300 lines: the effects of one machine, in the order of its chart.
  */
 
 import { type Member, memberKey } from '../../domain/names.ts';

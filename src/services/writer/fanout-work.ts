@@ -1,49 +1,26 @@
-/**
- * The work of the writer (machine `fanout`). Posts stay in the buffer until their round is stored and acknowledged, so
- * an interrupted round is simply repeated (F1). A round is routed in one synchronous step. Whether a post comes before
- * or after a join therefore depends only on sequences (docs/architecture.md, "Joins and leaves").
- *
- * Longer than 300 lines: position, buffer and rounds always change together.
- */
-import { createHash } from 'node:crypto';
 import { BATCH_BYTES } from '../../domain/wire/batches.ts';
-import { carriedSize, type Entry, encodeEntry, entryIdentity } from '../../domain/wire/entry.ts';
-import { readPost } from '../../domain/wire/message.ts';
-import type { Discarded, Shortfall } from '../../domain/wire/rows.ts';
-import type { RoutingIndex, Target } from '../../domain/writer/routing.ts';
 import type {
   Clock,
   DeliveredPost,
   Entries,
   EntryToStore,
-  Journal,
   Posts,
   Rows,
   Silent,
   Stoppable,
   StoredPost,
 } from '../ports.ts';
-import type { Tally } from '../tally.ts';
 import type { Copier } from './copier.ts';
 import { EarlyPosts } from './early-posts.ts';
-import type { OwedCounts } from './owed.ts';
-import { type Shortfalls, together } from './shortfalls.ts';
+import { type Gap, RetentionLosses } from './retention-losses.ts';
+import { type Remark, type Routed, type RoutingPorts, routePost } from './route-post.ts';
 
-export interface FanoutPorts {
-  readonly space: string;
+export interface FanoutPorts extends RoutingPorts {
   readonly posts: Posts;
   readonly entries: Entries;
   readonly rows: Rows;
-  readonly index: RoutingIndex;
-  readonly owed: OwedCounts;
-  readonly shortfalls: Shortfalls;
-  readonly journal: Journal;
   readonly clock: Clock;
-  readonly tally: Tally;
   readonly batchSize: number;
-  readonly quota: number;
-  /** Largest message that the broker accepts, in bytes. */
-  maxPayload(): number;
   readonly copier: Copier;
   /** Resolves once every ACL row that existed at the call is in the index. */
   readonly grantsTold: () => Promise<{ kind: 'told' } | Silent>;
@@ -55,29 +32,10 @@ const LOOK_EVERY_MS = 5_000;
 /** Bytes of posts that are pulled ahead: the round that is being stored, and the next one. */
 const BUFFER_BYTES = 2 * BATCH_BYTES;
 
-/**
- * Something to count or log about a post. It is reported only when the round is settled, so that a repeated round or a
- * catch-up does not report it again.
- */
-interface Remark {
-  /** The member concerned, if it is about a single entry. */
-  readonly key?: string;
-  say(): void;
-}
-interface Copies {
-  readonly entries: readonly EntryToStore[];
-  readonly remarks: readonly Remark[];
-}
-interface Round extends Copies {
+interface Round extends Routed {
   readonly posts: readonly DeliveredPost[];
 }
 const NOTHING: Round = { posts: [], entries: [], remarks: [] };
-
-/** Sequences between two deliveries that did not arrive. */
-interface Gap {
-  readonly from: number;
-  readonly to: number;
-}
 
 /** Posts that were delivered but not acknowledged, the highest sequence that was delivered, and the gaps below it. */
 export interface Unsettled {
@@ -106,12 +64,9 @@ export class FanoutWork {
   readonly #early = new EarlyPosts();
   readonly #passed: { seq: number; pass: () => void }[] = [];
   #lookedAt = 0;
-  /** Gaps of which it is not known yet whether retention removed their posts. */
-  readonly #gaps: Set<Gap>;
+  readonly #losses: RetentionLosses;
   /** Rounds that were started since the last one was settled. */
   #attempts = 0;
-  /** Posts that retention removed before they were copied, including those that earlier daemons reported. */
-  #discarded: Discarded | undefined;
   /** The machine, while posts are pulled for it. */
   #listener: FanoutListener | undefined;
 
@@ -119,13 +74,13 @@ export class FanoutWork {
     this.#ports = ports;
     this.#buffer = [...before.posts];
     this.#position = before.position;
-    this.#gaps = new Set(before.gaps);
+    this.#losses = new RetentionLosses(ports, before.gaps);
   }
 
   /** What the next serving period takes over. It reads early posts again by itself, so they are left out. */
   unsettled(): Unsettled {
     const posts = this.#buffer.filter(({ seq }) => !this.#early.has(seq));
-    return { posts, position: this.#position, gaps: [...this.#gaps] };
+    return { posts, position: this.#position, gaps: [...this.#losses.gaps] };
   }
 
   /** Highest sequence that was delivered. Later posts are routed with the current index, so a join catches up to it. */
@@ -141,12 +96,12 @@ export class FanoutWork {
     const counts = await entries.counts({});
     if (counts.kind === 'silent') return counts;
     owed.restart(counts.counts);
-    this.#discarded = floor.row?.discarded;
+    this.#losses.discarded = floor.row?.discarded;
     const opened = await posts.open({ floor: floor.row?.floor ?? this.#smallestJoin() });
     if (opened.kind !== 'opened') return opened;
     this.#position = Math.max(this.#position, opened.position);
     if (opened.made) journal.tell('fanout.remade', { position: opened.position });
-    if (floor.row === undefined) await this.#keep(opened.floor);
+    if (floor.row === undefined) await this.#losses.keep(opened.floor);
     const dropped = await this.#dropCopied(opened.floor);
     if (dropped.kind === 'silent') return dropped;
     const read = await this.#early.open(posts, opened);
@@ -212,7 +167,7 @@ export class FanoutWork {
   }
 
   #reach(seq: number): void {
-    if (seq > this.#position + 1) this.#gaps.add({ from: this.#position + 1, to: seq - 1 });
+    if (seq > this.#position + 1) this.#losses.gaps.add({ from: this.#position + 1, to: seq - 1 });
     this.#position = Math.max(this.#position, seq);
   }
 
@@ -233,7 +188,7 @@ export class FanoutWork {
   async route(): Promise<{ posts: number; entries: number } | undefined | Silent> {
     const call = ++this.#routes;
     const sinceLook = this.#ports.clock.now().monotonicMs - this.#lookedAt;
-    if (this.#gaps.size > 0 || sinceLook >= LOOK_EVERY_MS) await this.look();
+    if (this.#losses.gaps.size > 0 || sinceLook >= LOOK_EVERY_MS) await this.look();
     else await this.#ports.shortfalls.flush();
     if (this.#buffer.length > 0) this.#attempts++;
     this.#letPass();
@@ -262,7 +217,7 @@ export class FanoutWork {
     const remarks: Remark[] = [];
     let bytes = 0;
     for (const post of this.#buffer.slice(from, from + this.#ports.batchSize)) {
-      const copies = this.#entriesOf(post);
+      const copies = routePost(this.#ports, post, this.#namedTo);
       if (copies === undefined) break;
       const count = entries.length + copies.entries.length;
       bytes += post.data.length * copies.entries.length;
@@ -277,49 +232,9 @@ export class FanoutWork {
 
   /** A post's entries for one member that joined later. Bytes and ids are the same as if a round had made them. */
   entriesFor(post: StoredPost, only: string): EntryToStore[] {
-    const { entries, remarks } = this.#entriesOf(post) ?? NOTHING;
+    const { entries, remarks } = routePost(this.#ports, post, this.#namedTo) ?? NOTHING;
     for (const remark of remarks) if (remark.key === only) remark.say();
     return entries.filter((entry) => entry.key === only);
-  }
-
-  /** Undefined if the post mentions somebody, and the index may not have all grants that existed before it. */
-  #entriesOf(post: StoredPost): Copies | undefined {
-    const { space, index, journal, tally } = this.#ports;
-    const read = readPost(space, post.subject, post.data);
-    if (read.kind === 'poison') {
-      const say = () => {
-        if (tally.get('posts.poison', read.why) === 0) journal.tell('post.poison', { why: read.why, seq: post.seq });
-        tally.add('posts.poison', read.why);
-      };
-      return { entries: [], remarks: [{ say }] };
-    }
-    const { principal: sender, channel, message } = read;
-    const route = index.route(message, sender, post.seq);
-    if (route.isByName && post.seq > this.#namedTo) return undefined;
-    const remarks: Remark[] = route.misses.map(({ why }) => ({ say: () => tally.add('mentions.missed', why) }));
-    const size = carriedSize(post.data, channel);
-    const limit = this.#ports.maxPayload();
-    if (route.targets.length > 0 && size > limit) {
-      const say = () => {
-        tally.add('posts.oversize');
-        journal.tell('post.oversize', { seq: post.seq, channel, bytes: size, limit });
-      };
-      return { entries: [], remarks: [...remarks, { say }] };
-    }
-    const bodies = new Map<string, { entry: Entry; data: Uint8Array }>();
-    const entries: EntryToStore[] = [];
-    for (const target of route.targets) {
-      if (this.#ports.owed.of(target.key) < this.#ports.quota) {
-        entries.push(toEntry(post, sender, channel, message.id, target, bodies));
-        continue;
-      }
-      const say = () => {
-        tally.add('copies.over-quota');
-        this.#ports.shortfalls.note({ channel, ...target, seq: post.seq });
-      };
-      remarks.push({ key: target.key, say });
-    }
-    return { entries, remarks };
   }
 
   /** Stores the round in atomic batches. A post with more entries than fit into one batch needs several. */
@@ -378,45 +293,8 @@ export class FanoutWork {
       this.#ports.tally.add('posts.strayed', '', strays);
       this.#listener?.waiting(strays);
     }
-    const lost = await this.#lostInGaps();
-    if (lost !== undefined) this.#discarded = { ...together(this.#discarded, lost), last: lost.since };
-    await this.#keep(place.floor);
-    if (lost !== undefined) await this.#tellLost(lost);
+    await this.#losses.report(place.floor);
     return { kind: 'looked' };
-  }
-
-  #keep(floor: number) {
-    return this.#ports.rows.writeFloor({
-      floor,
-      ...(this.#discarded === undefined ? {} : { discarded: this.#discarded }),
-    });
-  }
-
-  /**
-   * The posts of the gaps that retention removed before they were copied (F7). Those that CHAT still has were delivered
-   * to somebody else, and will be taken over.
-   */
-  async #lostInGaps(): Promise<Shortfall | undefined> {
-    const { posts, clock } = this.#ports;
-    const gaps = [...this.#gaps];
-    const reads = await Promise.all(gaps.map(({ from, to }) => posts.between({ after: from - 1, upTo: to })));
-    let lost: Shortfall | undefined;
-    for (const [i, gap] of gaps.entries()) {
-      const left = reads[i];
-      if (left?.kind !== 'read' || !this.#gaps.delete(gap)) continue;
-      const count = gap.to - gap.from + 1 - left.posts.length;
-      if (count === 0) continue;
-      lost = together(lost, { since: clock.now().wallMs, count, firstSeq: gap.from, lastSeq: gap.to });
-    }
-    return lost;
-  }
-
-  async #tellLost({ count, firstSeq: from, lastSeq: to }: Shortfall): Promise<void> {
-    const { posts, tally, journal } = this.#ports;
-    tally.add('posts.skipped', '', count);
-    const full = await posts.fullSubjects();
-    const subjects = full.kind === 'read' ? full.subjects.slice(0, 20).join(' ') || 'none now' : 'unknown';
-    journal.tell('posts.skipped', { count, from, to, subjects });
   }
 
   /** Resolves when the writer has settled every post up to this sequence, or fails to copy posts. */
@@ -440,24 +318,3 @@ export class FanoutWork {
 /** The sequence alone is not enough: after the broker lost the end of CHAT, it assigns the same sequences again. */
 const isSame = (one: StoredPost, other: StoredPost): boolean =>
   one.seq === other.seq && Buffer.compare(one.data, other.data) === 0;
-
-/** @param bodies The entries of this post that are encoded already. */
-export function toEntry(
-  post: StoredPost,
-  sender: string,
-  channel: string,
-  id: string,
-  { member, key, generation, reason }: Target,
-  bodies: Map<string, { entry: Entry; data: Uint8Array }>,
-): EntryToStore {
-  const form = `${generation}/${reason}`;
-  let body = bodies.get(form);
-  if (body === undefined) {
-    const entry = { channel, seq: post.seq, reason, generation };
-    body = { entry, data: encodeEntry(post.data, entry) };
-    bodies.set(form, body);
-  }
-  const identity = entryIdentity({ sender, channel, id, member, generation });
-  const hashed = identity === undefined ? undefined : createHash('sha256').update(identity).digest('base64url');
-  return { member, key, channel, id: hashed, post: post.data, ...body };
-}

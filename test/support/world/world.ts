@@ -2,8 +2,6 @@
  * A world: a broker, daemons that come and go, agents that post, join, leave, read and retire, and a network that lets
  * their calls through in an order of the seed's choice. A small model follows along and says what must never happen, and
  * what must have happened in the end.
- *
- * Longer than 300 lines: the model is only readable beside what it follows.
  */
 
 import type { Numbers } from '../../../src/domain/daemon/numbers.ts';

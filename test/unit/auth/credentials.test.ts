@@ -1,10 +1,9 @@
 import { createAccount, createOperator, createUser, fromSeed } from '@nats-io/nkeys';
 import { describe, expect, it } from 'vitest';
 import { accountOf, readUserClaims } from '../../../src/domain/auth/claims.ts';
-import { isPublicKey, readSeed } from '../../../src/domain/auth/nkeys.ts';
 import { allows, inboxPrefix, permissionsOf } from '../../../src/domain/auth/permissions.ts';
 import { accountOfProfile, LIFE_S, PROFILES } from '../../../src/domain/auth/profiles.ts';
-import { newPair, pairFromSeed } from '../../../src/services/credential.ts';
+import { isPublicKey, newPair, pairFromSeed, readSeed } from '../../../src/services/credential.ts';
 
 describe('keys', () => {
   it.each(['operator', 'account', 'user'] as const)('of an %s are those that the library reads', (kind) => {

@@ -1,7 +1,5 @@
 /**
  * What a lane does when answers are late, missing or out of order.
- *
- * Longer than 300 lines: one bench for all of it.
  */
 import { expect, it } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';

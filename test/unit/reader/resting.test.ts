@@ -1,7 +1,5 @@
 /**
  * What a lane that rests leaves behind (R1, R8): work is counted, in messages read from the stores.
- *
- * Longer than 300 lines: one bench for all of it.
  */
 import { expect, it, vi } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';

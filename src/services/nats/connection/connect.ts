@@ -3,6 +3,7 @@ import type { Authenticator, NatsConnection } from '@nats-io/nats-core';
 import { connect, type NodeConnectionOptions } from '@nats-io/transport-node';
 import { inboxPrefix } from '../../../domain/auth/permissions.ts';
 import type { Credential } from '../../credential.ts';
+import { watchOf } from './connection-watch.ts';
 import { parseDriverError } from './driver-errors.ts';
 
 export interface Dial {
@@ -67,15 +68,15 @@ export async function connectLasting(
       return authenticate?.(nonce);
     },
   });
-  void (async () => {
-    for await (const status of connection.status()) {
-      if (status.type === 'reconnect') refusals = [];
-      if (status.type !== 'error') continue;
-      const { kind } = parseDriverError(status.error);
-      if (kind === 'unauthorized' || kind === 'expired') refusals.push(status.error);
-      else refusals = [];
-    }
-  })();
+  watchOf(connection).hear({
+    reconnected: () => {
+      refusals = [];
+    },
+    error: (error) => {
+      const { kind } = parseDriverError(error);
+      refusals = kind === 'unauthorized' || kind === 'expired' ? [...refusals, error] : [];
+    },
+  });
   return connection;
 }
 

@@ -9,6 +9,7 @@ import { inboxPrefix } from '../../../domain/auth/permissions.ts';
 import type { Credential } from '../../credential.ts';
 import type { Clock } from '../../ports.ts';
 import { authenticatorOf, connectLasting, type Dial } from './connect.ts';
+import { watchOf } from './connection-watch.ts';
 
 export type ConnectionNews =
   | { type: 'broker.disconnected'; connection: number; at: number }
@@ -32,16 +33,12 @@ export interface ConnectionSetting {
   readonly presenter?: Presenter;
 }
 
-/** The state of the connection, according to the client's events. */
-type Phase = 'up' | 'down' | 'closed';
-
 export class DaemonConnection {
   readonly number: number;
   readonly inboxPrefix: string;
   readonly #clock: Clock;
   readonly #presenter: Presenter | undefined;
   #connection: NatsConnection | undefined;
-  #phase: Phase = 'up';
   #presented: Credential | undefined;
   #listener: ((news: ConnectionNews) => void) | undefined;
   /** Events from the time when nobody listened. */
@@ -56,17 +53,17 @@ export class DaemonConnection {
 
   /** Opens a connection that reconnects until it is closed. Rejects with the client's error. */
   static async open(dial: Dial, setting: ConnectionSetting, number: number): Promise<DaemonConnection> {
-    const resident = new DaemonConnection(dial, setting, number);
+    const opened = new DaemonConnection(dial, setting, number);
     const { credential } = dial;
-    resident.#connection = await connectLasting(dial, {
-      ...(credential === undefined ? {} : { authenticator: resident.#authenticator(credential) }),
+    opened.#connection = await connectLasting(dial, {
+      ...(credential === undefined ? {} : { authenticator: opened.#authenticator(credential) }),
       reconnectJitter: 100,
       reconnectJitterTLS: 100,
       pingInterval: setting.pingIntervalMs,
       maxPingOut: setting.maxPingOut,
     });
-    void resident.#follow(resident.#connection);
-    return resident;
+    opened.#follow();
+    return opened;
   }
 
   get connection(): NatsConnection {
@@ -80,14 +77,14 @@ export class DaemonConnection {
         this.#presented = this.#presenter?.freshestOf(dialled.publicKey) ?? dialled;
         return this.#presented;
       } catch (error) {
-        this.#tellExpired();
+        this.#tellNow('credential.expired');
         throw error;
       }
     });
   }
 
   isUp(): boolean {
-    return this.#phase === 'up' && !this.connection.isClosed();
+    return watchOf(this.connection).isUp();
   }
 
   /** Reports all events from now on, after those that nobody has heard yet. */
@@ -104,28 +101,21 @@ export class DaemonConnection {
     else this.#listener(news);
   }
 
-  #tellExpired(): void {
-    this.#tell({ type: 'credential.expired', connection: this.number, at: this.#clock.now().monotonicMs });
-  }
-
-  #tellLost(type: 'broker.disconnected' | 'broker.closed'): void {
-    this.#phase = type === 'broker.closed' ? 'closed' : 'down';
+  #tellNow(type: 'broker.disconnected' | 'broker.closed' | 'credential.expired'): void {
     this.#tell({ type, connection: this.number, at: this.#clock.now().monotonicMs });
   }
 
-  async #follow(connection: NatsConnection): Promise<void> {
-    void connection.closed().then(() => this.#tellLost('broker.closed'));
-    for await (const status of connection.status()) {
-      if (status.type === 'disconnect') {
-        this.#tellLost('broker.disconnected');
-      } else if (status.type === 'reconnect') {
-        this.#phase = 'up';
-        this.#tell({ type: 'broker.reconnected', connection: this.number });
-      } else if (status.type === 'error' && status.error instanceof UserAuthenticationExpiredError) {
+  #follow(): void {
+    watchOf(this.connection).hear({
+      lost: () => this.#tellNow('broker.disconnected'),
+      closed: () => this.#tellNow('broker.closed'),
+      reconnected: () => this.#tell({ type: 'broker.reconnected', connection: this.number }),
+      error: (error) => {
+        if (!(error instanceof UserAuthenticationExpiredError)) return;
         if (this.#presented !== undefined) this.#presenter?.expired(this.#presented);
-        this.#tellExpired();
-      }
-    }
+        this.#tellNow('credential.expired');
+      },
+    });
   }
 
   close(): Promise<void> {

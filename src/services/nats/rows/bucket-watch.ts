@@ -6,7 +6,7 @@ import { createInbox, type Msg, nuid } from '@nats-io/nats-core';
 import { z } from 'zod';
 import { bucketStream, keySubject } from '../../../domain/wire/subjects.ts';
 import type { Stoppable } from '../../ports.ts';
-import { takeDenial, watchDenials } from '../connection/denials.ts';
+import { watchOf } from '../connection/connection-watch.ts';
 import { type GatedBroker, silence } from '../connection/gated-broker.ts';
 import { listen } from '../connection/listening.ts';
 import { ackSubjectV1 } from '../streams/acks.ts';
@@ -43,7 +43,7 @@ export function watchBucket(
   let ended = false;
   let alarm = setTimeout(silent, HEARTBEAT_MS * MISSED);
 
-  watchDenials(broker.connection);
+  watchOf(broker.connection);
   const listening = listen(broker, { to: [{ subject: inbox, message: hear }], lost: lose });
 
   function hear(message: Msg): void {
@@ -56,7 +56,7 @@ export function watchBucket(
       // A heartbeat names the flow-control request whose answer the broker still waits for.
       const stalled = message.headers?.get('Nats-Consumer-Stalled') ?? '';
       if (stalled.startsWith('$JS.FC.')) {
-        if (takeDenial(broker.connection, new Set([stalled])) !== undefined)
+        if (watchOf(broker.connection).takeDenial(new Set([stalled])) !== undefined)
           return lose(`publish on ${stalled} was denied`);
         broker.publish(stalled);
       }

@@ -1,16 +1,14 @@
 /**
  * Reads, writes and lists rows of a bucket with plain requests. No consumer is used.
  */
+import { jetstreamManager, type StreamAPI } from '@nats-io/jetstream';
 import type { NatsConnection } from '@nats-io/nats-core';
-import { z } from 'zod';
-import { readJson } from '../../../domain/wire/message.ts';
 import { isMarker } from '../../../domain/wire/rows.ts';
 import { bucketStream, keySubject, LEASE_KEY } from '../../../domain/wire/subjects.ts';
 import { type DriverFailure, MESSAGE_NOT_FOUND, parseDriverError } from '../connection/driver-errors.ts';
 import { type NotStored, publishOne } from '../streams/batch.ts';
 import { damaged, READ_ATTEMPTS } from '../streams/last-messages.ts';
 import { isLeaderless } from '../streams/leaderless.ts';
-import { headersIn } from '../streams/stored-headers.ts';
 
 export interface RowAddress {
   readonly connection: NatsConnection;
@@ -70,27 +68,19 @@ async function getDirect({ connection, bucket, key, timeoutMs = TIMEOUT_MS }: Ro
   }
 }
 
-const storedSchema = z.union([
-  z.object({ error: z.object({ err_code: z.number(), description: z.string() }) }),
-  z.object({ message: z.object({ seq: z.number(), data: z.base64().optional(), hdrs: z.base64().optional() }) }),
-]);
+const streamsOf = async ({
+  connection,
+  timeoutMs = TIMEOUT_MS,
+}: Omit<RowAddress, 'bucket' | 'key'>): Promise<StreamAPI> =>
+  (await jetstreamManager(connection, { checkAPI: false, timeout: timeoutMs })).streams;
 
-async function getFromLeader(address: RowAddress): Promise<RowRead> {
-  const { connection, bucket, key, timeoutMs = TIMEOUT_MS } = address;
-  const query = JSON.stringify({ last_by_subj: keySubject(bucket, key) });
+async function getFromLeader({ bucket, key, ...at }: RowAddress): Promise<RowRead> {
   try {
-    const reply = await connection.request(`$JS.API.STREAM.MSG.GET.${bucketStream(bucket)}`, query, {
-      timeout: timeoutMs,
+    const stored = await (await streamsOf(at)).getMessage(bucketStream(bucket), {
+      last_by_subj: keySubject(bucket, key),
     });
-    const answer = storedSchema.safeParse(readJson(reply.data));
-    if (!answer.success) return { kind: 'failed', failure: { kind: 'unexpected', message: 'unreadable reply' } };
-    if ('error' in answer.data) {
-      const { err_code: code, description: message } = answer.data.error;
-      if (code === MESSAGE_NOT_FOUND) return { kind: 'absent', revision: 0 };
-      return { kind: 'failed', failure: { kind: 'refused', code, message } };
-    }
-    const { seq, data = '', hdrs = '' } = answer.data.message;
-    return rowOf(new Uint8Array(Buffer.from(data, 'base64')), seq, headersIn(hdrs));
+    if (stored === null) return { kind: 'absent', revision: 0 };
+    return rowOf(stored.data, stored.seq, (name) => stored.header.get(name));
   } catch (error) {
     return { kind: 'failed', failure: parseDriverError(error) };
   }
@@ -129,11 +119,6 @@ async function store(
   return outcome.kind === 'stored' ? { kind: 'stored', revision: outcome.seq } : outcome;
 }
 
-const subjectsSchema = z.object({
-  total: z.number().optional(),
-  state: z.object({ subjects: z.record(z.string(), z.number()).optional() }),
-});
-
 type Subjects = { kind: 'listed'; subjects: Map<string, number> } | { kind: 'failed'; failure: DriverFailure };
 
 /**
@@ -145,26 +130,14 @@ export async function listSubjects(of: {
   filter: string;
   timeoutMs?: number;
 }): Promise<Subjects> {
-  const { connection, stream, filter, timeoutMs = TIMEOUT_MS } = of;
-  const subjects = new Map<string, number>();
   try {
-    for (;;) {
-      const query = JSON.stringify({ subjects_filter: filter, offset: subjects.size });
-      const reply = await connection.request(`$JS.API.STREAM.INFO.${stream}`, query, { timeout: timeoutMs });
-      const json = readJson(reply.data);
-      if (isLeaderless(json)) return { kind: 'failed', failure: { kind: 'no-responders', subject: stream } };
-      const page = subjectsSchema.safeParse(json);
-      if (!page.success) return { kind: 'failed', failure: { kind: 'unexpected', message: reply.string() } };
-      const found = Object.entries(page.data.state.subjects ?? {});
-      for (const [subject, count] of found) subjects.set(subject, count);
-      if (found.length === 0 || subjects.size >= (page.data.total ?? 0)) return { kind: 'listed', subjects };
-    }
+    const info = await (await streamsOf(of)).info(of.stream, { subjects_filter: of.filter });
+    if (isLeaderless(info)) return { kind: 'failed', failure: { kind: 'no-responders', subject: of.stream } };
+    return { kind: 'listed', subjects: new Map(Object.entries(info.state.subjects ?? {})) };
   } catch (error) {
     return { kind: 'failed', failure: parseDriverError(error) };
   }
 }
-
-const ageSchema = z.object({ config: z.object({ max_age: z.number().optional() }) });
 
 /** How long a stream keeps a message, in milliseconds (0: forever). Undefined if the broker does not say. */
 export async function readMaxAge(of: {
@@ -173,9 +146,7 @@ export async function readMaxAge(of: {
   timeoutMs: number;
 }): Promise<number | undefined> {
   try {
-    const reply = await of.connection.request(`$JS.API.STREAM.INFO.${of.stream}`, '', { timeout: of.timeoutMs });
-    const info = ageSchema.safeParse(readJson(reply.data));
-    return info.success ? (info.data.config.max_age ?? 0) / NANOSECONDS : undefined;
+    return (await (await streamsOf(of)).info(of.stream)).config.max_age / NANOSECONDS;
   } catch {
     return undefined;
   }

@@ -9,7 +9,7 @@ import { z } from 'zod';
 import { Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { inBatches } from '../../../domain/wire/batches.ts';
 import { readJson } from '../../../domain/wire/message.ts';
-import { takeDenial, watchDenials } from '../connection/denials.ts';
+import { watchOf } from '../connection/connection-watch.ts';
 import { CONFLICT_CODES, DUPLICATE_IN_BATCH, ID_IN_PROCESS, parseDriverError } from '../connection/driver-errors.ts';
 
 /** The broker's limit for messages in one batch. */
@@ -76,7 +76,7 @@ export async function publishBatch(asked: {
   const tooLarge = ready.map((message) => sizeRefusal(connection, message)).find((refusal) => refusal !== undefined);
   if (tooLarge !== undefined) return tooLarge;
 
-  watchDenials(connection);
+  watchOf(connection);
   const ask = (message: Outgoing & { head: EncodedHeaders }) =>
     connection.request(message.subject, message.data, { headers: asHeaders(message.head), timeout: timeoutMs });
   try {
@@ -95,7 +95,7 @@ export async function publishBatch(asked: {
       const first = await opened;
       if (first !== undefined && first.kind !== 'opened') return first;
       await connection.flush();
-      const denied = takeDenial(connection, new Set(messages.map(({ subject }) => subject)));
+      const denied = watchOf(connection).takeDenial(new Set(messages.map(({ subject }) => subject)));
       if (denied !== undefined) return { kind: 'denied', subject: denied, operation: 'publish' };
     }
     return committed.kind === 'opened' ? { kind: 'unanswered', why: 'timeout' } : committed;

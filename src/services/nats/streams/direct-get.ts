@@ -3,7 +3,7 @@ import { createInbox, type Msg } from '@nats-io/nats-core';
 import { messageOf } from '../../../domain/errors/catalogue.ts';
 import type { StoredMessage } from '../../../domain/wire/stored.ts';
 import type { Denied, Refused, Silent } from '../../ports.ts';
-import { takeDenial, watchDenials } from '../connection/denials.ts';
+import { watchOf } from '../connection/connection-watch.ts';
 import type { GatedBroker } from '../connection/gated-broker.ts';
 import { listen } from '../connection/listening.ts';
 
@@ -44,11 +44,11 @@ export function collect(broker: GatedBroker, stream: string, query: BatchQuery):
 function replies(broker: GatedBroker, subject: string, query: BatchQuery): Promise<Collected> {
   const { connection, timeoutMs, inboxPrefix } = broker;
   const inbox = createInbox(inboxPrefix);
-  watchDenials(connection);
+  watchOf(connection);
   return new Promise((resolve) => {
     const messages: StoredMessage[] = [];
     const late = () => {
-      const denied = takeDenial(connection, new Set([subject]));
+      const denied = watchOf(connection).takeDenial(new Set([subject]));
       finish({ kind: 'silent', why: denied === undefined ? 'timeout' : `publish on ${denied} was denied` });
     };
     let timer = setTimeout(late, timeoutMs);

@@ -8,7 +8,12 @@ import type { StoredMessage } from '../../../domain/wire/stored.ts';
 import type { Denied, Refused, Silent } from '../../ports.ts';
 import { MESSAGE_NOT_FOUND } from '../connection/driver-errors.ts';
 import type { GatedBroker } from '../connection/gated-broker.ts';
-import { headersIn } from './stored-headers.ts';
+
+/** Reads the headers of a stored message, which the API returns as base64. A missing header is ''. */
+function headersIn(hdrs: string): (name: string) => string {
+  const lines = Buffer.from(hdrs, 'base64').toString().split('\r\n');
+  return (name) => lines.find((line) => line.startsWith(`${name}: `))?.slice(name.length + 2) ?? '';
+}
 
 const replySchema = z.object({
   message: z.object({

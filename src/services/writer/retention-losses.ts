@@ -1,0 +1,74 @@
+import type { Discarded, Shortfall } from '../../domain/wire/rows.ts';
+import type { Clock, Journal, Posts, Rows } from '../ports.ts';
+import type { Tally } from '../tally.ts';
+import { together } from './shortfalls.ts';
+
+/** Sequences between two deliveries that did not arrive. */
+export interface Gap {
+  readonly from: number;
+  readonly to: number;
+}
+
+interface RetentionPorts {
+  readonly posts: Posts;
+  readonly rows: Rows;
+  readonly clock: Clock;
+  readonly journal: Journal;
+  readonly tally: Tally;
+}
+
+export class RetentionLosses {
+  readonly #ports: RetentionPorts;
+  /** Gaps of which it is not known yet whether retention removed their posts. */
+  readonly gaps: Set<Gap>;
+  /** Posts that retention removed before they were copied, including those that earlier daemons reported. */
+  discarded: Discarded | undefined;
+
+  constructor(ports: RetentionPorts, gaps: readonly Gap[]) {
+    this.#ports = ports;
+    this.gaps = new Set(gaps);
+  }
+
+  /** Looks into the gaps. A loss is stored before it is logged. */
+  async report(floor: number): Promise<void> {
+    const lost = await this.#lostInGaps();
+    if (lost !== undefined) this.discarded = { ...together(this.discarded, lost), last: lost.since };
+    await this.keep(floor);
+    if (lost !== undefined) await this.#tellLost(lost);
+  }
+
+  /** Stores the consumer's floor, in case somebody deletes the consumer, with all that was discarded. */
+  keep(floor: number): Promise<unknown> {
+    return this.#ports.rows.writeFloor({
+      floor,
+      ...(this.discarded === undefined ? {} : { discarded: this.discarded }),
+    });
+  }
+
+  /**
+   * The posts of the gaps that retention removed before they were copied (F7). Those that CHAT still has were delivered
+   * to somebody else, and will be taken over.
+   */
+  async #lostInGaps(): Promise<Shortfall | undefined> {
+    const { posts, clock } = this.#ports;
+    const gaps = [...this.gaps];
+    const reads = await Promise.all(gaps.map(({ from, to }) => posts.between({ after: from - 1, upTo: to })));
+    let lost: Shortfall | undefined;
+    for (const [i, gap] of gaps.entries()) {
+      const left = reads[i];
+      if (left?.kind !== 'read' || !this.gaps.delete(gap)) continue;
+      const count = gap.to - gap.from + 1 - left.posts.length;
+      if (count === 0) continue;
+      lost = together(lost, { since: clock.now().wallMs, count, firstSeq: gap.from, lastSeq: gap.to });
+    }
+    return lost;
+  }
+
+  async #tellLost({ count, firstSeq: from, lastSeq: to }: Shortfall): Promise<void> {
+    const { posts, tally, journal } = this.#ports;
+    tally.add('posts.skipped', '', count);
+    const full = await posts.fullSubjects();
+    const subjects = full.kind === 'read' ? full.subjects.slice(0, 20).join(' ') || 'none now' : 'unknown';
+    journal.tell('posts.skipped', { count, from, to, subjects });
+  }
+}
