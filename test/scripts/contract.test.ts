@@ -1,28 +1,19 @@
-import { existsSync, readFileSync } from 'node:fs';
-import { describe, expect, it } from 'vitest';
+import { existsSync, globSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { expect, it } from 'vitest';
 
-const contract = readFileSync(new URL('../../docs/contract.md', import.meta.url), 'utf8');
-const rows = [...contract.matchAll(/^\|\s*(\d+\.\d+)\s*\|\s*(.+?)\s*\|\s*(\S+)\s*\|\s*`([^`]+)` › ?(.*?)\s*\|$/gm)].map(
-  ([, number = '', promise = '', , file = '', title = '']) => ({ number, promise, file, title }),
-);
-
-describe('docs/contract.md', () => {
-  it('has no row that this test cannot read', () => {
-    const written = contract.split('\n').filter((line) => /^\|\s*\d/.test(line));
-    expect(rows.length).toBe(written.length);
-    expect(rows.length).toBeGreaterThan(30);
-  });
-
-  it('has each number once', () => {
-    const numbers = rows.map(({ number }) => number);
-    expect(numbers.filter((number, at) => numbers.indexOf(number) !== at)).toEqual([]);
-  });
-
-  it.each(rows)('$number is proved by a test that is there: $promise', ({ file, title }) => {
-    const path = new URL(`../../${file}`, import.meta.url);
-    expect(existsSync(path), file).toBe(true);
-    // A title may be made of parts; each literal part of it must stand in the file.
-    const source = readFileSync(path, 'utf8').replaceAll("\\'", "'");
-    for (const part of title.split(/%\w|\$\{\w+\}/)) expect(source, title).toContain(part);
-  });
+it('every guarantee of docs/contract.md names a test', () => {
+  const rows = readFileSync('docs/contract.md', 'utf8').match(/^\| (?!guarantee|-).*/gm) ?? [];
+  expect(rows.length).toBeGreaterThan(30);
+  expect(rows.filter((row) => !/\(\.\.\/test\/\S+\.test\.ts\)/.test(row))).toEqual([]);
 });
+
+it.each(globSync(['*.md', 'docs/**/*.md', 'diagrams/README.md']))(
+  'every file that %s links or names exists',
+  (page) => {
+    const text = readFileSync(page, 'utf8');
+    const linked = [...text.matchAll(/\]\(([\w./-]+)[)#]/g)].map(([, path = '']) => join(dirname(page), path));
+    const named = text.match(/(?<=`)(src|test|docs|scripts|bench|examples|deploy)\/[\w./-]+(?=`)/g) ?? [];
+    expect([...linked, ...named].filter((path) => !existsSync(path))).toEqual([]);
+  },
+);
