@@ -3,7 +3,7 @@
  *
  *   root    --root, or the nearest directory with a `.cotal`, from the working directory upwards
  *   space   --space, or the only space of the workspace, otherwise `main`
- *   broker  the one that this machine's mesh registry has for the space
+ *   broker  the one that this machine's mesh registry has for the space in that workspace
  */
 import { resolve } from 'node:path';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
@@ -57,11 +57,11 @@ export interface BrokerAddress {
 /**
  * The broker of a space.
  * @param server The address to use if none is recorded.
- * @throws Plane3Error `place.other-root` if the mesh registry has this space in another workspace,
+ * @throws Plane3Error `place.other-root` if the mesh registry has this space only in another workspace,
  *   `place.no-broker` if no address is known, `auth.missing` if the workspace has only other spaces.
  */
 export function brokerOf({ root, space }: Place, server?: string): BrokerAddress {
-  const record = findMesh({ space });
+  const record = findMesh({ space, root });
   if (record === undefined) {
     if (server !== undefined) return { url: server, record };
     const spaces = spacesOf(root);

@@ -29,7 +29,7 @@ import {
 import { brokerLog, portsOf, startBroker } from '../services/local/broker.ts';
 import type { BrokerTls } from '../services/local/broker-config.ts';
 import { authorityPath, keepCertificates } from '../services/local/certificates.ts';
-import { findMesh, recordMesh } from '../services/local/mesh-registry.ts';
+import { findMesh, recordMeshLocked } from '../services/local/mesh-registry.ts';
 import { mint } from '../services/local/mint.ts';
 import { findNatsServer } from '../services/local/nats-binary.ts';
 import { clearStopped, recordOther } from '../services/local/process-record.ts';
@@ -228,11 +228,11 @@ export class Mesh {
   async record(): Promise<void> {
     const { root, journal } = this.#options;
     const space = this.#space;
-    const before = findMesh({ space });
+    const before = findMesh({ space, root });
     if (before !== undefined && before.root !== root) {
       journal.tell('up.record-replaced', { space, recorded: before.root, root });
     }
-    recordMesh({
+    await recordMeshLocked({
       record: {
         space,
         root,

@@ -62,6 +62,16 @@ it('a copy of the workspace stops nothing; a link to its store and a move start 
   expect(pids()).toEqual([]);
 });
 
+it('a second workspace with the same space name takes nothing from the first', async () => {
+  const other = ['--root', join(ws.folder, 'other')];
+  await ran(0, ...UP, ...other);
+  await ran(0, 'agent', 'add', 'alice', '--post', 'team.>');
+  await ran(0, 'post', 'team.a', 'hello', '--as', 'alice');
+  expect((await ran(0, 'agent', 'list', ...other)).stdout).not.toContain('alice');
+  expect((await ran(1, 'deliver')).stderr).toContain('Another delivery daemon already serves this space');
+  expect((await ran(0, 'status')).stdout).not.toContain('another workspace');
+});
+
 it('git stages nothing of .cotal; without the registry no address is guessed; without .cotal, down fails or stops all', async () => {
   const git = (...words: string[]) => execFileSync('git', words, { cwd: ws.root, encoding: 'utf8' });
   git('init', '--quiet');

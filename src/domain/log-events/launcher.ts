@@ -99,9 +99,9 @@ export const launcherEvents = defineEvents({
     meaning: 'A space with one account has two now. This happens once.',
   },
   'up.record-replaced': {
-    level: 'warn',
-    line: '! up: commands for space {space} now use {root}; until now they used {recorded}',
-    meaning: 'A machine has one mesh for each space name. To go back, run "cotal up" in the other workspace.',
+    level: 'info',
+    line: '• up: {recorded} also has a space {space}; commands in {root} use this mesh',
+    meaning: 'Each workspace reaches its own mesh. A daemon in a workspace without one dials the mesh started last.',
   },
   'up.old-broker': {
     level: 'warn',

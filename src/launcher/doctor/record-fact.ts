@@ -12,7 +12,7 @@ const NAME = 'mesh.record';
 /** `address` is the recorded URL of the broker, if there is one. */
 export function recordFact(of: { root: string; space: string; isUp: boolean }): { fact: Fact; address?: string } {
   try {
-    const record = findMesh({ space: of.space });
+    const record = findMesh(of);
     if (record === undefined) {
       return { fact: fact(NAME, of.isUp ? false : null, null, 'this mesh is not recorded on this machine') };
     }

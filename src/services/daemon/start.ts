@@ -86,7 +86,7 @@ export class Start {
 
   async findBroker(): Promise<void> {
     const { space, server, tls, store, numbers } = this.#asked;
-    const record = store === undefined ? findMesh({ space }) : undefined;
+    const record = store === undefined ? findMesh({ space, root: this.#root }) : undefined;
     if (record !== undefined && server !== undefined && server !== record.url) {
       throw new Plane3Error('start.server', { input: server, space, recorded: record.url });
     }

@@ -1,14 +1,19 @@
 /**
- * The meshes that this user runs on this machine, one record for each space: `<COTAL_HOME>/meshes/space.<key>.json`. It
- * says how to reach the broker, so that a daemon started by hand finds the mesh that `cotal up` started.
+ * The meshes that this user runs on this machine, in `<COTAL_HOME>/meshes`. A record says how to reach the broker, so
+ * that commands and a daemon started by hand find the mesh that `cotal up` started. `space.<key>.json` is the mesh of
+ * that space that was started last. Those of other workspaces are beside it, as `space.<key>.<hash of root>.json`.
  */
+import { createHash } from 'node:crypto';
+import { rmSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { z } from 'zod';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { spaceKey } from '../../domain/names.ts';
 import { isPublicKey } from '../credential.ts';
+import { withFileLock } from './file-lock.ts';
 import { namesIn, readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';
 import { cotalHome } from './nats-binary.ts';
+import { realFolder } from './processes.ts';
 
 const recordSchema = z.object({
   version: z.literal(1),
@@ -34,26 +39,15 @@ export type MeshEntry =
   | { kind: 'corrupt'; path: string; reason: string };
 
 const folderOf = (home: string): string => join(home, 'meshes');
-const pathOf = (home: string, space: string): string => join(folderOf(home), `space.${spaceKey(space)}.json`);
+const hashOf = (root: string): string => createHash('sha256').update(realFolder(root)).digest('hex').slice(0, 16);
+const pathOf = (home: string, space: string, root?: string): string =>
+  join(folderOf(home), `space.${spaceKey(space)}${root === undefined ? '' : `.${hashOf(root)}`}.json`);
 
-/** Writes or replaces the record of a space. */
-export function recordMesh({
-  record,
-  home = cotalHome(),
-}: {
-  record: Omit<MeshRecord, 'version'>;
-  home?: string;
-}): void {
-  const text = `${JSON.stringify({ version: 1, ...record }, undefined, 2)}\n`;
-  writeAtomic(pathOf(home, record.space), text, SECRET_FILE, SECRET_FOLDER);
+function write(path: string, record: Omit<MeshRecord, 'version'>): void {
+  writeAtomic(path, `${JSON.stringify({ version: 1, ...record }, undefined, 2)}\n`, SECRET_FILE, SECRET_FOLDER);
 }
 
-/**
- * The record of a space, or undefined if there is none.
- * @throws Plane3Error `file.unreadable` naming a record that is corrupt or belongs to another space.
- */
-export function findMesh({ space, home = cotalHome() }: { space: string; home?: string }): MeshRecord | undefined {
-  const path = pathOf(home, space);
+function read(path: string, space: string): MeshRecord | undefined {
   const record = readJsonFile(path, recordSchema);
   if (record !== undefined && record.space !== space) {
     throw new Plane3Error('file.unreadable', { path, reason: `it is the record of space ${record.space}` });
@@ -61,14 +55,50 @@ export function findMesh({ space, home = cotalHome() }: { space: string; home?: 
   return record;
 }
 
+/** Writes or replaces the record of a space in a workspace. */
+export function recordMesh({
+  record,
+  home = cotalHome(),
+}: {
+  record: Omit<MeshRecord, 'version'>;
+  home?: string;
+}): void {
+  const { space, root, url, accountKey } = record;
+  const last = read(pathOf(home, space), space);
+  if (last !== undefined && hashOf(last.root) !== hashOf(root)) write(pathOf(home, space, last.root), last);
+  write(pathOf(home, space), record);
+  rmSync(pathOf(home, space, root), { force: true });
+  // Another mesh that had this address has stopped. Its commands must not reach this one.
+  for (const other of listMeshes({ home })) {
+    if (other.kind !== 'mesh' || other.record.space !== space || other.record.url !== url) continue;
+    if (accountKey !== undefined && other.record.accountKey === accountKey) continue;
+    rmSync(pathOf(home, space, other.record.root), { force: true });
+  }
+}
+
+/** The same, when another workspace may be recording its mesh right now. */
+export const recordMeshLocked = (asked: { record: Omit<MeshRecord, 'version'> }): Promise<void> =>
+  withFileLock({ path: folderOf(cotalHome()), work: async () => recordMesh(asked) });
+
+/**
+ * The record of a space: that of the workspace `root` if it has one, otherwise the last one, or undefined.
+ * @throws Plane3Error `file.unreadable` naming a record that is corrupt or belongs to another space.
+ */
+export function findMesh(of: { space: string; root?: string | undefined; home?: string }): MeshRecord | undefined {
+  const { space, root, home = cotalHome() } = of;
+  const last = read(pathOf(home, space), space);
+  if (root === undefined || (last !== undefined && hashOf(last.root) === hashOf(root))) return last;
+  return read(pathOf(home, space, root), space) ?? last;
+}
+
 /** All records, including corrupt ones, in the order of their file names. */
 export function listMeshes({ home = cotalHome() }: { home?: string } = {}): MeshEntry[] {
-  const names = namesIn(folderOf(home)).filter((name) => /^space\.[0-9a-f]+\.json$/.test(name));
+  const names = namesIn(folderOf(home)).filter((name) => /^space(\.[0-9a-f]+){1,2}\.json$/.test(name));
   return names.sort().map((name): MeshEntry => {
     const path = join(folderOf(home), name);
     try {
       const record = readJsonFile(path, recordSchema);
-      if (record !== undefined && `space.${spaceKey(record.space)}.json` === name) return { kind: 'mesh', record };
+      if (record !== undefined && name.startsWith(`space.${spaceKey(record.space)}.`)) return { kind: 'mesh', record };
       return { kind: 'corrupt', path, reason: 'it is the record of another space' };
     } catch (error) {
       return { kind: 'corrupt', path, reason: messageOf(error) };

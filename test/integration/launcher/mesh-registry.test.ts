@@ -39,6 +39,19 @@ describe('the registry of meshes', () => {
     expect(listMeshes({ home })).toHaveLength(2);
   });
 
+  it('keeps the record of each workspace, until another mesh takes its address', () => {
+    const start = (root: string, port: number) =>
+      recordMesh({ record: record({ root, url: `nats://h:${port}` }), home });
+    const found = () => ['/a', '/b', '/c', undefined].map((root) => findMesh({ space: 'main', root, home })?.root);
+    start('/a', 1);
+    start('/b', 2);
+    expect(found()).toEqual(['/a', '/b', '/b', '/b']);
+    start('/c', 1);
+    expect(found()).toEqual(['/c', '/b', '/c', '/c']);
+    start('/b', 3);
+    expect(listMeshes({ home })).toHaveLength(2);
+  });
+
   it('has nothing to say of a space that it does not know', () => {
     expect(findMesh({ space: 'main', home })).toBeUndefined();
     expect(listMeshes({ home })).toEqual([]);
