@@ -5,14 +5,14 @@
  *   npx node --conditions=plane3-source examples/agent.ts nats://127.0.0.1:4222 <path of bob's creds> team.general
  */
 import { readFileSync } from 'node:fs';
-import { connectAgent } from 'plane3/client';
+import { connectAgent, textOf } from 'plane3/client';
 
 const [url = '', credsFile = '', channel = ''] = process.argv.slice(2);
 const say = (line: string) => process.stdout.write(`${line}\n`);
 
 const agent = await connectAgent({
   url,
-  creds: readFileSync(credsFile, 'utf8'),
+  creds: () => readFileSync(credsFile),
   presence: { kind: 'agent' },
   // "live" with a reason until a daemon has made the membership durable, then "durable".
   onStanding: ({ state, reason }) => say(`${channel}: ${state}${reason === undefined ? '' : ` (${reason})`}`),
@@ -25,9 +25,9 @@ await agent.post({ channel, text: `${agent.name} is here` });
 for await (const post of agent.read({ follow: true, signal: stop.signal })) {
   try {
     // The agent's work. It may take minutes, and it may throw.
-    const part = post.message.parts.find(({ kind }) => kind === 'text');
-    if (part === undefined || !('text' in part)) throw new Error('the post has no text');
-    say(`${post.message.from.name}: ${part.text}`);
+    const text = textOf(post.message);
+    if (text === '') throw new Error('the post has no text');
+    say(`${post.message.from.name}: ${text}`);
     await post.confirm();
   } catch (error) {
     say(`attempt ${post.attempt} failed: ${error}`);

@@ -19,9 +19,12 @@
  * broker acknowledged it. No answer never counts as a refusal or as "none".
  */
 
+import { type Grant, readGrant } from '../domain/client/agent-identity.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
+import { logCatalogue, operatorLine } from '../domain/log-events/catalogue.ts';
 import { type Member, memberKey, parseChannel, principalOf } from '../domain/names.ts';
 import type { DataOf, DeliveryOp } from '../domain/wire/rail.ts';
+import { chatOfChannel, chatSubject } from '../domain/wire/subjects.ts';
 import { askRail } from '../services/nats/rails/rail-client.ts';
 import { PlaneRows } from '../services/nats/rows/plane-rows.ts';
 import type { Journal } from '../services/ports.ts';
@@ -37,19 +40,30 @@ import { type Posted, type PostRequest, post } from './posting.ts';
 import { Presence } from './presence.ts';
 import { Receiver, type Surfaced } from './receiver.ts';
 import { RouteWatch } from './route-watch.ts';
+import { type Batch, type TakeOptions, take } from './take.ts';
 
 export { Plane3Error } from '../domain/errors/catalogue.ts';
-export type { Message, Part } from '../domain/wire/message.ts';
+export { type Message, type Part, textOf } from '../domain/wire/message.ts';
+export { type JournalOptions, openJournal } from '../services/log.ts';
 export type { ReadOptions } from './inbox.ts';
 export type { Left, Standing } from './memberships.ts';
 export type { AgentOptions } from './options.ts';
+export type { WatchIntervals } from './plane-watch.ts';
 export type { DeliveryTier, Posted, PostRequest } from './posting.ts';
 export type { Confirmed, Source, Surfaced } from './receiver.ts';
+export type { Batch, Grant, Journal, TakeOptions };
 
 const TIMEOUT_MS = 5_000;
 const REMEMBERED = 10_000;
 const WAITING_LIVE = 1_000;
-const silentJournal: Journal = { tell: () => {} };
+/** Prints the warnings and errors that no call returns. */
+const stderrJournal: Journal = {
+  tell: (event, ...[facts]) => {
+    const line = operatorLine(event, (facts ?? {}) as never);
+    if (line === undefined || logCatalogue[event].level === 'info' || event === 'client.unestablished') return;
+    process.stderr.write(`${line}\n`);
+  },
+};
 
 /**
  * Connects as an agent and looks up its durable consumer by name. If no delivery daemon is ready, this only logs a
@@ -58,7 +72,7 @@ const silentJournal: Journal = { tell: () => {} };
  *   `client.no-durable`.
  */
 export async function connectAgent(options: AgentOptions): Promise<Agent> {
-  const { credential, identity } = whoIs(options);
+  const { credential, identity } = await whoIs(options);
   const { url, tls, timeoutMs = TIMEOUT_MS } = options;
   const name = options.name ?? identity.member.actor;
   const link = await Link.open({
@@ -66,6 +80,7 @@ export async function connectAgent(options: AgentOptions): Promise<Agent> {
     name,
     timeoutMs,
     ...(credential === undefined ? {} : { credential }),
+    ...(typeof options.creds === 'function' && { reread: async () => (await whoIs(options)).credential }),
     ...(tls === undefined ? {} : { tls }),
   });
   const agent = new Agent({ ...options, ...identity, name, link });
@@ -105,7 +120,7 @@ export class Agent {
 
   /** @internal Use `connectAgent`. */
   constructor(of: Parts) {
-    const { space, member, name, link, journal = silentJournal, preferDurableMs = 0, onStanding } = of;
+    const { space, member, name, link, journal = stderrJournal, preferDurableMs = 0, onStanding } = of;
     this.space = space;
     this.member = member;
     this.principal = principalOf(member);
@@ -198,7 +213,9 @@ export class Agent {
    */
   async join(channel: string, { backfill = 0 }: { backfill?: number } = {}): Promise<Standing> {
     this.#mustBeOpen();
-    const standing = await this.#memberships.join(parseChannel(channel));
+    const renewing = this.#link.renewFor('sub', chatOfChannel(this.space, parseChannel(channel)));
+    if (renewing !== undefined) await renewing.then(() => this.#mustBeOpen());
+    const standing = await this.#memberships.join(channel);
     if (backfill > 0) {
       const { items } = await this.history(channel, { limit: backfill });
       for (const { seq, msg } of items) {
@@ -242,7 +259,23 @@ export class Agent {
     this.#mustBeOpen();
     const { broker } = this.#link;
     const { space, principal, name, open } = this;
+    const renewing = this.#link.renewFor('pub', chatSubject(space, principal, request.channel));
+    if (renewing !== undefined) await renewing;
     return post({ secret: this.#link.secret, broker, space, principal, name, rows: this.#rows, open }, request);
+  }
+
+  /**
+   * For how many agents a stored post of this agent is copied, and which of its mentions reach nobody.
+   * @throws Plane3Error `rail.silent` without a daemon, `rail.refused` if it is not such a post, `client.closed`.
+   */
+  recipients(channel: string, seq: number): Promise<DataOf<'postRecipients'>> {
+    return this.#ask('postRecipients', { channel: parseChannel(channel), seq });
+  }
+
+  /** What the agent's newest credential allows; sends no request. */
+  async grant(): Promise<Grant> {
+    const credential = await this.#link.newestCredential();
+    return credential ? readGrant(credential.claims, this.space, this.principal) : { read: ['>'], post: ['>'] };
   }
 
   /**
@@ -272,6 +305,11 @@ export class Agent {
    */
   read(options: ReadOptions = {}): AsyncGenerator<Surfaced, void, void> {
     return this.#inbox.read(options);
+  }
+
+  /** The posts that are there now, or the first that come within `waitMs`. @throws as `read`. */
+  take(options: TakeOptions = {}): Promise<Batch> {
+    return take(this.#inbox, options);
   }
 
   /** Sets the status in the agent's presence, such as `available` or `busy`. */

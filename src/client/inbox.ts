@@ -103,15 +103,14 @@ export class Inbox {
 
   /**
    * Surfaces live, backfilled and durable posts, each once. The caller confirms each post after showing it.
+   * @param keep For a batch: `idleMs` counts only before the first post, and this is awaited before the posts go back.
    * @throws Plane3Error `client.reading` if there is a reader already, `client.closed`, `client.no-durable` if the
    *   consumer is gone (with `follow`: for good), `client.pull-lost`.
    */
-  async *read({
-    limit = Number.POSITIVE_INFINITY,
-    idleMs = 0,
-    follow = false,
-    signal,
-  }: ReadOptions = {}): AsyncGenerator<Surfaced, void, void> {
+  async *read(
+    { limit = Number.POSITIVE_INFINITY, idleMs = 0, follow = false, signal }: ReadOptions = {},
+    keep?: () => Promise<void>,
+  ): AsyncGenerator<Surfaced, void, void> {
     const { link, copies, receiver, live, member } = this.#setting;
     if (this.#closed !== undefined) throw new Plane3Error('client.closed', { member, reason: this.#closed.reason });
     if (this.#reading !== undefined) throw new Plane3Error('client.reading', { member });
@@ -170,6 +169,7 @@ export class Inbox {
         const post = mayTake ? receiver.take(isDry ? 'none' : isCopiesTurn ? 'next' : 'unknown') : undefined;
         if (post !== undefined) {
           taken++;
+          if (keep !== undefined) idleMs = 0;
           if (!post.durable && copies !== undefined) this.#liveSince ??= now;
           if (pull !== undefined || receiver.isAhead) slow = setTimeout(giveBack, AHEAD_MS, 'ahead');
           this.#endAtPost = end;
@@ -194,7 +194,11 @@ export class Inbox {
         const left = follow ? LONGEST_WAIT_MS : Math.min(LONGEST_WAIT_MS, idleMs - (now - quietSince));
         // Only an empty pull proves that nothing is pending.
         if (left <= 0 && (lastEnd === 'empty' || copies === undefined)) {
-          if (!live.isUndecided || -left > link.broker.timeoutMs + UNDECIDED_MS) return;
+          if (!live.isUndecided || -left > link.broker.timeoutMs + UNDECIDED_MS) {
+            this.#endAtPost = end;
+            if (keep !== undefined && taken > 0) await giveBack('ahead').then(keep);
+            return;
+          }
         }
         const bell = this.#bell();
         let rest: number | undefined;

@@ -3,10 +3,10 @@
  * All requests of the agent go through it; while it is down, they fail at once.
  */
 import type { NatsConnection } from '@nats-io/nats-core';
-import { inboxPrefix } from '../domain/auth/permissions.ts';
+import { allows, inboxPrefix } from '../domain/auth/permissions.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { Credential } from '../services/credential.ts';
-import { connectLasting } from '../services/nats/connection/connect.ts';
+import { authenticatorOf, connectLasting } from '../services/nats/connection/connect.ts';
 import { watchOf } from '../services/nats/connection/connection-watch.ts';
 import { whyOf } from '../services/nats/connection/driver-errors.ts';
 import { GatedBroker } from '../services/nats/connection/gated-broker.ts';
@@ -15,6 +15,8 @@ export interface LinkOptions {
   readonly url: string;
   /** Undefined in open mode. */
   readonly credential?: Credential;
+  /** Reads the credential anew. */
+  readonly reread?: () => Promise<Credential | undefined>;
   readonly name: string;
   readonly tls?: { readonly caFile?: string };
   /** Timeout of a request, in milliseconds. */
@@ -31,6 +33,15 @@ export interface LinkListener {
 }
 
 const PING_INTERVAL_MS = 5_000;
+/** A narrowed grant revokes the credential before it writes the next one. So many refusals take at least 15 s. */
+const REFUSALS_UNTIL_RENEWED = 60;
+
+interface Credentials {
+  /** For the next connection. */
+  newest: Credential;
+  /** What the broker was last shown. */
+  shown: Credential;
+}
 
 export class Link {
   readonly connection: NatsConnection;
@@ -38,8 +49,17 @@ export class Link {
   /** Known to this agent alone, and the same for its whole lifecycle. Empty in open mode. */
   readonly secret: string;
   readonly #listeners = new Set<LinkListener>();
+  readonly #credentials: Credentials | undefined;
+  readonly #reread: LinkOptions['reread'];
+  #renewing: Promise<void> | undefined;
 
-  private constructor(connection: NatsConnection, { credential, timeoutMs }: LinkOptions) {
+  private constructor(
+    connection: NatsConnection,
+    { credential, reread, timeoutMs }: LinkOptions,
+    credentials?: Credentials,
+  ) {
+    this.#credentials = credentials;
+    this.#reread = reread;
     this.connection = connection;
     this.secret = credential?.pair.seed ?? '';
     this.broker = new GatedBroker({
@@ -53,6 +73,7 @@ export class Link {
       lost: () => {
         for (const listener of this.#listeners) listener.lost?.();
       },
+      error: () => void this.newestCredential(),
       reconnected: () => void this.#prove(),
       closed: (why) => {
         for (const listener of this.#listeners) listener.closed?.(why);
@@ -62,14 +83,53 @@ export class Link {
 
   /** @throws Plane3Error `broker.unreachable` with the URL and the reason. */
   static async open(options: LinkOptions): Promise<Link> {
-    try {
-      const connection = await connectLasting(options, {
-        pingInterval: PING_INTERVAL_MS,
+    const { credential, reread } = options;
+    const credentials = credential && { newest: credential, shown: credential };
+    const authenticator =
+      credentials &&
+      authenticatorOf(() => {
+        credentials.shown = credentials.newest;
+        return credentials.shown;
       });
-      return new Link(connection, options);
+    try {
+      const more = { pingInterval: PING_INTERVAL_MS, ...(authenticator && { authenticator }) };
+      return new Link(await connectLasting(options, more, reread && REFUSALS_UNTIL_RENEWED), options, credentials);
     } catch (error) {
       throw unreachable(options.url, error);
     }
+  }
+
+  /** A credential that cannot be read now, or that belongs to another agent, leaves the last one in use. */
+  async newestCredential(): Promise<Credential | undefined> {
+    const read = await this.#reread?.().catch(() => undefined);
+    const credentials = this.#credentials;
+    if (read !== undefined && read.publicKey === credentials?.newest.publicKey) credentials.newest = read;
+    return credentials?.newest;
+  }
+
+  /** Connects again if only a newer credential allows the subject. Undefined if there is nothing to wait for. */
+  renewFor(action: 'pub' | 'sub', subject: string): Promise<void> | undefined {
+    const isAllowed = (by?: Credential): boolean => allows(by?.claims.nats[action]?.allow ?? [], subject);
+    if (this.#reread === undefined || isAllowed(this.#credentials?.shown)) return this.#renewing;
+    return this.newestCredential().then((newest) => {
+      if (isAllowed(newest) && !isAllowed(this.#credentials?.shown)) this.#renewing ??= this.#reconnect();
+      return this.#renewing;
+    });
+  }
+
+  /** Resolves when the connection is back, or after the request timeout. */
+  #reconnect(): Promise<void> {
+    return new Promise((resolve) => {
+      const done = (): void => {
+        clearTimeout(late);
+        stopHearing();
+        this.#renewing = undefined;
+        resolve();
+      };
+      const late = setTimeout(done, this.broker.timeoutMs);
+      const stopHearing = this.hear({ restored: done, closed: done });
+      this.connection.reconnect().catch(done);
+    });
   }
 
   isUp(): boolean {

@@ -7,11 +7,16 @@ import type { Journal } from '../services/ports.ts';
 import type { Standing } from './memberships.ts';
 import type { WatchIntervals } from './plane-watch.ts';
 
+type CredsText = string | Uint8Array;
+
 export interface AgentOptions {
   /** URL of the broker: `nats://host:port`. */
   readonly url: string;
-  /** Text of the creds file that `cotal agent add` wrote. It also identifies the space and the lifecycle. */
-  readonly creds?: string;
+  /**
+   * Content of the creds file that `cotal agent add` wrote. It also identifies the space and the lifecycle. A function
+   * is called again when the broker refuses the credential or it lacks a permission, so the agent follows its grants.
+   */
+  readonly creds?: CredsText | (() => CredsText | Promise<CredsText>);
   /**
    * Used instead of `creds` on an open mesh (`cotal up --open`), where names are not checked. Open mode is live-only:
    * nothing is stored, and there is no delivery daemon.
@@ -23,7 +28,7 @@ export interface AgentOptions {
   readonly name?: string;
   /** Announces the agent every 2 s, as this kind. Default: no presence. */
   readonly presence?: { readonly kind: string };
-  /** Receives log events; `openJournal` creates one. Default: no log. */
+  /** Receives log events; `openJournal` creates one. Default: warnings and errors go to stderr. */
   readonly journal?: Journal;
   /** Called whenever the state of a membership changes. */
   readonly onStanding?: (standing: Standing) => void;
@@ -47,16 +52,26 @@ export interface AgentOptions {
 const OPEN_UID = 'open'.padEnd(26, '0');
 
 /** @throws Plane3Error `client.credential` or `credential.unreadable` if the text is not an agent's credential. */
-export function whoIs({ creds, open }: AgentOptions): { credential?: Credential; identity: AgentIdentity } {
+export async function whoIs({
+  creds,
+  open,
+}: AgentOptions): Promise<{ credential?: Credential; identity: AgentIdentity }> {
   if (open !== undefined) {
     const member = { owner: 'local', actor: parseToken(open.name), uid: OPEN_UID };
     return { identity: { space: parseSpace(open.space), member } };
   }
-  if (creds === undefined) throw new Plane3Error('client.credential', { reason: 'there is none' });
-  const credential = readCreds(creds, '(creds)');
+  const credential = readCreds(await credsText(creds), '(creds)');
   const identity = readIdentity(credential.claims);
   if (identity === undefined) {
     throw new Plane3Error('client.credential', { reason: 'its rights name no durable of its own' });
   }
   return { credential, identity };
+}
+
+async function credsText(creds: AgentOptions['creds']): Promise<string> {
+  const given = typeof creds === 'function' ? await creds() : creds;
+  if (typeof given === 'string') return given;
+  if (given instanceof Uint8Array) return new TextDecoder().decode(given);
+  const reason = given === undefined ? 'there is none' : 'creds must be text, a Buffer, or a function that returns one';
+  throw new Plane3Error('client.credential', { reason });
 }

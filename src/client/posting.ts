@@ -2,10 +2,13 @@
  * Publishes posts. A post is stored before the call returns, and one that is sent again with the same id is recognized.
  */
 import { createHmac, randomUUID } from 'node:crypto';
+import { z } from 'zod';
+import { mentioned } from '../domain/client/mentions.ts';
+import { plainJson } from '../domain/client/plain-json.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { mentionName, parseChannel } from '../domain/names.ts';
+import { parseChannel } from '../domain/names.ts';
 import { carriedSize } from '../domain/wire/entry.ts';
-import { duplicateKey, type Message, messageSchema, type Part } from '../domain/wire/message.ts';
+import { duplicateKey, errorOfPart, type Message, messageSchema, type Part } from '../domain/wire/message.ts';
 import { firstIssue } from '../domain/wire/rail.ts';
 import { chatSubject, streams } from '../domain/wire/subjects.ts';
 import { whyOf } from '../services/nats/connection/driver-errors.ts';
@@ -19,8 +22,9 @@ export interface PostRequest {
   readonly channel: string;
   /** Shorthand for one text part. */
   readonly text?: string;
-  readonly parts?: readonly Part[];
-  /** Names of agents; case is ignored. */
+  /** Values are written as JSON, a Date as its ISO text. What JSON cannot hold, such as a Map or NaN, is refused. */
+  readonly parts?: readonly (Part | { kind: string; [field: string]: unknown })[];
+  /** Names of agents; case and a leading @ are ignored. */
   readonly mentions?: readonly string[];
   /**
    * Default: random. Posts with the same id, sender and channel count as one post. With "", duplicates are not
@@ -117,12 +121,30 @@ export async function post(setting: PostingSetting, request: PostRequest): Promi
   }
 }
 
+/** The fields that are used before the message is checked as a whole. */
+const requestSchema = z.object({
+  channel: z.string(),
+  text: z.string().optional(),
+  parts: z.array(z.unknown()).nullish(),
+  mentions: z.array(z.string()).nullish(),
+});
+
 function messageOf({ space, principal, name }: PostingSetting, request: PostRequest): Message {
+  const refuse = (reason: string): never => {
+    throw new Plane3Error('post.malformed', { channel: request.channel, reason });
+  };
+  const { error } = requestSchema.safeParse(request);
+  if (error !== undefined) refuse(firstIssue(error));
   const channel = parseChannel(request.channel);
+  const given = (request.parts ?? []).map((value, at) => {
+    const part = plainJson(value, `parts.${at}`, refuse);
+    const invalid = errorOfPart(part);
+    return invalid === undefined ? part : refuse(`parts.${at}: ${firstIssue(invalid)}`);
+  });
   const { text = '', id = randomUUID(), replyTo, contextId } = request;
-  const parts = [...(text === '' ? [] : [{ kind: 'text' as const, text }]), ...(request.parts ?? [])];
-  const mentions = [...new Set((request.mentions ?? []).map(mentionName).filter((each) => each !== ''))];
-  if (parts.length === 0) throw new Plane3Error('post.malformed', { channel, reason: 'it is empty' });
+  const parts = [...(text === '' ? [] : [{ kind: 'text' as const, text }]), ...given];
+  const mentions = [...new Set((request.mentions ?? []).map(mentioned).filter((each) => each !== ''))];
+  if (parts.length === 0) refuse('it is empty');
   const parsed = messageSchema.safeParse({
     id,
     ts: Date.now(),
@@ -134,8 +156,7 @@ function messageOf({ space, principal, name }: PostingSetting, request: PostRequ
     ...(replyTo === undefined ? {} : { replyTo }),
     ...(contextId === undefined ? {} : { contextId }),
   });
-  if (!parsed.success) throw new Plane3Error('post.malformed', { channel, reason: firstIssue(parsed.error) });
-  return parsed.data;
+  return parsed.success ? parsed.data : refuse(firstIssue(parsed.error));
 }
 
 async function tierOf({ rows }: PostingSetting, channel: string): Promise<DeliveryTier> {

@@ -12,6 +12,8 @@
  * overwritten.
  */
 import { setTimeout as pause } from 'node:timers/promises';
+import { allows } from '../domain/auth/permissions.ts';
+import { readGrant } from '../domain/client/agent-identity.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { gateKey, gateSchema, headKey, headSchema, ledgerKey, ledgerSchema } from '../domain/manager/auth-rows.ts';
 import { railWaitBounds } from '../domain/manager/manager-numbers.ts';
@@ -82,7 +84,7 @@ export async function grantAgent(of: GrantRequest): Promise<Granted> {
   const before = found('reading the ACL row', await rows.read({ bucket: 'acl', key, schema: aclRowSchema }));
   if (before.row.retired === true) throw new Plane3Error('agent.unknown', { principal, state: 'retired' });
   const row = before.row as AclGrant;
-  const posted = postsOf(current, space, principal);
+  const posted = readGrant(current.claims, space, principal).post;
   const read = [...new Set(of.read ?? row.allowSubscribe)];
   const post = [...new Set(of.post ?? posted)];
   const now = () => ports.clock.now().wallMs;
@@ -92,10 +94,10 @@ export async function grantAgent(of: GrantRequest): Promise<Granted> {
     await rows.write({ bucket: 'acl', key, value: first, expect: before.revision }),
   );
 
-  // If any old pattern is missing from the new ones, the old credential must be revoked.
+  // If an old pattern is covered by none of the new ones, the old credential must be revoked.
   const isNarrower =
-    !row.issuedAllowSubscribe.every((pattern) => read.includes(pattern)) ||
-    !posted.every((pattern) => post.includes(pattern));
+    !row.issuedAllowSubscribe.every((pattern) => allows(read, pattern)) ||
+    !posted.every((pattern) => allows(post, pattern));
   if (isNarrower) {
     const pushed = await ports.revoke({ users: [current.publicKey], issuers: [current.claims.iss] });
     if (pushed.type !== 'revoked') fail('revoking the old credential', pushed);
@@ -122,11 +124,4 @@ export async function grantAgent(of: GrantRequest): Promise<Granted> {
   const told = await runToEnd(bindRailWait(ports), { ...wait, rail: ADMIN_RAIL, op: 'reauthorize', args });
   const effect = told.type === 'wait.answered' ? 'withdrawn' : 'when-the-daemon-is-back';
   return { member, read, post, revision: first.revision, effect, reason: 'message' in told ? told.message : '' };
-}
-
-/** The channel patterns that a credential may post to. */
-function postsOf(credential: Credential, space: string, principal: string): string[] {
-  const head = `cotal.${space}.chat.${principal}.`;
-  const lines = credential.claims.nats.pub?.allow ?? [];
-  return lines.filter((line) => line.startsWith(head)).map((line) => line.slice(head.length));
 }

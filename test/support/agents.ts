@@ -65,6 +65,7 @@ export function groundOfEachTest(options: MeshOptions = {}): Ground {
         url: present().url,
         creds: credsText(added.credential),
         timeoutMs: 5_000,
+        journal: { tell: () => {} },
         watch: { urgentMs: 50, calmMs: 100 },
         ...more,
       });

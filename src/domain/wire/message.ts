@@ -7,6 +7,10 @@ import { readChatSubject } from './subjects.ts';
  */
 
 const json: z.ZodType<unknown> = z.json();
+/** Its type excludes the other kinds, so that comparing `kind` narrows a part. */
+const extensionKind = z
+  .string()
+  .regex(/^[a-z0-9-]+(\.[a-z0-9-]+)+$/, 'not a reverse-DNS extension kind') as z.ZodType<`${string}.${string}`>;
 const partSchema = z.union([
   z.looseObject({ kind: z.literal('text'), text: z.string() }),
   z.looseObject({ kind: z.literal('data'), data: json }),
@@ -17,7 +21,7 @@ const partSchema = z.union([
     digest: z.string().regex(/^sha256:[0-9a-f]{64}$/),
     size: z.int().min(0),
   }),
-  z.looseObject({ kind: z.string().regex(/^[a-z0-9-]+(\.[a-z0-9-]+)+$/, 'not a reverse-DNS extension kind') }),
+  z.looseObject({ kind: extensionKind }),
 ]);
 
 export const messageSchema = z.looseObject({
@@ -33,6 +37,16 @@ export const messageSchema = z.looseObject({
 });
 export type Message = z.infer<typeof messageSchema>;
 export type Part = z.infer<typeof partSchema>;
+
+/** The text parts of a post, each on a line of its own; empty if it has none. */
+export const textOf = ({ parts }: Message): string =>
+  parts.flatMap((part) => (part.kind === 'text' ? [part.text] : [])).join('\n');
+
+/** Why a part is invalid, by the rules of its own kind. */
+export function errorOfPart(part: unknown): z.ZodError | undefined {
+  const own = partSchema.options.find(({ shape }) => shape.kind.safeParse(Object(part).kind).success);
+  return (own ?? partSchema).safeParse(part).error;
+}
 
 /** Names that a post mentions: trimmed, lower-case, without duplicates or empty names. */
 export const mentionsOf = (message: Message): string[] => [

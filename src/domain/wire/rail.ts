@@ -76,6 +76,11 @@ export const deliveryOps = {
     args: z.strictObject({ channel: channelSchema, lifecycleUid: uidSchema }),
     data: z.object({ route: z.enum(['copies', 'live', 'unserved', 'denied']), leftGeneration: z.int().optional() }),
   },
+  /** For how many agents a post of the caller is copied, and which of its mentions are not among them. */
+  postRecipients: {
+    args: z.strictObject({ channel: channelSchema, seq: z.int().min(1) }),
+    data: z.object({ count: z.int().min(0), class: z.enum(['durable', 'live']), unreached: z.array(z.string()) }),
+  },
   pendingCount: {
     args: z.strictObject({}),
     data: owedSchema,

@@ -7,6 +7,7 @@ import { type Member, memberKey, mentionName, principalOf } from '../names.ts';
 import { inInterval } from '../registry/interval.ts';
 import { ANY_GENERATION, type EntryReason } from '../wire/entry.ts';
 import { type Message, mentionsOf } from '../wire/message.ts';
+import type { DataOf } from '../wire/rail.ts';
 import {
   type AclState,
   CHANNEL_DEFAULTS,
@@ -134,6 +135,15 @@ export class RoutingIndex {
     return deliveryClass === 'durable'
       ? { class: deliveryClass, isByName: false, targets: this.#byInterval(message.channel, sender, seq), misses: [] }
       : { class: deliveryClass, ...this.#byMention(message, sender) };
+  }
+
+  /** What the sender may know about the route. It is not told whether an agent of an unreached name exists. */
+  recipients(message: Message, sender: string, seq: number): DataOf<'postRecipients'> {
+    const route = this.route(message, sender, seq);
+    const actors = [...sender.split('.').slice(1), ...route.targets.map(({ member }) => member.actor)];
+    const reached = new Set(actors.map(mentionName));
+    const unreached = mentionsOf(message).filter((name) => !reached.has(name));
+    return { count: route.targets.length, class: route.class, unreached };
   }
 
   #byInterval(channel: string, sender: string, seq: number): Target[] {

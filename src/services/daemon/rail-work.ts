@@ -165,6 +165,23 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       return { route: isCopied ? 'copies' : 'unserved', ...left };
     },
 
+    postRecipients: async ({ principal, args: { channel, seq } }) => {
+      const found: StoredPost[] = [];
+      const range = await posts.range(
+        { channel, after: seq - 1, upTo: seq },
+        async (page) => found.push(...page) === 0,
+      );
+      if (range.kind === 'silent') return 'silent';
+      const read = found[0] && readPost(space, found[0].subject, found[0].data);
+      if (read?.kind !== 'post' || read.principal !== principal) {
+        throw new Plane3Error('rail.bad-args', {
+          op: 'postRecipients',
+          reason: `seq ${seq} is no post of ${principal}`,
+        });
+      }
+      return index.recipients(read.message, principal, seq);
+    },
+
     pendingCount: async ({ principal }) => {
       mustCopy();
       const lifecycle = await lifecycleOf(principal);

@@ -51,6 +51,7 @@ const REFUSALS = 2;
 export async function connectLasting(
   dial: Dial,
   more: NodeConnectionOptions & { authenticator?: Authenticator } = {},
+  mostRefusals: number = REFUSALS,
 ): Promise<NatsConnection> {
   const { credential } = dial;
   const authenticate = more.authenticator ?? (credential && authenticatorOf(() => credential));
@@ -64,7 +65,7 @@ export async function connectLasting(
     ignoreAuthErrorAbort: true,
     authenticator: (nonce) => {
       // The client closes the connection with the error that an authenticator throws.
-      if (refusals.length >= REFUSALS) throw refusals.at(-1);
+      if (refusals.length >= mostRefusals) throw refusals.at(-1);
       return authenticate?.(nonce);
     },
   });
