@@ -1,11 +1,8 @@
 /**
  * Draws every machine of the catalogue, and the tree of actors.
  *
- *   npm run diagrams             writes diagrams/<part>/<machine>.mmd .svg .md, the tree as system.svg, and README.md
+ *   npm run diagrams             writes diagrams/<part>/<machine>.mmd .svg .md, life.svg, the tree as system.svg, and README.md
  *   npm run diagrams -- --check  writes nothing; lists outdated files and overlapping texts; exits 1 if there are any
- *
- * The layout settings of the best drawing are stored in the SVG itself, so that a check does not have to search for
- * them.
  */
 import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -15,7 +12,9 @@ import { catalogue, chartFile, pathOf } from '../src/machines/catalogue.ts';
 import { explore } from '../test/support/paths/explore.ts';
 import { goldenTable } from '../test/support/paths/golden.ts';
 import { samplesFor } from '../test/support/paths/proved.ts';
-import { drawingOf, indexOf, treeOf } from './diagrams/drawing.ts';
+import { type Chart, chartOf } from './diagrams/chart.ts';
+import { type Drawing, drawingOf, indexOf, treeOf } from './diagrams/drawing.ts';
+import { lifeChart } from './diagrams/life.ts';
 
 const { values } = parseArgs({
   options: {
@@ -34,6 +33,14 @@ const onDisk = (file: string): string | undefined => {
 };
 
 const files = new Map<string, string>();
+async function draw(file: string, chart: Chart): Promise<Drawing> {
+  const drawing = await drawingOf(chart);
+  files.set(file, drawing.svg);
+  for (const overlap of drawing.overlaps) say(`✗ diagrams/${file}: ${overlap}`);
+  if (drawing.overlaps.length > 0) process.exitCode = 1;
+  return drawing;
+}
+
 for (const entry of catalogue) {
   if (values.machine !== undefined && values.machine !== entry.name) continue;
   const samples = await samplesFor(entry);
@@ -43,14 +50,10 @@ for (const entry of catalogue) {
     continue;
   }
   const exploration = explore(entry.machine, samples);
-  const svg = chartFile(entry.name);
-  const drawing = drawingOf(viz, entry.name, exploration, { drawn: onDisk(svg), search: !values.check });
-  files.set(svg, drawing.svg);
+  const drawing = await draw(chartFile(entry.name), chartOf(entry.name, exploration));
   files.set(`${pathOf(entry.name)}.mmd`, drawing.mmd);
   files.set(`${pathOf(entry.name)}.md`, goldenTable(entry.name, exploration));
-  if (!values.check) say(`${entry.name}: ${drawing.figures}`);
-  for (const overlap of drawing.overlaps) say(`✗ diagrams/${svg}: ${overlap}`);
-  if (drawing.overlaps.length > 0) process.exitCode = 1;
+  if (entry.name === 'daemon') await draw('life.svg', lifeChart(exploration));
 }
 const machines = catalogue.map(({ name }) => name);
 if (values.machine === undefined) files.set('system.svg', treeOf(viz, machines)).set('README.md', indexOf(machines));
@@ -65,6 +68,7 @@ for (const [file, text] of files) {
 }
 const known = new Set([
   'README.md',
+  'life.svg',
   'system.svg',
   ...machines.flatMap((name) => [chartFile(name), `${pathOf(name)}.mmd`, `${pathOf(name)}.md`]),
 ]);

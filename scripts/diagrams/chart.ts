@@ -1,4 +1,4 @@
-import type { AnyMachineSnapshot, AnyStateNode, AnyTransitionDefinition } from 'xstate';
+import type { AnyStateNode, AnyTransitionDefinition } from 'xstate';
 import { eventName, isInert, pathOf } from '../../test/support/paths/anatomy.ts';
 import type { Exploration } from '../../test/support/paths/explore.ts';
 import { happyStep } from '../../test/support/paths/samples.ts';
@@ -10,6 +10,7 @@ export interface ChartState {
   readonly path: string;
   readonly name: string;
   readonly kind: 'atomic' | 'compound' | 'parallel' | 'final' | 'history';
+  readonly description: string | undefined;
   readonly tags: readonly string[];
   /** What happens inside the state: entry and exit actions, effects, and events that do not change the state. */
   readonly lines: readonly string[];
@@ -24,14 +25,12 @@ export interface ChartArrow {
   /** One line for each event that leads along it. */
   readonly texts: readonly string[];
   readonly isHappy: boolean;
-  /** For an arrow of a composite state: the leaf state from which the happy path takes it. */
-  readonly happyTail?: string;
-  /** Those of its `texts` that the happy path uses. */
-  readonly happyTexts?: readonly string[];
 }
 
 export interface Chart {
   readonly name: string;
+  /** Default: downwards. */
+  readonly direction?: 'RIGHT';
   readonly begins: string;
   readonly states: readonly ChartState[];
   readonly arrows: readonly ChartArrow[];
@@ -88,9 +87,6 @@ export function guardName(guard: unknown): string {
   const { type, params } = guard as { type?: unknown; params?: unknown };
   return `${String(type)}${saidIn(params)}`;
 }
-
-const leafIn = (snapshot: AnyMachineSnapshot | undefined): string =>
-  snapshot?._nodes.filter((node) => Object.keys(node.states).length === 0).map(pathOf)[0] ?? '';
 
 export function lengthOf(ms: number): string {
   if (ms < 1_000) return `${ms} ms`;
@@ -149,6 +145,7 @@ export function chartOf(name: string, exploration: Exploration): Chart {
       path: pathOf(node),
       name: node.key,
       kind: node.type,
+      description: node.description,
       tags: node.tags,
       lines: [
         ...moment('entry', node.entry),
@@ -163,7 +160,7 @@ export function chartOf(name: string, exploration: Exploration): Chart {
     };
   };
 
-  const happySteps = new Map<AnyTransitionDefinition, string>();
+  const happySteps = new Set<AnyTransitionDefinition>();
   const happy = samples.happy.map(happyStep);
   happy.forEach(({ state, by }, n) => {
     const before = happy[n - 1]?.state;
@@ -175,23 +172,21 @@ export function chartOf(name: string, exploration: Exploration): Chart {
         !each.ignored &&
         (by === undefined || each.fact.type === by),
     );
-    for (const transition of step?.move.taken ?? []) happySteps.set(transition, leafIn(step?.from.snapshot));
+    for (const transition of step?.move.taken ?? []) happySteps.add(transition);
   });
 
-  type Growing = ChartArrow & { readonly texts: string[]; readonly happyTexts: string[] };
-  const arrows = new Map<string, Growing>();
+  const arrows = new Map<string, ChartArrow>();
   for (const transition of anatomy.transitions) {
     for (const target of (transition.target ?? []) as AnyStateNode[]) {
       const from = pathOf(transition.source) || everyState;
       const to = pathOf(target);
-      const arrow = arrows.get(`${from} → ${to}`) ?? { from, to, texts: [], happyTexts: [], isHappy: false };
-      arrow.texts.push(textOf(transition));
-      const happyTail = happySteps.get(transition);
-      if (happyTail !== undefined) {
-        arrow.happyTexts.push(textOf(transition));
-        Object.assign(arrow, { isHappy: true, happyTail: happyTail.startsWith(`${from}.`) ? happyTail : from });
-      }
-      arrows.set(`${from} → ${to}`, arrow);
+      const { texts = [], isHappy = false } = arrows.get(`${from} → ${to}`) ?? {};
+      arrows.set(`${from} → ${to}`, {
+        from,
+        to,
+        texts: [...texts, textOf(transition)],
+        isHappy: isHappy || happySteps.has(transition),
+      });
     }
   }
   // A history state with nothing to remember yet leads to its parent's initial state.
@@ -201,7 +196,7 @@ export function chartOf(name: string, exploration: Exploration): Chart {
     const to = pathOf(parent.initial.target[0] as AnyStateNode);
     const from = pathOf(node);
     const isHappy = happy.some(({ state }) => state === to || state.startsWith(`${to}.`));
-    arrows.set(`${from} → ${to}`, { from, to, texts: ['at first'], happyTexts: [], isHappy });
+    arrows.set(`${from} → ${to}`, { from, to, texts: ['at first'], isHappy });
   }
   const { root } = bench.machine;
   return {

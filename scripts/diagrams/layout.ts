@@ -1,233 +1,197 @@
-import type { Viz } from '@viz-js/viz';
+/** Places the states, arrows and texts of a chart with ELK, and finds whatever covers a text. */
+import Elk, { type ElkExtendedEdge, type ElkNode, type ElkPoint, type ElkShape } from 'elkjs';
+import { type Chart, type ChartArrow, type ChartState, everyState } from './chart.ts';
+import { type Line, linesOf, sizeOf, wrapped } from './text.ts';
 
-/**
- * Rates a drawing by its readability (overlapping texts, lines through boxes and texts, a happy path that is not
- * straight) and searches for the Graphviz settings with the best result.
- */
+export interface Box extends ElkPoint {
+  readonly width: number;
+  readonly height: number;
+}
+type Label = Box & { readonly lines: readonly Line[] };
 
-export interface Settings {
-  /** Weight of arrows within a composite state. Arrows with a higher weight are drawn shorter. */
-  readonly inner: number;
-  /** Space between neighbours, in inches. */
-  readonly nodesep: number;
-  /** Which leaf of a composite state its arrows leave from. */
-  readonly tail: 'first' | 'last';
-  /** Whether final states are all at the bottom. */
-  readonly sink: boolean;
-  /**
-   * Whether each composite state is laid out separately, instead of in rows over the whole drawing. In rows, Graphviz
-   * leaves no room for the texts of two arrows that connect the same two states in both directions.
-   */
-  readonly apart?: true;
+/** A state; without one, the dot before an initial state, or the words where arrows of a whole composite state start. */
+export interface PlacedNode extends Box {
+  readonly state: ChartState | undefined;
+  readonly label: Label;
+}
+export interface PlacedArrow extends ChartArrow {
+  readonly points: readonly ElkPoint[];
+  readonly label: Label;
+}
+export interface Layout extends Box {
+  /** Parents come before their children. */
+  readonly nodes: readonly PlacedNode[];
+  readonly arrows: readonly PlacedArrow[];
 }
 
-const settingsWith = (nodeseps: readonly number[], inners: readonly number[]): readonly Settings[] =>
-  inners.flatMap((inner) =>
-    nodeseps.flatMap((nodesep) =>
-      (['last', 'first'] as const).flatMap((tail) => [false, true].map((sink) => ({ inner, nodesep, tail, sink }))),
-    ),
-  );
-
-/** Tried first. While texts still overlap, the later ones follow: first more spacing, then separate layouts. */
-const usualSettings = settingsWith([0.35, 0.55], [3, 20]);
-const laterSettings = [
-  settingsWith([0.8, 1.1, 1.5], [3, 8, 40]),
-  settingsWith([0.35, 0.55, 0.8], [3, 20]).map((settings): Settings => ({ ...settings, apart: true })),
-];
-
-/** Used if no settings were chosen yet. */
-export const firstSettings: Settings = { inner: 3, nodesep: 0.35, tail: 'last', sink: false };
-
-export interface Complaints {
-  /** Texts that overlap other texts or boxes. There should be none. */
-  readonly overlaps: readonly string[];
-  readonly crossings: number;
-  readonly bends: number;
-  readonly cost: number;
+interface Node extends ElkNode {
+  readonly state?: ChartState;
+  readonly lines: readonly Line[];
+  children?: Node[];
 }
 
-interface Box {
-  readonly owner: string;
-  readonly what: string;
-  readonly left: number;
-  readonly right: number;
-  readonly low: number;
-  readonly high: number;
+const PADDING = 10;
+const spacing = {
+  'elk.spacing.nodeNode': '24',
+  'elk.spacing.edgeNode': '14',
+  'elk.spacing.edgeLabel': '5',
+  'elk.layered.spacing.nodeNodeBetweenLayers': '12',
+  'elk.layered.spacing.edgeNodeBetweenLayers': '12',
+  'elk.layered.nodePlacement.strategy': 'NETWORK_SIMPLEX',
+  'elk.layered.edgeLabels.centerLabelPlacementStrategy': 'TAIL_LAYER',
+};
+
+const all = (states: readonly ChartState[]): ChartState[] => states.flatMap((state) => [state, ...all(state.children)]);
+const isInside = (path: string, outer: string): boolean => path.startsWith(`${outer}.`);
+const dotOf = (path: string): string => `(begin ${path})`;
+const tailOf = ({ from, to }: ChartArrow): string => (isInside(to, from) ? `(anywhere in ${from})` : from);
+
+function leaf(id: string, lines: readonly Line[]): Node {
+  const { width, height } = sizeOf(lines);
+  return { id, lines, width: width + 2 * PADDING, height: height + 2 * PADDING };
 }
 
-type Point = readonly [x: number, y: number];
-interface Line {
-  readonly owner: string;
-  readonly ends: readonly [string, string];
-  readonly points: readonly Point[];
-}
+const dot = (begins: string | undefined): Node[] =>
+  begins ? [{ id: dotOf(begins), lines: [], width: 10, height: 10 }] : [];
 
-interface Drawn {
-  readonly op: string;
-  readonly size?: number;
-  readonly pt?: Point;
-  readonly align?: 'l' | 'c' | 'r';
-  readonly width?: number;
-  readonly text?: string;
-  readonly points?: readonly Point[];
-}
-interface DrawnThing {
-  readonly name?: string;
-  readonly bb?: string;
-  readonly tail?: number;
-  readonly head?: number;
-  readonly penwidth?: string;
-  readonly style?: string;
-  readonly _draw_?: readonly Drawn[];
-  readonly _ldraw_?: readonly Drawn[];
-}
-interface Drawing {
-  readonly bb: string;
-  readonly objects?: readonly DrawnThing[];
-  readonly edges?: readonly DrawnThing[];
-}
+const origin = ({ arrows }: Chart, id: string, text: string): Node[] =>
+  arrows.some((arrow) => tailOf(arrow) === id) ? [leaf(id, linesOf('detail', [text]))] : [];
 
-function textsOf(owner: string, thing: DrawnThing): Box[] {
-  let size = 10;
-  return (thing._ldraw_ ?? []).flatMap(({ op, size: next, pt, align, width = 0, text = '' }) => {
-    if (op === 'F') size = next ?? size;
-    if (op !== 'T' || pt === undefined || text.trim() === '') return [];
-    const left = pt[0] - (align === 'r' ? width : align === 'c' ? width / 2 : 0);
-    return [{ owner, what: text.trim(), left, right: left + width, low: pt[1] - size * 0.2, high: pt[1] + size * 0.7 }];
-  });
-}
-
-function frameOf(owner: string, thing: DrawnThing): Box {
-  const points = (thing._draw_ ?? []).flatMap((drawn) => drawn.points ?? []);
-  const xs = points.map(([x]) => x);
-  const ys = points.map(([, y]) => y);
+/** `aside`: composite states whose title stands left of their children, where no arrow runs, instead of above them. */
+function nodeOf(chart: Chart, state: ChartState, aside: ReadonlySet<string>): Node {
+  const { path, name, kind, description = '', children, begins } = state;
+  const lines = [
+    ...linesOf('name', [kind === 'history' ? '(as before)' : name]),
+    ...linesOf('description', wrapped(description)),
+    ...linesOf('detail', state.lines),
+  ];
+  const title = leaf(path, lines);
+  if (children.length === 0) return { ...title, state };
+  const [top, left] = aside.has(path) ? [PADDING, title.width] : [title.height, PADDING];
   return {
-    owner,
-    what: owner,
-    left: Math.min(...xs),
-    right: Math.max(...xs),
-    low: Math.min(...ys),
-    high: Math.max(...ys),
+    id: path,
+    state,
+    lines,
+    layoutOptions: {
+      ...spacing,
+      'elk.padding': `[top=${top},left=${left},bottom=${PADDING},right=${PADDING}]`,
+      'elk.nodeSize.constraints': 'MINIMUM_SIZE',
+      // In a downward layout, ELK takes the height of a composite node first.
+      'elk.nodeSize.minimum': `(${title.height},${title.width})`,
+    },
+    children: [
+      ...dot(begins),
+      ...children.map((child) => nodeOf(chart, child, aside)),
+      ...origin(chart, `(anywhere in ${path})`, `anywhere in ${name}`),
+    ],
   };
 }
 
-/** Samples points along a chain of Bézier curves, densely enough to see what the curves cross. */
-function along(points: readonly Point[]): Point[] {
-  const found: Point[] = [];
-  for (let n = 0; n + 3 < points.length; n += 3) {
-    const [a, b, c, d] = points.slice(n, n + 4) as [Point, Point, Point, Point];
-    for (let step = 0; step < 12; step++) {
-      const t = step / 12;
-      const u = 1 - t;
-      const at = (k: 0 | 1) => u * u * u * a[k] + 3 * u * u * t * b[k] + 3 * u * t * t * c[k] + t * t * t * d[k];
-      found.push([at(0), at(1)]);
-    }
-  }
-  const last = points.at(-1);
-  return last === undefined ? found : [...found, last];
+/** The happy path, and after it the arrows that leave an initial state, point forwards and are kept short and straight. */
+function edgeOf(arrow: ChartArrow, n: number, arrows: readonly ChartArrow[]): ElkExtendedEdge {
+  const priority = arrow.isHappy ? '100' : arrows.some(({ from }) => from === dotOf(arrow.from)) ? '2' : '0';
+  return {
+    id: String(n),
+    sources: [tailOf(arrow)],
+    targets: [arrow.to],
+    labels: arrow.texts.length === 0 ? [] : [{ text: arrow.texts.join(), ...sizeOf(linesOf('event', arrow.texts)) }],
+    layoutOptions: {
+      'elk.layered.priority.direction': priority,
+      'elk.layered.priority.straightness': priority,
+      'elk.layered.priority.shortness': priority,
+    },
+  };
 }
 
-const overlap = (a: Box, b: Box): boolean => a.left < b.right && b.left < a.right && a.low < b.high && b.low < a.high;
-const contains = (a: Box, b: Box): boolean =>
-  a.left <= b.left && b.right <= a.right && a.low <= b.low && b.high <= a.high;
-const inside = ([x, y]: Point, box: Box): boolean => x > box.left && x < box.right && y > box.low && y < box.high;
-
-const around = (box: Box, by: number): Box => ({
-  ...box,
-  left: box.left - by,
-  right: box.right + by,
-  low: box.low - by,
-  high: box.high + by,
+const boxOf = ({ x = 0, y = 0, width = 0, height = 0 }: ElkShape = {}): Box => ({
+  x: Math.round(x),
+  y: Math.round(y),
+  width: Math.round(width),
+  height: Math.round(height),
 });
 
-function crosses([p, q]: readonly [Point, Point], [r, s]: readonly [Point, Point]): boolean {
-  const side = (a: Point, b: Point, c: Point) => (b[0] - a[0]) * (c[1] - a[1]) - (b[1] - a[1]) * (c[0] - a[0]);
-  return side(p, q, r) * side(p, q, s) < 0 && side(r, s, p) * side(r, s, q) < 0;
+function placedNodes(node: Node): PlacedNode[] {
+  const { state, lines, children = [] } = node;
+  const box = boxOf(node);
+  const label = { x: box.x + PADDING, y: box.y + PADDING, ...sizeOf(lines), lines };
+  return [{ ...box, state, label }, ...children.flatMap(placedNodes)];
 }
 
-function crossingsOf(lines: readonly Line[]): number {
-  let found = 0;
-  const segments = lines.map(({ points }) => points.slice(1).map((to, n) => [points[n] ?? to, to] as const));
-  segments.forEach((one, n) => {
-    for (const other of segments.slice(n + 1)) {
-      if (one.some((a) => other.some((b) => crosses(a, b)))) found += 1;
-    }
+async function place(chart: Chart, aside: ReadonlySet<string>): Promise<Layout> {
+  const starts = [chart, ...all(chart.states)].flatMap(({ begins: to }): ChartArrow[] => {
+    if (!to) return [];
+    const isHappy = chart.arrows.some(({ from, isHappy }) => isHappy && (from === to || isInside(from, to)));
+    return [{ from: dotOf(to), to, texts: [], isHappy }];
   });
-  return found;
+  const arrows = [...starts, ...chart.arrows];
+  const graph = (await new Elk.default().layout({
+    id: '(machine)',
+    layoutOptions: {
+      ...spacing,
+      'elk.direction': chart.direction ?? 'DOWN',
+      'elk.hierarchyHandling': 'INCLUDE_CHILDREN',
+      'elk.json.shapeCoords': 'ROOT',
+      'elk.json.edgeCoords': 'ROOT',
+    },
+    children: [
+      ...dot(chart.begins),
+      ...chart.states.map((state) => nodeOf(chart, state, aside)),
+      ...origin(chart, everyState, 'in every state'),
+    ],
+    edges: arrows.map(edgeOf),
+  })) as ElkNode as Node;
+  return {
+    ...boxOf(graph),
+    nodes: (graph.children ?? []).flatMap(placedNodes),
+    arrows: arrows.map((arrow, n) => {
+      const { sections = [], labels = [] } = graph.edges?.[n] ?? {};
+      const points = sections.flatMap(({ startPoint, bendPoints = [], endPoint }) => [
+        startPoint,
+        ...bendPoints,
+        endPoint,
+      ]);
+      return {
+        ...arrow,
+        points: points.map(boxOf),
+        label: { ...boxOf(labels[0]), lines: linesOf('event', arrow.texts) },
+      };
+    }),
+  };
 }
 
-/** Finds the layout problems of a drawing. */
-export function complaintsAbout(viz: Viz, dot: string): Complaints {
-  const { objects = [], edges: drawn = [], bb } = viz.renderJSON(dot) as Drawing;
-  const edges = drawn.filter(({ style }) => style !== 'invis');
-  const isCluster = ({ bb: box }: DrawnThing) => box !== undefined;
-  const nodes = objects.filter((thing) => !isCluster(thing) && (thing._draw_ ?? []).length > 0);
-  const frames = nodes.map((thing) => frameOf(thing.name ?? '', thing));
-  const names = objects.map(({ name }) => name ?? '');
-  const lines = edges.map((edge, n): Line => {
-    const curve = edge._draw_?.find(({ op }) => op === 'b' || op === 'B')?.points ?? [];
-    return {
-      owner: `arrow ${n}`,
-      ends: [names[edge.tail ?? -1] ?? '', names[edge.head ?? -1] ?? ''],
-      points: along(curve),
-    };
+export async function layoutOf(chart: Chart, aside: ReadonlySet<string> = new Set()): Promise<Layout> {
+  const layout = await place(chart, aside);
+  const crossed = layout.nodes.filter(({ label }) => layout.arrows.some((arrow) => crosses(arrow, label)));
+  const more = new Set([...aside, ...crossed.flatMap(({ state }) => state?.path ?? [])]);
+  return more.size === aside.size ? layout : layoutOf(chart, more);
+}
+
+const overlap = (a: Box, b: Box): boolean =>
+  a.x < b.x + b.width && b.x < a.x + a.width && a.y < b.y + b.height && b.y < a.y + a.height;
+
+/** Arrows consist of horizontal and vertical pieces. */
+const crosses = ({ points }: PlacedArrow, box: Box): boolean =>
+  points.some((a, n) => {
+    const b = points[n + 1] ?? a;
+    const [x, y] = [Math.min(a.x, b.x), Math.min(a.y, b.y)];
+    return overlap({ x, y, width: Math.abs(a.x - b.x), height: Math.abs(a.y - b.y) }, box);
   });
-  const texts = [
-    ...edges.flatMap((edge, n) => textsOf(`arrow ${n}`, edge)),
-    ...objects.flatMap((thing) => textsOf(thing.name ?? '', thing)),
+
+/** Texts that lie on another text, under an arrow or outside their box. There should be none. */
+export function overlapsIn({ nodes, arrows }: Layout): string[] {
+  const labels = [...nodes, ...arrows].map(({ label }) => label).filter(({ lines }) => lines.length > 0);
+  const quoted = ({ lines }: Label) => `"${lines[0]?.text}"`;
+  return [
+    ...labels.flatMap((label, n) => [
+      ...labels
+        .slice(n + 1)
+        .flatMap((other) => (overlap(label, other) ? `${quoted(label)} lies on ${quoted(other)}` : [])),
+      ...arrows.flatMap((arrow) =>
+        crosses(arrow, label) ? `${arrow.from} → ${arrow.to} runs through ${quoted(label)}` : [],
+      ),
+    ]),
+    ...nodes
+      .filter(({ label, width, height }) => label.width + PADDING > width || label.height + PADDING > height)
+      .map(({ label }) => `${quoted(label)} is larger than its box`),
   ];
-  const overlaps = new Set<string>();
-  texts.forEach((text, n) => {
-    for (const other of texts.slice(n + 1)) {
-      if (other.owner !== text.owner && overlap(text, other)) overlaps.add(`"${text.what}" lies on "${other.what}"`);
-    }
-    for (const frame of frames) {
-      if (frame.owner !== text.owner && overlap(text, frame))
-        overlaps.add(`"${text.what}" lies on the box ${frame.what}`);
-    }
-  });
-  const clusters = objects.filter(isCluster).map((thing) => frameOf(thing.name ?? '', thing));
-  const onBorder = texts.filter((text) => clusters.some((box) => overlap(text, box) && !contains(box, text))).length;
-  let struck = 0;
-  let pierced = 0;
-  for (const { owner, points, ends } of lines) {
-    struck += texts.filter((text) => text.owner !== owner && points.some((point) => inside(point, text))).length;
-    pierced += frames.filter((box) => !ends.includes(box.owner) && points.some((point) => inside(point, box))).length;
-  }
-  // A line that is cut off at the border of its state may end far from its text.
-  const stray = lines.filter(({ owner, points }) => {
-    const own = texts.filter((text) => text.owner === owner);
-    return own.length > 0 && !own.some((text) => points.some((point) => inside(point, around(text, 25))));
-  }).length;
-  const straight = edges.flatMap((edge, n) => (edge.penwidth !== '2.2' ? [] : [lines[n]?.points ?? []]));
-  const bends = straight.reduce((sum, points) => {
-    const xs = points.map(([x]) => x);
-    return sum + Math.max(...xs) - Math.min(...xs);
-  }, 0);
-  const crossings = crossingsOf(lines);
-  const [, , width = 0, height = 0] = bb.split(',').map(Number);
-  const cost =
-    overlaps.size * 400 +
-    pierced * 150 +
-    onBorder * 40 +
-    stray * 150 +
-    struck * 60 +
-    crossings * 25 +
-    bends * 1.5 +
-    (width + height) * 0.15;
-  return { overlaps: [...overlaps], crossings, bends, cost };
-}
-
-/** Finds the settings with the lowest cost. */
-export function bestSettings(viz: Viz, draw: (settings: Settings) => string): Settings {
-  let best: { readonly settings: Settings; readonly complaints: Complaints } | undefined;
-  for (const candidates of [usualSettings, ...laterSettings]) {
-    if (best?.complaints.overlaps.length === 0) break;
-    for (const settings of candidates) {
-      const complaints = complaintsAbout(viz, draw(settings));
-      if (best === undefined || complaints.cost < best.complaints.cost) best = { settings, complaints };
-    }
-  }
-  if (best === undefined) throw new Error('there are no settings to choose from');
-  return best.settings;
 }

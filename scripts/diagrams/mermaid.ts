@@ -6,7 +6,8 @@ const id = (path: string): string => path.replaceAll(/[^A-Za-z0-9]/g, '_');
 const text = (line: string): string => line.replaceAll(/[:;#]/g, ' ');
 
 function stateLines(state: ChartState, indent: string): string[] {
-  const { path, name, kind, children, lines, begins } = state;
+  const { path, name, kind, children, description, begins } = state;
+  const lines = description === undefined ? state.lines : [description, ...state.lines];
   const name_ = id(path);
   if (kind === 'history') return [`${indent}state "(as before)" as ${name_}`];
   const described = lines.map((line) => `${indent}${name_} : ${text(line)}`);

@@ -5,9 +5,8 @@ import { join } from 'node:path';
 import { instance } from '@viz-js/viz';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Chart, chartOf } from '../../scripts/diagrams/chart.ts';
-import { dotOf } from '../../scripts/diagrams/dot.ts';
-import { indexOf, treeOf } from '../../scripts/diagrams/drawing.ts';
-import { bestSettings, complaintsAbout } from '../../scripts/diagrams/layout.ts';
+import { drawingOf, indexOf, treeOf } from '../../scripts/diagrams/drawing.ts';
+import { layoutOf, overlapsIn } from '../../scripts/diagrams/layout.ts';
 import { mermaidOf } from '../../scripts/diagrams/mermaid.ts';
 import { catalogue, chartFile, pathOf } from '../../src/machines/catalogue.ts';
 import { switchboardMachine } from '../paths/kit/switchboard.machine.ts';
@@ -34,21 +33,21 @@ describe('the chart of a machine', () => {
     expect(linesOf('Open')).toContain('exit relieveOperator');
   });
 
-  it('is drawn with a straight happy path, and no text over another', async () => {
-    const viz = await instance();
-    const dot = dotOf(
-      chart,
-      bestSettings(viz, (settings) => dotOf(chart, settings)),
-    );
-    const { overlaps, bends } = complaintsAbout(viz, dot);
+  it('is drawn with its descriptions as text, and nothing over a text', async () => {
+    const states = chart.states.map((state) => ({ ...state, description: 'Waits <b>here</b>.' }));
+    const { svg, overlaps } = await drawingOf({ ...chart, states });
+    expect(svg).toContain('>Waits &lt;b&gt;here&lt;/b&gt;.</text>');
     expect(overlaps).toEqual([]);
-    expect(bends).toBeLessThan(1);
   });
 
-  it('is complained about where texts lie on each other', async () => {
-    const viz = await instance();
-    const dot = 'digraph { layout=neato; a [pos="0,0!", label="first"]; b [pos="0.1,0!", label="second"]; a -> b }';
-    expect(complaintsAbout(viz, dot).overlaps).toContain('"first" lies on "second"');
+  it('is complained about where a text lies on another, under an arrow, or outside its box', async () => {
+    const layout = await layoutOf(chart);
+    const nodes = layout.nodes.map((node) => ({ ...node, width: 20, label: { ...node.label, x: 0, y: 0 } }));
+    const arrows = layout.arrows.map((arrow) => ({ ...arrow, points: [-9, 900].map((y) => ({ x: 5, y })) }));
+    const overlaps = overlapsIn({ ...layout, nodes, arrows });
+    expect(overlaps).toContain('"Dialing" lies on "Open"');
+    expect(overlaps).toContain('Refused → GivenUp runs through "Open"');
+    expect(overlaps).toContain('"Open" is larger than its box');
   });
 
   it('becomes Mermaid with the same states and arrows', () => {
@@ -65,7 +64,9 @@ describe('what lies in diagrams/', () => {
     expect(treeOf(await instance(), machines)).toBe(readFileSync('diagrams/system.svg', 'utf8'));
     expect(indexOf(machines)).toBe(readFileSync('diagrams/README.md', 'utf8'));
     const files = machines.flatMap((name) => [chartFile(name), `${pathOf(name)}.mmd`, `${pathOf(name)}.md`]);
-    expect(globSync('**/*.*', { cwd: 'diagrams' }).sort()).toEqual([...files, 'README.md', 'system.svg'].sort());
+    expect(globSync('**/*.*', { cwd: 'diagrams' }).sort()).toEqual(
+      [...files, 'README.md', 'life.svg', 'system.svg'].sort(),
+    );
   });
 });
 

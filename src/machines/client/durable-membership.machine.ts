@@ -204,6 +204,7 @@ export const durableMembershipMachine = membership.createMachine({
         },
 
         JoinedLive: {
+          description: 'Live messages arrive, but no copies are kept.',
           tags: 'live',
           invoke: {
             id: 'followPlane',
@@ -218,6 +219,7 @@ export const durableMembershipMachine = membership.createMachine({
               initial: 'Once',
               states: {
                 Once: {
+                  description: 'No news has come during the request.',
                   on: {
                     'plane.ready': 'Again',
                     'class.durable': 'Again',
@@ -225,8 +227,9 @@ export const durableMembershipMachine = membership.createMachine({
                     'join.requested': 'Again',
                   },
                 },
-                /** There was news during the request. If its answer does not establish the membership, ask again. */
                 Again: {
+                  description:
+                    'There was news during the request. If its answer does not establish the membership, ask again.',
                   on: {
                     'durable.withheld': { target: '#durable-membership.Subscribed.JoinedLive.Asking', reenter: true },
                     'durable.unanswered': { target: '#durable-membership.Subscribed.JoinedLive.Asking', reenter: true },
@@ -278,8 +281,8 @@ export const durableMembershipMachine = membership.createMachine({
           },
         },
 
-        /** No live messages arrive. The connection restores the subscription by itself. */
         LiveCutOff: {
+          description: 'No live messages arrive. The connection restores the subscription by itself.',
           tags: 'settled',
           on: {
             'connection.restored': { target: 'JoinedLive', actions: { type: 'keepWhy', params: { reason: '' } } },
@@ -297,12 +300,14 @@ export const durableMembershipMachine = membership.createMachine({
           initial: 'Standing',
           states: {
             Standing: {
+              description: 'The registry has granted the membership.',
               tags: 'settled',
               after: { verifyEvery: 'Verifying' },
               on: { 'connection.restored': 'Verifying', 'join.requested': 'Verifying' },
             },
-            /** Stays durable while it is verified: the registry's row is stored, and silence does not change it. */
             Verifying: {
+              description:
+                'Stays durable while it is verified: the registry’s row is stored, and silence does not change it.',
               invoke: { id: 'askDurable', src: 'askDurable', input: open, ...ends },
               on: {
                 'durable.granted': [
@@ -322,6 +327,7 @@ export const durableMembershipMachine = membership.createMachine({
               },
             },
             Unverified: {
+              description: 'The registry did not answer; it is asked again.',
               tags: 'settled',
               after: { askAgain: 'Verifying' },
               on: { 'plane.ready': 'Verifying', 'connection.restored': 'Verifying', 'join.requested': 'Verifying' },
@@ -336,8 +342,8 @@ export const durableMembershipMachine = membership.createMachine({
           },
         },
 
-        /** Posts made meanwhile are still owed and arrive as copies. */
         DurableCutOff: {
+          description: 'Posts made meanwhile are still owed and arrive as copies.',
           tags: ['durable', 'settled'],
           on: { 'connection.restored': 'JoinedDurable.Verifying' },
         },
@@ -350,8 +356,8 @@ export const durableMembershipMachine = membership.createMachine({
       },
     },
 
-    /** The subscription ended, but was not refused. */
     SubscribingAgain: {
+      description: 'The subscription ended, but was not refused.',
       tags: 'settled',
       after: { subscribeAgain: 'Subscribed' },
       on: {
@@ -361,8 +367,8 @@ export const durableMembershipMachine = membership.createMachine({
       },
     },
 
-    /** Nothing of this channel is surfaced any more. The leave is repeated until it is answered. */
     Closing: {
+      description: 'Nothing of this channel is surfaced any more. The leave is repeated until it is answered.',
       invoke: {
         id: 'followPlane',
         src: 'followPlane',

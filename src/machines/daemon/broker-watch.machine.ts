@@ -119,6 +119,7 @@ export const brokerWatchMachine = brokerWatch.createMachine({
       type: 'parallel',
       states: {
         window: {
+          description: 'Counts the outage without the time in which this process stalled.',
           initial: 'Waiting',
           states: {
             Waiting: { after: { window: 'Measuring' } },
@@ -139,6 +140,7 @@ export const brokerWatchMachine = brokerWatch.createMachine({
           },
         },
         backstop: {
+          description: 'Counts the whole outage.',
           initial: 'Waiting',
           states: {
             Waiting: { after: { backstop: 'Measuring' } },
@@ -161,10 +163,9 @@ export const brokerWatchMachine = brokerWatch.createMachine({
       },
     },
 
-    /** The credential is expired, so events of the connection say nothing about the broker. */
-    Suspended: {},
+    Suspended: { description: 'The credential is expired, so events of the connection say nothing about the broker.' },
 
     Gone: { type: 'final' },
-    PastBackstop: { type: 'final' },
+    PastBackstop: { description: 'The outage is too long even if this process stalled.', type: 'final' },
   },
 });

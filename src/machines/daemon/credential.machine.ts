@@ -216,6 +216,7 @@ export const credentialMachine = credential.createMachine({
       type: 'parallel',
       states: {
         reloads: {
+          description: 'Whether requests to reload are accepted yet.',
           initial: 'Refused',
           states: {
             Refused: {
@@ -237,6 +238,7 @@ export const credentialMachine = credential.createMachine({
           initial: 'Fresh',
           states: {
             Fresh: {
+              description: 'The credential has not expired.',
               initial: 'Measuring',
               states: {
                 Measuring: {
@@ -256,10 +258,13 @@ export const credentialMachine = credential.createMachine({
                   },
                 },
                 Waiting: { after: { tick: 'Measuring' }, on: { ...flies } },
-                /** The last regular check found no renewal. */
-                Resting: { after: { lookAgain: 'Flying' }, on: { ...flies } },
-                /** One flight at a time, shared by everyone who waits for it. */
+                Resting: {
+                  description: 'The last regular check found no renewal.',
+                  after: { lookAgain: 'Flying' },
+                  on: { ...flies },
+                },
                 Flying: {
+                  description: 'One attempt to renew at a time, shared by everyone who waits for it.',
                   entry: 'board',
                   after: { flightDeadline: unusable<unknown>(() => LATE) },
                   initial: 'Rereading',
@@ -283,6 +288,7 @@ export const credentialMachine = credential.createMachine({
                       },
                     },
                     Proving: {
+                      description: 'Tries the new credential on the broker.',
                       ...prove,
                       on: {
                         'credential.proved': { target: `${FRESH}.Swapping`, actions: [...adopt, ...land] },
@@ -292,9 +298,13 @@ export const credentialMachine = credential.createMachine({
                   },
                   on: { ...queued, 'effect.failed': unusable<EffectFailed>(({ message }) => message) },
                 },
-                Landed: { always: [{ guard: 'isAwaited', target: 'Flying' }, { target: 'Measuring' }] },
-                /** Reloads are answered before the swap. The old connection is used until the new one is open. */
+                Landed: {
+                  description: 'The attempt is over; another starts if a reload waits.',
+                  always: [{ guard: 'isAwaited', target: 'Flying' }, { target: 'Measuring' }],
+                },
                 Swapping: {
+                  description:
+                    'Reloads are answered before the swap. The old connection is used until the new one is open.',
                   initial: 'Dialing',
                   states: {
                     Dialing: {
@@ -325,8 +335,9 @@ export const credentialMachine = credential.createMachine({
               },
             },
 
-            /** The broker no longer accepts the credential. Only a renewal may be used to connect, to prove it. */
             AwaitingProof: {
+              description:
+                'The broker no longer accepts the credential. Only a renewal may be used to connect, to prove it.',
               type: 'parallel',
               states: {
                 clock: {
@@ -353,6 +364,7 @@ export const credentialMachine = credential.createMachine({
                   initial: 'Flying',
                   states: {
                     Flying: {
+                      description: 'One attempt to renew.',
                       after: { flightDeadline: { target: 'Resting', actions: ['countFailure', notRenewed(LATE)] } },
                       initial: 'Rereading',
                       states: {
@@ -369,6 +381,7 @@ export const credentialMachine = credential.createMachine({
                           },
                         },
                         Proving: {
+                          description: 'Tries the new credential on the broker.',
                           ...prove,
                           on: {
                             'credential.proved': { target: RENEWED, actions: adopt },
@@ -393,12 +406,11 @@ export const credentialMachine = credential.createMachine({
               },
             },
 
-            /**
-             * The renewal is proved. If no connection can be opened with it, that is a problem of the broker, and the
-             * broker watch takes over. An unexpected failure of the dial does not show that, so the clock of the expiry
-             * continues.
-             */
             Renewed: {
+              description:
+                'The renewal is proved. If no connection can be opened with it, that is a problem of the broker, and ' +
+                'the broker watch takes over. An unexpected failure of the dial does not show that, so the clock of ' +
+                'the expiry continues.',
               initial: 'Dialing',
               states: {
                 Dialing: {
@@ -423,6 +435,6 @@ export const credentialMachine = credential.createMachine({
         },
       },
     },
-    Lapsed: { type: 'final' },
+    Lapsed: { description: 'No renewal came in time.', type: 'final' },
   },
 });

@@ -38,6 +38,13 @@ export type DaemonEnd =
   | 'credential-lapsed'
   | 'faulted';
 
+/**
+ * The daemon's life, in order. Each phase is the id of the state where it begins, and a tag of all its states. While the
+ * lease is in doubt, during a stop, and at any other end, the daemon is in none.
+ */
+export const phases = ['Starting', 'LeaseHeld', 'Serving', 'BrokerGone', 'CredExpired'] as const;
+export type Phase = (typeof phases)[number];
+
 export type StepFact = { type: 'step.done' } | { type: 'start.refused'; code: string; message: string };
 /** The broker's host name does not resolve. `at`: monotonic milliseconds. `message`: for a refusal. */
 export type NameFact = { type: 'name.unresolved'; host: string; reason: string; message: string; at: number };
@@ -159,6 +166,7 @@ const daemon = setup({
   delays: { releaseLimit: 11_000, drainLimit: 2_000, askAgain: 500, dialAgain: 500 },
 });
 
+const begins = (phase: Phase) => ({ id: phase, tags: phase });
 const ended = (end: DaemonEnd, message: string) => ({ type: 'keepEnd', params: { end, message } }) as const;
 /** A child that fails is a fault of the daemon (D3); it must not end the machine. */
 const fails = { onError: { actions: 'faulted' } } as const;
@@ -187,18 +195,20 @@ export const daemonMachine = daemon.createMachine({
   on: { ...deafToLateFailures },
   states: {
     Starting: {
+      ...begins('Starting'),
+      description: 'Reads the credential and connects.',
       initial: 'FindingRoot',
       states: {
         FindingRoot: step('findRoot', 'ReadingCredential'),
         ReadingCredential: step('readCredential', 'FindingBroker'),
         FindingBroker: step('findBroker', 'Reaching'),
         Reaching: step('reachBroker', 'Admitting'),
-        Admitting: step('admitObserver', 'Opening'),
+        Admitting: { description: 'Checks the observer’s credential.', ...step('admitObserver', 'Opening') },
         Opening: {
           ...step('openEndpoint', 'Arming'),
           on: { 'step.done': { target: 'Arming', actions: { type: 'report', params: { type: 'daemon.connected' } } } },
         },
-        Arming: step('armSignals', '#daemon.Leased'),
+        Arming: { description: 'Starts to handle signals.', ...step('armSignals', '#daemon.Leased') },
         AwaitingName: { after: { dialAgain: 'Reaching' } },
       },
       on: {
@@ -225,21 +235,27 @@ export const daemonMachine = daemon.createMachine({
     },
 
     Leased: {
+      description: 'The lease machine runs: it claims, renews and releases the lease.',
       invoke: { id: 'lease', src: 'lease', input: ({ context }) => context.lease, ...fails },
       initial: 'Claiming',
       states: {
         Claiming: {
+          tags: 'Starting',
           on: {
             'lease.held': 'Recording',
             'lease.waiting': { actions: { type: 'tellWaiting', params: fact } },
           },
         },
-        Recording: step('writeRecord', 'Preparing'),
-        /**
-         * Right after a reconnect, the broker's store may not answer yet. That is no reason to end, and neither is a
-         * missing permission: the credential can be renewed.
-         */
+        Recording: {
+          ...begins('LeaseHeld'),
+          description: 'No other daemon serves the space. Writes the process record.',
+          ...step('writeRecord', 'Preparing'),
+        },
         Preparing: {
+          tags: 'LeaseHeld',
+          description:
+            'Right after a reconnect, the broker’s store may not answer yet. That is no reason to end, and ' +
+            'neither is a missing permission: the credential can be renewed.',
           initial: 'Asking',
           states: {
             Asking: step('openStores', '#daemon.Leased.Serving'),
@@ -257,6 +273,8 @@ export const daemonMachine = daemon.createMachine({
           },
         },
         Serving: {
+          ...begins('Serving'),
+          description: 'Copies posts and hands them off.',
           exit: 'closeStores',
           invoke: [
             { id: 'fanout', src: 'fanout', ...fails },
@@ -264,13 +282,21 @@ export const daemonMachine = daemon.createMachine({
           ],
           initial: 'Looping',
           states: {
-            /** The writer opens and the reader starts to receive confirmations, in either order. Both retry. */
             Looping: {
+              description:
+                'The writer opens and the reader starts to receive confirmations, in either order. Both retry.',
               initial: 'Neither',
               states: {
-                Neither: { on: { 'fanout.opened': 'Deaf', 'confirmations.bound': 'Hearing' } },
-                Deaf: { on: { 'confirmations.bound': '#daemon.Leased.Serving.Railed' } },
+                Neither: {
+                  description: 'The writer is not open, and no confirmations are received.',
+                  on: { 'fanout.opened': 'Deaf', 'confirmations.bound': 'Hearing' },
+                },
+                Deaf: {
+                  description: 'The writer is open; confirmations are not received yet.',
+                  on: { 'confirmations.bound': '#daemon.Leased.Serving.Railed' },
+                },
                 Hearing: {
+                  description: 'Confirmations are received; the writer is not open yet.',
                   on: {
                     'fanout.opened': '#daemon.Leased.Serving.Railed',
                     'confirmations.lost': { target: 'Neither', actions: keepsWhy },
@@ -280,6 +306,7 @@ export const daemonMachine = daemon.createMachine({
               on: { 'confirmations.lost': { actions: keepsWhy } },
             },
             Railed: {
+              description: 'Writer and reader run, so requests are taken on the rails.',
               entry: 'forgetWhy',
               invoke: [
                 { id: 'rails', src: 'rails', ...fails },
@@ -295,6 +322,7 @@ export const daemonMachine = daemon.createMachine({
               states: {
                 Binding: { on: { 'rails.bound': 'Declaring', 'rails.lost': { actions: keepsWhy } } },
                 Declaring: {
+                  description: 'Marks the lease row as ready.',
                   entry: 'declareReady',
                   on: {
                     'lease.ready': {
@@ -312,7 +340,7 @@ export const daemonMachine = daemon.createMachine({
                     },
                   },
                 },
-                Started: { tags: ['serving', 'started'] },
+                Started: { description: 'Ready, and the lease row is watched.', tags: ['serving', 'started'] },
               },
             },
           },
@@ -323,9 +351,14 @@ export const daemonMachine = daemon.createMachine({
             'review.asked': { actions: { type: 'toReader', params: fact } },
           },
         },
-        /** Nothing is served, consumed or answered here. Continues at `Recording`: the record may not exist yet. */
-        Quiesced: { on: { 'lease.held': 'Recording' } },
+        Quiesced: {
+          description:
+            'The lease is in doubt: nothing is served, consumed or answered. Continues at Recording, as the ' +
+            'record may not exist yet.',
+          on: { 'lease.held': 'Recording' },
+        },
         Draining: {
+          description: 'Serves no more, and releases the lease.',
           entry: ['leaveRecord', 'stopLease'],
           after: { releaseLimit: '#daemon.Closing' },
           on: {
@@ -411,11 +444,17 @@ export const daemonMachine = daemon.createMachine({
       ],
     },
     Stopped: { type: 'final' },
-    BrokerGone: { type: 'final' },
-    CredentialLapsed: { type: 'final' },
+    BrokerGone: { ...begins('BrokerGone'), description: 'The broker stayed away too long.', type: 'final' },
+    CredentialLapsed: {
+      ...begins('CredExpired'),
+      description: 'The credential expired without renewal.',
+      type: 'final',
+    },
     Faulted: { type: 'final' },
-    /** Refused before the lease was claimed, or by the lease: held by another daemon, denied, taken. */
-    Refused: { type: 'final' },
+    Refused: {
+      description: 'Refused before the lease was claimed, or by the lease: held by another daemon, denied, taken.',
+      type: 'final',
+    },
   },
 });
 

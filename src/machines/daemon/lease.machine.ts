@@ -139,6 +139,7 @@ export const leaseMachine = lease.createMachine({
       initial: 'Wanted',
       states: {
         Wanted: {
+          description: 'No stop was requested.',
           on: {
             'row.stored': keeping('#lease.Held'),
             'row.held': [
@@ -152,6 +153,7 @@ export const leaseMachine = lease.createMachine({
           },
         },
         Unwanted: {
+          description: 'A stop was requested: what the claim gets is given back.',
           after: { claimGrace: '#lease.Releasing.Looking' },
           on: {
             'row.stored': keeping('#lease.Releasing'),
@@ -172,8 +174,9 @@ export const leaseMachine = lease.createMachine({
           initial: 'Resting',
           states: {
             Resting: { after: { renewEvery: 'Renewing' }, on: { 'service.ready': '#lease.Held.Ready' } },
-            /** `service.ready` waits for a renewal in progress: a second write would conflict with its revision. */
             Renewing: {
+              description:
+                'service.ready waits for a renewal in progress: a second write would conflict with its revision.',
               invoke: { id: 'renewLease', src: 'renewLease', input: asNotReady, ...ends },
               initial: 'ServiceStarting',
               states: {
@@ -192,6 +195,7 @@ export const leaseMachine = lease.createMachine({
           initial: 'Declaring',
           states: {
             Declaring: {
+              description: 'Marks the row as ready.',
               invoke: { id: 'renewLease', src: 'renewLease', input: asReady, ...ends },
               on: {
                 'row.stored': {
@@ -253,8 +257,8 @@ export const leaseMachine = lease.createMachine({
       },
     },
 
-    /** Nothing is served here. The row is read before anything else is done with it. */
     Doubtful: {
+      description: 'Nothing is served here. The row is read before anything else is done with it.',
       initial: 'Asking',
       states: {
         Asking: {
@@ -279,8 +283,8 @@ export const leaseMachine = lease.createMachine({
       },
     },
 
-    /** Standby: tries to claim the row until it is free. */
     Waiting: {
+      description: 'Standby: tries to claim the row until it is free.',
       after: { standbyProbe: 'Claiming' },
       on: { 'stop.requested': 'Released' },
     },
@@ -293,6 +297,7 @@ export const leaseMachine = lease.createMachine({
           on: { 'write.conflicted': 'Looking' },
         },
         Looking: {
+          description: 'Reads whether the row is still ours.',
           invoke: { id: 'inquireLease', src: 'inquireLease', input: ({ context }) => context, ...ends },
           on: { 'row.ours': keeping('Giving') },
         },
@@ -309,8 +314,8 @@ export const leaseMachine = lease.createMachine({
     },
 
     Released: { type: 'final', entry: { type: 'report', params: { type: 'lease.released' } } },
-    Refused: { type: 'final' },
-    Denied: { type: 'final' },
-    Taken: { type: 'final' },
+    Refused: { description: 'Another process holds the lease.', type: 'final' },
+    Denied: { description: 'The credential may not write the row.', type: 'final' },
+    Taken: { description: 'Another process took the lease from this one.', type: 'final' },
   },
 });

@@ -124,8 +124,8 @@ export const systemMachine = system.createMachine({
   },
   states: {
     Starting: { on: { 'daemon.connected': 'Watching' } },
-    /** From here on the broker is watched, through the resident connection only. */
     Watching: {
+      description: 'From here on the broker is watched, through the resident connection only.',
       invoke: [
         {
           id: 'brokerWatch',
@@ -149,7 +149,7 @@ export const systemMachine = system.createMachine({
       ],
       initial: 'Binding',
       states: {
-        Binding: { on: { 'daemon.serving': 'Serving' } },
+        Binding: { description: 'Connected, but the daemon does not serve.', on: { 'daemon.serving': 'Serving' } },
         Serving: {
           tags: 'serving',
           invoke: {
@@ -198,8 +198,11 @@ export const systemMachine = system.createMachine({
         },
       },
     },
-    /** The broker watch or the credential has ended, so the daemon ends too. Connection events no longer matter. */
-    Ending: {},
+    Ending: {
+      description:
+        'The broker watch or the credential has ended, so the daemon ends too. Connection events no longer ' +
+        'matter.',
+    },
     Ended: { type: 'final' },
   },
   output: ({ context }) => ({ end: context.end, message: context.message }),

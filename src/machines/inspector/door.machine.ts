@@ -77,6 +77,7 @@ export const doorMachine = door.createMachine({
   on: { ...deafToLateFailures, 'stop.requested': '.Closed' },
   states: {
     Keeping: {
+      description: 'An HTTP server runs for the port.',
       invoke: {
         id: 'keepDoor',
         src: 'keepDoor',

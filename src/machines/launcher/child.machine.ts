@@ -236,7 +236,11 @@ export const childMachine = child.createMachine({
             'process.exited': keptExit,
           },
         },
-        Explaining: { invoke: explain, on: { 'exit.explained': [wanted, failed] } },
+        Explaining: {
+          description: 'Finds out why the process exited.',
+          invoke: explain,
+          on: { 'exit.explained': [wanted, failed] },
+        },
       },
     },
 
@@ -245,6 +249,7 @@ export const childMachine = child.createMachine({
       states: {
         Serving: { tags: 'serving', invoke: watch, on: { 'process.exited': lost } },
         Unbound: {
+          description: 'The process runs, but has not shown that it serves.',
           invoke: [watch, prove],
           on: {
             'serving.proved': { target: 'Serving', actions: isServing },
@@ -252,9 +257,13 @@ export const childMachine = child.createMachine({
             'process.exited': lost,
           },
         },
-        /** The process survived a stop. Nothing more is done to it, except waiting for its exit. */
-        Left: { invoke: watch, on: { 'process.exited': lost } },
+        Left: {
+          description: 'The process survived a stop. Nothing more is done to it, except waiting for its exit.',
+          invoke: watch,
+          on: { 'process.exited': lost },
+        },
         Explaining: {
+          description: 'Finds out why the process exited.',
           invoke: explain,
           on: {
             'exit.explained': [
@@ -287,9 +296,13 @@ export const childMachine = child.createMachine({
           invoke: [watch, prove],
           initial: 'Due',
           states: {
-            Due: { after: { patience: { target: 'Overdue', actions: isUnbound } } },
-            /** A warning was reported already. The child is still reported as serving once it is. */
-            Overdue: {},
+            Due: {
+              description: 'Still within its time to start.',
+              after: { patience: { target: 'Overdue', actions: isUnbound } },
+            },
+            Overdue: {
+              description: 'A warning was reported already. The child is still reported as serving once it is.',
+            },
           },
           on: {
             'serving.proved': {
@@ -301,6 +314,7 @@ export const childMachine = child.createMachine({
           },
         },
         Explaining: {
+          description: 'Finds out why the process exited.',
           invoke: explain,
           on: {
             'exit.explained': [
@@ -319,16 +333,18 @@ export const childMachine = child.createMachine({
       },
     },
 
-    /** It was marked as stopped while it started, so it is stopped in the usual way. */
     Dismissing: {
+      description: 'It was marked as stopped while it started, so it is stopped in the usual way.',
       initial: 'Asking',
       states: {
         Asking: {
           invoke: dismiss,
           on: { 'stop.ended': [{ guard: { type: 'isUnderWay', params: fact }, target: 'Resting' }, ...dismissed] },
         },
-        /** Another stop is in progress. Its owner may die before it signals, so ask again, and a last time later. */
         Resting: {
+          description:
+            'Another stop is in progress. Its owner may die before it signals, so ask again, and a last time ' +
+            'later.',
           invoke: {
             id: 'awaitTurn',
             src: 'awaitTurn',
@@ -338,7 +354,7 @@ export const childMachine = child.createMachine({
           after: { turnPatience: 'AskingLast' },
           on: { 'turn.free': 'Asking' },
         },
-        AskingLast: { invoke: dismiss, on: { 'stop.ended': dismissed } },
+        AskingLast: { description: 'The last attempt to stop it.', invoke: dismiss, on: { 'stop.ended': dismissed } },
       },
     },
 

@@ -257,7 +257,10 @@ export const launcherMachine = launcher.createMachine({
           },
         },
         Provisioning: step('provision', 'Crediting'),
-        Crediting: step('prepareCredentials', 'Recording'),
+        Crediting: {
+          description: 'Prepares the credentials of the children.',
+          ...step('prepareCredentials', 'Recording'),
+        },
         Recording: step('recordMesh', '#launcher.Running'),
       },
       on: {
@@ -292,12 +295,19 @@ export const launcherMachine = launcher.createMachine({
           initial: 'Waiting',
           states: {
             Waiting: { on: { 'child.lost': { target: 'Relaunching', actions: stands('lost') } } },
-            /** A child that served has ended before all others reported. Wait for its replacement, but not forever. */
-            Relaunching: { after: { relaunchPatience: 'Late' } },
-            Late: { always: { guard: 'hasEachTold', target: '#launcher.Running.Settled' } },
+            Relaunching: {
+              description:
+                'A child that served has ended before all others reported. Wait for its replacement, but not forever.',
+              after: { relaunchPatience: 'Late' },
+            },
+            Late: {
+              description: 'The replacement did not report in time.',
+              always: { guard: 'hasEachTold', target: '#launcher.Running.Settled' },
+            },
           },
         },
         Settled: {
+          description: 'Every child has reported.',
           entry: { type: 'tellUp', params: ({ context }) => ({ standing: context.standing }) },
           always: [
             { guard: 'isForeground', target: 'Up' },
@@ -312,9 +322,12 @@ export const launcherMachine = launcher.createMachine({
         Up: {
           initial: 'Judging',
           states: {
-            Judging: { always: [{ guard: 'isAllServing', target: 'Healthy' }, { target: 'Impaired' }] },
+            Judging: {
+              description: 'Checks whether every child serves.',
+              always: [{ guard: 'isAllServing', target: 'Healthy' }, { target: 'Impaired' }],
+            },
             Healthy: { tags: 'healthy' },
-            Impaired: {},
+            Impaired: { description: 'At least one child does not serve.' },
           },
           on: {
             'child.serving': { target: '.Judging', actions: stands('serving') },
@@ -389,22 +402,27 @@ export const launcherMachine = launcher.createMachine({
       },
     },
 
-    /** A second signal, or the broker's exit, changes nothing here. */
     Stopping: {
+      description: 'A second signal, or the broker’s exit, changes nothing here.',
       initial: 'Next',
       states: {
-        Next: { always: [{ guard: 'isAllStopped', target: '#launcher.Unlocking' }, { target: 'Asking' }] },
+        Next: {
+          description: 'Chooses the next process to stop.',
+          always: [{ guard: 'isAllStopped', target: '#launcher.Unlocking' }, { target: 'Asking' }],
+        },
         Asking: {
           invoke: stopTarget,
           on: { 'stop.ended': [{ guard: { type: 'isUnderWay', params: fact }, target: 'Resting' }, ...stopEnds] },
         },
-        /** Another process is stopping the target. That takes no longer than a stop can, unless it is suspended. */
         Resting: {
+          description:
+            'Another process is stopping the target. That takes no longer than a stop can, unless it is ' +
+            'suspended.',
           invoke: { id: 'awaitTurn', src: 'awaitTurn', input: target, onError: { actions: 'faulted' } },
           after: { turnPatience: 'AskingLast' },
           on: { 'turn.free': 'Asking' },
         },
-        AskingLast: { invoke: stopTarget, on: { 'stop.ended': stopEnds } },
+        AskingLast: { description: 'The last attempt to stop it.', invoke: stopTarget, on: { 'stop.ended': stopEnds } },
       },
       on: { 'effect.failed': { target: '.Next', actions: [endedBy('failed'), 'dropTarget'] } },
     },

@@ -134,6 +134,7 @@ export const stopMachine = stop.createMachine({
     },
 
     Reserved: {
+      description: 'No other process may stop this target meanwhile.',
       initial: 'Checking',
       on: { 'effect.failed': failed, 'signal.denied': failed },
       states: {
@@ -151,6 +152,7 @@ export const stopMachine = stop.createMachine({
           },
         },
         Marking: {
+          description: 'Notes that the stop is wanted, so that nothing restarts the target.',
           invoke: { id: 'mark', src: 'mark', input: target, ...ends },
           on: { 'target.marked': 'Looking' },
         },
@@ -196,8 +198,8 @@ export const stopMachine = stop.createMachine({
           },
           on: { 'process.gone': 'Looking' },
         },
-        /** The credential is removed only if the death is confirmed. */
         Cleaning: {
+          description: 'The credential is removed only if the death is confirmed.',
           invoke: {
             id: 'removeTraces',
             src: 'removeTraces',
@@ -210,6 +212,7 @@ export const stopMachine = stop.createMachine({
     },
 
     Leaving: {
+      description: 'Releases the reservation.',
       invoke: { id: 'release', src: 'release', input: target, ...ends },
       on: { 'reservation.released': 'Ended', 'effect.failed': 'Ended' },
     },

@@ -120,6 +120,7 @@ export const attachMachine = attach.createMachine({
       initial: 'Wanted',
       states: {
         Wanted: {
+          description: 'The session goes on.',
           on: {
             'holder.issued': {
               target: '#attach.Attached',
@@ -129,6 +130,7 @@ export const attachMachine = attach.createMachine({
           },
         },
         Unwanted: {
+          description: 'The session has ended: what is issued is revoked.',
           on: {
             'holder.issued': { target: '#attach.Ending', actions: [{ type: 'keepHolder', params: fact }, wanted] },
           },
@@ -149,8 +151,8 @@ export const attachMachine = attach.createMachine({
       },
     },
     Attached: { tags: 'serving', on: { 'session.ended': { target: 'Ending', actions: wanted } } },
-    /** The outcome was stored before; it is reported once the holder is gone. */
     Ending: {
+      description: 'The outcome was stored before; it is reported once the holder is gone.',
       initial: 'Revoking',
       on: {
         'store.unanswered': '.Resting',
@@ -195,6 +197,6 @@ export const attachMachine = attach.createMachine({
     },
     Ended: { type: 'final' },
     Refused: { type: 'final' },
-    Kept: { type: 'final' },
+    Kept: { description: 'The holder is not proved gone, so its row stays.', type: 'final' },
   },
 });

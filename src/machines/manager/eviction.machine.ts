@@ -171,6 +171,7 @@ export const evictionMachine = eviction.createMachine({
     },
     Resting: { after: { askAgain: 'Opening' } },
     Choosing: {
+      description: 'Checks who is left to evict.',
       always: [{ guard: 'isAllGone', target: 'Verified', actions: 'keepVerified' }, { target: 'Requesting' }],
     },
     Requesting: {
@@ -228,7 +229,7 @@ export const evictionMachine = eviction.createMachine({
       },
     },
     Verified: { type: 'final' },
-    Unverified: { type: 'final' },
-    Raced: { type: 'final' },
+    Unverified: { description: 'Not everybody is proved gone.', type: 'final' },
+    Raced: { description: 'Another process wrote the cursor.', type: 'final' },
   },
 });

@@ -152,8 +152,8 @@ export const familyMachine = family.createMachine({
         ],
       },
     },
-    Cleared: { type: 'final' },
-    Unverified: { type: 'final' },
-    Raced: { type: 'final' },
+    Cleared: { description: 'Every holder is revoked and proved gone.', type: 'final' },
+    Unverified: { description: 'Not every holder is proved gone.', type: 'final' },
+    Raced: { description: 'Another process is evicting them.', type: 'final' },
   },
 });

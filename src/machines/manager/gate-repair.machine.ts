@@ -211,6 +211,7 @@ export const gateRepairMachine = gateRepair.createMachine({
         },
         Resting: { after: { askAgain: 'Observing' } },
         Probing: {
+          description: 'Asks whether the process that froze the gate is gone.',
           invoke: {
             id: 'railWait',
             src: 'railWait',
@@ -247,8 +248,8 @@ export const gateRepairMachine = gateRepair.createMachine({
             },
           },
         },
-        /** Nobody answered. The refusal also says what the lease row shows. */
         Looking: {
+          description: 'Nobody answered. The refusal also says what the lease row shows.',
           invoke: { id: 'lookForHolder', src: 'lookForHolder', ...ends },
           on: {
             'holder.absent': refused(
@@ -263,6 +264,7 @@ export const gateRepairMachine = gateRepair.createMachine({
           },
         },
         Clearing: {
+          description: 'Revokes and evicts the holders.',
           invoke: {
             id: 'family',
             src: 'family',
@@ -285,6 +287,7 @@ export const gateRepairMachine = gateRepair.createMachine({
           },
         },
         Judging: {
+          description: 'Reads whether the registration was committed.',
           invoke: { id: 'lookAtRegistration', src: 'lookAtRegistration', input: freeze, ...ends },
           on: { 'registration.seen': { target: 'Reopening', actions: { type: 'keepLanded', params: fact } } },
         },
@@ -293,6 +296,7 @@ export const gateRepairMachine = gateRepair.createMachine({
           on: { 'gate.written': 'Forgetting', 'gate.raced': raced },
         },
         Forgetting: {
+          description: 'Removes the cursor of the eviction.',
           invoke: { id: 'forgetCursor', src: 'forgetCursor', input: freeze, ...ends },
           on: { 'cursor.forgotten': done },
         },

@@ -162,6 +162,7 @@ export const managerMachine = manager.createMachine({
           states: {
             Claiming: { on: { 'lease.held': 'Proving' } },
             Proving: {
+              description: 'Checks that the daemon uses the same credential store.',
               invoke: { id: 'storeProof', src: 'storeProof', input: ({ context }) => context.proof, ...ends },
               on: {
                 'proof.ended': [
@@ -230,12 +231,14 @@ export const managerMachine = manager.createMachine({
               },
             },
             Railed: {
+              description: 'Takes requests on its rail.',
               invoke: { id: 'serveRail', src: 'serveRail', onError: { actions: 'faulted' } },
               initial: 'Binding',
               states: {
                 Binding: { on: { 'rail.bound': 'Declaring' } },
-                /** If the lease was lost and came back meanwhile, it does not know yet that the service is ready. */
                 Declaring: {
+                  description:
+                    'If the lease was lost and came back meanwhile, it does not know yet that the service is ready.',
                   entry: ready,
                   on: { 'lease.ready': 'Serving', 'lease.held': { actions: ready } },
                 },
@@ -253,7 +256,7 @@ export const managerMachine = manager.createMachine({
                         onError: { actions: 'faulted' },
                       },
                     },
-                    Plain: {},
+                    Plain: { description: 'Serves without renewing credentials.' },
                   },
                 },
               },
@@ -269,14 +272,13 @@ export const managerMachine = manager.createMachine({
                 },
               },
             },
-            /** Registered and open, but not serving. */
-            Doubted: { on: { 'lease.held': 'Railed' } },
+            Doubted: { description: 'Registered and open, but not serving.', on: { 'lease.held': 'Railed' } },
             RailLost: { after: { railAgain: 'Railed' } },
           },
         },
 
-        /** Closes the services, then releases the lease. Both have a time limit. */
         Ending: {
+          description: 'Closes the services, then releases the lease. Both have a time limit.',
           after: { drain: '#manager.Ended' },
           initial: 'Closing',
           states: {
@@ -303,8 +305,8 @@ export const managerMachine = manager.createMachine({
                 'effect.failed': 'Leaving',
               },
             },
-            /** The lease has already ended, so its row is not touched again. */
             Alone: {
+              description: 'The lease has already ended, so its row is not touched again.',
               invoke: close,
               on: { 'services.closed': 'Leaving', 'effect.failed': 'Leaving' },
             },

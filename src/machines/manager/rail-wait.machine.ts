@@ -160,15 +160,14 @@ export const railWaitMachine = railWait.createMachine({
           },
         },
         Resting: { after: { nextGap: 'Asking' } },
-        /** Another attempt could not be answered in time, so wait for the deadline. */
-        Spent: {},
+        Spent: { description: 'Another attempt could not be answered in time, so wait for the deadline.' },
       },
     },
     Answered: { type: 'final' },
     Refused: { type: 'final' },
     Unreadable: { type: 'final' },
     Denied: { type: 'final' },
-    Silent: { type: 'final' },
+    Silent: { description: 'No answer came before the deadline.', type: 'final' },
     Failed: { type: 'final' },
   },
 });

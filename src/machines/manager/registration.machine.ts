@@ -184,6 +184,7 @@ export const registrationMachine = registration.createMachine({
           },
         },
         Clearing: {
+          description: 'Revokes and evicts the earlier holders.',
           invoke: {
             id: 'family',
             src: 'family',
@@ -222,16 +223,17 @@ export const registrationMachine = registration.createMachine({
           on: { 'gate.written': 'Forgetting', 'gate.raced': raced },
         },
         Forgetting: {
+          description: 'Removes the cursor of the eviction.',
           invoke: { id: 'forgetCursor', src: 'forgetCursor', input: operation, ...ends },
           on: { 'cursor.forgotten': ending('Registered', 'registered', () => '') },
         },
       },
     },
     Registered: { type: 'final' },
-    Frozen: { type: 'final' },
-    Unverified: { type: 'final' },
-    Raced: { type: 'final' },
+    Frozen: { description: 'Another registration has frozen the gate.', type: 'final' },
+    Unverified: { description: 'An earlier holder is not proved gone.', type: 'final' },
+    Raced: { description: 'Another process wrote first.', type: 'final' },
     Failed: { type: 'final' },
-    CutShort: { type: 'final' },
+    CutShort: { description: 'The time for the registration ran out.', type: 'final' },
   },
 });

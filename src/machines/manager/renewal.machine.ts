@@ -162,9 +162,9 @@ export const renewalMachine = renewal.createMachine({
         'store.unreadable': recorded('failed', because),
       },
     },
-    /** Nothing is due; wait until the first credential is. */
-    Waiting: { after: { untilDue: 'Looking' } },
+    Waiting: { description: 'Nothing is due; wait until the first credential is.', after: { untilDue: 'Looking' } },
     Owning: {
+      description: 'Claims the renewal, so that only one manager signs.',
       invoke: { id: 'ownRenewal', src: 'ownRenewal', ...ends },
       on: {
         'renewal.ours': [{ guard: 'isNobodyDue', target: 'Reloading' }, { target: 'Signing' }],
@@ -224,7 +224,10 @@ export const renewalMachine = renewal.createMachine({
       },
       on: { 'outcome.recorded': 'Resting' },
     },
-    /** Also after a success: the next check shows whether the store has what was signed. */
-    Resting: { entry: 'countPass', after: { rest: 'Looking' } },
+    Resting: {
+      description: 'Also after a success: the next check shows whether the store has what was signed.',
+      entry: 'countPass',
+      after: { rest: 'Looking' },
+    },
   },
 });

@@ -205,6 +205,7 @@ export const retirementMachine = retirement.createMachine({
           },
         },
         Clearing: {
+          description: 'Revokes and evicts the holders.',
           invoke: {
             id: 'family',
             src: 'family',
@@ -245,7 +246,7 @@ export const retirementMachine = retirement.createMachine({
       },
     },
     Retired: { type: 'final' },
-    Unknown: { type: 'final' },
+    Unknown: { description: 'There is no such lifecycle.', type: 'final' },
     Stopped: { type: 'final' },
   },
 });

@@ -145,8 +145,8 @@ export const storeProofMachine = storeProof.createMachine({
         'proof.undetermined': ending('Undetermined', 'undetermined', because),
       },
     },
-    /** Nobody answered. The lease row says whether anybody could have. */
     Looking: {
+      description: 'Nobody answered. The lease row says whether anybody could have.',
       invoke: { id: 'lookForHolder', src: 'lookForHolder', ...ends },
       on: {
         'holder.absent': {
@@ -185,6 +185,6 @@ export const storeProofMachine = storeProof.createMachine({
     Mismatched: { type: 'final' },
     NoDaemon: { type: 'final' },
     Refused: { type: 'final' },
-    Undetermined: { type: 'final' },
+    Undetermined: { description: 'Neither a match nor a mismatch is proved.', type: 'final' },
   },
 });

@@ -195,6 +195,7 @@ export const providerLinkMachine = link.createMachine({
   on: { ...deafToLateFailures, 'stop.requested': '.Stopped' },
   states: {
     Attempt: {
+      description: 'One connection, from the dial to its end.',
       invoke: {
         id: 'holdSocket',
         src: 'holdSocket',
@@ -227,8 +228,8 @@ export const providerLinkMachine = link.createMachine({
           },
         },
 
-        /** One deadline covers both sending the register and its reply. */
         Unregistered: {
+          description: 'One deadline covers both sending the register and its reply.',
           tags: 'transport',
           after: { registerWithin: failsWith('register_timeout', 'the register was not answered within its time') },
           initial: 'TransportConnected',
@@ -298,6 +299,7 @@ export const providerLinkMachine = link.createMachine({
               initial: 'Awaited',
               states: {
                 Awaited: {
+                  description: 'Each reply renews the deadline of the connection.',
                   after: { deadAfter: failsWith('no_reply', 'nothing was answered for too long') },
                   on: { 'reply.came': { target: 'Awaited', reenter: true } },
                 },
@@ -331,8 +333,7 @@ export const providerLinkMachine = link.createMachine({
       },
     },
 
-    /** There is no valid token. */
-    Refused: { type: 'final' },
+    Refused: { description: 'There is no valid token.', type: 'final' },
     Stopped: { type: 'final' },
   },
   output: ({ context: { end, failure } }) => ({ end, failure }),

@@ -116,10 +116,12 @@ export const providerSocketMachine = socket.createMachine({
       tags: 'bound',
       initial: 'Withdrawn',
       states: {
-        Immediate: { tags: 'deliverable' },
-        AgentScoped: { tags: 'deliverable' },
-        /** A registration on this bound connection failed. It keeps its provider, but nothing is delivered. */
-        Withdrawn: {},
+        Immediate: { description: 'Delivers to every agent at once.', tags: 'deliverable' },
+        AgentScoped: { description: 'Delivers only to the agents that are ready.', tags: 'deliverable' },
+        Withdrawn: {
+          description:
+            'A registration on this bound connection failed. It keeps its provider, but nothing is delivered.',
+        },
       },
       on: {
         'register.asked': { actions: { type: 'asked', params: fact } },
@@ -131,8 +133,8 @@ export const providerSocketMachine = socket.createMachine({
       },
     },
 
-    Superseded: { type: 'final' },
-    Reaped: { type: 'final' },
+    Superseded: { description: 'Another connection took over the provider.', type: 'final' },
+    Reaped: { description: 'Silent or unregistered for too long.', type: 'final' },
     Overloaded: { type: 'final' },
     Closed: { type: 'final' },
   },

@@ -56,21 +56,22 @@ export const reaperMachine = reaper.createMachine({
   context: ({ input }) => ({ ...input, dueAt: null }),
   initial: 'Resting',
   states: {
-    /** Nothing to watch. */
     Resting: {
+      description: 'Nothing to watch.',
       on: {
         'deadline.known': { target: 'Armed', actions: { type: 'arm', params: due } },
         'alarm.fired': 'Sweeping',
       },
     },
     Armed: {
+      description: 'An alarm is set for the next deadline.',
       on: {
         'deadline.known': { actions: { type: 'arm', params: due } },
         'alarm.fired': { target: 'Sweeping', actions: 'disarm' },
       },
     },
-    /** Each step of the sweep is bounded by the database's own deadline. */
     Sweeping: {
+      description: 'Each step of the sweep is bounded by the database’s own deadline.',
       on: {
         'deadline.known': { actions: { type: 'arm', params: due } },
         'sweep.ended': [

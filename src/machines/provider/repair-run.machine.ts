@@ -171,8 +171,8 @@ export const repairRunMachine = repair.createMachine({
         },
       },
     },
-    /** The person who is asked decides how long this takes. */
     AwaitingApproval: {
+      description: 'The person who is asked decides how long this takes.',
       invoke: {
         id: 'awaitApproval',
         src: 'awaitApproval',
@@ -207,8 +207,7 @@ export const repairRunMachine = repair.createMachine({
     Snapshotted: { type: 'final' },
     Applied: { type: 'final' },
     Verified: { type: 'final' },
-    /** At least one row of the snapshot is still wrong, or wrong again. */
-    Unverified: { type: 'final' },
+    Unverified: { description: 'At least one row of the snapshot is still wrong, or wrong again.', type: 'final' },
     RolledBack: { type: 'final' },
     Refused: { type: 'final' },
     Failed: { type: 'final' },

@@ -260,6 +260,7 @@ export const laneMachine = lane.createMachine({
   },
   states: {
     Recovering: {
+      description: 'Finds out what is pending and what was handed off.',
       entry: 'forgetPlace',
       invoke: { id: 'recoverPlace', src: 'recoverPlace', input: who, ...ends },
       on: {
@@ -272,6 +273,7 @@ export const laneMachine = lane.createMachine({
     },
 
     Deciding: {
+      description: 'Chooses the next piece of work.',
       always: [
         { guard: 'mustReview', target: 'Withdrawing' },
         { guard: 'mustRemove', target: 'Removing' },
@@ -341,8 +343,10 @@ export const laneMachine = lane.createMachine({
       on: { 'mark.stored': 'Deciding', ...silent },
     },
 
-    /** Some copies are confirmed, others not. More may follow soon, so wait and remove their entries in one write. */
     Collecting: {
+      description:
+        'Some copies are confirmed, others not. More may follow soon, so wait and remove their entries in one' +
+        ' write.',
       entry: 'reportPlaced',
       on: {
         ...nudgedTo('#lane.Deciding'),
@@ -355,7 +359,12 @@ export const laneMachine = lane.createMachine({
       after: { removalDelay: 'Removing' },
     },
 
-    AwaitingConfirm: { entry: 'reportResting', on: nudgedTo('#lane.Deciding'), after: resting },
+    AwaitingConfirm: {
+      description: 'The member has copies that it has not confirmed.',
+      entry: 'reportResting',
+      on: nudgedTo('#lane.Deciding'),
+      after: resting,
+    },
     Idle: { entry: 'reportResting', on: nudgedTo('#lane.Deciding'), after: resting },
 
     Removing: {
@@ -388,6 +397,7 @@ export const laneMachine = lane.createMachine({
     },
 
     Withdrawing: {
+      description: 'Takes back copies that the member may no longer read.',
       invoke: reviewing,
       on: {
         'copies.withdrawn': { target: 'Deciding', actions: { type: 'countReviewed', params: fact } },
@@ -396,8 +406,8 @@ export const laneMachine = lane.createMachine({
       },
     },
 
-    /** No ACL row, which proves nothing. Decide nothing until there is one or the retries are used up. */
     Unknown: {
+      description: 'No ACL row, which proves nothing. Decide nothing until there is one or the retries are used up.',
       entry: 'reportPlaced',
       always: [
         { guard: 'mustReview', target: 'Withdrawing' },
@@ -422,8 +432,8 @@ export const laneMachine = lane.createMachine({
       },
     },
 
-    /** Given up, but a review was requested: make it, then recover the state again. */
     Reconsidering: {
+      description: 'Given up, but a review was requested: make it, then recover the state again.',
       invoke: reviewing,
       on: {
         'copies.withdrawn': { target: 'Recovering', actions: { type: 'countReviewed', params: fact } },
@@ -432,8 +442,11 @@ export const laneMachine = lane.createMachine({
       },
     },
 
-    /** The broker refused or did not answer, so it is unknown what was stored: recover the state again. */
-    BackingOff: { entry: 'reportPlaced', after: { backOff: 'Recovering' } },
+    BackingOff: {
+      description: 'The broker refused or did not answer, so it is unknown what was stored: recover the state again.',
+      entry: 'reportPlaced',
+      after: { backOff: 'Recovering' },
+    },
 
     Retired: {
       initial: 'Removing',
@@ -465,11 +478,13 @@ export const laneMachine = lane.createMachine({
     },
 
     GivenUp: {
+      description: 'The entries are kept until the permissions are found.',
       entry: { type: 'reportQuiet', params: { end: 'given-up' } },
       on: nudgedTo('#lane.Recovering'),
     },
 
     Gone: {
+      description: 'Nothing more is done for the retired member.',
       entry: { type: 'reportQuiet', params: { end: 'retired' } },
       on: nudgedTo('#lane.Recovering'),
     },

@@ -313,12 +313,12 @@ export const readerMachine = reader.createMachine({
       ],
       initial: 'Binding',
       states: {
-        /** Start to receive confirmations before the first survey, so that none is missed in between. */
         Binding: {
+          description: 'Start to receive confirmations before the first survey, so that none is missed in between.',
           on: { 'confirmations.bound': { target: 'Surveying', actions: { type: 'report', params: fact } } },
         },
-        /** Finds every member that has entries or copies. */
         Surveying: {
+          description: 'Finds every member that has entries or copies.',
           invoke: { id: 'survey', src: 'survey', input: { all: true }, ...ends },
           on: {
             ...seen,
@@ -330,8 +330,8 @@ export const readerMachine = reader.createMachine({
           entry: 'forgetFailures',
           after: { surveyEvery: 'Comparing' },
         },
-        /** Finds only members that had something to do at the last survey and still have. */
         Comparing: {
+          description: 'Finds only members that had something to do at the last survey and still have.',
           tags: 'serving',
           invoke: { id: 'survey', src: 'survey', input: { all: false }, ...ends },
           on: {

@@ -142,6 +142,7 @@ export const membershipMachine = membership.createMachine({
   },
   states: {
     Settled: {
+      description: 'No request is waiting.',
       tags: 'serving',
       entry: 'reportQuiet',
       always: { guard: 'hasAsk', target: 'Reading' },
@@ -223,8 +224,8 @@ export const membershipMachine = membership.createMachine({
       },
     },
 
-    /** The generation cannot be completed, so it is closed, and the answer says why it is not durable. */
     Abandoning: {
+      description: 'The generation cannot be completed, so it is closed, and the answer says why it is not durable.',
       invoke: { id: 'closeRow', src: 'closeRow', input: generation, ...ends },
       on: {
         'row.written': {
@@ -262,8 +263,10 @@ export const membershipMachine = membership.createMachine({
 
     Answered: { entry: 'dropAsk', always: [{ guard: 'hasAsk', target: 'Reading' }, { target: 'Settled' }] },
 
-    /** The broker refused or did not answer. Read the row again before answering. */
-    Resting: { after: { backOff: 'Reading' } },
+    Resting: {
+      description: 'The broker refused or did not answer. Read the row again before answering.',
+      after: { backOff: 'Reading' },
+    },
   },
 });
 

@@ -66,9 +66,12 @@ export const timerWriterMachine = timerWriter.createMachine({
           tags: 'serving',
           initial: 'Fresh',
           states: {
-            /** A connection that is lost again at once does not count as a success, so the back-off keeps growing. */
-            Fresh: { after: { steady: { target: 'Steady', actions: 'forgetFailures' } } },
-            Steady: {},
+            Fresh: {
+              description:
+                'A connection that is lost again at once does not count as a success, so the back-off keeps growing.',
+              after: { steady: { target: 'Steady', actions: 'forgetFailures' } },
+            },
+            Steady: { description: 'The connection has lasted, so the back-off starts over.' },
           },
         },
       },

@@ -151,6 +151,7 @@ export const fanoutMachine = fanout.createMachine({
           after: { auditEvery: 'Auditing' },
         },
         Auditing: {
+          description: 'Checks whether retention removed posts before they were copied.',
           tags: 'serving',
           invoke: { id: 'auditPosts', src: 'auditPosts', ...ends },
           on: { 'posts.audited': 'Idle', 'broker.silent': 'Idle', 'effect.failed': 'Idle' },
@@ -185,6 +186,7 @@ export const fanoutMachine = fanout.createMachine({
           },
         },
         StoringEach: {
+          description: 'The batch was refused or had duplicates: stores its entries one by one.',
           tags: 'serving',
           invoke: { id: 'storeEach', src: 'storeEach', ...ends },
           on: {
@@ -195,6 +197,7 @@ export const fanoutMachine = fanout.createMachine({
           },
         },
         Settling: {
+          description: 'Acknowledges the posts of the round.',
           tags: 'serving',
           invoke: { id: 'settleRound', src: 'settleRound', ...ends },
           on: {
@@ -215,8 +218,10 @@ export const fanoutMachine = fanout.createMachine({
             'effect.failed': failed,
           },
         },
-        /** The posts of the round remain unacknowledged; the round is routed again. */
-        Holding: { after: { backOff: 'Routing' } },
+        Holding: {
+          description: 'The posts of the round remain unacknowledged; the round is routed again.',
+          after: { backOff: 'Routing' },
+        },
       },
       on: {
         'posts.waiting': { actions: { type: 'countWaiting', params: fact } },

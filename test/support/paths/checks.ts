@@ -246,7 +246,7 @@ export function hidden(exploration: Exploration): string[] {
   return [];
 }
 
-/** The happy path that is drawn straight down is one that can be walked. */
+/** The happy path that is drawn in green is one that can be walked. */
 export function unhappy({ edges, beginnings, samples: { happy } }: Exploration): string[] {
   const faults: string[] = [];
   const [first, ...rest] = happy.map(happyStep);

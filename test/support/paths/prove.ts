@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
-import { instance } from '@viz-js/viz';
 import { afterAll, describe, expect, it } from 'vitest';
+import { chartOf } from '../../../scripts/diagrams/chart.ts';
 import { drawingOf } from '../../../scripts/diagrams/drawing.ts';
 import { catalogue, chartFile, pathOf } from '../../../src/machines/catalogue.ts';
 import {
@@ -85,7 +85,7 @@ export function provesPaths(name: string, samples: AnySamples): void {
     it(`is as diagrams/${pathOf(name)}.svg and .mmd show it, and there no text lies on another (npm run diagrams)`, async () => {
       const there = (file: string) => readFileSync(new URL(`../../../diagrams/${file}`, import.meta.url), 'utf8');
       const drawn = there(chartFile(name));
-      const { svg, mmd, overlaps } = drawingOf(await instance(), name, explored(), { drawn, search: false });
+      const { svg, mmd, overlaps } = await drawingOf(chartOf(name, explored()));
       expect(told(overlaps)).toBe('');
       expect(svg).toBe(drawn);
       expect(mmd).toBe(there(`${pathOf(name)}.mmd`));

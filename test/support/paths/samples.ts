@@ -29,7 +29,7 @@ export interface Samples<Input, Event, Context> {
   /** States that wait with no effect and no timer of their own: who bounds them. */
   readonly bounded?: Readonly<Record<string, string>>;
   /**
-   * The happy path, state by state: drawn straight down. Each is reached from the one before in one step; where several facts
+   * The happy path, state by state: drawn in green. Each is reached from the one before in one step; where several facts
    * lead there, the one that is meant stands before it: `stop.requested → Draining`.
    */
   readonly happy: readonly string[];

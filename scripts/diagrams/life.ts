@@ -1,0 +1,36 @@
+/** The daemon's life: its machine, reduced to the five phases that its states are tagged with. */
+import { daemonMachine, type Phase, phases } from '../../src/machines/daemon/daemon.machine.ts';
+import type { Exploration, Spot } from '../../test/support/paths/explore.ts';
+import type { Chart } from './chart.ts';
+
+const phaseOf = ({ snapshot }: Spot): Phase | undefined => phases.find((phase) => snapshot.hasTag(phase));
+
+/** The phases that can come next, directly or through states without a phase. */
+export function phasesAfter({ edges, spots }: Exploration, phase: Phase): Phase[] {
+  const leaving = Map.groupBy(edges, ({ from }) => from.key);
+  const reached = new Set(spots.filter((spot) => phaseOf(spot) === phase).map(({ key }) => key));
+  const next = new Set<Phase>();
+  for (const key of reached) {
+    for (const { to } of leaving.get(key) ?? []) {
+      const other = phaseOf(to);
+      if (other === undefined) reached.add(to.key);
+      else if (other !== phase) next.add(other);
+    }
+  }
+  return phases.filter((each) => next.has(each));
+}
+
+export function lifeChart(exploration: Exploration): Chart {
+  const states = phases.map((name) => {
+    const { type, description } = daemonMachine.getStateNodeById(name);
+    const kind = type === 'final' ? type : ('atomic' as const);
+    return { path: name, name, kind, description, tags: [], lines: [], children: [] };
+  });
+  const arrows = phases.flatMap((from, n) =>
+    phasesAfter(exploration, from).map((to) => {
+      const isHappy = to === phases[n + 1] && states[n + 1]?.kind !== 'final';
+      return { from, to, texts: phases.indexOf(to) < n ? ['after a doubt'] : [], isHappy };
+    }),
+  );
+  return { name: 'life', direction: 'RIGHT', begins: phases[0], states, arrows };
+}
