@@ -9,6 +9,13 @@ const mesh: readonly CommandEntry[] = [
   { name: 'down', summary: 'stop the mesh, or one part of it', load: () => import('./down.ts') },
   { name: 'status', summary: 'show the state of every part of the mesh', load: () => import('./status.ts') },
   { name: 'doctor', summary: 'find problems, and say how to solve them', load: () => import('./doctor.ts') },
+  {
+    name: 'cluster',
+    summary: 'prepare other machines: the nodes of a cluster, and a standby daemon',
+    commands: [
+      { name: 'init', summary: 'write the configuration of each node', load: () => import('./cluster-init.ts') },
+    ],
+  },
   { name: 'deliver', summary: 'run only a delivery daemon, in the foreground', load: () => import('./deliver.ts') },
   { name: 'manager', summary: 'run only a manager, in the foreground', load: () => import('./manager.ts') },
   {

@@ -6,6 +6,7 @@ import type { RecordedProcess } from '../domain/launcher/process-record.ts';
 import { stopOf } from '../launcher/stopper.ts';
 import type { StopOutcome } from '../machines/launcher/stop.machine.ts';
 import { logPath } from '../services/local/process-record.ts';
+import { readSettings } from '../services/local/saved-settings.ts';
 import type { ExitCode } from './failure.ts';
 import { type Define, examples } from './frame.ts';
 import { journalOf } from './journal.ts';
@@ -34,7 +35,9 @@ export const define: Define = (command, frame) => {
       }
       call.out.answer(
         { stopped: outcomes.map(({ target, end, pid }) => ({ target, end, pid: pid === 0 ? null : pid })) },
-        outcomes.map(textOf).join('\n'),
+        outcomes
+          .map((each) => (each.target === 'broker' && each.end !== 'stopped' && leftAlone(root)) || textOf(each))
+          .join('\n'),
       );
       return 0;
     }),
@@ -56,4 +59,14 @@ function refuse({ target, end, pid, message }: StopOutcome, isWhole: boolean): v
 function textOf({ target, end, pid, message }: StopOutcome): string {
   if (end === 'stopped') return `✓ ${target} stopped (pid ${pid})`;
   return end === 'needed' ? `• ${target} keeps running, because ${message} needs it` : `• ${target} was not running`;
+}
+
+function leftAlone(root: string): string | undefined {
+  try {
+    const servers = readSettings(root)?.servers;
+    return servers && `• the servers were left alone: ${servers.join()}`;
+  } catch {
+    // A mesh with damaged settings can still be stopped.
+    return undefined;
+  }
 }

@@ -2,6 +2,7 @@
  * `cotal up`: starts broker, delivery daemon and manager, in the foreground until it is stopped, or in the background.
  */
 import type { AskedSettings, MeshSettings } from '../domain/launcher/mesh-settings.ts';
+import { parseServers } from '../domain/servers.ts';
 import { createUp, type UpReport } from '../launcher/up.ts';
 import { logPath } from '../services/local/process-record.ts';
 import type { Journal } from '../services/ports.ts';
@@ -17,6 +18,7 @@ interface UpFlags {
   readonly open?: boolean;
   readonly host?: string;
   readonly port?: number;
+  readonly server?: string;
   readonly tls?: boolean;
   readonly manager: boolean;
   readonly replicas?: number;
@@ -33,9 +35,14 @@ export const define: Define = (command, frame) => {
     .option('--open', 'a mesh without accounts, for trying things out: live messages only, nothing is stored')
     .option('--host <address>', 'address to listen on (first start: 127.0.0.1)', filled('--host'))
     .option('--port <n>', 'port of the broker, 0 for any free one (first start: 4222)', portOf('--port'))
+    .option('--server <urls>', 'start no broker, and use these servers: URL,URL,URL (see "cotal cluster init")')
     .option('--tls', 'require TLS, with a certificate authority created for this mesh')
     .option('--no-manager', 'do not start a manager; nothing renews the daily credential of the daemon then')
-    .option('--replicas <n>', 'copies of each stored message in a cluster (first start: 1)', whole('--replicas', 1, 5))
+    .option(
+      '--replicas <n>',
+      'copies of each stored message (first start: 3 on three or more nodes, otherwise 1)',
+      whole('--replicas', 1, 5),
+    )
     .option(
       '--durability <how>',
       'strict: every acknowledged message is on disk; relaxed: synced every two minutes, faster (first start: strict)',
@@ -56,6 +63,7 @@ export const define: Define = (command, frame) => {
   command.action(
     frame.action(async (call, flags: UpFlags): Promise<ExitCode> => {
       const { root, space } = call.placeToMake();
+      const asked = askedOf(space, flags);
       const port = inspectPort(flags.inspect);
       const progress = new Progress();
       const told = journalOf('up', logPath({ root, what: 'delivery', space }));
@@ -71,7 +79,7 @@ export const define: Define = (command, frame) => {
       });
       const up = createUp({
         root,
-        asked: askedOf(space, flags),
+        asked,
         manager: flags.manager,
         isForeground: flags.detach !== true,
         journal,
@@ -101,13 +109,14 @@ export const define: Define = (command, frame) => {
   );
   command.addHelpText(
     'after',
-    '\n--open, --tls and options with a "first start" value are remembered for later starts.\n--replicas, --history and --quota cannot be changed later.',
+    '\n--open, --server, the TLS options and options with a "first start" value are remembered for later starts.\n--replicas, --history and --quota cannot be changed later.',
   );
   examples(
     command,
     'cotal up                          # in the foreground; Ctrl-C stops it',
     'cotal up --detach                 # in the background; "cotal down" stops it',
     'cotal up --tls --host 0.0.0.0',
+    'cotal up --server 10.0.0.1:4222,10.0.0.2:4222,10.0.0.3:4222 --replicas 3',
     'cotal up --detach --http 9464',
   );
 };
@@ -117,7 +126,8 @@ const askedOf = (space: string, flags: UpFlags): AskedSettings => {
   return {
     space,
     open: flags.open === true,
-    tls: flags.tls === true,
+    tls: flags.tls === true || /tls:\/\//i.test(flags.server ?? ''),
+    ...(flags.server === undefined ? {} : { servers: parseServers(flags.server) }),
     manager: flags.manager,
     ...(host === undefined ? {} : { host }),
     ...(port === undefined ? {} : { port }),
@@ -135,7 +145,7 @@ function textOf({ healthy, mode, broker, delivery, manager, log }: UpReport, spa
     healthy
       ? `✓ the mesh of space ${space} is up`
       : `! the mesh of space ${space} is up, but some parts are not serving; "cotal doctor" says why`,
-    `  broker    ${broker.url}  (pid ${broker.pid}, ${mode === 'open' ? 'open mesh' : `durability ${broker.durability}`})`,
+    `  broker    ${broker.url}  (${broker.pid === null ? '' : `pid ${broker.pid}, `}${mode === 'open' ? 'open mesh' : `durability ${broker.durability}`})`,
     ...(delivery === null
       ? []
       : [

@@ -229,7 +229,9 @@ export function bindLauncher(services: LauncherServices) {
       tellUnbound: (_, { name, pid }) => journal.tell(`up.${name}-unbound`, { pid, log: services.logOf(name) }),
       tellLeft: (_, { name, pid, reason }) => journal.tell('up.child-left', { name, pid, reason }),
       tellChildStopped: (_, { name, cause }) => journal.tell('up.child-stopped', { name, cause }),
-      tellBrokerExited: (_, { cause }) => journal.tell('up.broker-exited', { cause }),
+      tellBrokerExited: ({ context }, { cause }) => {
+        if (context.brokerPid !== 0) journal.tell('up.broker-exited', { cause });
+      },
       tellStopping: (_, { signal }) => journal.tell('up.signalled', { signal }),
       tellStop: (_, { target, end, pid, message }) => journal.tell('up.stopped', { target, end, pid, message }),
     },

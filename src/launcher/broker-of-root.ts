@@ -56,6 +56,8 @@ export function watchBroker(
     child.once('exit', told);
     return { stop: async () => void child.off('exit', told) };
   }
+  // Servers that somebody else runs have no process here, and "cotal down" only leaves its mark.
+  if (pid === 0) return when(LOOK_AGAIN_MS, of.isAsked, () => tell({ type: 'broker.exited', cause: '', asked: true }));
   const adopted = { pid, start: startOf(pid) };
   return when(
     LOOK_AGAIN_MS,

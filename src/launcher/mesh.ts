@@ -12,6 +12,7 @@ import {
   type MeshSettings,
   planSettings,
   reachableHost,
+  refuseUnfitOptions,
 } from '../domain/launcher/mesh-settings.ts';
 import type { RecordedIdentity } from '../domain/launcher/process-record.ts';
 import { riskOfServer } from '../domain/launcher/versions.ts';
@@ -25,16 +26,17 @@ import {
   type OperatorKeys,
   type SpaceKeys,
   spacesOf,
+  withSpaceKeys,
 } from '../services/local/auth-store.ts';
 import { brokerLog, portsOf, startBroker } from '../services/local/broker.ts';
 import type { BrokerTls } from '../services/local/broker-config.ts';
-import { authorityPath, keepCertificates } from '../services/local/certificates.ts';
+import { keepCertificates } from '../services/local/certificates.ts';
 import { findMesh, recordMeshLocked } from '../services/local/mesh-registry.ts';
 import { mint } from '../services/local/mint.ts';
 import { findNatsServer } from '../services/local/nats-binary.ts';
 import { clearStopped, recordOther } from '../services/local/process-record.ts';
 import { startOf } from '../services/local/processes.ts';
-import { readSettings, saveSettings } from '../services/local/saved-settings.ts';
+import { readSettings, saveSettings, trustOf } from '../services/local/saved-settings.ts';
 import { connectOnce } from '../services/nats/connection/connect.ts';
 import { parseDriverError, whyOf, wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
 import { compareStore, type ProvisionOutcome, provision } from '../services/nats/streams/provision.ts';
@@ -42,6 +44,7 @@ import { pushAccounts } from '../services/nats/system/claims.ts';
 import { askStoreHealth } from '../services/nats/system/store-health.ts';
 import type { Journal } from '../services/ports.ts';
 import { brokerOfRoot } from './broker-of-root.ts';
+import { admitServers, confirmLoss, ELECTIONS_MS, patiently } from './cluster/admit.ts';
 import { keepCredentials } from './credentials.ts';
 import { wordsOfStopped } from './doctor/store-facts.ts';
 import { createOrRebuild } from './rebuild/rebuild.ts';
@@ -83,8 +86,8 @@ export class Mesh {
   get #space(): string {
     return this.#options.asked.space;
   }
-  get #tls(): { caFile: string } | undefined {
-    return this.settings.tls ? { caFile: authorityPath(this.#options.root) } : undefined;
+  get #tls(): { caFile?: string } | undefined {
+    return trustOf(this.#options.root, this.settings);
   }
 
   /**
@@ -103,14 +106,27 @@ export class Mesh {
       const { setting, have, wanted } = planned;
       throw new Plane3Error('up.running-otherwise', { setting, have, wanted });
     }
-    this.#settings = planned.settings;
+    const { settings } = planned;
+    refuseUnfitOptions(asked, settings);
+    if (settings.servers !== undefined) this.#options.progress('asking the servers');
+    this.#settings = settings.servers ? await admitServers({ root, space: this.#space, settings }) : settings;
     // Remove old stop marks. A mark that appears from now on means that somebody wants to stop this mesh.
     for (const what of ['delivery', 'manager', 'broker'] as const) clearStopped({ root, what, space: this.#space });
     if (planned.settings.mode === 'auth') this.#keys = await meshKeys({ root, space: this.#space, create: true });
   }
 
-  /** Finds the running broker and checks that it answers. If the broker does not know the space yet, adds it. */
+  /**
+   * Finds the running broker and checks that it answers. If the broker does not know the space yet, adds it. Servers
+   * that somebody else runs have pid 0.
+   */
   async findBroker(): Promise<{ pid: number } | undefined> {
+    if (this.settings.servers !== undefined) {
+      this.#url = this.settings.servers.join();
+      // Their configuration may be older than a space or a revocation.
+      await this.#introduce();
+      await this.#answered();
+      return { pid: 0 };
+    }
     const running = this.#running;
     if (running === undefined) return undefined;
     const { root, journal } = this.#options;
@@ -193,13 +209,19 @@ export class Mesh {
       progress(`preparing space ${space}`);
       await this.#over(await this.#provisioner(), async (connection) => {
         const layout = { connection, space, ...this.settings.spaces[space], leaseTtlMs: numbers.leaseTtlMs };
-        const seen = await compareStore(layout);
+        const { settings } = this;
+        const seen = await patiently(ELECTIONS_MS, async () => {
+          const read = await compareStore(layout);
+          if (read.kind !== 'failed' || settings.servers === undefined) return read;
+          throw new Plane3Error('cluster.unready', { reason: `${read.what}: ${wordsOfFailure(read)}` });
+        });
         if (seen.kind === 'failed') return this.#mustBeReady({ ...seen, created: [] });
         if (seen.differences.length > 0) return this.#mustBeReady({ ...seen, kind: 'differs' });
         await createOrRebuild({
           ...{ root, keys, numbers, journal, missing: seen.missing, timeoutMs: STORE_MS },
           wasCreated: Object.hasOwn(readSettings(root)?.spaces ?? {}, space),
           dial: (credential) => this.#dial(this.#url, credential),
+          ...(settings.servers && { confirm: () => confirmLoss({ root, space, settings }, seen.missing) }),
           create: async () => this.#mustBeReady(await provision(layout)),
         });
       });
@@ -295,7 +317,9 @@ export class Mesh {
     const keys = this.#keys;
     if (keys === undefined) return;
     const claims = await mint(keys, { profile: { profile: 'claims' }, name: 'local.claims' });
-    const outcome = await this.#over(claims, (connection) => pushAccounts(connection, keys.space));
+    const outcome = await this.#over(claims, (connection) =>
+      withSpaceKeys(this.#options.root, this.#space, (now) => pushAccounts(connection, now)),
+    );
     if (outcome.kind === 'accepted') return;
     throw new Plane3Error('up.provision', { what: `space ${this.#space}`, reason: wordsOfFailure(outcome) });
   }

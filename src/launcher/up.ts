@@ -39,7 +39,8 @@ export interface UpOptions {
 export interface UpReport {
   readonly healthy: boolean;
   readonly mode: 'auth' | 'open';
-  readonly broker: { readonly pid: number; readonly url: string; readonly durability: 'strict' | 'relaxed' };
+  /** `pid` is null for servers that somebody else runs. */
+  readonly broker: { readonly pid: number | null; readonly url: string; readonly durability: 'strict' | 'relaxed' };
   /** Null in open mode. */
   readonly delivery: { readonly pid: number | null; readonly responder: 'bound' | 'unbound' } | null;
   readonly manager: { readonly pid: number | null } | null;
@@ -82,7 +83,7 @@ export function createUp(options: UpOptions) {
     options.onUp({
       healthy: Object.values(standing).every((each) => each === 'serving'),
       mode,
-      broker: { pid: brokerPid, url: mesh.url, durability },
+      broker: { pid: brokerPid || null, url: mesh.url, durability },
       delivery:
         standing.delivery === undefined
           ? null

@@ -3,15 +3,16 @@
  * request is aborted, nothing more is sent for it, not even the credential of a connection that is being opened.
  */
 
-import { createConnection } from 'node:net';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { connect } from '@nats-io/transport-node';
+import { splitServers } from '../domain/servers.ts';
 import { readJson, shaped } from '../domain/wire/message.ts';
 import { adminOps, replySchema } from '../domain/wire/rail.ts';
 import { railSubject } from '../domain/wire/subjects.ts';
 import type { Attempt, RailFact } from '../machines/manager/rail-wait.machine.ts';
 import { authenticatorOf, connectOptions, type Dial } from '../services/nats/connection/connect.ts';
 import { parseDriverError } from '../services/nats/connection/driver-errors.ts';
+import { type Greeting, greetingOf } from '../services/nats/connection/greeting.ts';
 import { requestOnRail } from '../services/nats/rails/rail-client.ts';
 import type { Clock } from '../services/ports.ts';
 
@@ -150,35 +151,12 @@ function readReply(op: string, json: unknown): RailFact {
   return data === undefined ? { type: 'rail.unreadable' } : { type: 'rail.answered', data };
 }
 
-/**
- * Checks whether a broker answers at an address. It uses a plain socket, which can be closed at any time: when a broker
- * accepts a connection and stays silent, the NATS client keeps the socket of its dial open.
- */
-
-const DEFAULT_PORT = 4222;
-
-/** Resolves with `ok` when the first bytes arrive, or with the reason why none did. Sends nothing. */
-function brokerAnswers(url: string, timeoutMs: number, signal: AbortSignal): Promise<{ ok: true } | { why: string }> {
-  const { hostname, port } = new URL(url.includes('://') ? url : `nats://${url}`);
-  return new Promise((resolve) => {
-    const socket = createConnection({
-      host: hostname.replace(/^\[|\]$/g, ''),
-      port: port === '' ? DEFAULT_PORT : Number(port),
-    });
-    const end = (outcome: { ok: true } | { why: string }) => {
-      clearTimeout(timer);
-      signal.removeEventListener('abort', cancel);
-      socket.destroy();
-      resolve(outcome);
-    };
-    const cancel = () => end({ why: 'it was given up' });
-    const timer = setTimeout(() => end({ why: 'the broker accepts connections but does not answer' }), timeoutMs);
-    signal.addEventListener('abort', cancel, { once: true });
-    socket.once('data', () => end({ ok: true }));
-    socket.once('error', (error: NodeJS.ErrnoException) =>
-      end({ why: `the broker cannot be reached (${error.code ?? error.message})` }),
-    );
-    socket.once('close', () => end({ why: 'the broker closed the connection' }));
-    if (signal.aborted) cancel();
+/** The greeting of the first server that sends one, or the reason why none did. */
+async function brokerAnswers(url: string, timeoutMs: number, signal: AbortSignal): Promise<Greeting> {
+  const greetings = splitServers(url).map(async (server) => {
+    const greeting = await greetingOf(server, timeoutMs, signal);
+    if ('why' in greeting) throw new Error(greeting.why);
+    return greeting;
   });
+  return Promise.any(greetings).catch(({ errors }: AggregateError) => ({ why: errors[0].message }));
 }

@@ -1,17 +1,19 @@
 /**
- * The broker of a fault run: one nats-server or a cluster of three. Each server has its own folder and keeps its port
- * when it restarts. Servers reach each other through a proxy for each direction, so that any of them can be cut off.
+ * The broker of a fault run: one nats-server or three nodes as `cotal cluster init` configures them. Each keeps its
+ * port when it restarts. Nodes reach each other through a proxy for each direction, so that any of them can be cut off.
  */
 import type { ChildProcess } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdirSync } from 'node:fs';
+import { cpSync, mkdirSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { type HostPort, parseAddress } from '../domain/servers.ts';
+import { type ClusterNode, initCluster, NODE_CONFIG, ROUTE_OFFSET } from '../launcher/cluster/init.ts';
 import type { OperatorKeys, SpaceKeys } from '../services/local/auth-store.ts';
 import { type BrokerOutcome, startBroker, stopBroker } from '../services/local/broker.ts';
-import type { BrokerCluster, Durability } from '../services/local/broker-config.ts';
+import type { Durability } from '../services/local/broker-config.ts';
 import type { NatsServer } from '../services/local/nats-binary.ts';
 import { brokerFolder } from '../services/local/workspace.ts';
 import { Disk } from './disk.ts';
@@ -19,6 +21,8 @@ import { TcpProxy } from './proxy.ts';
 
 export interface BrokersOptions {
   readonly folder: string;
+  /** The workspace that has the keys. */
+  readonly place: { readonly root: string; readonly space: string };
   readonly servers: number;
   readonly durability: Durability;
   readonly binary: NatsServer;
@@ -39,7 +43,7 @@ export class BrokerServer {
   readonly name: string;
   readonly root: string;
   readonly #options: BrokersOptions;
-  readonly #cluster: (() => BrokerCluster) | undefined;
+  readonly #config: string | undefined;
   #child: ChildProcess | undefined;
   #url = '';
   #port = 0;
@@ -47,12 +51,16 @@ export class BrokerServer {
   /** The separate disk for its store, if there is one. */
   readonly disk: Disk | undefined;
 
-  constructor(options: BrokersOptions, name: string, cluster?: () => BrokerCluster) {
+  constructor(options: BrokersOptions, name: string, node?: { folder: string; url: string }) {
     this.name = name;
     this.#options = options;
-    this.#cluster = cluster;
     this.root = join(options.folder, name);
     mkdirSync(this.root, { recursive: true });
+    if (node !== undefined) {
+      cpSync(node.folder, brokerFolder(this.root), { recursive: true });
+      this.#config = join(brokerFolder(this.root), NODE_CONFIG);
+      this.#port = parseAddress(node.url).port;
+    }
     if (options.diskMiB !== undefined) this.disk = this.#ownDisk(options.diskMiB);
   }
 
@@ -114,7 +122,7 @@ export class BrokerServer {
       log: join(this.root, 'broker.log'),
       dial,
       timeoutMs: PATIENCE_MS,
-      ...(this.#cluster === undefined ? {} : { cluster: this.#cluster() }),
+      ...(this.#config === undefined ? {} : { config: this.#config }),
     });
   }
 
@@ -186,26 +194,29 @@ export class Brokers {
       return brokers;
     }
     const names = Array.from({ length: options.servers }, (_, n) => `broker.${n + 1}`);
-    const ports = new Map<string, number>();
-    for (const name of names) ports.set(name, await freePort());
+    const ports = await freeNodePorts(names.length);
     const ways = new Map<string, TcpProxy>();
-    for (const from of names) {
-      for (const to of names.filter((name) => name !== from)) {
-        ways.set(`${from} ${to}`, await TcpProxy.to(`nats://127.0.0.1:${ports.get(to)}`));
+    const nodes: ClusterNode[] = [];
+    for (const [n, from] of names.entries()) {
+      const via: HostPort[] = [];
+      for (const [m, port] of ports.entries()) {
+        if (m === n) continue;
+        const proxy = await TcpProxy.to(`nats://127.0.0.1:${port + ROUTE_OFFSET}`);
+        ways.set(`${from} ${names[m]}`, proxy);
+        via.push(parseAddress(proxy.url));
       }
+      nodes.push({ name: from.replace('.', '-'), host: '127.0.0.1', port: ports[n] ?? 0, via });
     }
-    const servers = names.map(
-      (name) =>
-        new BrokerServer(options, name, () => ({
-          serverName: name.replace('.', '-'),
-          clusterName: 'plane3',
-          port: ports.get(name) ?? 0,
-          routes: names.filter((to) => to !== name).map((to) => ways.get(`${name} ${to}`)?.url ?? ''),
-          // Advertise an unusable address, so that servers reach each other only through the proxies.
-          advertise: '127.0.0.1:1',
-          ...(options.clientsMove === true ? { clientsMove: true } : {}),
-        })),
-    );
+    const { place, folder, durability, clientsMove = false } = options;
+    const written = await initCluster({
+      ...place,
+      out: join(folder, 'nodes'),
+      nodes,
+      durability,
+      tls: false,
+      clientsMove,
+    });
+    const servers = names.map((name, n) => new BrokerServer(options, name, written[n]));
     const brokers = new Brokers(servers, ways);
     try {
       await Promise.all(servers.map((server) => server.start()));
@@ -253,13 +264,23 @@ export class Brokers {
 async function freePort(): Promise<number> {
   for (;;) {
     const port = randomInt(10_000, 30_000);
-    const server = createServer();
-    const isFree = await new Promise<boolean>((resolve) => {
-      server.once('error', () => resolve(false));
-      server.listen(port, '127.0.0.1', () => resolve(true));
-    });
-    if (!isFree) continue;
-    await new Promise((resolve) => server.close(resolve));
-    return port;
+    if (await isFree(port)) return port;
   }
 }
+
+/** Ports for the nodes of a cluster, whose route ports are free as well. */
+export async function freeNodePorts(count: number): Promise<number[]> {
+  const ports: number[] = [];
+  while (ports.length < count) {
+    const port = await freePort();
+    if (ports.every((other) => (other - port) % ROUTE_OFFSET !== 0) && (await isFree(port + ROUTE_OFFSET)))
+      ports.push(port);
+  }
+  return ports;
+}
+
+const isFree = (port: number): Promise<boolean> =>
+  new Promise((resolve) => {
+    const server = createServer().once('error', () => resolve(false));
+    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
+  });

@@ -93,6 +93,7 @@ export class Ground {
     });
     const brokers = await Brokers.start({
       folder,
+      place: { root, space: SPACE },
       servers,
       durability,
       binary,

@@ -72,7 +72,7 @@ function rightsOf(profile: Profile): Permissions {
     case 'claims':
       return { publish: ['$SYS.REQ.CLAIMS.UPDATE'], subscribe: [] };
     case 'health':
-      return { publish: ['$SYS.REQ.SERVER.PING.HEALTHZ'], subscribe: [] };
+      return { publish: ['$SYS.REQ.SERVER.PING.HEALTHZ', '$SYS.REQ.SERVER.PING.JSZ'], subscribe: [] };
   }
 }
 

@@ -2,6 +2,7 @@ import { agentErrors } from './agents.ts';
 import { brokerErrors } from './broker.ts';
 import { cliErrors } from './cli.ts';
 import { clientErrors } from './client.ts';
+import { clusterErrors } from './cluster.ts';
 import { type ErrorEntry, fill, type Placeholders } from './define.ts';
 import { deliveryErrors } from './delivery.ts';
 import { inspectorErrors } from './inspector.ts';
@@ -19,6 +20,7 @@ export const errorCatalogue = {
   ...agentErrors,
   ...deliveryErrors,
   ...launcherErrors,
+  ...clusterErrors,
   ...clientErrors,
   ...cliErrors,
   ...providerErrors,

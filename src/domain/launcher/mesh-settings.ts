@@ -4,6 +4,7 @@
  * name.
  */
 import { z } from 'zod';
+import { Plane3Error } from '../errors/catalogue.ts';
 
 const DEFAULT_PORT = 4222;
 const DEFAULT_HOST = '127.0.0.1';
@@ -17,12 +18,19 @@ const layoutSchema = z.object({
 });
 
 export const settingsSchema = z.object({
-  version: z.literal(1),
+  /** 2 if it has `servers`: a program that knows only version 1 would start an empty broker in their place. */
+  version: z.literal([1, 2]),
   mode: z.enum(['auth', 'open']),
   host: z.string().min(1),
   port: z.int().min(0).max(65_535),
   durability: z.enum(['strict', 'relaxed']),
   tls: z.boolean(),
+  /** URLs of servers that somebody else runs. With them, `up` starts no broker, and `host` and `port` mean nothing. */
+  servers: z.array(z.string()).min(1).exactOptional(),
+  /** The operator's own certificate for the broker, as absolute paths. */
+  certificate: z.object({ certFile: z.string(), keyFile: z.string() }).exactOptional(),
+  /** The authority that clients trust, if it is not that of the workspace or one of the system. */
+  caFile: z.string().exactOptional(),
   spaces: z.record(z.string(), layoutSchema),
   /** Whether each space has a manager, according to the last `up` that said so; empty if none did. */
   managers: z.record(z.string(), z.boolean()).exactOptional(),
@@ -31,7 +39,7 @@ export type MeshSettings = z.infer<typeof settingsSchema>;
 export type SpaceLayout = z.infer<typeof layoutSchema>;
 
 /** Options given to `up`. Omitted ones keep their values. */
-export interface AskedSettings {
+export interface AskedSettings extends Pick<MeshSettings, 'servers' | 'certificate' | 'caFile'> {
   readonly space: string;
   readonly open: boolean;
   readonly host?: string;
@@ -55,8 +63,14 @@ const NAMES = { auth: 'authenticated', open: 'open' } as const;
 export function planSettings(asked: AskedSettings, kept: MeshSettings | undefined, running: boolean): PlannedSettings {
   const mode = asked.open ? 'open' : (kept?.mode ?? 'auth');
   if (kept !== undefined && kept.mode !== mode) return { kind: 'mode', have: NAMES[kept.mode], wanted: NAMES[mode] };
+  const { servers, certificate } = { ...kept, ...asked };
+  // Another certificate may be of another authority.
+  const caFile = asked.caFile ?? (certificate?.certFile === kept?.certificate?.certFile ? kept?.caFile : undefined);
   const settings: MeshSettings = {
-    version: 1,
+    version: servers === undefined ? 1 : 2,
+    ...(servers && { servers }),
+    ...(certificate && { certificate }),
+    ...(caFile && { caFile }),
     mode,
     host: asked.host ?? kept?.host ?? DEFAULT_HOST,
     port: asked.port ?? kept?.port ?? DEFAULT_PORT,
@@ -66,9 +80,9 @@ export function planSettings(asked: AskedSettings, kept: MeshSettings | undefine
     ...managersOf(asked, kept),
   };
   if (running && kept !== undefined) {
-    for (const setting of ['host', 'port', 'durability', 'tls'] as const) {
+    for (const setting of ['host', 'port', 'durability', 'tls', 'servers', 'certificate', 'caFile'] as const) {
       const isFree = setting === 'port' && settings.port === FREE_PORT;
-      if (settings[setting] === kept[setting] || isFree) continue;
+      if (wordOf(settings[setting]) === wordOf(kept[setting]) || isFree) continue;
       return { kind: 'otherwise', setting, have: wordOf(kept[setting]), wanted: wordOf(settings[setting]) };
     }
     return { kind: 'planned', settings: { ...settings, port: kept.port } };
@@ -76,8 +90,24 @@ export function planSettings(asked: AskedSettings, kept: MeshSettings | undefine
   return { kind: 'planned', settings };
 }
 
-const wordOf = (value: string | number | boolean): string =>
-  typeof value === 'boolean' ? (value ? 'on' : 'off') : String(value);
+function wordOf(value: string | number | boolean | object = 'none'): string {
+  if (typeof value === 'object') return Object.values(value).join();
+  return typeof value === 'boolean' ? (value ? 'on' : 'off') : String(value);
+}
+
+/** @throws Plane3Error for an option that this kind of broker cannot honour. */
+export function refuseUnfitOptions(asked: AskedSettings, { servers, certificate, mode }: MeshSettings): void {
+  if (servers === undefined) {
+    const { replicas = 1 } = asked.layout;
+    if (replicas > 1) throw new Plane3Error('cluster.too-small', { replicas, found: '"cotal up" starts only one' });
+    if (asked.caFile === undefined || certificate !== undefined) return;
+    throw new Plane3Error('tls.unusable', { path: asked.caFile, reason: 'it needs --tls-cert or --server' });
+  }
+  const { host, port, durability } = asked;
+  const local = { host, port, durability, 'tls-cert': asked.certificate, open: mode === 'open' || undefined };
+  const [option] = Object.entries(local).find(([, value]) => value !== undefined) ?? [];
+  if (option !== undefined) throw new Plane3Error('cluster.option', { option: `--${option}`, url: servers.join() });
+}
 
 const layoutOf = (asked: SpaceLayout, kept: SpaceLayout | undefined): SpaceLayout => ({
   ...kept,

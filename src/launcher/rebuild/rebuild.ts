@@ -33,6 +33,8 @@ export interface RebuildOptions extends StoreAccess {
   readonly missing: readonly string[];
   /** Creates these, empty. */
   create(): Promise<void>;
+  /** Throws if what looks lost may only be out of reach. */
+  confirm?(): Promise<void>;
 }
 
 const ASK_DAEMONS_MS = 250;
@@ -44,6 +46,7 @@ export function createOrRebuild(options: RebuildOptions): Promise<void> {
     const { rebuilding, lost } = readLosses(store);
     const parts = [...new Set([...(rebuilding?.parts ?? []), ...(await lostParts(store, options))])];
     if (parts.length === 0) return options.create();
+    await options.confirm?.();
     const at = rebuilding?.at ?? Date.now();
     keepLosses(store, { version: 1, lost, rebuilding: { parts, at } });
     journal.tell('up.rebuilding', { parts: parts.join(', ') });

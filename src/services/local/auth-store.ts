@@ -194,13 +194,17 @@ export async function addPlaneAccount({ root, space }: { root: string; space: st
 async function signSpace(keys: SpaceKeys, operator: SigningPair): Promise<SpaceKeys> {
   const { space, plane, revoked } = keys;
   const revocations = Object.keys(revoked).length > 0 ? { revocations: { ...revoked } } : {};
-  const sign = (name: string, { account, signing }: AccountKeys, claims: Partial<Account>): Promise<string> =>
+  const sign = (
+    name: string,
+    { account, signing, accountJwt }: AccountKeys,
+    claims: Partial<Account>,
+  ): Promise<string> =>
     encodeAccount(
       `${name} ${space}`,
       account,
       { ...claims, signing_keys: [signing.publicKey], ...revocations },
       { signer: operator },
-    );
+    ).then((signed) => issuedAfter(accountJwt, signed, operator));
   const limits = { ...LIMITS, ...STORE_LIMITS };
   if (plane === undefined) return { ...keys, accountJwt: await sign('space', keys, { limits }) };
   const exports: Account['exports'] = servicesOf(space).map(({ subject, streamed }) => ({
@@ -222,6 +226,27 @@ async function signSpace(keys: SpaceKeys, operator: SigningPair): Promise<SpaceK
     plane: { ...plane, accountJwt: await sign('plane', plane, { limits, exports }) },
   };
 }
+
+/**
+ * Nodes keep the later of two JWTs, by whole seconds. Within one second, a node that missed a revocation would undo it
+ * on the others. The library has no option for the time of issue.
+ */
+function issuedAfter(before: string, signed: string, operator: SigningPair): string {
+  if (before === '') return signed;
+  const claimsOf = (text: string): { iat: number } =>
+    JSON.parse(Buffer.from(text.split('.')[1] ?? '', 'base64url').toString());
+  const [claims, iat] = [claimsOf(signed), claimsOf(before).iat + 1];
+  if (claims.iat >= iat) return signed;
+  const text = `${signed.split('.')[0]}.${Buffer.from(JSON.stringify({ ...claims, iat })).toString('base64url')}`;
+  return `${text}.${Buffer.from(operator.sign(Buffer.from(text))).toString('base64url')}`;
+}
+
+/** Runs `work` with the keys of a space, while nobody can revoke. */
+export const withSpaceKeys = <T>(root: string, space: string, work: (keys: SpaceKeys) => Promise<T>): Promise<T> =>
+  withFileLock({
+    path: spacePath(root, space),
+    work: async () => work(await spaceKeys({ root, space, create: false })),
+  });
 
 /** @throws ZodError if the file could not be read back: nobody could get at the keys of the space any more. */
 function keepSpace(path: string, keys: SpaceKeys): SpaceKeys {

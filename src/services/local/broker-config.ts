@@ -1,5 +1,6 @@
 /** Renders the configuration of a mesh's nats-server. It is JSON, which the server accepts as its own format. */
 import { join } from 'node:path';
+import { addressText, type HostPort } from '../../domain/servers.ts';
 import { type OperatorKeys, planeOf, type SpaceKeys } from './auth-store.ts';
 import { brokerFolder } from './workspace.ts';
 
@@ -16,18 +17,20 @@ export interface BrokerTls {
 export interface BrokerCluster {
   /** Name of this server, unique in the cluster. */
   readonly serverName: string;
-  readonly clusterName: string;
+  /** Servers show each other this password and their certificates. */
+  readonly password: string;
+  readonly tls: BrokerTls;
   /** Port for connections from the other servers. */
   readonly port: number;
-  /** Addresses of the other servers: `nats://host:port`. */
-  readonly routes: readonly string[];
+  /** Addresses of the other servers. Its own may be among them. */
+  readonly routes: readonly HostPort[];
   /** Address under which the other servers reach this one, if it is not the one it listens on. */
   readonly advertise?: string;
   /**
    * If true, clients learn about the other servers and switch to them when this one fails. Otherwise they stay with the
    * address that they were given.
    */
-  readonly clientsMove?: boolean;
+  readonly clientsMove: boolean;
 }
 
 export interface BrokerSettings {
@@ -49,8 +52,7 @@ const MAX_CONTROL_LINE = 16 * 1024;
 /** More than any disk, so that only the disk limits the store. The default is 75 % of what is free at the start. */
 const MAX_FILE_STORE = 2 ** 52;
 
-export function renderConfig(settings: BrokerSettings): string {
-  const folder = brokerFolder(settings.root);
+export function renderConfig(settings: BrokerSettings, folder: string = brokerFolder(settings.root)): string {
   return `${JSON.stringify(
     {
       server_name: settings.cluster?.serverName ?? 'plane3',
@@ -63,8 +65,8 @@ export function renderConfig(settings: BrokerSettings): string {
         max_file_store: MAX_FILE_STORE,
         ...(settings.durability === 'strict' ? { sync_interval: 'always' } : {}),
       },
-      ...(settings.auth === undefined ? {} : authOf(folder, settings.auth)),
-      ...(settings.tls === undefined ? {} : { tls: tlsOf(settings.tls) }),
+      ...(settings.auth === undefined ? {} : authOf(folder, settings.auth, settings.cluster !== undefined)),
+      ...(settings.tls === undefined ? {} : { tls: { ...tlsOf(settings.tls), handshake_first: 'auto' } }),
       ...(settings.cluster === undefined ? {} : { cluster: clusterOf(settings.cluster, settings.host ?? LOOPBACK) }),
     },
     undefined,
@@ -76,26 +78,28 @@ const tlsOf = (tls: BrokerTls) => ({
   cert_file: tls.certFile,
   key_file: tls.keyFile,
   ...(tls.caFile === undefined ? {} : { ca_file: tls.caFile }),
-  handshake_first: 'auto',
 });
 
-const clusterOf = ({ clusterName, port, routes, advertise, clientsMove = false }: BrokerCluster, host: string) => ({
-  name: clusterName,
+const clusterOf = ({ port, routes, password, tls, advertise, clientsMove }: BrokerCluster, host: string) => ({
+  name: 'plane3',
   host,
   port,
   no_advertise: !clientsMove,
-  routes: [...routes],
+  authorization: { user: 'route', password },
+  tls: tlsOf(tls),
+  routes: routes.map((route) => `nats://route:${password}@${addressText(route)}`),
   ...(advertise === undefined ? {} : { advertise }),
 });
 
 /**
  * Preloaded accounts replace older ones in the resolver's folder, so a revocation made without a broker takes effect.
+ * Nodes compare their accounts at every `interval`, which is how one that was down learns of a revocation.
  */
-function authOf(folder: string, { operator, spaces }: NonNullable<BrokerSettings['auth']>) {
+function authOf(folder: string, { operator, spaces }: NonNullable<BrokerSettings['auth']>, isNode: boolean) {
   return {
     operator: operator.operatorJwt,
     system_account: operator.system.publicKey,
-    resolver: { type: 'full', dir: join(folder, 'accounts'), allow_delete: true, interval: '2m' },
+    resolver: { type: 'full', dir: join(folder, 'accounts'), allow_delete: true, interval: isNode ? '1s' : '2m' },
     resolver_preload: Object.fromEntries([
       [operator.system.publicKey, operator.systemJwt],
       ...spaces.flatMap((space) => [planeOf(space), space]).map((each) => [each.account.publicKey, each.accountJwt]),

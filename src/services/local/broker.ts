@@ -18,6 +18,8 @@ import { brokerFolder, configPath, cotalFolder } from './workspace.ts';
 
 export interface BrokerStart extends BrokerSettings {
   readonly binary: NatsServer;
+  /** A configuration to run as it is, in its folder, which must be the broker's folder of `root`. */
+  readonly config?: string;
   /** File for the server's output. */
   readonly log: string;
   /** Connects with a real credential, to prove that clients can log in. Rejects until the server accepts it. */
@@ -53,16 +55,20 @@ export const brokerLog = (root: string, space: string): string =>
  * Starts a nats-server and waits until it answers. For any other outcome than `started`, no process is left running.
  */
 export async function startBroker(start: BrokerStart): Promise<BrokerOutcome> {
-  const { binary, root, log } = start;
+  const { binary, root, log, config } = start;
   if (!isAtLeast(binary.version, NATS_SERVER_NEED)) {
     return { kind: 'too-old', version: binary.version, need: NATS_SERVER_NEED };
   }
-  writeAtomic(configPath(root), renderConfig(start), SECRET_FILE, SECRET_FOLDER);
+  if (config === undefined) writeAtomic(configPath(root), renderConfig(start), SECRET_FILE, SECRET_FOLDER);
   mkdirSync(brokerFolder(root), { recursive: true, mode: SECRET_FOLDER });
   clearPorts(root);
   const from = sizeOf(log);
   const output = openSync(log, 'a', SECRET_FILE);
-  const child = spawn(binary.path, ['-c', configPath(root)], { detached: true, stdio: ['ignore', output, output] });
+  const child = spawn(binary.path, ['-c', config ?? configPath(root)], {
+    cwd: config && brokerFolder(root),
+    detached: true,
+    stdio: ['ignore', output, output],
+  });
   closeSync(output);
   const ended = endOf(child);
   const tail = () => lastLines(log, from);

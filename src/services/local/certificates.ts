@@ -4,6 +4,7 @@
  * replaced when it is about to expire or does not name the requested host.
  */
 import { createPrivateKey, X509Certificate as NodeCertificate, randomBytes, webcrypto } from 'node:crypto';
+import { isIP } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { reachableHost } from '../../domain/launcher/mesh-settings.ts';
@@ -45,6 +46,13 @@ export async function keepCertificates({ root, host }: { root: string; host: str
     keep(files.certFile, certificate);
   }
   return files;
+}
+
+/** A new certificate for a node of a cluster, and that of the workspace's authority. */
+export async function nodeCertificate(of: { root: string; host: string }): Promise<Authority & { authority: string }> {
+  const authority = await keepAuthority(authorityPath(of.root), join(folderOf(of.root), 'ca.key'));
+  const names = isIP(of.host) === 0 ? { dns: [of.host], ip: [] } : { dns: [], ip: [of.host] };
+  return { ...(await signServer(authority, names)), authority: authority.certificate };
 }
 
 const keep = (path: string, text: string): void => writeAtomic(path, text, SECRET_FILE, SECRET_FOLDER);
@@ -90,7 +98,8 @@ async function signServer(authority: Authority, names: Names): Promise<Authority
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
-      new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth]),
+      // A node is the client on the routes that it opens.
+      new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth, x509.ExtendedKeyUsage.clientAuth]),
       new x509.SubjectAlternativeNameExtension([
         ...names.dns.map((value) => ({ type: 'dns' as const, value })),
         ...names.ip.map((value) => ({ type: 'ip' as const, value })),
@@ -126,7 +135,7 @@ function isGood({ certificate, key }: Authority, authority: Authority, names: Na
     const served = new NodeCertificate(certificate);
     if (!served.checkPrivateKey(createPrivateKey(key))) return false;
     const isSigned = served.verify(new NodeCertificate(authority.certificate).publicKey);
-    const lasts = served.validToDate.getTime() - Date.now() > RENEW_DAYS * DAY_MS;
+    const lasts = Date.parse(served.validTo) - Date.now() > RENEW_DAYS * DAY_MS;
     const named = names.dns.every((name) => served.checkHost(name) !== undefined);
     return isSigned && lasts && named && names.ip.every((address) => served.checkIP(address) !== undefined);
   } catch {

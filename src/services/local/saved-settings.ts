@@ -1,6 +1,9 @@
 /** The settings that `cotal up` has saved for the mesh of a workspace: `<root>/.cotal/broker/mesh.json`. */
+
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { type MeshSettings, settingsSchema } from '../../domain/launcher/mesh-settings.ts';
+import { type MeshSettings, reachableHost, settingsSchema } from '../../domain/launcher/mesh-settings.ts';
+import { authorityPath } from './certificates.ts';
 import { readJsonFile, writeAtomic } from './files.ts';
 import { brokerFolder } from './workspace.ts';
 
@@ -9,3 +12,15 @@ export const readSettings = (root: string): MeshSettings | undefined =>
   readJsonFile(settingsPath(root), settingsSchema);
 export const saveSettings = (root: string, settings: MeshSettings): void =>
   writeAtomic(settingsPath(root), `${JSON.stringify(settings, undefined, 2)}\n`);
+
+/** Where clients on this machine reach the broker. */
+export const brokerUrl = ({ servers, host, port }: MeshSettings): string =>
+  servers?.join() ?? `nats://${reachableHost(host)}:${port}`;
+
+/** What the clients of a mesh trust: undefined without TLS, and the system's authorities without a `caFile`. */
+export function trustOf(root: string, settings: MeshSettings | undefined): { caFile?: string } | undefined {
+  if (settings?.tls !== true) return undefined;
+  if (settings.caFile !== undefined) return { caFile: settings.caFile };
+  const isOurs = settings.servers === undefined ? settings.certificate === undefined : existsSync(authorityPath(root));
+  return isOurs ? { caFile: authorityPath(root) } : {};
+}

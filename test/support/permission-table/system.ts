@@ -54,7 +54,7 @@ export const claims: Part = {
 };
 
 export const health: Part = {
-  publish: [['how the stores of a server are', () => ['$SYS.REQ.SERVER.PING.HEALTHZ']]],
+  publish: [['how the stores of a server are', () => ['$SYS.REQ.SERVER.PING.HEALTHZ', '$SYS.REQ.SERVER.PING.JSZ']]],
   subscribe: [],
   neverPublish: [
     [
@@ -63,7 +63,6 @@ export const health: Part = {
         `$SYS.REQ.ACCOUNT.${facts.account}.CONNZ`,
         '$SYS.REQ.CLAIMS.UPDATE',
         '$SYS.REQ.SERVER.PING',
-        '$SYS.REQ.SERVER.PING.JSZ',
         '$SYS.REQ.SERVER.PING.VARZ',
         '$SYS.REQ.SERVER.X.KICK',
         '$SYS.REQ.SERVER.X.RELOAD',

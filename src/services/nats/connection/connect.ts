@@ -2,18 +2,20 @@
 import type { Authenticator, NatsConnection } from '@nats-io/nats-core';
 import { connect, type NodeConnectionOptions } from '@nats-io/transport-node';
 import { inboxPrefix } from '../../../domain/auth/permissions.ts';
+import { splitServers } from '../../../domain/servers.ts';
 import type { Credential } from '../../credential.ts';
 import { watchOf } from './connection-watch.ts';
 import { parseDriverError } from './driver-errors.ts';
 
 export interface Dial {
+  /** One URL, or several with commas. */
   readonly url: string;
   /** Name of the connection in the broker's monitoring. */
   readonly name: string;
   /** Absent in open mode. */
   readonly credential?: Credential;
   /** Demands TLS: a broker without it is refused. A `tls://` URL alone does not do that. */
-  readonly tls?: { readonly caFile?: string };
+  readonly tls?: { readonly caFile?: string; readonly ca?: string };
   readonly timeoutMs?: number;
 }
 
@@ -29,7 +31,7 @@ export const authenticatorOf =
 /** The client's options for a dial, without those for reconnecting. */
 export function connectOptions({ url, name, credential, tls, timeoutMs = 5_000 }: Dial): NodeConnectionOptions {
   return {
-    servers: url,
+    servers: splitServers(url),
     name,
     timeout: timeoutMs,
     // Capturing a stack trace for every request takes a tenth of a daemon's CPU time, and our own messages suffice.
@@ -37,7 +39,7 @@ export function connectOptions({ url, name, credential, tls, timeoutMs = 5_000 }
     ...(credential === undefined
       ? {}
       : { authenticator: authenticatorOf(() => credential), inboxPrefix: inboxPrefix(credential.publicKey) }),
-    ...(tls === undefined ? {} : { tls: { ...(tls.caFile === undefined ? {} : { caFile: tls.caFile }) } }),
+    ...(tls === undefined ? {} : { tls: { ...(tls.caFile && { caFile: tls.caFile }), ...(tls.ca && { ca: tls.ca }) } }),
   };
 }
 

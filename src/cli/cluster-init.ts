@@ -1,0 +1,51 @@
+/** `cotal cluster init`: writes the folder from which each node of a cluster runs. */
+import { resolve } from 'node:path';
+import { type HostPort, parseAddress, splitServers } from '../domain/servers.ts';
+import { initCluster, NODE_CONFIG, ROUTE_OFFSET } from '../launcher/cluster/init.ts';
+import type { Durability } from '../services/local/broker-config.ts';
+import { filled, oneOf } from './flags.ts';
+import { type Define, examples } from './frame.ts';
+
+interface InitFlags {
+  readonly node: readonly HostPort[];
+  readonly out: string;
+  readonly tls?: boolean;
+  readonly durability?: Durability;
+}
+
+export const define: Define = (command, frame) => {
+  command
+    .requiredOption(
+      '--node <host:port>',
+      `address of a node, once for each; the nodes reach each other on port + ${ROUTE_OFFSET}`,
+      (text, before: HostPort[] = []) => [...before, ...splitServers(text).map(parseAddress)],
+    )
+    .requiredOption('--out <dir>', 'where to write the folders', filled('--out'))
+    .option('--tls', 'require TLS of clients; between the nodes it is always required')
+    .option(
+      '--durability <how>',
+      'strict or relaxed, as for "cotal up" (default: strict)',
+      oneOf('--durability', ['strict', 'relaxed']),
+    );
+  command.action(
+    frame.action(async (call, { node, out, tls = false, durability = 'strict' }: InitFlags) => {
+      const nodes = await initCluster({ ...call.placeToMake(), nodes: node, out: resolve(out), tls, durability });
+      const servers = nodes.map(({ url }) => url).join();
+      if (nodes.length < 3) call.out.remark('! It takes three nodes to outlast the loss of one.');
+      call.out.answer(
+        { nodes, servers },
+        [
+          '✓ wrote a folder for each node',
+          ...nodes.map(({ folder }) => `  ${folder}`),
+          `  Copy each to its machine, and run in it:  nats-server -c ${NODE_CONFIG}`,
+          `  Then, here:  cotal up --server ${servers} --replicas ${Math.min(nodes.length, 3)}`,
+        ].join('\n'),
+      );
+      return 0;
+    }),
+  );
+  examples(
+    command,
+    'cotal cluster init --node 10.0.0.1:4222 --node 10.0.0.2:4222 --node 10.0.0.3:4222 --out nodes --tls',
+  );
+};

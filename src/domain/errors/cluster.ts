@@ -1,0 +1,64 @@
+import { defineErrors } from './define.ts';
+
+/** Errors of servers that `cotal up` does not start, and of certificates. */
+export const clusterErrors = defineErrors({
+  'server.address': {
+    kind: 'refuse',
+    exit: 64,
+    template: '{input} is not the address of a server',
+    help: 'Nothing was changed. Write HOST:PORT or nats://HOST:PORT, and an IPv6 address in brackets.',
+  },
+  'server.unreachable': {
+    kind: 'retry',
+    template: 'no nats-server answers at {url}: {reason}',
+    help: 'Nothing was changed. Correct the address, or start the node: "nats-server -c nats.conf" in its folder.',
+  },
+  'server.unfit': {
+    kind: 'refuse',
+    template: 'the server at {url} {reason}',
+    help: 'Nothing was changed. "cotal cluster init" in this workspace writes the configuration that its servers need.',
+  },
+  'cluster.node': {
+    kind: 'refuse',
+    exit: 64,
+    template: 'cannot use node {node}: {reason}',
+    help: 'Nothing was written.',
+  },
+  'cluster.too-small': {
+    kind: 'retry',
+    template: '{replicas} replicas need {replicas} nodes, but {found}',
+    help: 'Nothing was changed. Use fewer --replicas, or more nodes: "cotal cluster init" configures them, "cotal up --server" uses them.',
+  },
+  'cluster.unready': {
+    kind: 'retry',
+    template: 'the cluster is not ready: {reason}',
+    help: 'Nothing was changed. Check that all nodes run and reach each other on their route ports, then try again.',
+  },
+  'cluster.elsewhere': {
+    kind: 'refuse',
+    template: 'space {space} has its streams on another broker, not on {url}',
+    help: 'Nothing was changed. Move it with "cotal backup" and "cotal restore".',
+  },
+  'cluster.option': {
+    kind: 'refuse',
+    exit: 64,
+    template: '{option} is for a broker that "cotal up" starts, but this mesh uses {url}',
+    help: 'Nothing was changed. Omit the option; "cotal cluster init" configures the nodes.',
+  },
+  'credential.refused': {
+    kind: 'refuse',
+    template:
+      'the broker at {url} refuses the credential ({reason}): it was revoked, has expired or is of another mesh',
+    help: 'Nothing was sent. Retiring an agent or changing its permissions revokes its credential; "cotal agent export" writes the current one.',
+  },
+  'tls.untrusted': {
+    kind: 'refuse',
+    template: 'cannot verify the broker at {url}, because the CA is missing or the certificate is wrong: {reason}',
+    help: 'Nothing was sent. The file of "cotal agent export" includes the CA. Otherwise name it: tls.caFile in a program, --tls-ca for "cotal up".',
+  },
+  'tls.unusable': {
+    kind: 'refuse',
+    template: 'cannot use {path} for TLS: {reason}',
+    help: 'Nothing was started. --tls-cert and --tls-key take a certificate and its key, --tls-ca its authority, all as PEM files.',
+  },
+});
