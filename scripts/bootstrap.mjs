@@ -37,11 +37,14 @@ function npm(args, env) {
 }
 
 /**
- * Identifies a process by pid, boot and start time, because a pid is reused, at the latest after a reboot. Returns
- * undefined if the process is gone.
+ * Identifies a process by pid, boot and start time, because a pid is reused, at the latest after a reboot. The result
+ * is another one once the process is gone.
  */
 function processOf(pid) {
-  if (!existsSync('/proc/self')) return String(pid);
+  if (!existsSync('/proc/self')) {
+    const env = { ...process.env, LC_ALL: 'C', TZ: 'UTC' };
+    return `${pid} ${spawnSync('ps', ['-o', 'lstart=', '-p', String(pid)], { env, encoding: 'utf8' }).stdout?.trim()}`;
+  }
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
     const ticks = stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19];
@@ -91,7 +94,7 @@ if (!installed()) {
       npm(['install', '--no-audit', '--no-fund', '--no-save', '--loglevel=error'], tools);
     }
     // npm does not sync to disk. Without this, the stamp could survive a power cut that left installed files empty.
-    spawnSync('sync', ['-f', modules]);
+    if (spawnSync('sync', ['-f', modules]).status !== 0) spawnSync('sync');
     writeFileSync(stamp, fingerprint());
     say('dependencies installed');
   });

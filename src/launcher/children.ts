@@ -163,7 +163,8 @@ export function childServices(options: ChildrenOptions): ChildServices {
       const cause = causeOf({ code, signal });
       const said = own === undefined ? undefined : shaped(endSchema, readJson(new TextEncoder().encode(own.said)));
       return {
-        asked: isStopped(record) || words.some((line) => /^• (delivery|manager): received \S+, exiting/.test(line)),
+        asked:
+          isStopped(record) || words.some((line) => /^(\S+ )?• (delivery|manager): received \S+, exiting/.test(line)),
         cause,
         reason:
           said?.end === 'lease-refused' && name === 'delivery'

@@ -1,6 +1,6 @@
 /**
  * The journal of a process. pino writes the structured log to stderr: JSON, or formatted text on a terminal. Operator
- * lines go to stderr and, for a daemon, also to its log file.
+ * lines go to stderr and, for a daemon, also to its log file, where each has the time in front.
  *
  * Everything is written synchronously, so that nothing is lost if the process exits immediately afterwards. If the log
  * file cannot be written, the work continues; each new reason is reported once on stderr.
@@ -37,8 +37,9 @@ export function openJournal({ process: name, level, file }: JournalOptions): Jou
       records[entry.level]({ event, ...facts });
       const line = operatorLine(event, facts as never);
       if (line === undefined) return;
-      writeWhole(`${line}\n`);
-      write?.(line);
+      const timed = `${new Date().toISOString()} ${line}`;
+      writeWhole(`${file !== undefined && isOpenOn(file, 2) ? timed : line}\n`);
+      write?.(timed);
     },
   };
 }

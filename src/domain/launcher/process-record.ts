@@ -15,8 +15,8 @@ export interface RecordedIdentity {
 /** What a process runs, in which folder, and the file of its standard output. Both paths follow a rename. */
 export interface Command {
   readonly argv: readonly string[];
-  readonly cwd?: string;
-  readonly output?: string;
+  readonly cwd?: string | undefined;
+  readonly output?: string | undefined;
 }
 
 /** What the system says about a pid. A zombie counts as gone. Fields that cannot be read are absent. */

@@ -1,5 +1,5 @@
 /**
- * Finds the processes of a workspace without its files, in the process table of Linux. What is found may get a signal,
+ * Finds the processes of a workspace without its files, in the process table. What is found may get a signal,
  * so it needs proof, while a record is believed until it is disproved.
  */
 import { statSync } from 'node:fs';
@@ -12,21 +12,27 @@ import {
   readCommand,
 } from '../../domain/launcher/process-record.ts';
 import { namesIn } from './files.ts';
-import { isCommandOf, lookAt, realFolder } from './processes.ts';
+import { hasProc, isCommandOf, lookAt, PROC, realFolder } from './processes.ts';
+import { pidsByPs } from './ps.ts';
 import { brokerFolder, nearestRoot } from './workspace.ts';
 
 type Found = RecordedIdentity & Command & { readonly cwd: string };
 
 /** Leaves out processes for which `root` is another folder, such as those of a container. */
-function search(root: string, isWanted: (found: Found) => boolean): Found[] {
-  return namesIn('/proc').flatMap((name) => {
-    const pid = Number(name);
+function search(
+  root: string,
+  isProgram: (argv: readonly string[]) => boolean,
+  isWanted: (found: Found) => boolean,
+): Found[] {
+  return (hasProc() ? namesIn(PROC).map(Number) : pidsByPs()).flatMap((pid) => {
     const seen = Number.isInteger(pid) ? lookAt(pid) : undefined;
-    if (seen?.kind !== 'alive') return [];
-    const { start, argv, cwd } = seen;
-    if (start === undefined || argv === undefined || cwd === undefined) return [];
-    const found = { ...seen, pid, start, argv, cwd };
-    return isWanted(found) && isSameFolder(root, `/proc/${pid}/root${realFolder(root)}`) ? [found] : [];
+    if (seen?.kind !== 'alive' || seen.argv === undefined || !isProgram(seen.argv)) return [];
+    const { start, argv, cwd, output } = seen;
+    if (start === undefined || cwd === undefined) return [];
+    const found = { pid, start, argv, cwd, output };
+    return isWanted(found) && (!hasProc() || isSameFolder(root, `${PROC}/${pid}/root${realFolder(root)}`))
+      ? [found]
+      : [];
   });
 }
 
@@ -44,8 +50,8 @@ export function searchRuns(
   root: string,
   what: 'delivery' | 'manager',
 ): (RecordedIdentity & { space: string | undefined })[] {
-  return search(root, (found) => {
-    if (!isRunOf(what, found.argv)) return false;
+  const isRun = (argv: readonly string[]): boolean => isRunOf(what, argv);
+  return search(root, isRun, (found) => {
     const { root: named, space = '' } = readCommand(what, found.argv) ?? {};
     return (named ?? nearestRoot(found.cwd)) !== undefined && isCommandOf({ root, what, space })(found);
   }).map(({ pid, start, argv }) => ({ pid, start, space: optionOf(argv, '--space') }));
@@ -60,7 +66,7 @@ export function searchBrokers(root: string): (RecordedIdentity & { config: strin
   const configOf = ({ argv, cwd }: Found): string => resolve(cwd, optionOf(argv, '-c') ?? '');
   const sharesStore = (found: Found): boolean =>
     isSameFolder(join(dirname(configOf(found)), 'store'), join(brokerFolder(root), 'store'));
-  return search(root, (found) => isBroker(found) && (isOurs(found) || sharesStore(found))).map((found) => ({
+  return search(root, hasConfig, (found) => isBroker(found) && (isOurs(found) || sharesStore(found))).map((found) => ({
     pid: found.pid,
     start: found.start,
     config: configOf(found),
@@ -68,6 +74,8 @@ export function searchBrokers(root: string): (RecordedIdentity & { config: strin
   }));
 }
 
+const hasConfig = (argv: readonly string[]): boolean => argv.includes('-c');
+
 /** COTAL_NATS_SERVER may have any name, but then `up` has started it and given it its log. */
 const isBroker = ({ argv, output = '' }: Command): boolean =>
-  argv.includes('-c') && (basename(argv[0] ?? '').startsWith('nats-server') || /\/broker\.[0-9a-f]+\.log/.test(output));
+  basename(argv[0] ?? '').startsWith('nats-server') || /\/broker\.[0-9a-f]+\.log/.test(output);

@@ -1,7 +1,7 @@
 /**
- * Reads from the system what a process is. On Linux that is `/proc`; elsewhere only the existence of the pid is known.
+ * Reads from the system what a process is. On Linux that is `/proc`; elsewhere `ps`.
  */
-import { readFileSync, readlinkSync, realpathSync } from 'node:fs';
+import { existsSync, readFileSync, readlinkSync, realpathSync } from 'node:fs';
 import { dirname, isAbsolute, resolve } from 'node:path';
 import {
   type Command,
@@ -11,9 +11,11 @@ import {
   type SeenProcess,
 } from '../../domain/launcher/process-record.ts';
 import { isAlive } from './files.ts';
+import { askPs } from './ps.ts';
 import { configPath, cotalFolder, nearestRoot } from './workspace.ts';
 
-const PROC = '/proc';
+export const PROC = process.env.COTAL_PROC || '/proc';
+export const hasProc = (proc = PROC): boolean => existsSync(`${proc}/self/stat`);
 /** Flag of kernel threads (`PF_KTHREAD`). */
 const KERNEL_THREAD = 0x00200000;
 const BLANK = /^\0*$/;
@@ -22,7 +24,7 @@ const wordsOf = (line: string): string[] => line.replace(/\0$/, '').split('\0');
 /** @param proc Folder with the system's process files. */
 export function lookAt(pid: number, proc = PROC): SeenProcess {
   const stat = readOr(`${proc}/${pid}/stat`);
-  if (stat === undefined) return isAlive(pid) ? { kind: 'alive' } : { kind: 'gone' };
+  if (stat === undefined) return (hasProc(proc) ? undefined : askPs(pid)) ?? { kind: isAlive(pid) ? 'alive' : 'gone' };
   // The process name in parentheses may contain anything, so parse from the last parenthesis.
   const [state, ...fields] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   const isOfKernel = (Number(fields[5]) & KERNEL_THREAD) !== 0;

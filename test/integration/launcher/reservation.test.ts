@@ -91,8 +91,8 @@ describe('a look at a process', () => {
     }
   });
 
-  it('tells only that it is there where the system shows nothing of it', () => {
-    expect(lookAt(process.pid, join(folder, 'no-proc'))).toEqual({ kind: 'alive' });
+  it('asks ps where the system has no process files', () => {
+    expect(lookAt(process.pid, join(folder, 'no-proc'))).toMatchObject({ kind: 'alive', cwd: process.cwd() });
     expect(lookAt(spawnSync('true').pid, join(folder, 'no-proc'))).toEqual({ kind: 'gone' });
   });
 });
