@@ -1,8 +1,8 @@
-/** The package, packed and put beside another program, on the oldest Node.js that it supports. */
+/** The package, installed from git by another program, on the oldest Node.js that it supports. */
 
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
@@ -22,7 +22,7 @@ const { engines, exports, version } = JSON.parse(readFileSync(join(home, 'packag
 const oldest = engines.node.replace('>=', '');
 
 const folder = mkdtempSync(join(tmpdir(), 'plane3-package-'));
-const installed = join(folder, 'plane3');
+const installed = join(folder, 'node_modules', 'plane3');
 let node: string;
 let ws: Workstation;
 
@@ -43,17 +43,25 @@ function findNode(release: string): string {
 
 beforeAll(() => {
   node = findNode(oldest);
-  execFileSync('npm', ['pack', '--pack-destination', folder], { cwd: home, stdio: 'pipe' });
-  execFileSync('tar', ['xzf', `plane3-${version}.tgz`], { cwd: folder });
-  mkdirSync(join(folder, 'node_modules'));
-  execFileSync('mv', [join(folder, 'package'), installed]);
-  symlinkSync(join(home, 'node_modules'), join(installed, 'node_modules'));
-  symlinkSync(installed, join(folder, 'node_modules', 'plane3'));
-});
+  // A repository with the working tree as it is now.
+  const repository = join(folder, 'plane3.git');
+  const git = (...words: string[]) =>
+    execFileSync('git', ['--git-dir', repository, ...words], { cwd: home, stdio: 'pipe' });
+  git('init', '--bare');
+  git('--work-tree', home, 'add', '--all');
+  git('--work-tree', home, '-c', 'user.name=test', '-c', 'user.email=test@localhost', 'commit', '-nm', 'test');
+  writeFileSync(join(folder, 'package.json'), '{}');
+  const path = (process.env.PATH ?? '').split(delimiter).filter((each) => !each.startsWith(home));
+  execFileSync('npm', ['install', '--prefer-offline', '--no-audit', `git+file://${repository}`], {
+    cwd: folder,
+    env: { ...process.env, PATH: [dirname(node), ...path].join(delimiter) },
+    stdio: 'pipe',
+  });
+}, 600_000);
 beforeEach(() => {
   ws = new Workstation(
     { PATH: `${dirname(node)}${delimiter}${process.env.PATH}` },
-    { manager: true, cotal: join(installed, 'bin', 'cotal') },
+    { manager: true, cotal: join(folder, 'node_modules', '.bin', 'cotal') },
   );
 });
 afterEach(() => ws.dispose());
@@ -61,8 +69,7 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 /** Starts one of our examples as a program that has the package among its dependencies. */
 function example(name: string, ...args: string[]) {
-  const file = join(folder, `${name}.mjs`);
-  writeFileSync(file, stripTypeScriptTypes(readFileSync(join(home, 'examples', `${name}.ts`), 'utf8')));
+  const file = join(installed, 'dist', 'examples', `${name}.js`);
   const child = spawn(node, [file, ...args], { stdio: ['ignore', 'pipe', 'inherit'] });
   const lines: string[] = [];
   createInterface({ input: child.stdout }).on('line', (line) => lines.push(line));
@@ -74,6 +81,23 @@ it.each(Object.keys(exports))('gives %s to an import, with its types', (name) =>
   const names = execFileSync(node, ['--input-type=module', '-e', program], { cwd: folder, encoding: 'utf8' });
   expect(Number(names)).toBeGreaterThan(0);
   expect(readFileSync(join(installed, exports[name]?.types ?? ''), 'utf8')).toContain('export');
+});
+
+it('has every file that its README links to', () => {
+  const links = readFileSync(join(installed, 'README.md'), 'utf8').match(/(?<=\]\()(?!https?:)[^)#]+/g) ?? [];
+  expect(links).toContain('docs/architecture.md');
+  expect(links.filter((link) => !existsSync(join(installed, link)))).toEqual([]);
+});
+
+it.each([oldest, '24'])('sends the first post of the README on Node.js %s', (release) => {
+  const blocks = readFileSync(join(installed, 'README.md'), 'utf8').split('```');
+  const lines = blocks.find((block) => block.includes('cotal post'))?.match(/(?<=^(bin\/|npx )?)cotal .*/gm) ?? [];
+  const script = ['cotal --version', ...lines].join('\n').replace('cotal up', 'cotal up --port 0');
+  const PATH = [join(folder, 'node_modules', '.bin'), dirname(findNode(release)), process.env.PATH].join(delimiter);
+  const env = { ...process.env, PATH, COTAL_HOME: ws.home };
+  const ran = spawnSync('sh', ['-ec', script], { cwd: ws.root, env, encoding: 'utf8' });
+  expect(ran.status, ran.stderr).toBe(0);
+  expect(ran.stdout).toMatch(new RegExp(`^${version}\\n[^]*alice.*hello`));
 });
 
 it('runs a mesh, and the agents and managers of other programs', async () => {

@@ -1,0 +1,27 @@
+/** When npm builds the package. The build itself is tested by `test/cli/package.test.ts`. */
+import { execFileSync } from 'node:child_process';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+
+it('npm ci builds nothing; npm pack in a fresh clone installs the tools and builds', { timeout: 120_000 }, () => {
+  const root = mkdtempSync(join(tmpdir(), 'plane3-prepare-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const npm = (...words: string[]) => execFileSync('npm', [...words, '--offline'], { cwd: root, stdio: 'pipe' });
+  const { scripts } = JSON.parse(readFileSync('package.json', 'utf8'));
+  const manifest = { name: 'small', version: '1.0.0', scripts, devDependencies: { tool: 'file:tool' } };
+  for (const name of ['bootstrap', 'prepare']) cpSync(`scripts/${name}.mjs`, join(root, `scripts/${name}.mjs`));
+  mkdirSync(join(root, 'tool'));
+  writeFileSync(join(root, 'package.json'), JSON.stringify(manifest));
+  writeFileSync(join(root, 'tool/package.json'), '{}');
+  writeFileSync(join(root, 'tool/index.js'), "require('node:fs').appendFileSync('built', 'once')");
+  writeFileSync(join(root, 'scripts/build.ts'), "require('tool')");
+
+  npm('install');
+  npm('ci');
+  expect(existsSync(join(root, 'built'))).toBe(false);
+  rmSync(join(root, 'node_modules'), { recursive: true });
+  expect(JSON.parse(npm('pack', '--dry-run', '--json').toString())[0].files[0].path).toBe('built');
+  expect(readFileSync(join(root, 'built'), 'utf8')).toBe('once');
+});
