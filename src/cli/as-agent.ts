@@ -1,6 +1,13 @@
-/** Runs a command as an agent, with its credential from this workspace. */
+/** Runs a command as an agent, with its credential from this workspace or from the file of `cotal agent export`. */
+
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { type Agent, type AgentOptions, connectAgent } from '../client/client.ts';
+import { brokerIn } from '../domain/client/agent-file.ts';
+import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { type LogName, logCatalogue, operatorLine } from '../domain/log-events/catalogue.ts';
+import { readIfThere } from '../services/local/files.ts';
+import { cotalHome } from '../services/local/nats-binary.ts';
 import type { Journal } from '../services/ports.ts';
 import type { Call } from './frame.ts';
 import { actorNamed, agentCreds, isOpen } from './open-mesh.ts';
@@ -17,23 +24,43 @@ export async function asAgent<T>(
   work: (agent: Agent, place: Place) => Promise<T>,
   more: Partial<AgentOptions> = {},
 ): Promise<T> {
+  const { agent, place } = await connectAs(call, name, more);
+  try {
+    return await work(agent, place);
+  } finally {
+    await agent.close();
+  }
+}
+
+/** @param name Of an agent, or the path of its file. `place` is where its joined channels are remembered. */
+async function connectAs(
+  call: Call,
+  name: string,
+  more: Partial<AgentOptions> = {},
+): Promise<{ agent: Agent; place: Place }> {
+  const usual = { journal: warningsOf(call.out), timeoutMs: TIMEOUT_MS, ...more };
+  if (name.includes('/') || (name.includes('.') && existsSync(name))) {
+    const agent = await connectAgent({ creds: () => exported(name), ...usual });
+    return { agent, place: { root: join(cotalHome(), 'exported'), space: agent.space } };
+  }
   const place = call.place();
   const address = brokerOf(place);
   const agent = await connectAgent({
     url: address.url,
     ...(isOpen(address)
       ? { open: { space: place.space, name: actorNamed(name) } }
-      : { creds: agentCreds(place, name, address) }),
-    journal: warningsOf(call.out),
-    timeoutMs: TIMEOUT_MS,
+      : { creds: () => agentCreds(place, name, address) }),
     ...(address.tls === undefined ? {} : { tls: address.tls }),
-    ...more,
+    ...usual,
   });
-  try {
-    return await work(agent, place);
-  } finally {
-    await agent.close();
-  }
+  return { agent, place };
+}
+
+function exported(path: string): string {
+  const text = readIfThere(path);
+  if (text !== undefined && brokerIn(text) !== undefined) return text;
+  const reason = text === undefined ? 'there is no such file' : 'it is not a file of "cotal agent export"';
+  throw new Plane3Error('credential.unreadable', { path, reason });
 }
 
 /** Events that the command's own output already covers. */

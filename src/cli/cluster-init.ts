@@ -1,8 +1,8 @@
 /** `cotal cluster init`: writes the folder from which each node of a cluster runs. */
 import { resolve } from 'node:path';
 import { type HostPort, parseAddress, splitServers } from '../domain/servers.ts';
-import { initCluster, NODE_CONFIG, ROUTE_OFFSET } from '../launcher/cluster/init.ts';
 import type { Durability } from '../services/local/broker-config.ts';
+import { initCluster, NODE_CONFIG, ROUTE_OFFSET } from '../services/local/node-folders.ts';
 import { filled, oneOf } from './flags.ts';
 import { type Define, examples } from './frame.ts';
 

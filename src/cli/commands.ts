@@ -14,6 +14,11 @@ const mesh: readonly CommandEntry[] = [
     summary: 'prepare other machines: the nodes of a cluster, and a standby daemon',
     commands: [
       { name: 'init', summary: 'write the configuration of each node', load: () => import('./cluster-init.ts') },
+      {
+        name: 'standby',
+        summary: 'write or renew the workspace of a standby daemon',
+        load: () => import('./cluster-standby.ts'),
+      },
     ],
   },
   { name: 'deliver', summary: 'run only a delivery daemon, in the foreground', load: () => import('./deliver.ts') },
@@ -31,6 +36,11 @@ const agents: readonly CommandEntry[] = [
     summary: 'add, list and retire agents, and change their permissions',
     commands: [
       { name: 'add', summary: 'add an agent and write its credential', load: () => import('./agent-add.ts') },
+      {
+        name: 'export',
+        summary: 'write the file that an agent needs on another machine',
+        load: () => import('./agent-export.ts'),
+      },
       {
         name: 'grant',
         summary: 'set the channels that an agent may read and post to',

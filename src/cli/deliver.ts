@@ -1,6 +1,7 @@
 /** `cotal deliver`: runs the delivery daemon in the foreground. It logs to stderr and to the log file of its space. */
 import { Option } from 'commander';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
+import type { HostPort } from '../domain/servers.ts';
 import { reportEnd } from '../launcher/end-report.ts';
 import { createDaemon, type DaemonOptions, type Ended } from '../main.ts';
 import { clearStopped, isStopped, logPath } from '../services/local/process-record.ts';
@@ -8,7 +9,7 @@ import type { ExitCode } from './failure.ts';
 import { portOf } from './flags.ts';
 import { type Define, examples } from './frame.ts';
 import { journalOf } from './journal.ts';
-import { httpFlag, inspectFlag, inspectPort, recordFlag, watched } from './watching.ts';
+import { httpAddress, httpFlag, inspectFlag, inspectPort, recordFlag, watched } from './watching.ts';
 
 interface DeliverOptions {
   readonly server?: string;
@@ -17,7 +18,7 @@ interface DeliverOptions {
   readonly standby?: boolean;
   readonly launched?: string;
   readonly inspect?: number | true;
-  readonly http?: number;
+  readonly http?: HostPort;
   readonly record?: string;
 }
 
@@ -29,13 +30,16 @@ const onlyShard = (text: string): '0' => {
 
 export const define: Define = (command, frame) => {
   command
-    .option('--server <url>', 'address of the broker (default: that of the mesh on this machine)')
+    .option(
+      '--server <url>',
+      'address of the broker, or several with commas (default: that of the mesh on this machine)',
+    )
     .option('--creds <file>', 'delivery credential (default: that of the workspace)')
     .option('--tls', 'require TLS (always required if the mesh was started with it)')
     .option('--shard <n>', 'accepted for compatibility; can only be 0', onlyShard)
     .option('--standby', 'if another daemon is serving, wait and take over when it ends')
     .option(inspectFlag, 'allow "cotal inspect", on this port (default: any free one)', portOf('--inspect'))
-    .option(httpFlag, 'serve /metrics, /healthz and /readyz on this port, for this machine only', portOf('--http'))
+    .option(httpFlag, 'serve /metrics, /healthz and /readyz here; a port alone is for this machine only', httpAddress)
     .option(
       recordFlag,
       'record every step of the state machines in a new file, for "cotal replay"; without message texts and tokens',

@@ -1,6 +1,7 @@
 /** `cotal manager`: runs the manager in the foreground. It logs to stderr and to the log file of its space. */
 import { Option } from 'commander';
 import { describeError, Plane3Error } from '../domain/errors/catalogue.ts';
+import { areAmong, type HostPort } from '../domain/servers.ts';
 import { reportEnd } from '../launcher/end-report.ts';
 import { openManager } from '../manager/process.ts';
 import { clearStopped, isStopped, logPath } from '../services/local/process-record.ts';
@@ -10,7 +11,7 @@ import { type Define, examples } from './frame.ts';
 import { journalOf } from './journal.ts';
 import { isOpen } from './open-mesh.ts';
 import { brokerOf } from './place.ts';
-import { httpFlag, inspectFlag, inspectPort, recordFlag, watched } from './watching.ts';
+import { httpAddress, httpFlag, inspectFlag, inspectPort, recordFlag, watched } from './watching.ts';
 
 interface ManagerFlags {
   readonly server?: string;
@@ -18,17 +19,20 @@ interface ManagerFlags {
   readonly standby?: boolean;
   readonly launched?: string;
   readonly inspect?: number | true;
-  readonly http?: number;
+  readonly http?: HostPort;
   readonly record?: string;
 }
 
 export const define: Define = (command, frame) => {
   command
-    .option('--server <url>', 'address of the broker (default: that of the mesh on this machine)')
+    .option(
+      '--server <url>',
+      'address of the broker, or several with commas (default: that of the mesh on this machine)',
+    )
     .option('--tls', 'require TLS (always required if the mesh was started with it)')
     .option('--standby', 'if another manager is serving, wait and take over when it ends')
     .option(inspectFlag, 'allow "cotal inspect", on this port (default: any free one)', portOf('--inspect'))
-    .option(httpFlag, 'serve /metrics, /healthz and /readyz on this port, for this machine only', portOf('--http'))
+    .option(httpFlag, 'serve /metrics, /healthz and /readyz here; a port alone is for this machine only', httpAddress)
     .option(
       recordFlag,
       'record every step of the state machines in a new file, for "cotal replay"; without message texts and tokens',
@@ -49,7 +53,7 @@ export const define: Define = (command, frame) => {
       try {
         const address = brokerOf(place, server);
         if (isOpen(address)) throw new Plane3Error('mesh.open', { space });
-        if (server !== undefined && server !== address.url) {
+        if (server !== undefined && !areAmong(server, address.url)) {
           throw new Plane3Error('start.server', { input: server, space, recorded: address.url });
         }
         const tls = address.tls ?? (flags.tls === true ? {} : undefined);

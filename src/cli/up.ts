@@ -1,8 +1,11 @@
 /**
  * `cotal up`: starts broker, delivery daemon and manager, in the foreground until it is stopped, or in the background.
  */
+
+import { resolve } from 'node:path';
+import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { AskedSettings, MeshSettings } from '../domain/launcher/mesh-settings.ts';
-import { parseServers } from '../domain/servers.ts';
+import { type HostPort, parseServers } from '../domain/servers.ts';
 import { createUp, type UpReport } from '../launcher/up.ts';
 import { logPath } from '../services/local/process-record.ts';
 import type { Journal } from '../services/ports.ts';
@@ -11,7 +14,7 @@ import { filled, oneOf, portOf, whole } from './flags.ts';
 import { type Define, examples } from './frame.ts';
 import { journalOf } from './journal.ts';
 import { Progress } from './progress.ts';
-import { httpFlag, inspectFlag, inspectPort, watched } from './watching.ts';
+import { httpAddress, httpFlag, httpText, inspectFlag, inspectPort, watched } from './watching.ts';
 
 interface UpFlags {
   readonly detach?: boolean;
@@ -20,13 +23,16 @@ interface UpFlags {
   readonly port?: number;
   readonly server?: string;
   readonly tls?: boolean;
+  readonly tlsCert?: string;
+  readonly tlsKey?: string;
+  readonly tlsCa?: string;
   readonly manager: boolean;
   readonly replicas?: number;
   readonly durability?: MeshSettings['durability'];
   readonly history?: number;
   readonly quota?: number;
   readonly inspect?: number | true;
-  readonly http?: number;
+  readonly http?: HostPort;
 }
 
 export const define: Define = (command, frame) => {
@@ -37,6 +43,13 @@ export const define: Define = (command, frame) => {
     .option('--port <n>', 'port of the broker, 0 for any free one (first start: 4222)', portOf('--port'))
     .option('--server <urls>', 'start no broker, and use these servers: URL,URL,URL (see "cotal cluster init")')
     .option('--tls', 'require TLS, with a certificate authority created for this mesh')
+    .option('--tls-cert <file>', 'require TLS, with your own certificate, which must name --host', filled('--tls-cert'))
+    .option('--tls-key <file>', 'the key of that certificate', filled('--tls-key'))
+    .option(
+      '--tls-ca <file>',
+      "the authority of the broker's certificate, if the system does not know it",
+      filled('--tls-ca'),
+    )
     .option('--no-manager', 'do not start a manager; nothing renews the daily credential of the daemon then')
     .option(
       '--replicas <n>',
@@ -57,8 +70,8 @@ export const define: Define = (command, frame) => {
     )
     .option(
       httpFlag,
-      'serve metrics and health of the delivery daemon on this port, for this machine only',
-      portOf('--http'),
+      'serve metrics and health of the delivery daemon here; a port alone is for this machine only',
+      httpAddress,
     );
   command.action(
     frame.action(async (call, flags: UpFlags): Promise<ExitCode> => {
@@ -87,7 +100,7 @@ export const define: Define = (command, frame) => {
         ...(watch === undefined ? {} : { inspect: watch.inspect }),
         wordsFor: (what) => [
           ...(port === undefined ? [] : ['--inspect', String(what === 'delivery' ? port : 0)]),
-          ...(flags.http === undefined || what !== 'delivery' ? [] : ['--http', String(flags.http)]),
+          ...(flags.http === undefined || what !== 'delivery' ? [] : ['--http', httpText(flags.http)]),
         ],
         onUp: (report) => {
           progress.stop();
@@ -122,11 +135,16 @@ export const define: Define = (command, frame) => {
 };
 
 const askedOf = (space: string, flags: UpFlags): AskedSettings => {
-  const { host, port, durability, replicas, history, quota } = flags;
+  const { host, port, durability, replicas, history, quota, tlsCert, tlsKey, tlsCa } = flags;
+  if ((tlsCert === undefined) !== (tlsKey === undefined)) {
+    throw new Plane3Error('tls.unusable', { path: tlsCert ?? tlsKey, reason: '--tls-cert and --tls-key go together' });
+  }
   return {
     space,
     open: flags.open === true,
-    tls: flags.tls === true || /tls:\/\//i.test(flags.server ?? ''),
+    ...(tlsCert && tlsKey && { certificate: { certFile: resolve(tlsCert), keyFile: resolve(tlsKey) } }),
+    ...(tlsCa && { caFile: resolve(tlsCa) }),
+    tls: flags.tls === true || (tlsCert ?? tlsCa) !== undefined || /tls:\/\//i.test(flags.server ?? ''),
     ...(flags.server === undefined ? {} : { servers: parseServers(flags.server) }),
     manager: flags.manager,
     ...(host === undefined ? {} : { host }),

@@ -69,11 +69,16 @@ const stderrJournal: Journal = {
  * Connects as an agent and looks up its durable consumer by name. If no delivery daemon is ready, this only logs a
  * warning (`client.plane-not-ready`): a daemon that starts later delivers through the same consumer.
  * @throws Plane3Error `client.credential` if the text is not an agent's credential, `broker.unreachable`,
- *   `client.no-durable`.
+ *   `credential.refused`, `tls.untrusted`, `client.no-durable`.
  */
 export async function connectAgent(options: AgentOptions): Promise<Agent> {
-  const { credential, identity } = await whoIs(options);
-  const { url, tls, timeoutMs = TIMEOUT_MS } = options;
+  const { credential, identity, broker } = await whoIs(options);
+  const { url = broker?.url, timeoutMs = TIMEOUT_MS } = options;
+  if (!url)
+    throw new Plane3Error('client.credential', {
+      reason: 'it names no servers; give a url, or use "cotal agent export"',
+    });
+  const tls = options.tls?.caFile === undefined ? (broker?.tls ?? options.tls) : options.tls;
   const name = options.name ?? identity.member.actor;
   const link = await Link.open({
     url,

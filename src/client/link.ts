@@ -4,11 +4,10 @@
  */
 import type { NatsConnection } from '@nats-io/nats-core';
 import { allows, inboxPrefix } from '../domain/auth/permissions.ts';
-import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { Credential } from '../services/credential.ts';
 import { authenticatorOf, connectLasting } from '../services/nats/connection/connect.ts';
 import { watchOf } from '../services/nats/connection/connection-watch.ts';
-import { whyOf } from '../services/nats/connection/driver-errors.ts';
+import { dialError } from '../services/nats/connection/dial-error.ts';
 import { GatedBroker } from '../services/nats/connection/gated-broker.ts';
 
 export interface LinkOptions {
@@ -18,7 +17,7 @@ export interface LinkOptions {
   /** Reads the credential anew. */
   readonly reread?: () => Promise<Credential | undefined>;
   readonly name: string;
-  readonly tls?: { readonly caFile?: string };
+  readonly tls?: { readonly caFile?: string; readonly ca?: string };
   /** Timeout of a request, in milliseconds. */
   readonly timeoutMs: number;
 }
@@ -81,7 +80,7 @@ export class Link {
     });
   }
 
-  /** @throws Plane3Error `broker.unreachable` with the URL and the reason. */
+  /** @throws Plane3Error `broker.unreachable`, `credential.refused` or `tls.untrusted`, with the URL and the reason. */
   static async open(options: LinkOptions): Promise<Link> {
     const { credential, reread } = options;
     const credentials = credential && { newest: credential, shown: credential };
@@ -95,7 +94,7 @@ export class Link {
       const more = { pingInterval: PING_INTERVAL_MS, ...(authenticator && { authenticator }) };
       return new Link(await connectLasting(options, more, reread && REFUSALS_UNTIL_RENEWED), options, credentials);
     } catch (error) {
-      throw unreachable(options.url, error);
+      throw dialError(options.url, error);
     }
   }
 
@@ -173,7 +172,4 @@ export class Link {
   }
 }
 
-/** The error for a connection attempt that failed. */
-export function unreachable(url: string, error: unknown): Plane3Error<'broker.unreachable'> {
-  return new Plane3Error('broker.unreachable', { url, reason: whyOf(error) }, { cause: error });
-}
+export const unreachable = dialError;

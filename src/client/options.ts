@@ -1,4 +1,6 @@
 /** The options of `connectAgent`, and the identity that follows from them. */
+
+import { type AgentBroker, brokerIn } from '../domain/client/agent-file.ts';
 import { type AgentIdentity, readIdentity } from '../domain/client/agent-identity.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { parseSpace, parseToken } from '../domain/names.ts';
@@ -10,11 +12,12 @@ import type { WatchIntervals } from './plane-watch.ts';
 type CredsText = string | Uint8Array;
 
 export interface AgentOptions {
-  /** URL of the broker: `nats://host:port`. */
-  readonly url: string;
+  /** URL of the broker: `nats://host:port`, or several with commas. Default: those in an exported `creds`. */
+  readonly url?: string;
   /**
-   * Content of the creds file that `cotal agent add` wrote. It also identifies the space and the lifecycle. A function
-   * is called again when the broker refuses the credential or it lacks a permission, so the agent follows its grants.
+   * Content of the creds file that `cotal agent add` or `export` wrote. It also identifies the space and the lifecycle.
+   * A function is called again when the broker refuses the credential or it lacks a permission, so the agent follows
+   * its grants.
    */
   readonly creds?: CredsText | (() => CredsText | Promise<CredsText>);
   /**
@@ -22,7 +25,7 @@ export interface AgentOptions {
    * nothing is stored, and there is no delivery daemon.
    */
   readonly open?: { readonly space: string; readonly name: string };
-  /** Requires TLS: a plaintext broker is refused. */
+  /** Requires TLS: a plaintext broker is refused. Default: as in an exported `creds`, with its CA. */
   readonly tls?: { readonly caFile?: string };
   /** Name shown with posts and in presence. Default: the actor's name. */
   readonly name?: string;
@@ -55,17 +58,18 @@ const OPEN_UID = 'open'.padEnd(26, '0');
 export async function whoIs({
   creds,
   open,
-}: AgentOptions): Promise<{ credential?: Credential; identity: AgentIdentity }> {
+}: AgentOptions): Promise<{ credential?: Credential; identity: AgentIdentity; broker?: AgentBroker | undefined }> {
   if (open !== undefined) {
     const member = { owner: 'local', actor: parseToken(open.name), uid: OPEN_UID };
     return { identity: { space: parseSpace(open.space), member } };
   }
-  const credential = readCreds(await credsText(creds), '(creds)');
+  const text = await credsText(creds);
+  const credential = readCreds(text, '(creds)');
   const identity = readIdentity(credential.claims);
   if (identity === undefined) {
     throw new Plane3Error('client.credential', { reason: 'its rights name no durable of its own' });
   }
-  return { credential, identity };
+  return { credential, identity, broker: brokerIn(text) };
 }
 
 async function credsText(creds: AgentOptions['creds']): Promise<string> {

@@ -1,8 +1,8 @@
 /**
  * A read-only HTTP server for this machine. It protects itself against other machines and other web pages:
  *
- *   - it listens only on 127.0.0.1;
- *   - it refuses a `Host` other than its own address, which stops DNS rebinding;
+ *   - it listens only on 127.0.0.1, unless it is given another address;
+ *   - on 127.0.0.1 it refuses a `Host` other than its own address, which stops DNS rebinding;
  *   - it refuses an `Origin` other than its own address, for requests and for WebSockets;
  *   - it refuses every method except GET and HEAD;
  *   - connections, headers and times are limited, so that a slow client cannot block others.
@@ -45,10 +45,10 @@ const usual: Readonly<Record<string, string>> = {
 export const refusal = (status: number, why: string): Answer => ({ status, body: `${why}\n` });
 
 /** Refuses a request that was not meant for this address, or comes from another page. */
-function refuseStranger(request: IncomingMessage, port: number): Answer | undefined {
+function refuseStranger(request: IncomingMessage, port: number, isLocal: boolean): Answer | undefined {
   const ours = [`${LOOPBACK}:${port}`, `localhost:${port}`];
   const { host = '', origin } = request.headers;
-  if (!ours.includes(host)) return refusal(421, 'this port answers to its loopback address alone');
+  if (isLocal && !ours.includes(host)) return refusal(421, 'this port answers to its loopback address alone');
   if (origin !== undefined && !ours.some((name) => origin === `http://${name}`)) {
     return refusal(403, 'another page may not look in here');
   }
@@ -57,20 +57,21 @@ function refuseStranger(request: IncomingMessage, port: number): Answer | undefi
 
 /** Opens the port, and answers requests until it is stopped. Port 0 stands for any free one. */
 export function openSite(of: {
+  readonly host?: string;
   readonly port: number;
   readonly site: Site;
   readonly tell: (fact: DoorFact) => void;
   /** Called with the reason when a request was refused. */
   readonly refused: (why: string) => void;
 }): Stoppable {
-  const { site, tell, refused } = of;
+  const { site, tell, refused, host = LOOPBACK } = of;
   const sockets = new Set<Duplex>();
   let port = of.port;
   let stopped = false;
 
   const judge = (request: IncomingMessage): Answer | undefined => {
     if (request.method !== 'GET' && request.method !== 'HEAD') return refusal(405, 'here one may only look');
-    return refuseStranger(request, port);
+    return refuseStranger(request, port, host === LOOPBACK || host === 'localhost');
   };
   const noted = (answer: Answer): Answer => {
     if (answer.status === 403 || answer.status === 405 || answer.status === 421) refused(String(answer.body).trim());
@@ -110,7 +111,7 @@ export function openSite(of: {
     const why = error.code ?? error.message;
     tell(server.listening ? { type: 'door.lost', why } : { type: 'door.refused', why });
   });
-  server.listen({ host: LOOPBACK, port: of.port }, () => {
+  server.listen({ host, port: of.port }, () => {
     const address = server.address();
     if (stopped || address === null || typeof address === 'string') return;
     port = address.port;

@@ -22,6 +22,8 @@ export interface WatchOptions extends AddressName {
   readonly inspect: number | undefined;
   /** The port of metrics and health: 0 for any free one, undefined for none. */
   readonly http?: number | undefined;
+  /** The address of that port. Default: 127.0.0.1. */
+  readonly httpHost?: string | undefined;
   /** The new file that every step is written to. */
   readonly record?: string | undefined;
   /** Whether to log every step. This is expensive, so only do it on request. */
@@ -76,7 +78,15 @@ export function watchProcess(options: WatchOptions): Watch | undefined {
   const metrics = http === undefined ? undefined : new Metrics(tap);
   if (http !== undefined && metrics !== undefined) {
     const site = healthSite({ metrics, tap });
-    const door = openDoor({ process: what, journal, inspect: tap.inspect, what: 'metrics', port: http, site });
+    const door = openDoor({
+      process: what,
+      journal,
+      inspect: tap.inspect,
+      what: 'metrics',
+      port: http,
+      host: options.httpHost,
+      site,
+    });
     closing.push(() => door.send({ type: 'stop.requested' }));
   }
   return {
@@ -93,6 +103,7 @@ export interface DoorOptions {
   readonly process: string;
   readonly journal: Journal;
   readonly what: string;
+  readonly host?: string | undefined;
   readonly port: number;
   readonly site: Site;
   readonly opened?: (port: number) => void;
@@ -104,6 +115,7 @@ function openDoor({
   process: name,
   journal,
   what,
+  host = '127.0.0.1',
   port,
   site,
   opened,
@@ -115,8 +127,10 @@ function openDoor({
       journal,
       process: name,
       what,
+      host,
       open: (asked, tell) =>
         openSite({
+          host,
           port: asked,
           site,
           tell,

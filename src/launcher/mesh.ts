@@ -34,10 +34,12 @@ import { keepCertificates } from '../services/local/certificates.ts';
 import { findMesh, recordMeshLocked } from '../services/local/mesh-registry.ts';
 import { mint } from '../services/local/mint.ts';
 import { findNatsServer } from '../services/local/nats-binary.ts';
+import { checkOwnCertificate } from '../services/local/own-certificate.ts';
 import { clearStopped, recordOther } from '../services/local/process-record.ts';
 import { startOf } from '../services/local/processes.ts';
 import { readSettings, saveSettings, trustOf } from '../services/local/saved-settings.ts';
 import { connectOnce } from '../services/nats/connection/connect.ts';
+import { dialError } from '../services/nats/connection/dial-error.ts';
 import { parseDriverError, whyOf, wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
 import { compareStore, type ProvisionOutcome, provision } from '../services/nats/streams/provision.ts';
 import { pushAccounts } from '../services/nats/system/claims.ts';
@@ -108,6 +110,7 @@ export class Mesh {
     }
     const { settings } = planned;
     refuseUnfitOptions(asked, settings);
+    checkOwnCertificate(settings);
     if (settings.servers !== undefined) this.#options.progress('asking the servers');
     this.#settings = settings.servers ? await admitServers({ root, space: this.#space, settings }) : settings;
     // Remove old stop marks. A mark that appears from now on means that somebody wants to stop this mesh.
@@ -154,8 +157,8 @@ export class Mesh {
     const { root, progress } = this.#options;
     progress('looking for nats-server');
     const binary = await findNatsServer({ progress });
-    const { host, port, durability, tls } = this.settings;
-    const files: BrokerTls | undefined = tls ? await keepCertificates({ root, host }) : undefined;
+    const { host, port, durability, tls, certificate } = this.settings;
+    const files: BrokerTls | undefined = tls ? (certificate ?? (await keepCertificates({ root, host }))) : undefined;
     const log = brokerLog(root, this.#space);
     const auth = this.#keys === undefined ? {} : { auth: await this.#accounts(this.#keys) };
     if (signal.aborted) throw new Error('asked to stop');
@@ -169,7 +172,10 @@ export class Mesh {
       log,
       ...auth,
       ...(files === undefined ? {} : { tls: files }),
-      dial: async (url) => this.#dial(this.#reachable(url), await this.#provisioner()),
+      dial: async (url) =>
+        this.#dial(this.#reachable(url), await this.#provisioner()).catch((error: unknown) => {
+          throw dialError(url, error);
+        }),
       onSpawn: (pid) => recordOther({ root, what: 'broker', space: this.#space }, { pid, start: startOf(pid) }),
       signal,
     });

@@ -45,11 +45,21 @@ export const clusterErrors = defineErrors({
     template: '{option} is for a broker that "cotal up" starts, but this mesh uses {url}',
     help: 'Nothing was changed. Omit the option; "cotal cluster init" configures the nodes.',
   },
+  'cluster.occupied': {
+    kind: 'refuse',
+    template: '{out} holds something that this command did not write',
+    help: 'Nothing was written. Name another place with --out.',
+  },
+  'start.no-store': {
+    kind: 'refuse',
+    template: 'the broker at {url} has no streams of space {space}; "cotal up --server {url}" creates them',
+    help: 'Nothing was changed. For the broker of this workspace, "cotal up" is enough.',
+  },
   'credential.refused': {
     kind: 'refuse',
     template:
       'the broker at {url} refuses the credential ({reason}): it was revoked, has expired or is of another mesh',
-    help: 'Nothing was sent. Retiring an agent or changing its permissions revokes its credential; "cotal agent export" writes the current one.',
+    help: 'Nothing was sent. Retiring an agent or narrowing its permissions revokes its credential; "cotal agent export" writes the current one.',
   },
   'tls.untrusted': {
     kind: 'refuse',

@@ -18,8 +18,12 @@ const adviceAt = ({ root, space }: FactOptions): readonly Advice[] => {
   return [
     { about: /^broker\.process$/, say: 'start the mesh with "cotal up"' },
     {
+      about: /^cluster\./,
+      say: 'start the nodes that do not answer: "nats-server -c nats.conf" in their folders; an election takes up to 10 s',
+    },
+    {
       about: /^broker\.answers$/,
-      after: /^broker\.process$/,
+      after: /^(broker\.process|cluster\.nodes)$/,
       say: `restart the mesh with "cotal down" and "cotal up"; the broker's log is ${brokerLog(root, space)}`,
     },
     {
@@ -33,7 +37,7 @@ const adviceAt = ({ root, space }: FactOptions): readonly Advice[] => {
     { about: /^store\.space$/, say: 'free some space on the disk of .cotal/broker/store' },
     {
       about: /^store\.writes$/,
-      say: 'once there is free space on the disk, restart the mesh with "cotal down" and "cotal up --detach": a stopped stream accepts writes again only after that',
+      say: 'once there is free space on the disk, restart the mesh with "cotal down" and "cotal up --detach" (in a cluster, that node): a stopped stream accepts writes again only after that',
     },
     {
       about: /^store\.(layout|content)$/,

@@ -16,11 +16,10 @@ import { managerSubject, railSubject, streams } from '../../domain/wire/subjects
 import type { Credential } from '../../services/credential.ts';
 import { accountsOf, type MeshKeys, meshKeys } from '../../services/local/auth-store.ts';
 import { portsOf } from '../../services/local/broker.ts';
-import { authorityPath } from '../../services/local/certificates.ts';
 import { credsPath, mint } from '../../services/local/mint.ts';
 import { isStopped, knownProcesses, unrecordedProcesses } from '../../services/local/process-record.ts';
 import { holderNow } from '../../services/local/reservation.ts';
-import { readSettings } from '../../services/local/saved-settings.ts';
+import { brokerUrl, readSettings, trustOf } from '../../services/local/saved-settings.ts';
 import { connectOnce } from '../../services/nats/connection/connect.ts';
 import { parseDriverError, whyOf, wordsOfFailure } from '../../services/nats/connection/driver-errors.ts';
 import { requestOnRail } from '../../services/nats/rails/rail-client.ts';
@@ -30,6 +29,7 @@ import { brokerOfRoot } from '../broker-of-root.ts';
 import { findCredential } from '../credentials.ts';
 import { lossFacts } from '../rebuild/losses.ts';
 import { accountsFact } from '../two-accounts.ts';
+import { clusterFacts } from './cluster-facts.ts';
 import { type Fact, type FactOptions, fact, type Opened } from './fact.ts';
 import { leaseFact } from './lease-fact.ts';
 import { recordFact } from './record-fact.ts';
@@ -44,18 +44,20 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
   const settings = readSettings(root);
   const running = brokerOfRoot(root);
   const recorded = recordFact({ root, space, isUp: running !== undefined });
-  const facts: Fact[] = [
+  const own =
     running === undefined
       ? fact('broker.process', false, null, 'nats-server is not running')
-      : fact('broker.process', true, { pid: running.pid }, `nats-server is running (pid ${running.pid})`),
+      : fact('broker.process', true, { pid: running.pid }, `nats-server is running (pid ${running.pid})`);
+  const facts: Fact[] = [
+    ...(settings?.servers ? await clusterFacts({ root, space, settings }) : [own]),
     settings === undefined
       ? fact('broker.durability', null, null, 'unknown: this mesh was never started')
       : fact('broker.durability', true, settings.durability, settings.durability),
     recorded.fact,
   ];
   const url = running === undefined ? undefined : portsOf(root, running.pid);
-  const address = url ?? recorded.address;
-  const tls = settings?.tls === true ? { caFile: authorityPath(root) } : undefined;
+  const address = settings?.servers || (url && settings?.certificate) ? brokerUrl(settings) : (url ?? recorded.address);
+  const tls = trustOf(root, settings);
   const keys =
     settings?.mode === 'auth' ? await meshKeys({ root, space, create: false }).catch(() => undefined) : undefined;
   const opened = address === undefined ? 'its address is unknown' : await open({ address, tls, keys, space });
@@ -86,7 +88,9 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
         account: keys && accountsOf(keys.space).plane,
         health: () => open({ address: address ?? '', tls, keys, space, profile: 'health' }),
       }),
-      spaceFact(options, typeof opened === 'string' || running === undefined ? undefined : opened),
+      ...(settings?.servers
+        ? []
+        : [spaceFact(options, typeof opened === 'string' || running === undefined ? undefined : opened)]),
       await layoutFact({
         options,
         settings,
@@ -105,7 +109,7 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
 
 async function open(of: {
   address: string;
-  tls: { caFile: string } | undefined;
+  tls: { caFile?: string } | undefined;
   keys: MeshKeys | undefined;
   space: string;
   profile?: 'manager' | 'operator' | 'provisioner' | 'health';

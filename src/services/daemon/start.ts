@@ -8,13 +8,13 @@ import { accountsIn } from '../../domain/auth/claims.ts';
 import { unfitForLease } from '../../domain/daemon/lease.ts';
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { reachableHost } from '../../domain/launcher/mesh-settings.ts';
 import { storeName } from '../../domain/manager/store-proof.ts';
+import { areAmong } from '../../domain/servers.ts';
 import { bucketStream, buckets } from '../../domain/wire/subjects.ts';
 import { readIfThere } from '../local/files.ts';
 import { fsStore } from '../local/fs-store.ts';
 import { findMesh } from '../local/mesh-registry.ts';
-import { readSettings } from '../local/saved-settings.ts';
+import { brokerUrl, readSettings, trustOf } from '../local/saved-settings.ts';
 import { authFolder, brokerFolder, workspaceRoot } from '../local/workspace.ts';
 import { connectOnce, type Dial } from '../nats/connection/connect.ts';
 import { CurrentConnection } from '../nats/connection/current-connection.ts';
@@ -87,10 +87,12 @@ export class Start {
   async findBroker(): Promise<void> {
     const { space, server, tls, store, numbers } = this.#asked;
     const record = store === undefined ? findMesh({ space, root: this.#root }) : undefined;
-    if (record !== undefined && server !== undefined && server !== record.url) {
+    if (record !== undefined && server !== undefined && !areAmong(server, record.url)) {
       throw new Plane3Error('start.server', { input: server, space, recorded: record.url });
     }
-    const demanded = tls === undefined ? record?.tls : { ...record?.tls, ...tls };
+    const root = this.#root;
+    const trust = record !== undefined || root === undefined ? record?.tls : trustOf(root, readSettings(root));
+    const demanded = tls === undefined ? trust : { ...trust, ...tls };
     this.#broker = {
       url: record?.url ?? server ?? this.#localBroker(),
       name: 'delivery',
@@ -105,7 +107,7 @@ export class Start {
     if (root === undefined || ![brokerFolder(root), authFolder(root)].some(existsSync)) return LOCAL_DEFAULT;
     const saved = readSettings(root);
     if (saved === undefined) throw new Plane3Error('place.no-broker', { root, space: this.#asked.space });
-    return `nats://${reachableHost(saved.host)}:${saved.port}`;
+    return brokerUrl(saved);
   }
 
   /**
@@ -115,12 +117,16 @@ export class Start {
   async reachBroker(): Promise<void> {
     const { space, numbers } = this.#asked;
     const bucket = bucketStream(buckets(space).delivery);
-    const maxAgeMs = await this.#dialled(async (dial) => {
+    const { maxAgeMs, hasJetStream } = await this.#dialled(async (dial) => {
       const connection = await connectOnce(dial);
+      const hasJetStream = connection.info?.jetstream === true;
       const age = await readMaxAge({ connection, stream: bucket, timeoutMs: numbers.dialTimeoutMs });
       await connection.close();
-      return age;
+      return { maxAgeMs: age, hasJetStream };
     });
+    const { url } = this.broker;
+    if (!hasJetStream) throw new Plane3Error('server.unfit', { url, reason: 'runs without JetStream' });
+    if (maxAgeMs === 'missing') throw new Plane3Error('start.no-store', { url, space });
     const unfit = maxAgeMs === undefined ? undefined : unfitForLease(maxAgeMs, numbers);
     if (unfit !== undefined)
       throw new Plane3Error('start.layout', { reason: `the lease cannot be held in ${bucket}: ${unfit}` });

@@ -8,7 +8,7 @@ import { closeSync, mkdirSync, openSync, readSync, rmSync, statSync } from 'node
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { z } from 'zod';
-import { messageOf } from '../../domain/errors/catalogue.ts';
+import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { isAtLeast, NATS_SERVER_NEED } from '../../domain/launcher/versions.ts';
 import { spaceKey } from '../../domain/names.ts';
 import { type BrokerSettings, renderConfig } from './broker-config.ts';
@@ -113,6 +113,7 @@ async function untilAnswered(
         await connection.close();
         return { kind: 'answered', url };
       } catch (error) {
+        if (error instanceof Plane3Error && error.code === 'tls.untrusted') throw error;
         why = messageOf(error);
       }
     }

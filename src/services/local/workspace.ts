@@ -22,7 +22,7 @@ export function hideFromGit(root: string): void {
 }
 
 /** What belongs to the user is in a `.cotal`, too: that of the home directory, unless COTAL_HOME names another. */
-const OF_THE_USER = /^(bin|meshes|hosted-tokens\.json)/;
+const OF_THE_USER = /^(bin|exported|meshes|hosted-tokens\.json)/;
 
 /** Whether the folder has a `.cotal` with more in it than what belongs to the user. */
 function isRoot(folder: string): boolean {

@@ -1,6 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { MANAGER_TTL_MS } from '../../../src/domain/wire/layout.ts';
+import { replicasFact } from '../../../src/launcher/doctor/cluster-facts.ts';
 import { leaseFact } from '../../../src/launcher/doctor/lease-fact.ts';
+import { readNodes } from '../../../src/services/nats/system/nodes.ts';
 import { readHealth } from '../../../src/services/nats/system/store-health.ts';
 
 /** As nats-server 2.14.0 and 2.15.1 answer. */
@@ -26,9 +28,27 @@ describe('the health of a store', () => {
     }
   });
 
+  it('does not call a replica stopped that catches up', () => {
+    const behind = { ...error, error: "JetStream stream 'A > CHAT_main' is not current: stream catching up" };
+    expect(readHealth(reply({ status: 'error', errors: [behind] }, { cluster: 'c' }))).toEqual({
+      kind: 'told',
+      stopped: [],
+    });
+    const replicas = [{ name: 'b', current: false }];
+    const data = {
+      config: {},
+      meta_cluster: { leader: 'a', cluster_size: 2 },
+      account_details: [{ stream_detail: [{ name: 'CHAT_main', cluster: { leader: 'a', replicas } }] }],
+    };
+    const seenBy = (...names: string[]) =>
+      replicasFact(readNodes(names.map((name) => reply(data, { name, id: name }))));
+    expect(seenBy('a', 'b')).toMatchObject({ ok: true, words: expect.stringContaining('1 catching up on b') });
+    expect(seenBy('a')).toMatchObject({ ok: false, words: expect.stringContaining('1 offline on b') });
+    expect(seenBy('b')).toMatchObject({ ok: false, words: expect.stringContaining('1 without a leader') });
+  });
+
   it.each([
     ['a server that is not known to tell', reply(OK, { ver: '2.13.9' })],
-    ['one of a cluster, which answers for itself alone', reply(OK, { cluster: 'c' })],
     [
       'an account that has no store yet',
       reply({ status: 'error', errors: [{ type: 'ACCOUNT', account: 'A', error: 'JetStream account "A" not found' }] }),

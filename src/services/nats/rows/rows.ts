@@ -5,7 +5,12 @@ import { jetstreamManager, type StreamAPI } from '@nats-io/jetstream';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { isMarker } from '../../../domain/wire/rows.ts';
 import { bucketStream, keySubject, LEASE_KEY } from '../../../domain/wire/subjects.ts';
-import { type DriverFailure, MESSAGE_NOT_FOUND, parseDriverError } from '../connection/driver-errors.ts';
+import {
+  type DriverFailure,
+  MESSAGE_NOT_FOUND,
+  parseDriverError,
+  STREAM_NOT_FOUND,
+} from '../connection/driver-errors.ts';
 import { type NotStored, publishOne } from '../streams/batch.ts';
 import { damaged, READ_ATTEMPTS } from '../streams/last-messages.ts';
 import { isLeaderless } from '../streams/leaderless.ts';
@@ -144,11 +149,12 @@ export async function readMaxAge(of: {
   connection: NatsConnection;
   stream: string;
   timeoutMs: number;
-}): Promise<number | undefined> {
+}): Promise<number | 'missing' | undefined> {
   try {
     return (await (await streamsOf(of)).info(of.stream)).config.max_age / NANOSECONDS;
-  } catch {
-    return undefined;
+  } catch (error) {
+    const failure = parseDriverError(error);
+    return failure.kind === 'refused' && failure.code === STREAM_NOT_FOUND ? 'missing' : undefined;
   }
 }
 

@@ -19,7 +19,7 @@ export type StoreHealth =
   | { readonly kind: 'unknown'; readonly why: string };
 
 const healthSchema = z.object({
-  server: z.object({ ver: z.string(), cluster: z.string().optional() }),
+  server: z.object({ ver: z.string(), name: z.string().optional(), cluster: z.string().optional() }),
   data: z.object({
     status: z.string(),
     error: z.string().optional(),
@@ -40,8 +40,17 @@ export async function askStoreHealth(asked: {
   const { connection, account, timeoutMs } = asked;
   try {
     const request = JSON.stringify({ account, details: true });
-    const reply = await connection.request('$SYS.REQ.SERVER.PING.HEALTHZ', request, { timeout: timeoutMs });
-    return readHealth(readJson(reply.data));
+    const { cluster, connect_urls: urls } = connection.info ?? {};
+    const nodes = cluster === undefined ? 1 : urls?.length;
+    const reports: StoreHealth[] = [];
+    for await (const { data } of await connection.requestMany('$SYS.REQ.SERVER.PING.HEALTHZ', request, {
+      maxWait: timeoutMs,
+    })) {
+      if (reports.push(readHealth(readJson(data))) === nodes) break;
+    }
+    if (reports.length === 0) return { kind: 'unknown', why: 'no answer in time' };
+    const stopped = reports.flatMap((report) => (report.kind === 'told' ? report.stopped : []));
+    return (stopped.length === 0 && reports.find(({ kind }) => kind === 'unknown')) || { kind: 'told', stopped };
   } catch (error) {
     return { kind: 'unknown', why: whyOf(error) };
   }
@@ -52,17 +61,19 @@ export function readHealth(reply: unknown): StoreHealth {
   const read = shaped(healthSchema, reply);
   if (read === undefined) return { kind: 'unknown', why: 'the reply of the broker is invalid' };
   const { server, data } = read;
-  const errors = data.errors ?? [];
+  const isNode = server.cluster !== undefined;
+  // A node also reports replicas that are behind or elect a leader. `askNodes` tells of those.
+  const errors = (data.errors ?? []).filter(
+    ({ type, error }) => !isNode || !['STREAM', 'CONSUMER'].includes(type) || WRITE_ERROR.test(error),
+  );
+  const where = isNode && server.name !== undefined ? ` on ${server.name}` : '';
   const stopped = errors.flatMap(({ type, stream, error }) =>
-    type === 'STREAM' && stream !== undefined ? [{ store: stream, why: error.replace(WRITE_ERROR, '') }] : [],
+    type === 'STREAM' && stream !== undefined ? [{ store: stream, why: error.replace(WRITE_ERROR, '') + where }] : [],
   );
   if (stopped.length > 0) return { kind: 'told', stopped };
   // The server also reports an error for an account that has no store yet.
-  if (data.status !== 'ok')
+  if (data.status !== 'ok' && (errors.length > 0 || !data.errors?.length))
     return { kind: 'unknown', why: errors[0]?.error ?? data.error ?? `the broker says "${data.status}"` };
-  if (server.cluster !== undefined) {
-    return { kind: 'unknown', why: 'in a cluster, a server only knows about itself' };
-  }
   if (!isAtLeast(server.ver, TELLS_STOPPED_STORES)) {
     return { kind: 'unknown', why: `nats-server ${server.ver} does not report this; ${TELLS_STOPPED_STORES} does` };
   }

@@ -7,11 +7,11 @@ import { createHmac } from 'node:crypto';
 import { join } from 'node:path';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { addressText, type HostPort, urlOf } from '../../domain/servers.ts';
-import { meshKeys, operatorKeys, spaceKeys, spacesOf } from '../../services/local/auth-store.ts';
-import { type Durability, renderConfig } from '../../services/local/broker-config.ts';
-import { nodeCertificate } from '../../services/local/certificates.ts';
-import { readIfThere, SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../../services/local/files.ts';
-import { hideFromGit } from '../../services/local/workspace.ts';
+import { meshKeys, operatorKeys, spaceKeys, spacesOf } from './auth-store.ts';
+import { type Durability, renderConfig } from './broker-config.ts';
+import { nodeCertificate } from './certificates.ts';
+import { readIfThere, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';
+import { hideFromGit } from './workspace.ts';
 
 export const NODE_CONFIG = 'nats.conf';
 export const ROUTE_OFFSET = 2000;

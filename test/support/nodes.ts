@@ -1,0 +1,40 @@
+/** The nodes of a cluster, as an operator runs them: `cotal cluster init`, then nats-server in each folder. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { findNatsServer } from '../../src/services/local/nats-binary.ts';
+import { greetingOf } from '../../src/services/nats/connection/greeting.ts';
+import { freeNodePorts } from '../../src/torture/brokers.ts';
+import { until } from './until.ts';
+import type { Workstation } from './workstation.ts';
+
+export interface TestNode {
+  readonly name: string;
+  readonly url: string;
+  readonly folder: string;
+  start(): Promise<void>;
+  kill(): Promise<void>;
+}
+
+/** `station.dispose` ends them. */
+export async function startNodes(station: Workstation, words: readonly string[] = [], count = 3): Promise<TestNode[]> {
+  const addresses = (await freeNodePorts(count)).flatMap((port) => ['--node', `127.0.0.1:${port}`]);
+  const init = await station.run(['cluster', 'init', ...addresses, '--out', 'nodes', '--json', ...words]);
+  if (init.code !== 0) throw new Error(init.stdout + init.stderr);
+  const { path } = await findNatsServer();
+  const nodes = init.json<{ nodes: Pick<TestNode, 'name' | 'url' | 'folder'>[] }>().nodes.map((node): TestNode => {
+    let child: ChildProcess;
+    return {
+      ...node,
+      start: async () => {
+        child = spawn(path, ['-c', 'nats.conf', '-l', join(node.folder, 'log')], { cwd: node.folder, stdio: 'ignore' });
+        await until(async () => 'line' in (await greetingOf(node.url, 5_000)), `${node.name} does not listen`);
+      },
+      kill: async () => {
+        if (child.kill('SIGKILL')) await once(child, 'exit');
+      },
+    };
+  });
+  await Promise.all(nodes.map((node) => node.start()));
+  return nodes;
+}
