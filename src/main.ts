@@ -31,6 +31,11 @@ import { Tally } from './services/tally.ts';
 import { writeTimers } from './services/timers/timer-writer.ts';
 import type { Unsettled } from './services/writer/fanout-work.ts';
 
+export { Plane3Error } from './domain/errors/catalogue.ts';
+export type { StoreIdentity } from './domain/manager/store-proof.ts';
+export { type JournalOptions, openJournal } from './services/log.ts';
+export type { Clock, Journal, SecretStore };
+
 export interface DaemonOptions {
   readonly space: string;
   readonly root?: string;

@@ -1,6 +1,6 @@
 /**
- * `plane3/manager`: the library for your own manager process. Each function runs one state machine and returns a
- * promise; the machines are exported too. Every function takes a signal: when it is aborted, the promise rejects with
+ * `plane3/manager`: the library for your own manager process. Each function here runs one state machine and returns a
+ * promise; the machines are exported too. Each of them takes a signal: when it is aborted, the promise rejects with
  * its reason, and nothing more is sent.
  *
  *   const { ports, store } = await openWorkstation({ root, space, url });      // or managerPorts({ … }) with your own
@@ -32,6 +32,9 @@ import type { EmbeddedPorts, ManagerPorts } from './ports.ts';
 import { ADMIN_RAIL } from './rail-line.ts';
 import { type Cancellable, runToEnd } from './run.ts';
 
+export { Plane3Error } from '../domain/errors/catalogue.ts';
+export { type ManagerNumbers, managerNumbers } from '../domain/manager/manager-numbers.ts';
+export type { StoreIdentity } from '../domain/manager/store-proof.ts';
 export { attachMachine } from '../machines/manager/attach.machine.ts';
 export { evictionMachine } from '../machines/manager/eviction.machine.ts';
 export { familyMachine } from '../machines/manager/family.machine.ts';
@@ -41,11 +44,17 @@ export { registrationMachine } from '../machines/manager/registration.machine.ts
 export { renewalMachine } from '../machines/manager/renewal.machine.ts';
 export { retirementMachine } from '../machines/manager/retirement.machine.ts';
 export { storeProofMachine } from '../machines/manager/store-proof.machine.ts';
-export { managerPorts } from './ports.ts';
+export { type Credential, credsText, readCreds } from '../services/credential.ts';
+export { type JournalOptions, openJournal } from '../services/log.ts';
+export type { Dial } from '../services/nats/connection/connect.ts';
+export type { Clock, Journal, SecretStore, WritableStore } from '../services/ports.ts';
+export { addAgent, grantAgent, type IssuedAgent, listAgents } from './agents.ts';
+export { type ManagerPortsOptions, managerPorts } from './ports.ts';
 export { revoker } from './revoker.ts';
+export type { ListedAgent } from './roster.ts';
 export { standingCredentials } from './standing.ts';
-export { openWorkstation } from './workstation.ts';
-export type { Cancellable, EmbeddedPorts, ManagerPorts };
+export { openWorkstation, type Workstation, type WorkstationOptions } from './workstation.ts';
+export type { AttachPorts, Cancellable, EmbeddedPorts, ManagerPorts, RenewalPorts };
 
 const opId = (): string => randomBytes(12).toString('hex');
 export const railBounds = ({ numbers }: Pick<ManagerPorts, 'numbers'>, waitMs = numbers.railWaitMs) => ({

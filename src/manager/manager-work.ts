@@ -1,13 +1,12 @@
 /** The operations of the manager's rail: agents, attached sessions, and the gate. */
 import { rmSync } from 'node:fs';
 import type { NatsConnection } from '@nats-io/nats-core';
-import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
-import type { Credential } from '../services/credential.ts';
+import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { agentCredsPath, credsPath, keepCreds, mint, openCreds } from '../services/local/mint.ts';
 import type { Journal } from '../services/ports.ts';
+import { addAgent, grantAgent } from './agents.ts';
 import { type Attached, attach, repairGate, retire } from './embed.ts';
-import { grantAgent } from './grant.ts';
-import { addAgent, lifecycleOf } from './lifecycle.ts';
+import { lifecycleOf } from './lifecycle.ts';
 import type { ManagerHandlers } from './manager-rail.ts';
 import type { EmbeddedPorts } from './ports.ts';
 import type { Workstation } from './workstation.ts';
@@ -67,12 +66,6 @@ export function managerHandlers(of: ManagerWork): ManagerHandlers {
       busy.delete(session);
     }
   };
-  const credentialOf = (principal: string): Credential => {
-    const path = agentCredsPath(of, principal);
-    const current = openCreds(path);
-    if (current === undefined) throw new Plane3Error('manager.no-keys', { principal, path });
-    return current;
-  };
   return {
     status: async () => ({
       incarnation: of.incarnation,
@@ -81,36 +74,14 @@ export function managerHandlers(of: ManagerWork): ManagerHandlers {
       mayRenew: of.mayRenew(),
       sessions: [...sessions.keys()],
     }),
-    provision: async ({ name, owner, read, post }) => {
-      const added = await addAgent({
-        connection: of.goals(),
-        keys,
-        name,
-        read,
-        post,
-        ...(owner === undefined ? {} : { owner }),
-        by: { managerInstance: of.family.instance, processEpoch: of.processEpoch() },
-      });
-      const { principal } = added;
-      try {
-        keepCreds(agentCredsPath(of, principal), added.credential);
-      } catch (error) {
-        const reason = messageOf(error);
-        throw new Plane3Error('agent.step', { principal, step: 'writing its credential', reason }, { cause: error });
-      }
-      return { principal, lifecycleUid: added.member.uid };
+    provision: async (args) => {
+      const by = { managerInstance: of.family.instance, processEpoch: of.processEpoch() };
+      const { principal, lifecycleUid } = await addAgent({ ...of, connection: of.goals() }, args, by);
+      return { principal, lifecycleUid };
     },
-    grant: async ({ principal, read, post }) => {
-      const { member, ...granted } = await grantAgent({
-        ports,
-        keys,
-        principal,
-        current: credentialOf(principal),
-        hand: (credential) => keepCreds(agentCredsPath(of, principal), credential),
-        ...(read === undefined ? {} : { read }),
-        ...(post === undefined ? {} : { post }),
-      });
-      return { principal, lifecycleUid: member.uid, ...granted };
+    grant: async (args) => {
+      const { creds: _secret, credsPath: _path, ...granted } = await grantAgent(of, args);
+      return granted;
     },
     retire: async ({ principal }) => {
       const { type: _, ...outcome } = await retire(ports, { principal });

@@ -33,6 +33,7 @@ export interface WorkstationOptions {
 }
 
 export interface Workstation {
+  readonly root: string;
   readonly ports: EmbeddedPorts;
   readonly connection: NatsConnection;
   readonly keys: MeshKeys;
@@ -90,6 +91,7 @@ export async function openWorkstation(of: WorkstationOptions): Promise<Workstati
     numbers,
   });
   return {
+    root,
     ports,
     connection,
     keys,

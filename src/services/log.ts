@@ -6,9 +6,8 @@
  * file cannot be written, the work continues; each new reason is reported once on stderr.
  */
 import { appendFileSync, fstatSync, statSync, writeSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { Writable } from 'node:stream';
-import pino from 'pino';
-import pretty from 'pino-pretty';
 import { messageOf } from '../domain/errors/catalogue.ts';
 import { type LogName, logCatalogue, operatorLine } from '../domain/log-events/catalogue.ts';
 import type { LogEntry } from '../domain/log-events/define.ts';
@@ -24,6 +23,10 @@ export interface JournalOptions {
 }
 
 export function openJournal({ process: name, level, file }: JournalOptions): Journal {
+  // Loaded only now: the client exports this function, and most agents and commands never call it.
+  const require = createRequire(import.meta.url);
+  const pino: typeof import('pino') = require('pino');
+  const pretty: typeof import('pino-pretty') = require('pino-pretty');
   const stderr = { write: (text: string) => void writeWhole(text) };
   const destination = process.stderr.isTTY === true ? pretty({ destination: stderrStream(), sync: true }) : stderr;
   const records = pino(
