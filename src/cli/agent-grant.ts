@@ -27,7 +27,7 @@ export const define: Define = (command, frame) => {
           throw new Plane3Error('cli.usage', { reason: 'use --read, --post or both', command: 'cotal agent grant' });
         }
         const place = call.place();
-        const principal = principalNamed(name);
+        const principal = principalNamed(name, place);
         const granted = await askManager(place, 'grant', {
           principal,
           ...(read === undefined ? {} : { read: [...read] }),

@@ -22,7 +22,12 @@ export const define: Define = (command, frame) => {
         uid: string;
       };
       const { end, reason, durables, memberships, marks, uid } = outcome;
-      if (end === 'unknown') throw new Plane3Error('agent.unknown', { principal, state: 'never added' });
+      if (end === 'unknown') {
+        // Another spelling is only offered, because a retirement cannot be undone.
+        const meant = principalNamed(name, place);
+        const state = meant === principal ? 'never added' : `did you mean ${meant}?`;
+        throw new Plane3Error('agent.unknown', { principal, state });
+      }
       if (end !== 'retired' && end !== 'already') throw new Plane3Error('agent.not-retired', { principal, reason });
       call.out.answer(
         {

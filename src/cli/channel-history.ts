@@ -1,5 +1,5 @@
 /** `cotal channel history`: prints the newest posts of a channel that the agent may read. */
-import { parseChannel } from '../domain/names.ts';
+import { typedChannel } from '../domain/names.ts';
 import { HISTORY_MAX } from '../domain/wire/rail.ts';
 import { asAgent } from './as-agent.ts';
 import { whole } from './flags.ts';
@@ -13,7 +13,7 @@ interface Options {
 
 export const define: Define = (command, frame) => {
   command
-    .argument('<channel>', 'the channel', parseChannel)
+    .argument('<channel>', 'the channel', typedChannel)
     .requiredOption('--as <name>', 'the agent that reads it')
     .option(
       '--limit <n>',

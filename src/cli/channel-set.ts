@@ -1,6 +1,6 @@
 /** `cotal channel set`: changes a channel's class, and waits until the delivery daemon uses it. */
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { parseChannel } from '../domain/names.ts';
+import { typedChannel } from '../domain/names.ts';
 import { readJson, shaped } from '../domain/wire/message.ts';
 import { CHANNEL_DEFAULTS, channelRowSchema, type DeliveryClass } from '../domain/wire/rows.ts';
 import { buckets } from '../domain/wire/subjects.ts';
@@ -24,7 +24,7 @@ export const define: Define = (command, frame) => {
     .argument(
       '<channel>',
       `the channel, or ${CHANNEL_DEFAULTS} for all channels that were not set themselves`,
-      (text) => (text === CHANNEL_DEFAULTS ? text : parseChannel(text)),
+      (text) => (text === CHANNEL_DEFAULTS ? text : typedChannel(text)),
     )
     .requiredOption(
       '--class <class>',

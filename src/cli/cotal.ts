@@ -1,5 +1,6 @@
 /** The command line: arguments → command → exit code. */
 import { commands } from './commands.ts';
+import { checkValues, checkVersionFlag, optionWords } from './doubtful.ts';
 import { tellFailure } from './failure.ts';
 import { Frame } from './frame.ts';
 import { Output } from './output.ts';
@@ -7,11 +8,13 @@ import type { SharedOptions } from './place.ts';
 import { addCommands, commandIn, createProgram } from './program.ts';
 
 async function main(argv: readonly string[]): Promise<number> {
-  const out = new Output({ json: argv.includes('--json') });
+  const out = new Output({ json: optionWords(argv).includes('--json') });
   const program = createProgram();
   const frame = new Frame({ out, shared: () => program.opts<SharedOptions>(), commands });
   addCommands(program, frame);
+  checkValues(program, frame.warn);
   try {
+    checkVersionFlag(program, argv, commandIn(argv, commands)[0] === 'post');
     await program.parseAsync(argv[0] === 'help' ? [...argv.slice(1), '--help'] : [...argv], { from: 'user' });
     return frame.code;
   } catch (error) {

@@ -1,6 +1,8 @@
 /** Reports a failed command: an error on stderr, with `--json` also an object on stdout, and an exit code. */
 import { CommanderError } from 'commander';
 import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
+import { validSpelling } from '../domain/names.ts';
+import { DASH_HINT } from './doubtful.ts';
 import type { Output } from './output.ts';
 
 /** 0: done, or asked to stop. 1: refused or failed. 2: a repair was refused. 64: wrong usage. */
@@ -10,8 +12,9 @@ export type ExitCode = 0 | 1 | 2 | 64;
 export function tellFailure(error: unknown, out: Output, command: string): number {
   if (error instanceof CommanderError) {
     if (error.exitCode === 0) return 0;
+    const hint = error.code === 'commander.unknownOption' && command === 'cotal post' ? `; ${DASH_HINT}` : '';
     return tellFailure(
-      new Plane3Error('cli.usage', { reason: usageOf(error), command }, { cause: error }),
+      new Plane3Error('cli.usage', { reason: usageOf(error) + hint, command }, { cause: error }),
       out,
       command,
     );
@@ -23,7 +26,7 @@ export function tellFailure(error: unknown, out: Output, command: string): numbe
   const known = error instanceof Plane3Error;
   const message = messageOf(error);
   const code = known ? error.code : 'unexpected';
-  const help = known ? error.help : 'This is an internal error. Please report it with the stack trace above.';
+  const help = known ? helpOf(error) : 'This is an internal error. Please report it with the stack trace above.';
   if (!known && error instanceof Error && error.stack !== undefined) process.stderr.write(`${error.stack}\n`);
   out.remark(`✗ ${message}`);
   out.remark(`  ${help}`);
@@ -33,6 +36,11 @@ export function tellFailure(error: unknown, out: Output, command: string): numbe
     // It may be stdout that cannot be written.
   }
   return known ? error.exit : 1;
+}
+
+function helpOf(error: Plane3Error): string {
+  const spelling = validSpelling(error);
+  return spelling === undefined ? error.help : `Did you mean ${spelling}? ${error.help}`;
 }
 
 /**

@@ -55,6 +55,8 @@ export class Frame {
     this.commands = of.commands;
   }
 
+  readonly warn = (line: string): void => this.#out.remark(line);
+
   /** Creates commander's action for a command. `Given` is its arguments in order, followed by its options. */
   action<Given extends readonly unknown[]>(work: Work<Given>): (...given: unknown[]) => Promise<void> {
     return async (...given) => {

@@ -8,7 +8,7 @@ import type { Agent, Surfaced } from '../client/client.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { JoinedChannels } from '../services/local/joined-channels.ts';
 import { asAgent, warningsOf } from './as-agent.ts';
-import { whole } from './flags.ts';
+import { duration, whole } from './flags.ts';
 import { type Call, type Define, examples } from './frame.ts';
 import { lineOf, textOf } from './message-text.ts';
 import { establish, followJoined } from './rejoin.ts';
@@ -46,7 +46,11 @@ export const define: Define = (command, frame) => {
     .option('--follow', 'keep running and print posts as they arrive, including live ones')
     .option('--limit <n>', 'stop after this many posts', whole('--limit', 1))
     .option('--no-confirm', 'print without confirming; the posts stay pending')
-    .option('--wait <ms>', 'if nothing is pending, wait this long for a post (milliseconds)', whole('--wait', 0))
+    .option(
+      '--wait <duration>',
+      'if nothing is pending, wait this long for a post: 30s, 5m, or milliseconds',
+      duration('--wait', 'ms', 0),
+    )
     .action(
       frame.action<[options: Options]>(async (call, options) => {
         if (process.env.COTAL_STDOUT_CLOSED === '1') throw new Plane3Error('client.output-closed', {});
@@ -78,7 +82,7 @@ export const define: Define = (command, frame) => {
   examples(
     command,
     'cotal inbox --as bob',
-    'cotal inbox --as bob --limit 1 --wait 5000 --json',
+    'cotal inbox --as bob --limit 1 --wait 5s --json',
     'cotal inbox --as bob --follow',
   );
 };

@@ -1,7 +1,7 @@
 /** `cotal join`: makes an agent a member of a channel, and reports whether the membership is durable or only live. */
 import type { Standing } from '../client/client.ts';
 import { LIVE_CHANNEL } from '../client/plane-watch.ts';
-import { parseChannel } from '../domain/names.ts';
+import { typedChannel } from '../domain/names.ts';
 import { JoinedChannels } from '../services/local/joined-channels.ts';
 import { asAgent } from './as-agent.ts';
 import { type Define, examples } from './frame.ts';
@@ -10,7 +10,7 @@ import { counted } from './table.ts';
 
 export const define: Define = (command, frame) => {
   command
-    .argument('<channel>', 'the channel', parseChannel)
+    .argument('<channel>', 'the channel', typedChannel)
     .requiredOption('--as <name>', 'the agent that joins')
     .action(
       frame.action<[channel: string, options: { as: string }]>(async (call, channel, { as }) => {

@@ -1,5 +1,5 @@
 /** `cotal leave`: ends a membership, and reports how many pending posts were dropped. */
-import { parseChannel } from '../domain/names.ts';
+import { typedChannel } from '../domain/names.ts';
 import { JoinedChannels } from '../services/local/joined-channels.ts';
 import { asAgent } from './as-agent.ts';
 import { type Define, examples } from './frame.ts';
@@ -7,7 +7,7 @@ import { counted } from './table.ts';
 
 export const define: Define = (command, frame) => {
   command
-    .argument('<channel>', 'the channel', parseChannel)
+    .argument('<channel>', 'the channel', typedChannel)
     .requiredOption('--as <name>', 'the agent that leaves')
     .action(
       frame.action<[channel: string, options: { as: string }]>(async (call, channel, { as }) => {

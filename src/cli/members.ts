@@ -4,14 +4,14 @@
  */
 
 import { inboxPrefix } from '../domain/auth/permissions.ts';
-import { parseChannel } from '../domain/names.ts';
+import { typedChannel } from '../domain/names.ts';
 import { durableMembers, subscribedTo } from '../manager/members.ts';
 import { readSubscribers } from '../services/nats/system/subscribers.ts';
 import { type Define, examples } from './frame.ts';
 import { withRights } from './open-mesh.ts';
 
 export const define: Define = (command, frame) => {
-  command.argument('<channel>', 'the channel', parseChannel).action(
+  command.argument('<channel>', 'the channel', typedChannel).action(
     frame.action<[channel: string]>(async (call, channel) => {
       const { out } = call;
       const place = call.place();

@@ -24,17 +24,19 @@ export function textOf(out: Output, { message, channel, seq, durable }: ShownPos
   const place = `${channel}${seq === null ? '' : ` #${seq}`}${durable ? '' : ' (live)'}`;
   const mentions = message.mentions?.length ? ` → ${plain(message.mentions.join(', '))}` : '';
   const head = `${out.paint('dim', place)} ${out.paint('bold', plain(message.from.id))}${mentions}`;
-  return `${head}: ${message.parts.map(partText).join(' ')}`;
+  // Further lines are set off, so that none can pass for a post of somebody else.
+  return `${head}: ${message.parts.map(partText).join(' ')}`.replaceAll('\n', '\n  │ ');
 }
 
 function partText(part: Part): string {
-  if (part.kind === 'text' && 'text' in part) return plain(String(part.text));
-  if (part.kind === 'data' && 'data' in part) return plain(JSON.stringify(part.data));
-  if (part.kind === 'artifact' && 'name' in part) return `[${plain(String(part.name))}]`;
+  if (part.kind === 'text') return plain(part.text);
+  if (part.kind === 'data') return plain(JSON.stringify(part.data));
+  if (part.kind === 'artifact') return `[${plain(part.name)}]`;
   return `[${plain(part.kind)}]`;
 }
 
 /** Removes escape sequences and control characters that a terminal would act on. */
 const plain = (text: string): string =>
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what is taken out
-  stripVTControlCharacters(text).replace(/[\u0000-\u0008\u000b-\u001f\u007f-\u009f]/g, '�');
+  stripVTControlCharacters(text)
+    .replace(/\r\n?|[\u2028\u2029]/g, '\n')
+    .replace(/(?![\t\n])\p{Cc}/gu, '�');

@@ -4,6 +4,8 @@
  *
  *   <root>/.cotal/space.<key>/agents/<owner>.<actor>.creds     (0600)
  */
+
+import { basename, dirname } from 'node:path';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { unreachable } from '../client/link.ts';
 import { accountOf } from '../domain/auth/claims.ts';
@@ -12,7 +14,7 @@ import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { parsePrincipal, parseToken } from '../domain/names.ts';
 import { type Credential, readCreds } from '../services/credential.ts';
 import { accountsOf, type MeshKeys, meshKeys } from '../services/local/auth-store.ts';
-import { readIfThere } from '../services/local/files.ts';
+import { namesIn, readIfThere } from '../services/local/files.ts';
 import { agentCredsPath, mint } from '../services/local/mint.ts';
 import { connectOnce } from '../services/nats/connection/connect.ts';
 import { type BrokerAddress, brokerOf, type Place } from './place.ts';
@@ -84,9 +86,17 @@ export const isOpen = ({ record }: BrokerAddress): boolean => record !== undefin
 /** The actor in a name or a principal. */
 export const actorNamed = (name: string): string => principalNamed(name).split('.')[1] ?? name;
 
-/** Turns `NAME` into `local.NAME`. A principal stays as it is. */
-export const principalNamed = (name: string): string =>
-  name.includes('.') ? parsePrincipal(name) : `local.${parseToken(name)}`;
+/**
+ * Turns `NAME` or `@NAME` into `local.NAME`. A principal stays as it is.
+ * @param place If it has an agent whose name differs only in case, that one is meant: there cannot be both.
+ */
+export function principalNamed(typed: string, place?: Place): string {
+  const name = typed.trim().replace(/^@/, '');
+  const principal = name.includes('.') ? parsePrincipal(name) : `local.${parseToken(name)}`;
+  const files = place === undefined ? [] : namesIn(dirname(agentCredsPath(place, principal)));
+  const [only, ...others] = files.filter((file) => file.toLowerCase() === `${principal}.creds`.toLowerCase());
+  return only === undefined || others.length > 0 ? principal : basename(only, '.creds');
+}
 
 /**
  * The text of an agent's credential file in this workspace.
@@ -94,7 +104,7 @@ export const principalNamed = (name: string): string =>
  *   mesh.
  */
 export function agentCreds(place: Place, name: string, address: BrokerAddress): string {
-  const path = agentCredsPath(place, principalNamed(name));
+  const path = agentCredsPath(place, principalNamed(name, place));
   const text = readIfThere(path);
   if (text === undefined) throw new Plane3Error('agent.no-credential', { name, path });
   const account = accountOf(readCreds(text, path).claims);

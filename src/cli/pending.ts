@@ -16,7 +16,7 @@ export const define: Define = (command, frame) => {
     frame.action<[name: string | undefined]>(async (call, name) => {
       const { out } = call;
       const place = call.place();
-      const principal = name === undefined ? undefined : principalNamed(name);
+      const principal = name === undefined ? undefined : principalNamed(name, place);
       const read = await withRights(place, 'manager', (opened) => readOwed(opened, place.space, principal));
       if (read.kind === 'unknown') {
         const { reason } = read;

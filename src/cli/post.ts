@@ -1,47 +1,85 @@
 /** `cotal post`: posts to a channel, and says how the post will be delivered. */
+
+import { readFileSync } from 'node:fs';
+import { buffer } from 'node:stream/consumers';
 import type { DeliveryTier } from '../client/client.ts';
-import { parseChannel } from '../domain/names.ts';
+import { postWarnings } from '../client/post-warnings.ts';
+import { mentionsIn } from '../domain/client/mentions.ts';
+import { Plane3Error } from '../domain/errors/catalogue.ts';
+import { typedChannel } from '../domain/names.ts';
+import { decodeText } from '../services/local/files.ts';
 import { asAgent } from './as-agent.ts';
-import { list } from './flags.ts';
+import { optionWords } from './doubtful.ts';
+import { names } from './flags.ts';
 import { type Define, examples } from './frame.ts';
 
 interface Options {
   readonly as: string;
   readonly mention?: readonly string[];
+  readonly file?: string;
   readonly id?: string;
 }
 
 export const define: Define = (command, frame) => {
   command
-    .argument('<channel>', 'the channel', parseChannel)
-    .argument('<text>', 'the text to post')
+    .argument('<channel>', 'the channel', typedChannel)
+    .argument('[text]', 'the text to post; - reads it from stdin')
     .requiredOption('--as <name>', 'the agent that posts')
-    .option('--mention <names>', 'agents to mention, separated by commas', list)
+    .option('--mention <names>', 'agents to mention, separated by commas; @name in the text does the same', names)
+    .option('--file <file>', 'post the text of this file')
     .option('--id <id>', 'id of the post; repeating a post with the same id is safe (default: random)')
     .action(
-      frame.action<[channel: string, text: string, options: Options]>(async (call, channel, text, options) => {
-        const { as, mention: mentions = [], id } = options;
-        const { out } = call;
-        const posted = await asAgent(call, as, (agent) =>
-          agent.post({ channel, text, mentions, ...(id === undefined ? {} : { id }) }),
-        );
-        const again = posted.duplicate ? ' (it was already stored)' : '';
-        const what = posted.seq === null ? 'post' : `post ${posted.seq}`;
-        const meaning =
-          posted.seq === null
-            ? 'sent to the agents that are connected now; an open mesh stores nothing'
-            : MEANING[posted.delivery];
-        out.answer({ channel, ...posted }, `${out.paint('green', '✓')} ${what} on ${channel}${again}: ${meaning}`);
-        return 0;
-      }),
+      frame.action<[channel: string, text: string | undefined, options: Options]>(
+        async (call, channel, typed, options) => {
+          const { as, mention = [], id, file } = options;
+          const { out } = call;
+          const text = await textToPost(typed, file);
+          const mentions = [...mention, ...mentionsIn(text)];
+          const { warnings, ...posted } = await asAgent(call, as, async (agent) => {
+            const posted = await agent.post({ channel, text, mentions, ...(id === undefined ? {} : { id }) });
+            return { ...posted, warnings: await postWarnings(agent, channel, posted) };
+          });
+          const isDoubtful = warnings.length > 0;
+          const again = posted.duplicate ? ' (it was already stored)' : '';
+          const what = posted.seq === null ? 'post' : `post ${posted.seq}`;
+          const meaning =
+            posted.seq === null
+              ? 'sent to the agents that are connected now; an open mesh stores nothing'
+              : isDoubtful && posted.delivery === 'durable'
+                ? 'stored'
+                : MEANING[posted.delivery];
+          out.answer(
+            { channel, ...posted, ...(isDoubtful && { warnings }) },
+            `${out.paint('green', '✓')} ${what} on ${channel}${again}: ${meaning}`,
+          );
+          for (const warning of warnings) out.remark(`! ${warning}`);
+          return 0;
+        },
+      ),
     );
   examples(
     command,
     'cotal post team.general "the build is green" --as alice',
     'cotal post team.general "look at this" --as alice --mention bob,carol --id build-17',
+    'cotal post team.general --file report.md --as alice',
     'cotal post team.general --as alice -- "- a text that starts with a dash"',
   );
 };
+
+/** The argument, or the text of stdin or a file without its last line end. After `--`, a dash is only a dash. */
+async function textToPost(typed: string | undefined, file: string | undefined): Promise<string> {
+  const refuse = (reason: string): never => {
+    throw new Plane3Error('cli.usage', { reason, command: 'cotal post' });
+  };
+  if ((typed === undefined) === (file === undefined)) refuse('give one of: a text, - for stdin, or --file');
+  if (typed !== undefined && !(typed === '-' && optionWords(process.argv).includes('-'))) return typed;
+  const bytes = file === undefined || file === '-' ? await buffer(process.stdin) : readFileSync(file);
+  try {
+    return decodeText(bytes, { fatal: true }).replace(/\r?\n$/, '');
+  } catch {
+    return refuse(`${file ?? 'stdin'} is not text in UTF-8`);
+  }
+}
 
 /**
  * What each delivery tier means. It only promises what is known: a stored post is not copied yet, and a copied one is

@@ -1,5 +1,6 @@
 /** The root command `cotal`, with the options that all commands share. */
 import { Command, Help, Option } from 'commander';
+import { checkValues } from './doubtful.ts';
 import { filled } from './flags.ts';
 import { type CommandEntry, examples, type Frame } from './frame.ts';
 import { version } from './version.ts';
@@ -49,6 +50,7 @@ export function addCommands(parent: Command, frame: Frame, entries = frame.comma
   parent.hook('preSubcommand', async (_parent, command) => {
     const file = await known.get(command.name())?.load?.();
     file?.define(command, frame);
+    checkValues(command, frame.warn);
   });
 }
 

@@ -4,7 +4,6 @@
  * acknowledged once the system has accepted the output.
  */
 import { randomUUID } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { readNumbers } from '../domain/config.ts';
 import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
 import { type Member, parsePrincipal, readMember } from '../domain/names.ts';
@@ -18,7 +17,7 @@ import type { Deliveries, Delivery } from '../provider/link/ports.ts';
 import { onceResolved } from '../services/daemon/bind-name-wait.ts';
 import { meshKeys } from '../services/local/auth-store.ts';
 import { systemClock } from '../services/local/clock.ts';
-import { writeAtomic } from '../services/local/files.ts';
+import { readIfThere, writeAtomic } from '../services/local/files.ts';
 import { mint } from '../services/local/mint.ts';
 import { bridgeMarks, hostedTokens } from '../services/local/provider-files.ts';
 import { connectOnce } from '../services/nats/connection/connect.ts';
@@ -28,7 +27,7 @@ import type { Journal } from '../services/ports.ts';
 import { Tally } from '../services/tally.ts';
 import { askAdmin } from './admin-rail.ts';
 import type { ExitCode } from './failure.ts';
-import { list, portOf, whole } from './flags.ts';
+import { duration, list, portOf } from './flags.ts';
 import { type Call, type Define, examples } from './frame.ts';
 import { journalOf } from './journal.ts';
 import { type Opened, withRights } from './open-mesh.ts';
@@ -65,9 +64,9 @@ export const define: Define = (command, frame) => {
     .option('--agent <names>', 'further hosted agents, separated by commas, whose messages are printed', list)
     .option('--health-file <file>', 'write the state of the connection to this file, as JSON')
     .option(
-      '--poll <ms>',
-      'how often to check which messages were confirmed, in milliseconds',
-      whole('--poll', 10),
+      '--poll <duration>',
+      'how often to check which messages were confirmed: 2s, or milliseconds',
+      duration('--poll', 'ms', 10),
       1_000,
     )
     .option(
@@ -143,7 +142,7 @@ function tokensOf({ token, tokenFile, nodeId }: Flags): TokenFrom {
 /** Undefined if the file cannot be read now; the link tries again. */
 function readText(path: string): string | undefined {
   try {
-    return readFileSync(path, 'utf8');
+    return readIfThere(path);
   } catch {
     return undefined;
   }

@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { type Difference, type Outcome, replay } from '../inspector/replay.ts';
+import { decodeText } from '../services/local/files.ts';
 import type { ExitCode } from './failure.ts';
 import { type Define, examples } from './frame.ts';
 import { counted } from './table.ts';
@@ -34,7 +35,7 @@ export const define: Define = (command, frame) => {
 
 function read(path: string): string {
   try {
-    return readFileSync(path, 'utf8');
+    return decodeText(readFileSync(path));
   } catch (error) {
     const { code = String(error) } = error as NodeJS.ErrnoException;
     throw new Plane3Error('replay.file', { path, reason: code }, { cause: error });

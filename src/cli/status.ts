@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { readNumbers } from '../domain/config.ts';
 import type { Fact, FactOptions } from '../launcher/doctor/fact.ts';
 import { factsOf } from '../launcher/doctor/facts.ts';
-import { whole } from './flags.ts';
+import { duration } from './flags.ts';
 import { type Define, examples } from './frame.ts';
 import type { Output } from './output.ts';
 
@@ -30,7 +30,7 @@ export const define: Define = (command: Command, frame) => {
   command.option(
     '--watch [seconds]',
     'repeat every 2 seconds, or at this interval, until Ctrl-C',
-    whole('--watch', 1, DAY_S),
+    duration('--watch', 's', 1, DAY_S),
   );
   command.action(
     frame.action(async (call, { watch }: { watch?: number | true }) => {

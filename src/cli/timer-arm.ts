@@ -3,9 +3,10 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { inboxPrefix } from '../domain/auth/permissions.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { isTimerToken, LATEST_DEADLINE_MS, type Timer, type TimerName } from '../domain/timers/timers.ts';
+import { readTime } from '../domain/times.ts';
 import { wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
 import { Timers } from '../services/timers/timers.ts';
-import { whole } from './flags.ts';
+import { duration, whole } from './flags.ts';
 import { type Define, examples } from './frame.ts';
 import { withRights } from './open-mesh.ts';
 
@@ -19,6 +20,7 @@ interface Options {
   readonly wait: number;
 }
 const LOOK_MS = 50;
+const CENTURY_MS = 36_500 * 86_400_000;
 
 const token = (name: string) => (text: string) => {
   if (isTimerToken(text)) return text;
@@ -26,12 +28,11 @@ const token = (name: string) => (text: string) => {
 };
 /** Parses a time with a time zone, or milliseconds since the epoch. */
 function moment(text: string): number {
-  const at = /^\d{1,16}$/.test(text) ? Number(text) : zoned(text);
-  if (at >= 0 && at <= LATEST_DEADLINE_MS) return Math.ceil(at);
-  throw new Plane3Error('timer.deadline', { input: text, latest: new Date(LATEST_DEADLINE_MS).toISOString() });
+  const read = readTime(text.trim());
+  if ('at' in read && read.at >= 0 && read.at <= LATEST_DEADLINE_MS) return read.at;
+  const reason = 'why' in read ? read.why : 'it is out of range';
+  throw new Plane3Error('timer.deadline', { input: text, reason, latest: new Date(LATEST_DEADLINE_MS).toISOString() });
 }
-/** Rejects times without a time zone, because they would mean something else on every machine. */
-const zoned = (text: string): number => (/(Z|[+-]\d\d:?\d\d)$/i.test(text) ? Date.parse(text) : Number.NaN);
 
 export const define: Define = (command, frame) => {
   command
@@ -46,11 +47,15 @@ export const define: Define = (command, frame) => {
       1,
     )
     .option('--at <time>', 'when it fires, for example 2030-01-31T12:00:00Z', moment)
-    .option('--in <ms>', 'or: in how many milliseconds it fires', whole('--in', 0))
     .option(
-      '--wait <ms>',
-      'how long to wait for the confirmation that it is set, in milliseconds',
-      whole('--wait', 0),
+      '--in <duration>',
+      'or: how soon it fires: 30s, 5m, 2d, or milliseconds',
+      duration('--in', 'ms', 0, CENTURY_MS),
+    )
+    .option(
+      '--wait <duration>',
+      'how long to wait for the confirmation that it is set: 30s, or milliseconds',
+      duration('--wait', 'ms', 0),
       5_000,
     )
     .action(
@@ -88,7 +93,7 @@ export const define: Define = (command, frame) => {
   );
   examples(
     command,
-    'cotal timer arm pause1 --endpoint flow --instance i1 --epoch 1 --in 60000',
+    'cotal timer arm pause1 --endpoint flow --instance i1 --epoch 1 --in 5m',
     'cotal timer arm pause1 --endpoint flow --instance i1 --epoch 1 --at 2030-01-31T12:00:00Z',
   );
 };

@@ -7,13 +7,14 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
 import { firstIssue } from '../domain/wire/rail.ts';
+import { decodeText } from '../services/local/files.ts';
 import type { Charge } from '../torture/checker/finding.ts';
 import type { Verdict } from '../torture/checker/verdict.ts';
 import { isPlant, plantFile, plants } from '../torture/plants.ts';
 import { LEASE_TTL_MS, run } from '../torture/run.ts';
 import { type Script, scriptOf, scriptSchema } from '../torture/schedule.ts';
 import { shrink } from '../torture/shrink.ts';
-import { whole } from './flags.ts';
+import { duration, whole } from './flags.ts';
 import { type Call, type Define, examples } from './frame.ts';
 import { Progress } from './progress.ts';
 
@@ -40,9 +41,14 @@ export const define: Define = (command, frame) => {
     .option(
       '--shrink <minutes>',
       'after a failure, search for a shorter script that still fails, for this long',
-      whole('--shrink', 1),
+      duration('--shrink', 'min', 1),
     )
-    .option('--drain <seconds>', 'longest time to wait at the end for all posts to arrive', whole('--drain', 1), 120)
+    .option(
+      '--drain <seconds>',
+      'longest time to wait at the end for all posts to arrive',
+      duration('--drain', 's', 1),
+      120,
+    )
     .option(
       '--plant <fault>',
       `run daemons or clients with a deliberate bug, to test the checker: ${plants.join(', ')}`,
@@ -59,7 +65,7 @@ export const define: Define = (command, frame) => {
 const minutes = (text: string): number => {
   const value = Number(text);
   if (/^\d{1,4}(\.\d{1,3})?$/.test(text) && value > 0) return value;
-  throw new Plane3Error('number.positive', { name: '--minutes', input: text, least: '0.001', most: 9999 });
+  return duration('--minutes', 'min', 0.001, 9999)(text);
 };
 const servers = (text: string): number => {
   if (text === '1' || text === '3') return Number(text);
@@ -155,7 +161,7 @@ function seeded({ seed = Math.floor(Math.random() * 2 ** 31), minutes, servers }
 function readScript(path: string): Script {
   let text: string;
   try {
-    text = readFileSync(path, 'utf8');
+    text = decodeText(readFileSync(path));
   } catch (error) {
     throw new Plane3Error('torture.script', { path, reason: messageOf(error) });
   }

@@ -53,6 +53,18 @@ export function parseChannel(text: string): string {
   return refuse('name.channel', text);
 }
 
+/** A channel as people type it, also with the `#` of chat programs. */
+export const typedChannel = (text: string): string => parseChannel(text.trim().replace(/^#/, ''));
+
+/** The valid spelling that is nearest to a name that was refused with this error, to offer it. */
+export function validSpelling(error: Plane3Error): string | undefined {
+  const text = String(Object(error.facts).input).normalize('NFD').replace(/\p{M}/gu, '');
+  const joined = (word: RegExp, by: string): string => text.match(word)?.join(by) ?? '';
+  if (error.is('name.token')) return TOKEN.exec(joined(/\w+/g, '_'))?.[0];
+  if (error.is('name.space')) return SPACE.exec(joined(/\w+/g, '-'))?.[0];
+  return error.is('name.channel') ? [joined(/[\w-]+/g, '.')].find(isChannel) : undefined;
+}
+
 export const principalSchema = z.string().refine(isPrincipal, 'not a principal (owner.actor)');
 export const tokenSchema = z.string().regex(TOKEN, 'not 1 to 64 of A-Z a-z 0-9 _');
 export const uidSchema = z.string().regex(UID, 'not a lifecycle uid');

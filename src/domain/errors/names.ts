@@ -38,7 +38,13 @@ export const nameErrors = defineErrors({
     exit: 64,
     template:
       '"{input}" is not a valid channel pattern: "*" stands for one whole part, ">" at the end for all that follow',
-    help: 'Examples: team.general   team.*   team.>',
+    help: "Quote patterns in a shell. Examples: team.general   'team.*'   'team.>'",
+  },
+  'number.duration': {
+    kind: 'refuse',
+    exit: 64,
+    template: '{name} must be a duration from {least} to {most} {unit}, not "{input}"',
+    help: 'Nothing was changed. Examples: 500ms   30s   5m   1h30m   2d',
   },
   'number.positive': {
     kind: 'refuse',

@@ -11,7 +11,7 @@ export const timerErrors = defineErrors({
   'timer.deadline': {
     kind: 'refuse',
     exit: 64,
-    template: '--at "{input}" is not a time with a time zone between 1970 and {latest}',
+    template: '--at "{input}" is not a time with a time zone between 1970 and {latest}: {reason}',
     help: 'No timer was set. Use for example 2030-01-31T12:00:00Z, or milliseconds since 1970.',
   },
   'timer.when': {

@@ -72,12 +72,21 @@ function discard(path: string): void {
 }
 
 /**
+ * Text as editors and PowerShell save it: UTF-8, or UTF-16 with a byte order mark. The mark is dropped.
+ * @throws TypeError with `fatal`, if it is neither.
+ */
+export function decodeText(bytes: Buffer, { fatal = false }: { fatal?: boolean } = {}): string {
+  const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[bytes.toString('hex', 0, 2)];
+  return new TextDecoder(encoding, { fatal }).decode(bytes);
+}
+
+/**
  * The text of a file, or undefined if there is no such file.
  * @throws Plane3Error `file.unreadable` naming the path.
  */
 export function readIfThere(path: string): string | undefined {
   try {
-    return readFileSync(path, 'utf8');
+    return decodeText(readFileSync(path));
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code;
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;

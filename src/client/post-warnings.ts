@@ -1,0 +1,20 @@
+/** Tells whoever typed a post that it misses somebody, which is mostly a misspelled name. */
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Agent, Posted } from './client.ts';
+
+/** The post is stored already, so a daemon that hangs must not hold up the answer for long. */
+const PATIENCE_MS = 4_000;
+
+/** Only a running daemon knows the recipients. Without one, `posted.delivery` says so. */
+export async function postWarnings(agent: Agent, channel: string, { seq, delivery }: Posted): Promise<string[]> {
+  if (seq === null || delivery === 'queued') return [];
+  const asked = agent.recipients(channel, seq).catch(() => undefined);
+  const recipients = await Promise.race([asked, pause(PATIENCE_MS, undefined, { ref: false })]);
+  if (recipients === undefined) return ['the delivery daemon did not say who gets this post'];
+  const isDurable = recipients.class === 'durable';
+  const needs = isDurable ? 'is a member of' : 'may read';
+  return [
+    ...(isDurable && recipients.count === 0 ? [`${channel} has no other member, so nobody gets a copy`] : []),
+    ...recipients.unreached.map((name) => `@${name} gets no copy: no agent of this name ${needs} ${channel}`),
+  ];
+}
