@@ -62,6 +62,7 @@ export const RULES: readonly Rule[] = [
     packages: 'any',
   },
   { from: 'src/client/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
+  { from: 'src/mcp/', to: ['src/domain/', 'src/client/', 'src/services/local/'], packages: 'any' },
   { from: 'src/manager/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
   {
     from: 'src/provider/',

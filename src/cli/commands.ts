@@ -83,6 +83,7 @@ const agents: readonly CommandEntry[] = [
 const posts: readonly CommandEntry[] = [
   { name: 'post', summary: 'post to a channel', load: () => import('./post.ts') },
   { name: 'inbox', summary: 'print the pending posts of an agent and confirm them', load: () => import('./inbox.ts') },
+  { name: 'mcp', summary: 'let an AI application read and post as an agent, over MCP', load: () => import('./mcp.ts') },
   { name: 'pending', summary: 'show how many posts are pending for each agent', load: () => import('./pending.ts') },
   {
     name: 'timer',

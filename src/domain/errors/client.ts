@@ -68,6 +68,11 @@ export const clientErrors = defineErrors({
     template: 'the broker did not confirm the post {id} to {channel} ({reason})',
     help: 'It may or may not have been stored. Post it again with the same id; it is then stored only once.',
   },
+  'post.not-found': {
+    kind: 'refuse',
+    template: '{count} of the recent posts of {channel} have the id "{id}"',
+    help: 'Give channel, id and seq as they were shown with the post.',
+  },
   'rail.refused': {
     kind: 'refuse',
     template: '{reason} ({op}: {code})',

@@ -1,0 +1,36 @@
+/** `cotal mcp`: serves an agent's tools to an application that speaks MCP. */
+import type { WithAgent } from '../mcp/inbox.ts';
+import { JoinedChannels } from '../services/local/joined-channels.ts';
+import { asAgent } from './as-agent.ts';
+import { type Define, examples } from './frame.ts';
+import { establish } from './rejoin.ts';
+import { version } from './version.ts';
+
+/** Applications end a call after a minute, of which `inbox` may wait 50 s. */
+const TIMEOUT_MS = 8_000;
+
+export const define: Define = (command, frame) => {
+  command.requiredOption('--as <name>', 'the agent that the application acts as').action(
+    frame.action<[options: { as: string }]>(async (call, { as }) => {
+      const { serveMcp } = await import('../mcp/server.ts');
+      const withAgent: WithAgent = (work) =>
+        asAgent(
+          call,
+          as,
+          async (agent, place) => {
+            await establish(agent, new JoinedChannels(place, agent.member), false);
+            return work(agent);
+          },
+          { timeoutMs: TIMEOUT_MS },
+        );
+      if (process.stdin.isTTY) call.out.remark('• waiting for MCP on stdin; see "cotal mcp --help". Ctrl-C stops it');
+      await serveMcp(withAgent, version(), call.stopped());
+      return 0;
+    }),
+  );
+  command.addHelpText(
+    'after',
+    '\nEnter this command in the MCP settings of the application, which starts it.\nIts tools are inbox, post, channels and history.',
+  );
+  examples(command, 'cotal mcp --as bob --root /path/to/workspace');
+};

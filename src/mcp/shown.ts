@@ -1,0 +1,59 @@
+/** Posts as a model sees them, in answers of a size that applications do not cut. */
+import { z } from 'zod';
+import type { Agent, Message, Part } from '../client/client.ts';
+import { mentionName } from '../domain/names.ts';
+import { mentionsOf } from '../domain/wire/message.ts';
+
+/** Bytes of JSON for the items of an answer. With what surrounds them, it stays within 8,000. */
+const ROOM = 7_500;
+export const LONGEST_ID = 200;
+
+export const shownSchema = z.object({
+  id: z.string(),
+  seq: z.number().nullable(),
+  channel: z.string(),
+  from: z.string().describe('The sender, as the broker verified it'),
+  at: z.string().nullable().describe("By the sender's clock"),
+  text: z.string(),
+  mentions_you: z.boolean(),
+  truncated: z.boolean().optional(),
+  next_offset: z.number().optional().describe('Give it to history as offset, with channel and id, to read on'),
+});
+export type Shown = z.infer<typeof shownSchema>;
+
+const partText = (part: Part): string =>
+  part.kind === 'text' ? part.text : JSON.stringify(part.kind === 'data' ? part.data : part);
+
+export const shownTo = ({ member }: Agent, message: Message, seq: number | null): Shown => ({
+  id: message.id.slice(0, LONGEST_ID),
+  seq,
+  channel: message.channel,
+  from: message.from.id,
+  at: new Date(message.ts).toJSON(),
+  text: message.parts.map(partText).join('\n'),
+  mentions_you: mentionsOf(message).includes(mentionName(member.actor)),
+});
+
+const sizeOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value)) + 1;
+
+/** The first items that fit into this share of an answer. */
+export function fitting<T>(items: readonly T[], share = 1): T[] {
+  let room = ROOM * share;
+  return items.filter((item) => {
+    room -= sizeOf(item);
+    return room >= 0;
+  });
+}
+
+/** The post with as much of its text from `offset` on as fits into this share of an answer. */
+export function pageOf(post: Shown, offset = 0, share = 1): Shown {
+  const rest = post.text.slice(offset);
+  let room = (ROOM - sizeOf({ ...post, text: '', truncated: true, next_offset: post.text.length })) * share;
+  let text = '';
+  for (const character of rest) {
+    room -= sizeOf(character) - sizeOf('');
+    if (room < 0) return { ...post, text, truncated: true, next_offset: offset + text.length };
+    text += character;
+  }
+  return { ...post, text };
+}
