@@ -2,13 +2,16 @@
 import { readManagerNumbers } from '../domain/config.ts';
 import { type ErrorCode, errorCatalogue, Plane3Error } from '../domain/errors/catalogue.ts';
 import type { ManagerArgs, ManagerOp } from '../domain/manager/manager-rail.ts';
+import { isCluster } from '../domain/servers.ts';
 import { readJson, shaped } from '../domain/wire/message.ts';
 import { replySchema } from '../domain/wire/rail.ts';
 import { buckets, LEASE_KEY, managerSubject } from '../domain/wire/subjects.ts';
+import { awaitLeaders } from '../launcher/cluster/leaders.ts';
 import { managerHandlers } from '../manager/manager-work.ts';
 import { MANAGER_ENDPOINT } from '../manager/process.ts';
 import { openWorkstation } from '../manager/workstation.ts';
 import { managerIdentity } from '../services/local/manager-identity.ts';
+import { readSettings } from '../services/local/saved-settings.ts';
 import { parseDriverError, wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
 import { requestOnRail } from '../services/nats/rails/rail-client.ts';
 import { readRow } from '../services/nats/rows/rows.ts';
@@ -18,6 +21,11 @@ import { brokerOf, type Place } from './place.ts';
 
 /** Longer than the longest operation: a retirement that waits for the daemon. */
 const TIMEOUT_MS = 90_000;
+/**
+ * On a cluster these are done here: an election puts the manager's lease in doubt, and it then withholds its answer.
+ * Each of their steps is a compare-and-set, so they need no lease.
+ */
+const OF_AGENTS: readonly ManagerOp[] = ['provision', 'grant', 'retire'];
 /** Used when this process does the work itself: the command reports the outcome, so nothing is logged. */
 const silentJournal: Journal = { tell: () => {} };
 
@@ -31,6 +39,11 @@ export async function askManager<O extends ManagerOp>(
   op: O,
   args: ManagerArgs<O>,
 ): Promise<Record<string, unknown>> {
+  const settings = isCluster(brokerOf(place).url) ? readSettings(place.root) : undefined;
+  if (settings !== undefined && OF_AGENTS.includes(op)) {
+    await awaitLeaders({ ...place, settings });
+    return workHere(place, op, args);
+  }
   const answered = await withRights(place, 'operator', async ({ connection }) => {
     const lease = await readRow({ connection, bucket: buckets(place.space).manager, key: LEASE_KEY });
     // If the row cannot be read, a manager may be serving, and we must not do its work at the same time.

@@ -262,11 +262,11 @@ export class Agent {
    */
   async post(request: PostRequest): Promise<Posted> {
     this.#mustBeOpen();
-    const { broker } = this.#link;
+    const { broker, secret, patienceMs } = this.#link;
     const { space, principal, name, open } = this;
     const renewing = this.#link.renewFor('pub', chatSubject(space, principal, request.channel));
     if (renewing !== undefined) await renewing;
-    return post({ secret: this.#link.secret, broker, space, principal, name, rows: this.#rows, open }, request);
+    return post({ secret, patienceMs, broker, space, principal, name, rows: this.#rows, open }, request);
   }
 
   /**

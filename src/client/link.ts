@@ -4,10 +4,12 @@
  */
 import type { NatsConnection } from '@nats-io/nats-core';
 import { allows, inboxPrefix } from '../domain/auth/permissions.ts';
+import { isCluster } from '../domain/servers.ts';
 import type { Credential } from '../services/credential.ts';
 import { authenticatorOf, connectLasting } from '../services/nats/connection/connect.ts';
 import { watchOf } from '../services/nats/connection/connection-watch.ts';
 import { dialError } from '../services/nats/connection/dial-error.ts';
+import { ELECTIONS_MS } from '../services/nats/connection/elections.ts';
 import { GatedBroker } from '../services/nats/connection/gated-broker.ts';
 
 export interface LinkOptions {
@@ -47,6 +49,8 @@ export class Link {
   readonly broker: GatedBroker;
   /** Known to this agent alone, and the same for its whole lifecycle. Empty in open mode. */
   readonly secret: string;
+  /** How long to repeat what is safe to repeat; 0 unless the agent was given several servers. */
+  readonly patienceMs: number;
   readonly #listeners = new Set<LinkListener>();
   readonly #credentials: Credentials | undefined;
   readonly #reread: LinkOptions['reread'];
@@ -54,12 +58,13 @@ export class Link {
 
   private constructor(
     connection: NatsConnection,
-    { credential, reread, timeoutMs }: LinkOptions,
+    { url, credential, reread, timeoutMs }: LinkOptions,
     credentials?: Credentials,
   ) {
     this.#credentials = credentials;
     this.#reread = reread;
     this.connection = connection;
+    this.patienceMs = isCluster(url) ? ELECTIONS_MS : 0;
     this.secret = credential?.pair.seed ?? '';
     this.broker = new GatedBroker({
       connection,

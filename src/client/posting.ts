@@ -12,6 +12,7 @@ import { duplicateKey, errorOfPart, type Message, messageSchema, type Part } fro
 import { firstIssue } from '../domain/wire/rail.ts';
 import { chatSubject, streams } from '../domain/wire/subjects.ts';
 import { whyOf } from '../services/nats/connection/driver-errors.ts';
+import { patiently } from '../services/nats/connection/elections.ts';
 import type { GatedBroker } from '../services/nats/connection/gated-broker.ts';
 import type { PlaneRows } from '../services/nats/rows/plane-rows.ts';
 import { publishOne } from '../services/nats/streams/batch.ts';
@@ -66,6 +67,8 @@ export interface PostingSetting {
   /** Name shown with the post. */
   readonly name: string;
   readonly secret: string;
+  /** How long an unanswered post is sent again with its id. Default: 0. */
+  readonly patienceMs?: number;
   readonly rows: PlaneRows;
   /** Open mode: the broker stores nothing and does not acknowledge posts. */
   readonly open: boolean;
@@ -77,8 +80,16 @@ export interface PostingSetting {
  *   was stored.
  */
 export async function post(setting: PostingSetting, request: PostRequest): Promise<Posted> {
-  const { broker, space, principal } = setting;
+  const { broker, open, patienceMs = 0 } = setting;
   const message = messageOf(setting, request);
+  if (patienceMs === 0 || open || message.id === '') return publish(setting, message);
+  const isUnanswered = (error: unknown): boolean =>
+    error instanceof Plane3Error && error.is('post.unanswered') && !broker.connection.isClosed();
+  return patiently(patienceMs, () => publish(setting, message), isUnanswered);
+}
+
+async function publish(setting: PostingSetting, message: Message): Promise<Posted> {
+  const { broker, space, principal } = setting;
   const { id, channel } = message;
   const subject = chatSubject(space, principal, channel);
   const data = new TextEncoder().encode(JSON.stringify(message));

@@ -10,6 +10,7 @@ export interface HostPort {
 const ADDRESS = /^(?:(?:nats|tls):\/\/)?(?:\[([\da-f:.]+)\]|(\w[\w.-]*))(?::(\d{1,5}))?\/?$/i;
 
 export const splitServers = (urls: string): string[] => urls.split(',').map((url) => url.trim());
+export const isCluster = (urls: string): boolean => urls.includes(',');
 
 /** @throws Plane3Error `server.address` */
 export function parseAddress(input: string): HostPort {

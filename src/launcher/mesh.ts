@@ -41,12 +41,14 @@ import { readSettings, saveSettings, trustOf } from '../services/local/saved-set
 import { connectOnce } from '../services/nats/connection/connect.ts';
 import { dialError } from '../services/nats/connection/dial-error.ts';
 import { parseDriverError, whyOf, wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
+import { ELECTIONS_MS, patiently } from '../services/nats/connection/elections.ts';
 import { compareStore, type ProvisionOutcome, provision } from '../services/nats/streams/provision.ts';
 import { pushAccounts } from '../services/nats/system/claims.ts';
 import { askStoreHealth } from '../services/nats/system/store-health.ts';
 import type { Journal } from '../services/ports.ts';
 import { brokerOfRoot } from './broker-of-root.ts';
-import { admitServers, confirmLoss, ELECTIONS_MS, patiently } from './cluster/admit.ts';
+import { admitServers } from './cluster/admit.ts';
+import { confirmLoss } from './cluster/leaders.ts';
 import { keepCredentials } from './credentials.ts';
 import { wordsOfStopped } from './doctor/store-facts.ts';
 import { createOrRebuild } from './rebuild/rebuild.ts';

@@ -26,7 +26,9 @@ import { type Credential, newPair } from '../services/credential.ts';
 import type { MeshKeys } from '../services/local/auth-store.ts';
 import { mint } from '../services/local/mint.ts';
 import { CONSUMER_NOT_FOUND, parseDriverError, wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
-import { listKeys, type RowWrite, readGuardedRow, writeRow } from '../services/nats/rows/rows.ts';
+import { patiently } from '../services/nats/connection/elections.ts';
+import { type RowWrite, readGuardedRow, readRow } from '../services/nats/rows/rows.ts';
+import { type PatientRows, patientRows } from './patient-rows.ts';
 
 export interface AgentRequest {
   /** A connection with the permissions of a manager. */
@@ -85,9 +87,10 @@ export async function addAgent(asked: AgentRequest): Promise<AddedAgent> {
   const profile = { profile: 'agent', space, member, read, post } as const;
   const credential = await mint(keys, { profile, name: principal, pair, lifeS: null });
 
-  const before = await nameIsFree({ connection, bucket: bucket.auth, principal });
+  const rows = patientRows(connection);
+  const before = await nameIsFree({ rows, connection, bucket: bucket.auth, principal });
   const write = (key: string, value: object, expect: number) =>
-    writeRow({ connection, bucket: bucket.auth, key, value, expect });
+    rows.write({ connection, bucket: bucket.auth, key, value, expect });
 
   steps.stored('reserving the uid', await write(uidKey(member.uid), { principal, reservedAt: at }, 0));
   const head: LifecycleHead = { owner, actor, lifecycleUid: member.uid, ...by, state: 'active' };
@@ -95,7 +98,7 @@ export async function addAgent(asked: AgentRequest): Promise<AddedAgent> {
   if (written.kind === 'conflict') throw new Plane3Error('agent.exists', { principal, state: 'added meanwhile' });
   const headRevision = steps.stored('writing the head', written);
   try {
-    await nameIsFree({ connection, bucket: bucket.auth, principal, mine: member.uid });
+    await nameIsFree({ rows, connection, bucket: bucket.auth, principal, mine: member.uid });
   } catch (error) {
     await write(headKey(principal), { ...head, state: 'retired' }, headRevision);
     throw error;
@@ -120,11 +123,17 @@ export async function addAgent(asked: AgentRequest): Promise<AddedAgent> {
     updatedAt: at,
   };
   const aclRow = { connection, bucket: bucket.acl, key: memberKey(member), value: acl, expect: 0 };
-  const readGate = () => readGuardedRow({ connection, bucket: bucket.auth, key: gateKey(member.uid) });
+  const readGate = () => rows.read({ connection, bucket: bucket.auth, key: gateKey(member.uid) });
   try {
     steps.stored('writing the ledger row', await write(ledgerRow, ledger, 0));
-    steps.stored('writing the ACL row', await writeRow(aclRow));
-    await steps.done('making the delivery durable', () => makeDeliveryDurable({ connection, space, member }));
+    steps.stored('writing the ACL row', await rows.write(aclRow, readRow));
+    await steps.done('making the delivery durable', () =>
+      patiently(
+        rows.limitMs,
+        () => makeDeliveryDurable({ connection, space, member }),
+        () => !connection.isClosed(),
+      ),
+    );
     const still = await readGate();
     if (still.kind === 'failed') steps.fail('reading the gate again', still.failure);
     else if (still.revision !== gateRevision)
@@ -182,19 +191,20 @@ async function removeDeliveryDurable(asked: { connection: NatsConnection; space:
  * revision that the new head row must replace. `mine` is a uid to ignore.
  */
 async function nameIsFree(asked: {
+  rows: PatientRows;
   connection: NatsConnection;
   bucket: string;
   principal: string;
   mine?: string;
 }): Promise<{ revision: number }> {
-  const { connection, bucket, principal, mine } = asked;
+  const { rows, connection, bucket, principal, mine } = asked;
   const steps = stepsOf(principal);
-  const listed = await listKeys({ connection, bucket, filter: headKey('*.*') });
+  const listed = await rows.list({ connection, bucket, filter: headKey('*.*') });
   if (listed.kind === 'failed') return steps.fail('listing the agents', listed.failure);
   const wanted = headKey(principal);
   let revision = 0;
   for (const key of listed.keys.filter((each) => each.toLowerCase() === wanted.toLowerCase())) {
-    const row = await readGuardedRow({ connection, bucket, key });
+    const row = await rows.read({ connection, bucket, key });
     if (row.kind === 'failed') return steps.fail(`reading ${key}`, row.failure);
     if (key === wanted) revision = row.revision;
     if (row.kind === 'absent') continue;

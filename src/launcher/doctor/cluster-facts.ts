@@ -1,7 +1,7 @@
 /** Checks of servers that `cotal up` does not start: which nodes answer, and how far their replicas are. */
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { Nodes } from '../../services/nats/system/nodes.ts';
-import { nodesOf, type Servers } from '../cluster/admit.ts';
+import { nodesOf, type Servers } from '../cluster/leaders.ts';
 import { type Fact, fact } from './fact.ts';
 
 export const clusterFacts = (servers: Servers): Promise<Fact[]> =>

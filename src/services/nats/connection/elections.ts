@@ -1,0 +1,33 @@
+/** After the loss of a node, a cluster leaves requests unanswered until it has elected new leaders. */
+import { setTimeout as pause } from 'node:timers/promises';
+import { errorCatalogue, Plane3Error } from '../../../domain/errors/catalogue.ts';
+
+/** An election takes up to 9 s, and may have to be repeated. */
+export const ELECTIONS_MS = 30_000;
+const AGAIN_MS = 250;
+
+/** Repeats `work`, which must be safe to repeat, while `mayPass` holds of its outcome. Returns the last outcome. */
+export async function repeated<T>(
+  limitMs: number,
+  work: () => Promise<T>,
+  mayPass: (outcome: T) => boolean,
+): Promise<T> {
+  for (const deadline = performance.now() + limitMs; ; await pause(AGAIN_MS)) {
+    const outcome = await work();
+    if (performance.now() >= deadline || !mayPass(outcome)) return outcome;
+  }
+}
+
+/** The same for work that throws. By default it is repeated after errors of kind `retry`. */
+export async function patiently<T>(limitMs: number, work: () => Promise<T>, mayPass = isRetry): Promise<T> {
+  const [outcome] = await repeated(
+    limitMs,
+    () => Promise.allSettled([work()]),
+    ([each]) => each.status === 'rejected' && mayPass(each.reason),
+  );
+  if (outcome.status === 'rejected') throw outcome.reason;
+  return outcome.value;
+}
+
+const isRetry = (error: unknown): boolean =>
+  error instanceof Plane3Error && errorCatalogue[(error as Plane3Error).code].kind === 'retry';
