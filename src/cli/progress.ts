@@ -6,15 +6,22 @@ const FRAME_MS = 80;
 const CLEAR = '\r\x1b[2K';
 /** Puts the cursor back, so that the output of a child process overwrites the spinner. */
 const BACK = '\r';
+const BAR_WIDTH = 20;
+
+const barOf = (done: number): string =>
+  `${'█'.repeat(done * BAR_WIDTH).padEnd(BAR_WIDTH, '░')} ${Math.floor(done * 100)}%`;
 
 export class Progress {
   #text = '';
   #frame = 0;
   #timer: NodeJS.Timeout | undefined;
 
-  readonly say = (text: string): void => {
+  /** @param done A fraction, shown as a bar. */
+  readonly say = (text: string, done?: number): void => {
     if (process.stderr.isTTY !== true) return;
-    this.#text = text;
+    const line = done === undefined ? text : `${barOf(done)} ${text}`;
+    if (line === this.#text && this.#timer !== undefined) return;
+    this.#text = line;
     this.#timer ??= setInterval(() => this.#draw(), FRAME_MS).unref();
     this.#draw();
   };

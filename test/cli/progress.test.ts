@@ -1,10 +1,16 @@
 import { spawnSync } from 'node:child_process';
 import { expect, it } from 'vitest';
 
-it('a spinner leaves the cursor at the start of its line, so that the output of a child process replaces it', () => {
-  const module = new URL('../../src/cli/progress.ts', import.meta.url).href;
-  const script = `process.stderr.isTTY = true; new (await import('${module}')).Progress().say('starting');`;
-  const args = ['--disable-warning=ExperimentalWarning', '--input-type=module', '--eval', script];
-  const { stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
-  expect(stderr).toBe('\r\x1b[2K⠋ starting …\r');
-});
+it.each([
+  [undefined, ''],
+  [0.25, '█████░░░░░░░░░░░░░░░ 25% '],
+])(
+  'a spinner leaves the cursor at the start of its line, so that the output of a child process replaces it',
+  (done, bar) => {
+    const module = new URL('../../src/cli/progress.ts', import.meta.url).href;
+    const script = `process.stderr.isTTY = true; new (await import('${module}')).Progress().say('starting', ${done});`;
+    const args = ['--disable-warning=ExperimentalWarning', '--input-type=module', '--eval', script];
+    const { stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
+    expect(stderr).toBe(`\r\x1b[2K⠋ ${bar}starting …\r`);
+  },
+);

@@ -48,6 +48,7 @@ const principalOf: Record<Exclude<ProfileName, 'agent'>, string> = {
   evictor: 'local.evictor',
   claims: 'local.claims',
   health: 'local.health',
+  backup: 'local.backup',
   scheduler: 'local.scheduler',
 };
 
@@ -76,6 +77,7 @@ export function spaceOf(of: {
     switch (profile) {
       case 'delivery':
       case 'provisioner':
+      case 'backup':
       case 'scheduler':
         return { profile, space };
       case 'manager':

@@ -8,6 +8,7 @@
 
 import type { Member } from '../names.ts';
 import { timerSubjects } from '../timers/timers.ts';
+import { savedStreams } from '../wire/saved-streams.ts';
 import {
   bucketStream,
   buckets,
@@ -65,6 +66,8 @@ function rightsOf(profile: Profile): Permissions {
       return provisioner(profile.space);
     case 'scheduler':
       return scheduler(profile.space);
+    case 'backup':
+      return backup(profile.space);
     case 'observer':
       return { publish: eachAccount(profile.accounts).map(connectionsSubject), subscribe: [] };
     case 'evictor':
@@ -226,6 +229,24 @@ function scheduler(space: string): Permissions {
       timerSubjects(space, 'schedule'),
       ...read(stream.timers),
       ...[stream.timers, stream.timerRequests].map(streamInfo),
+    ],
+    subscribe: [],
+  };
+}
+
+/** Saves and loads whole streams, with the rows and timers that changed during their snapshots. */
+function backup(space: string): Permissions {
+  const { all, keyed } = savedStreams(space);
+  const { channels, members, acl, auth } = buckets(space);
+  return {
+    publish: [
+      ...all.flatMap((name) => [
+        ...['INFO', 'SNAPSHOT', 'RESTORE', 'DELETE'].map((verb) => `${API}.STREAM.${verb}.${name}`),
+        `$JS.SNAPSHOT.*.${name}.>`,
+      ]),
+      ...keyed.map((name) => `${API}.STREAM.MSG.GET.${name}`),
+      ...[channels, members, acl, auth].map((name) => keySubject(name, '>')),
+      `cotal.${space}.ept.>`,
     ],
     subscribe: [],
   };

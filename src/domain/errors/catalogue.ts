@@ -1,4 +1,5 @@
 import { agentErrors } from './agents.ts';
+import { backupErrors } from './backup.ts';
 import { brokerErrors } from './broker.ts';
 import { cliErrors } from './cli.ts';
 import { clientErrors } from './client.ts';
@@ -28,6 +29,7 @@ export const errorCatalogue = {
   ...linkErrors,
   ...timerErrors,
   ...repairErrors,
+  ...backupErrors,
 } as const satisfies Record<string, ErrorEntry>;
 
 export type ErrorCode = keyof typeof errorCatalogue;

@@ -98,6 +98,11 @@ export const launcherEvents = defineEvents({
     line: '• up: moved the streams of space {space} to an account of their own; the credentials of agents stay valid',
     meaning: 'A space with one account has two now. This happens once.',
   },
+  'up.restored': {
+    level: 'info',
+    line: '• up: loaded space {space} from the backup of {at}',
+    meaning: 'A restore is complete. Posts that were pending at that time are delivered.',
+  },
   'up.record-replaced': {
     level: 'info',
     line: '• up: {recorded} also has a space {space}; commands in {root} use this mesh',

@@ -13,6 +13,7 @@ import { dialError } from '../../services/nats/connection/dial-error.ts';
 import { parseDriverError } from '../../services/nats/connection/driver-errors.ts';
 import { greetingOf } from '../../services/nats/connection/greeting.ts';
 import { askNodes, type Nodes } from '../../services/nats/system/nodes.ts';
+import { readRestoring } from '../backup/workspace.ts';
 
 export interface Servers {
   readonly root: string;
@@ -46,7 +47,8 @@ type Greeted = z.infer<typeof infoSchema> & { readonly url: string };
 export async function admitServers(asked: Servers): Promise<MeshSettings> {
   const { root, space } = asked;
   const kept = readSettings(root);
-  const isNew = !Object.hasOwn(kept?.spaces ?? {}, space);
+  const existing = Object.keys(kept?.spaces ?? {}).filter((space) => readRestoring({ root, space }) === undefined);
+  const isNew = !existing.includes(space);
   const settings = await patiently(STARTING_MS, async (): Promise<MeshSettings> => {
     const greeted = await greetAll(asked, kept?.servers ?? []);
     const settings = { ...asked.settings, tls: greeted.some((each) => each.tls_required) };
@@ -60,7 +62,7 @@ export async function admitServers(asked: Servers): Promise<MeshSettings> {
   });
   await patiently(ELECTIONS_MS, async () => mustBeLed(await nodesOf({ root, space, settings }), isNew));
   if (kept?.servers?.some((url) => settings.servers?.includes(url))) return settings;
-  for (const space of Object.keys(kept?.spaces ?? {})) {
+  for (const space of existing) {
     const { streams } = await nodesOf({ root, space, settings });
     if (streams.length === 0) throw new Plane3Error('cluster.elsewhere', { space, url: settings.servers?.join() });
   }

@@ -12,6 +12,7 @@ import type { Credential } from '../../../src/services/credential.ts';
 import { accountsOf } from '../../../src/services/local/auth-store.ts';
 import { type Mesh, startMesh } from '../../support/mesh.ts';
 import { agent } from '../../support/permission-table/agent.ts';
+import { backup } from '../../support/permission-table/backup.ts';
 import { delivery } from '../../support/permission-table/delivery.ts';
 import { manager } from '../../support/permission-table/manager.ts';
 import { operator, serve, session } from '../../support/permission-table/manager-rail.ts';
@@ -64,6 +65,7 @@ const profileOf = (name: ProfileName): Profile => {
       return { profile: 'observer', accounts: accountsOf(mesh.keys) };
     case 'delivery':
     case 'provisioner':
+    case 'backup':
     case 'scheduler':
       return { profile: name, space };
     default:
@@ -84,6 +86,7 @@ const TABLE: Record<ProfileName, Part> = {
   health,
   provisioner,
   scheduler,
+  backup,
 };
 
 const facts = (): Facts => ({

@@ -135,7 +135,7 @@ async function attempt(
 }
 
 /** The result of `work`, or undefined if JetStream refused it with one of these codes. */
-async function unless<T>(codes: readonly number[], work: () => Promise<T>): Promise<T | undefined> {
+export async function unless<T>(codes: readonly number[], work: () => Promise<T>): Promise<T | undefined> {
   try {
     return await work();
   } catch (error) {

@@ -1,0 +1,134 @@
+/** A backup file: a first line, the snapshots, the manifest as JSON, its offset (8 bytes), and the SHA-256 of all that. */
+import { createHash } from 'node:crypto';
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  openSync,
+  readSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname } from 'node:path';
+import { z } from 'zod';
+import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { settingsSchema } from '../../domain/launcher/mesh-settings.ts';
+import { readJson, shaped } from '../../domain/wire/message.ts';
+import { floorRowSchema } from '../../domain/wire/rows.ts';
+import { SECRET_FILE, syncFolders } from '../../services/local/files.ts';
+import { snapshotSchema } from '../../services/nats/streams/snapshots.ts';
+
+const FIRST_LINE = Buffer.from('plane3 backup\n');
+const [OFFSET_BYTES, HASH_BYTES] = [8, 32];
+/** Fits into one message to the broker. */
+const CHUNK_BYTES = 128 * 1024;
+
+const streamSchema = snapshotSchema.extend({
+  /** Where its snapshot is in the file. */
+  from: z.int(),
+  to: z.int(),
+  /** The messages that were stored after the snapshot began; `data` in base64. */
+  later: z.array(
+    z.object({ seq: z.int(), subject: z.string(), headers: z.record(z.string(), z.string()), data: z.string() }),
+  ),
+});
+const manifestSchema = z.object({
+  version: z.literal(1),
+  space: z.string(),
+  startedAt: z.iso.datetime(),
+  serverVersion: z.string(),
+  settings: settingsSchema,
+  /** Path below `.cotal` → text. */
+  files: z.record(z.string(), z.string()),
+  /** Where the writer continues. */
+  floor: floorRowSchema,
+  streams: z.array(streamSchema),
+});
+export type SavedStream = z.infer<typeof streamSchema>;
+export type Manifest = z.infer<typeof manifestSchema>;
+
+export interface ArchiveWriter {
+  offset: number;
+  append(data: Uint8Array): void;
+}
+
+/** The file appears when it is complete and on disk. It replaces only a backup or an empty file. */
+export async function writeArchive(
+  path: string,
+  fill: (writer: ArchiveWriter) => Promise<Manifest>,
+): Promise<Manifest> {
+  if (existsSync(path) && !beginsAsBackup(path)) throw new Error('it exists and is not a backup');
+  const [fresh, hash] = [`${path}.${process.pid}.new`, createHash('sha256')];
+  const file = openSync(fresh, 'wx', SECRET_FILE);
+  const writer: ArchiveWriter = {
+    offset: 0,
+    append(data) {
+      writeFileSync(file, data);
+      hash.update(data);
+      writer.offset += data.length;
+    },
+  };
+  try {
+    writer.append(FIRST_LINE);
+    const manifest = await fill(writer);
+    const offset = Buffer.alloc(OFFSET_BYTES);
+    offset.writeBigUInt64BE(BigInt(writer.offset));
+    writer.append(Buffer.concat([Buffer.from(JSON.stringify(manifest)), offset]));
+    writeFileSync(file, hash.digest());
+    fsyncSync(file);
+    renameSync(fresh, path);
+    syncFolders(dirname(path), dirname(path));
+    return manifest;
+  } finally {
+    closeSync(file);
+    rmSync(fresh, { force: true });
+  }
+}
+
+/** @param reached Is told the offset of each chunk. */
+export function* chunksOf(
+  path: string,
+  from: number,
+  to: number,
+  reached?: (offset: number) => void,
+): Generator<Buffer> {
+  const file = openSync(path, 'r');
+  try {
+    for (let at = from; at < to; ) {
+      const chunk = Buffer.alloc(Math.min(CHUNK_BYTES, to - at));
+      const read = readSync(file, chunk, { position: at });
+      if (read === 0) return;
+      reached?.(at);
+      yield chunk.subarray(0, read);
+      at += read;
+    }
+  } finally {
+    closeSync(file);
+  }
+}
+
+const bytesOf = (path: string, from: number, to: number): Buffer => Buffer.concat([...chunksOf(path, from, to)]);
+const beginsAsBackup = (path: string): boolean =>
+  statSync(path).isFile() && FIRST_LINE.indexOf(bytesOf(path, 0, FIRST_LINE.length)) === 0;
+
+/** Is told a step, and which fraction of the whole is done. */
+export type ShowProgress = (step: string, done: number) => void;
+
+/** Checks every byte of the file. @throws Plane3Error `restore.file` */
+export function readArchive(path: string, progress: ShowProgress): Manifest {
+  try {
+    if (!beginsAsBackup(path)) throw new Error('it was not written by "cotal backup"');
+    const end = Math.max(0, statSync(path).size - HASH_BYTES);
+    const hash = createHash('sha256');
+    for (const chunk of chunksOf(path, 0, end, (at) => progress('checking the backup', at / end))) hash.update(chunk);
+    if (!hash.digest().equals(bytesOf(path, end, end + HASH_BYTES))) throw new Error('it is truncated or damaged');
+    const offset = Number(bytesOf(path, end - OFFSET_BYTES, end).readBigUInt64BE());
+    const manifest = shaped(manifestSchema, readJson(bytesOf(path, offset, end - OFFSET_BYTES)));
+    if (manifest === undefined) throw new Error('this version of plane3 does not know its format');
+    return manifest;
+  } catch (error) {
+    throw new Plane3Error('restore.file', { path, reason: messageOf(error) }, { cause: error });
+  }
+}

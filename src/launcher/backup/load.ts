@@ -1,0 +1,132 @@
+/**
+ * The step of `cotal up` that loads the streams after a `cotal restore`, before any daemon starts. After a kill, the next
+ * `up` continues. It deletes only a stream that this restore has begun and not finished.
+ */
+import { rmSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { headers } from '@nats-io/nats-core';
+import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { savedStreams } from '../../domain/wire/saved-streams.ts';
+import { syncFolders } from '../../services/local/files.ts';
+import { parseDriverError, STREAM_NOT_FOUND } from '../../services/nats/connection/driver-errors.ts';
+import { unless } from '../../services/nats/streams/provision.ts';
+import { loadSnapshot } from '../../services/nats/streams/snapshots.ts';
+import { grantedMembers, restoreConsumers } from '../rebuild/agents.ts';
+import { resumeWriter } from '../rebuild/pending.ts';
+import type { RebuildOptions } from '../rebuild/rebuild.ts';
+import { must, type StoreAccess, withStore } from '../rebuild/store.ts';
+import { type BackupLink, withBackupLink } from './access.ts';
+import { chunksOf, type Manifest, readArchive, type SavedStream, type ShowProgress } from './archive.ts';
+import { keepRestoring, type Restoring, readRestoring, restorePath } from './workspace.ts';
+
+interface LoadOptions extends StoreAccess, Pick<RebuildOptions, 'journal' | 'create'> {
+  /** Saves the settings, which say where the streams are. */
+  save(): void;
+  readonly replicas: number;
+  readonly progress: ShowProgress;
+}
+
+const RESTORE_METADATA = 'plane3-restore';
+const CATCH_UP_MS = 30 * 60_000;
+const LOOK_AGAIN_MS = 100;
+const placeOf = ({ root, keys }: StoreAccess): { root: string; space: string } => ({ root, space: keys.space.space });
+
+export async function loadBackup(options: LoadOptions): Promise<void> {
+  const place = placeOf(options);
+  const restoring = readRestoring(place);
+  if (restoring === undefined) return;
+  const path = restorePath(place, 'backup');
+  const manifest = readArchive(path, options.progress);
+  await withBackupLink(options, (link) => loadStreams(options, link, manifest, restoring));
+  await options.create();
+  await withStore(options, async (store) => {
+    must(await store.rows.writeFloor(manifest.floor), 'stored');
+    await resumeWriter(store);
+    await restoreConsumers(store, await grantedMembers(store));
+  });
+  options.save();
+  rmSync(restorePath(place, 'json'));
+  rmSync(path);
+  syncFolders(dirname(path), dirname(path));
+  options.journal.tell('up.restored', { space: place.space, at: manifest.startedAt });
+}
+
+/** Call it before servers get the accounts of the backup, which lack the later revocations of a space that lives there. */
+export async function refuseOccupied(access: StoreAccess): Promise<void> {
+  const place = placeOf(access);
+  const restoring = readRestoring(place);
+  if (restoring === undefined) return;
+  await withBackupLink(access, (link) => begunStreams(link, place.space, restoring)).catch((error: unknown) => {
+    if (parseDriverError(error).kind !== 'unauthorized') throw error;
+  });
+}
+
+/** @throws Plane3Error `restore.occupied` for a stream that is not of this restore. */
+async function begunStreams({ api, connection }: BackupLink, space: string, { id }: Restoring): Promise<string[]> {
+  const begun: string[] = [];
+  for (const name of savedStreams(space).all) {
+    const info = await unless([STREAM_NOT_FOUND], () => api.streams.info(name));
+    if (info?.config.metadata?.[RESTORE_METADATA] === id) begun.push(name);
+    else if (info)
+      throw new Plane3Error('restore.occupied', { space, place: connection.getServer(), what: `stream ${name}` });
+  }
+  return begun;
+}
+
+async function loadStreams(
+  options: LoadOptions,
+  link: BackupLink,
+  manifest: Manifest,
+  restoring: Restoring,
+): Promise<void> {
+  const place = placeOf(options);
+  const begun = await begunStreams(link, place.space, restoring);
+  const loaded = restoring.loaded.filter((name) => begun.includes(name));
+  const total = manifest.streams.at(-1)?.to ?? 1;
+  keepRestoring(place, { ...restoring, loaded });
+  for (const { config, state, from, to, later } of manifest.streams) {
+    const stream = config.name;
+    try {
+      if (!loaded.includes(stream)) {
+        if (begun.includes(stream)) await link.api.streams.delete(stream);
+        const metadata = { ...config.metadata, [RESTORE_METADATA]: restoring.id };
+        const chunks = chunksOf(restorePath(place, 'backup'), from, to, (at) =>
+          options.progress(`loading ${stream}`, at / total),
+        );
+        await loadSnapshot(
+          link.connection,
+          { config: { ...config, metadata, num_replicas: options.replicas }, state },
+          chunks,
+        );
+        await storeLater(link, later);
+        loaded.push(stream);
+        keepRestoring(place, { ...restoring, loaded });
+      }
+      await awaitReplicas(link, stream);
+    } catch (error) {
+      throw new Plane3Error(
+        'restore.failed',
+        { stream, version: manifest.serverVersion, reason: messageOf(error) },
+        { cause: error },
+      );
+    }
+  }
+}
+
+async function storeLater({ api }: BackupLink, later: SavedStream['later']): Promise<void> {
+  for (const message of later) {
+    const header = headers();
+    for (const [name, value] of Object.entries(message.headers)) header.set(name, value);
+    await api.jetstream().publish(message.subject, Buffer.from(message.data, 'base64'), { headers: header });
+  }
+}
+
+/** A snapshot is loaded into one node, from which the others catch up. */
+async function awaitReplicas({ api }: BackupLink, stream: string): Promise<void> {
+  for (const deadline = performance.now() + CATCH_UP_MS; ; await pause(LOOK_AGAIN_MS)) {
+    const behind = (await api.streams.info(stream)).cluster?.replicas?.find(({ current }) => !current);
+    if (behind === undefined) return;
+    if (behind.offline || performance.now() > deadline) throw new Error(`node ${behind.name} does not catch up`);
+  }
+}

@@ -1,0 +1,94 @@
+/** What a backup takes from a workspace, and how `cotal restore` makes a workspace of it. */
+import { randomUUID } from 'node:crypto';
+import { chmodSync, constants, copyFileSync, existsSync, mkdirSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { z } from 'zod';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
+import { parseSpace, spaceKey } from '../../domain/names.ts';
+import {
+  namesIn,
+  readIfThere,
+  readJsonFile,
+  SECRET_FILE,
+  SECRET_FOLDER,
+  syncFolders,
+  writeAtomic,
+} from '../../services/local/files.ts';
+import { readSettings, saveSettings } from '../../services/local/saved-settings.ts';
+import { cotalFolder, hideFromGit } from '../../services/local/workspace.ts';
+import type { Manifest } from './archive.ts';
+
+type Place = { root: string; space: string };
+
+const OPERATOR = 'auth/operator.json';
+const AGENT_FILE = /^[\w.-]+\.(creds|json)$/;
+const keysOf = (space: string): string => `auth/space.${spaceKey(space)}.json`;
+const folderOf = (space: string): string => `space.${spaceKey(space)}`;
+const pathOf = (root: string, name: string): string => join(cotalFolder(root), name);
+const keep = (path: string, text: string): void => writeAtomic(path, text, SECRET_FILE, SECRET_FOLDER);
+
+/** The keys of the space come last: they have its revocations, and with them a workspace has the space. */
+const namesOf = (space: string, agentFiles: readonly string[]): string[] => [
+  OPERATOR,
+  'broker/tls/ca.key',
+  'broker/tls/ca.pem',
+  `auth/manager.${spaceKey(space)}.json`,
+  ...['delivery', 'observer', 'evictor'].map((name) => `${folderOf(space)}/${name}.creds`),
+  ...agentFiles.filter((name) => AGENT_FILE.test(name)).map((name) => `${folderOf(space)}/agents/${name}`),
+  keysOf(space),
+];
+
+export function filesOf({ root, space }: Place): Manifest['files'] {
+  const names = namesOf(space, namesIn(pathOf(root, `${folderOf(space)}/agents`)));
+  return Object.fromEntries(names.map((name) => [name, readIfThere(pathOf(root, name))]).filter(([, text]) => text));
+}
+
+/** Without servers, replicas and paths: the `up` after a restore says where the space lives now. */
+export function settingsOf({ root, space }: Place): MeshSettings {
+  const saved = readSettings(root);
+  if (saved === undefined) throw new Plane3Error('place.no-broker', { root, space });
+  const { mode, host, port, durability, tls } = saved;
+  const { replicas: _, ...layout } = saved.spaces[space] ?? {};
+  return { version: 1, mode, host, port, durability, tls, spaces: { [space]: layout } };
+}
+
+/** A restore that `up` has to complete. Its streams have `id` in their metadata; those in `loaded` are whole. */
+const restoringSchema = z.object({ version: z.literal(1), id: z.string(), loaded: z.array(z.string()) });
+export type Restoring = z.infer<typeof restoringSchema>;
+
+export const restorePath = ({ root, space }: Place, part: 'json' | 'backup'): string =>
+  pathOf(root, `${folderOf(space)}/restore.${part}`);
+export const readRestoring = (place: Place): Restoring | undefined =>
+  readJsonFile(restorePath(place, 'json'), restoringSchema);
+export const keepRestoring = (place: Place, restoring: Restoring): void =>
+  keep(restorePath(place, 'json'), JSON.stringify(restoring));
+
+/**
+ * Writes keys, credentials and settings, and leaves a copy of the backup for `up`. It can be repeated after a kill.
+ * @throws Plane3Error `restore.occupied`; other spaces of the same mesh are no obstacle.
+ */
+export function unpack(root: string, path: string, { files, settings, ...manifest }: Manifest): void {
+  const space = parseSpace(manifest.space);
+  const occupied = (what: string) => new Plane3Error('restore.occupied', { space, place: root, what });
+  const [kept, operator] = [readSettings(root), readIfThere(pathOf(root, OPERATOR))];
+  if (existsSync(pathOf(root, keysOf(space)))) throw occupied('this space');
+  if ((kept ?? operator) !== undefined && operator !== files[OPERATOR]) throw occupied('another mesh');
+
+  const copy = restorePath({ root, space }, 'backup');
+  mkdirSync(dirname(copy), { recursive: true, mode: SECRET_FOLDER });
+  hideFromGit(root);
+  copyFileSync(path, copy, constants.COPYFILE_FICLONE);
+  chmodSync(copy, SECRET_FILE);
+  syncFolders(copy, root);
+  keepRestoring({ root, space }, { version: 1, id: randomUUID(), loaded: [] });
+  for (const name of namesOf(
+    space,
+    Object.keys(files).map((each) => basename(each)),
+  )) {
+    if (name === keysOf(space))
+      saveSettings(root, { ...(kept ?? settings), spaces: { ...kept?.spaces, ...settings.spaces } });
+    const text = files[name];
+    if (text !== undefined && !existsSync(pathOf(root, name))) keep(pathOf(root, name), text);
+  }
+}

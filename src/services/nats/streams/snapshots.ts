@@ -1,0 +1,74 @@
+/** JetStream's stream snapshots, which the client library does not offer. Every failure is thrown. */
+import { createInbox, type NatsConnection } from '@nats-io/nats-core';
+import { z } from 'zod';
+
+const CHUNK_BYTES = 128 * 1024;
+const ANSWER_MS = 30_000;
+/** The broker may store a whole stream before it answers a chunk. */
+const STORE_MS = 30 * 60_000;
+const END_OF_SNAPSHOT = 204;
+
+export const snapshotSchema = z.object({
+  config: z.looseObject({ name: z.string(), metadata: z.record(z.string(), z.string()).optional() }),
+  state: z.looseObject({ messages: z.number(), last_seq: z.number() }),
+});
+export type Snapshot = z.infer<typeof snapshotSchema>;
+
+async function ask(
+  connection: NatsConnection,
+  subject: string,
+  body: string | Uint8Array,
+  timeout: number,
+): Promise<unknown> {
+  const text = (await connection.request(subject, body, { timeout })).string();
+  if (text.startsWith('-ERR')) throw new Error(text);
+  const answer: { error?: { description: string } } = JSON.parse(text || '{}');
+  if (answer.error !== undefined) throw new Error(answer.error.description);
+  return answer;
+}
+
+/** Without consumers. A message that is removed or replaced meanwhile may be missing; the stream is not frozen. */
+export async function takeSnapshot(
+  { connection, inboxPrefix }: { connection: NatsConnection; inboxPrefix: string },
+  stream: string,
+  keep: (chunk: Uint8Array) => void,
+): Promise<Snapshot> {
+  const chunks = connection.subscribe(createInbox(inboxPrefix));
+  const silence = setTimeout(() => chunks.unsubscribe(), ANSWER_MS);
+  try {
+    const asked = JSON.stringify({ deliver_subject: chunks.getSubject(), no_consumers: true, chunk_size: CHUNK_BYTES });
+    const snapshot = snapshotSchema.parse(await ask(connection, `$JS.API.STREAM.SNAPSHOT.${stream}`, asked, ANSWER_MS));
+    let count = 0;
+    for await (const chunk of chunks) {
+      const { data, headers, reply } = chunk;
+      if (headers?.code && headers.code !== END_OF_SNAPSHOT) throw new Error(`${stream}: ${headers.description}`);
+      if (data.length === 0) return snapshot;
+      // A route between two servers drops messages while it reconnects.
+      if (!reply?.endsWith(`.${++count}`)) break;
+      keep(data);
+      chunk.respond();
+      silence.refresh();
+    }
+    throw new Error(`the broker did not send all of ${stream}`);
+  } finally {
+    clearTimeout(silence);
+    chunks.unsubscribe();
+  }
+}
+
+/** Creates the stream. After a failure, a part of it may exist. */
+export async function loadSnapshot(
+  connection: NatsConnection,
+  snapshot: Snapshot,
+  chunks: Iterable<Uint8Array>,
+): Promise<void> {
+  const opened = await ask(
+    connection,
+    `$JS.API.STREAM.RESTORE.${snapshot.config.name}`,
+    JSON.stringify(snapshot),
+    ANSWER_MS,
+  );
+  const subject = z.object({ deliver_subject: z.string() }).parse(opened).deliver_subject;
+  for (const chunk of chunks) await ask(connection, subject, chunk, STORE_MS);
+  await ask(connection, subject, '', STORE_MS);
+}

@@ -1,0 +1,23 @@
+import { api, byLeader, kv, kvStream, type Part } from './words.ts';
+
+const ROWS = ['channels', 'members', 'acl', 'auth'];
+const KEYED = ['EPT_main', ...ROWS.map(kvStream)];
+const whole = (stream: string) => [
+  ...['INFO', 'SNAPSHOT', 'RESTORE', 'DELETE'].map((verb) => api(`STREAM.${verb}.${stream}`)),
+  `$JS.SNAPSHOT.ACK.${stream}.id.100.1`,
+  `$JS.SNAPSHOT.RESTORE.${stream}.id`,
+];
+
+export const backup: Part = {
+  publish: [
+    ['saving and loading streams', () => ['CHAT_main', 'INBOX_main', 'EPT_REQ_main', ...KEYED].flatMap(whole)],
+    ['reading what changed meanwhile', () => KEYED.map(byLeader)],
+    ['storing that again', () => [...ROWS.map((bucket) => kv(bucket, 'a.b')), 'cotal.main.ept.flow.i1.3.pause.armed']],
+  ],
+  subscribe: [],
+  neverPublish: [
+    ['other streams', () => ['DLV_main', 'CHAT_other', kvStream('delivery')].flatMap(whole)],
+    ['posts and leases', () => ['cotal.main.chat.local.backup.team', kv('delivery', 'lease.0')]],
+  ],
+  neverSubscribe: [['anything', () => ['cotal.main.>', '>']]],
+};
