@@ -21,6 +21,8 @@ const mesh: readonly CommandEntry[] = [
       },
     ],
   },
+  { name: 'backup', summary: 'save a running space in one file', load: () => import('./backup.ts') },
+  { name: 'restore', summary: 'make a workspace from a backup', load: () => import('./restore.ts') },
   { name: 'deliver', summary: 'run only a delivery daemon, in the foreground', load: () => import('./deliver.ts') },
   { name: 'manager', summary: 'run only a manager, in the foreground', load: () => import('./manager.ts') },
   {

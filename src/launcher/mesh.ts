@@ -46,12 +46,14 @@ import { compareStore, type ProvisionOutcome, provision } from '../services/nats
 import { pushAccounts } from '../services/nats/system/claims.ts';
 import { askStoreHealth } from '../services/nats/system/store-health.ts';
 import type { Journal } from '../services/ports.ts';
+import { loadBackup, refuseOccupied } from './backup/load.ts';
 import { brokerOfRoot } from './broker-of-root.ts';
 import { admitServers } from './cluster/admit.ts';
 import { confirmLoss } from './cluster/leaders.ts';
 import { keepCredentials } from './credentials.ts';
 import { wordsOfStopped } from './doctor/store-facts.ts';
 import { createOrRebuild } from './rebuild/rebuild.ts';
+import type { StoreAccess } from './rebuild/store.ts';
 import { moveToTwoAccounts } from './two-accounts.ts';
 
 export interface MeshOptions {
@@ -60,7 +62,7 @@ export interface MeshOptions {
   readonly numbers: Numbers;
   readonly journal: Journal;
   /** Receives one short line for each step that takes time. */
-  readonly progress: (line: string) => void;
+  readonly progress: (line: string, done?: number) => void;
 }
 
 export class Mesh {
@@ -127,6 +129,7 @@ export class Mesh {
   async findBroker(): Promise<{ pid: number } | undefined> {
     if (this.settings.servers !== undefined) {
       this.#url = this.settings.servers.join();
+      if (this.#keys !== undefined) await refuseOccupied(this.#access(this.#keys));
       // Their configuration may be older than a space or a revocation.
       await this.#introduce();
       await this.#answered();
@@ -218,6 +221,17 @@ export class Mesh {
       await this.#over(await this.#provisioner(), async (connection) => {
         const layout = { connection, space, ...this.settings.spaces[space], leaseTtlMs: numbers.leaseTtlMs };
         const { settings } = this;
+        const store = {
+          ...this.#access(keys),
+          journal,
+          create: async () => this.#mustBeReady(await provision(layout)),
+        };
+        await loadBackup({
+          ...store,
+          progress,
+          replicas: layout.replicas ?? 1,
+          save: () => saveSettings(root, settings),
+        });
         const seen = await patiently(ELECTIONS_MS, async () => {
           const read = await compareStore(layout);
           if (read.kind !== 'failed' || settings.servers === undefined) return read;
@@ -226,15 +240,17 @@ export class Mesh {
         if (seen.kind === 'failed') return this.#mustBeReady({ ...seen, created: [] });
         if (seen.differences.length > 0) return this.#mustBeReady({ ...seen, kind: 'differs' });
         await createOrRebuild({
-          ...{ root, keys, numbers, journal, missing: seen.missing, timeoutMs: STORE_MS },
+          ...{ ...store, numbers, missing: seen.missing },
           wasCreated: Object.hasOwn(readSettings(root)?.spaces ?? {}, space),
-          dial: (credential) => this.#dial(this.#url, credential),
           ...(settings.servers && { confirm: () => confirmLoss({ root, space, settings }, seen.missing) }),
-          create: async () => this.#mustBeReady(await provision(layout)),
         });
       });
     }
     saveSettings(root, this.settings);
+  }
+
+  #access(keys: MeshKeys): StoreAccess {
+    return { root: this.#options.root, keys, timeoutMs: STORE_MS, dial: (each) => this.#dial(this.#url, each) };
   }
 
   #mustBeReady(outcome: ProvisionOutcome): void {
