@@ -43,8 +43,8 @@ export async function takeSnapshot(
       const { data, headers, reply } = chunk;
       if (headers?.code && headers.code !== END_OF_SNAPSHOT) throw new Error(`${stream}: ${headers.description}`);
       if (data.length === 0) return snapshot;
-      // A route between two servers drops messages while it reconnects.
-      if (!reply?.endsWith(`.${++count}`)) break;
+      // A route between two servers drops messages while it reconnects. All chunks but the last are numbered.
+      if (reply && !reply.endsWith(`.${++count}`)) break;
       keep(data);
       chunk.respond();
       silence.refresh();

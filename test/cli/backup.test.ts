@@ -1,0 +1,143 @@
+/** One space is backed up while in use, restored on another broker, and from there on a cluster. */
+import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { type Agent, connectAgent, textOf } from '../../src/client/client.ts';
+import { backUp } from '../../src/launcher/backup/backup.ts';
+import type { Credential } from '../../src/services/credential.ts';
+import { meshKeys } from '../../src/services/local/auth-store.ts';
+import { findMesh } from '../../src/services/local/mesh-registry.ts';
+import { agentCredsPath, mint } from '../../src/services/local/mint.ts';
+import { findNatsServer } from '../../src/services/local/nats-binary.ts';
+import { connectOnce } from '../../src/services/nats/connection/connect.ts';
+import { freeNodePorts } from '../../src/torture/brokers.ts';
+import { until } from '../support/until.ts';
+import { type Ran, Workstation } from '../support/workstation.ts';
+
+const ws = new Workstation({}, { scaled: false, manager: true });
+const at = (name: string): string => join(ws.folder, name);
+const [space, channel, FILE] = ['main', 'team.plan', at('first.backup')];
+const urlOf = (root: string): string => findMesh({ space, root: at(root), home: ws.home })?.url ?? '';
+/** What was accepted before the backup began, and what carol has confirmed on the first mesh. */
+let accepted: string[];
+const confirmed = new Set<string>();
+
+async function cotal(root: string, words: string, code = 0): Promise<Ran> {
+  const ran = await ws.run([...words.split(' '), '--root', at(root)]);
+  expect(ran.code, `${words}: ${ran.stdout}${ran.stderr}`).toBe(code);
+  return ran;
+}
+
+/** Always with the credential that the first mesh issued. */
+const connect = (root: string, name: string): Promise<Agent> =>
+  connectAgent({
+    url: urlOf(root),
+    creds: readFileSync(agentCredsPath({ root: at('first'), space }, `local.${name}`)),
+  });
+
+async function readUpTo(root: string, name: string, last: string, seen = new Set<string>()): Promise<Set<string>> {
+  const agent = await connect(root, name);
+  for await (const post of agent.read({ follow: true })) {
+    seen.add(textOf(post.message).split(' ')[0] ?? '');
+    await post.confirm();
+    if (seen.has(last)) break;
+  }
+  await agent.close();
+  return seen;
+}
+
+beforeAll(async () => {
+  await cotal('first', 'up --detach --port 0 --quota 50000 --durability relaxed');
+  await Promise.all([
+    ...['alice', 'bob', 'carol'].map((name) => cotal('first', `agent add ${name} --read team.> --post team.>`)),
+    cotal('first', 'agent add gone').then(() => cotal('first', 'agent retire gone')),
+    cotal('first', 'timer arm pause --endpoint flow --instance i1 --epoch 1 --at 2200-01-01T00:00:00Z'),
+  ]);
+  await Promise.all(['bob', 'carol'].map((name) => cotal('first', `join ${channel} --as ${name}`)));
+  const alice = await connect('first', 'alice');
+  const reading = readUpTo('first', 'carol', 'end', confirmed);
+  const posted: string[] = [];
+  let isFlowing = true;
+  const posting = (async () => {
+    for (let n = 0; isFlowing && n < 3000; n++) {
+      await alice.post({ channel, text: `${n} ${randomBytes(500).toString('hex')}` });
+      posted.push(String(n));
+    }
+  })();
+  // More than the window of bob, who reads nothing.
+  await until(() => confirmed.size > 300, 'posts flow', 60_000);
+
+  const keys = await meshKeys({ root: at('first'), space, create: false });
+  const dial = (credential: Credential) => connectOnce({ url: urlOf('first'), name: 'test', credential });
+  const operator = await dial(await mint(keys, { profile: { profile: 'provisioner', space }, name: 'local.test' }));
+  const progress = (step: string): void => {
+    if (step.endsWith('channels_main'))
+      operator.publish('$KV.cotal_channels_main.meanwhile', '{"deliveryClass":"live"}');
+  };
+  accepted = [...posted];
+  await backUp({ path: FILE, root: at('first'), keys, dial, progress, timeoutMs: 30_000 });
+  isFlowing = false;
+  await posting;
+  await alice.post({ channel, text: 'end' });
+  await Promise.all([reading, alice.close(), operator.close()]);
+}, 300_000);
+afterAll(() => ws.dispose());
+
+it('refuses a damaged file, an occupied space and a foreign file before anything is written', async () => {
+  const whole = readFileSync(FILE);
+  const wrong = { cut: whole.subarray(0, -1), flipped: whole.with(5000, ~whole.readUInt8(5000)), notes: 'my notes' };
+  for (const [name, data] of Object.entries(wrong)) {
+    writeFileSync(at(name), data);
+    expect((await cotal('none', `restore ${name}`, 1)).stderr).toContain(`cannot restore ${at(name)}: it `);
+  }
+  expect(existsSync(at('none'))).toBe(false);
+  expect((await cotal('first', `restore ${FILE}`, 1)).stderr).toContain('already has this space');
+  await cotal('first', 'backup notes', 1);
+  expect(readFileSync(at('notes'), 'utf8')).toBe('my notes');
+
+  await cotal('first', 'agent add late');
+  const creds = readFileSync(agentCredsPath({ root: at('first'), space }, 'local.late'));
+  await cotal('first', 'agent retire late');
+  await cotal('twin', `restore ${FILE}`);
+  expect((await cotal('twin', `up --detach --server ${urlOf('first')}`, 1)).stderr).toContain('already has stream');
+  await expect(connectAgent({ url: urlOf('first'), creds })).rejects.toThrow(/revoked|authorization/i);
+});
+
+it('delivers what was pending, after a killed restore and again on a cluster', { timeout: 400_000 }, async () => {
+  await Promise.all([cotal('first', 'down'), cotal('second', `restore ${FILE}`)]);
+  const killed = ws.start(['up', '--detach', '--port', 0, '--root', at('second')]);
+  const state = at('second/.cotal/space.6d61696e/restore.json');
+  await until(() => !existsSync(state) || readFileSync(state, 'utf8').includes('INBOX'), killed.stderr, 60_000);
+  killed.kill('SIGKILL');
+  await killed.ended;
+  await cotal('second', 'up --detach --port 0');
+  await cotal('second', 'down delivery');
+  await cotal('second', `post ${channel} uncopied --as alice`);
+  await cotal('second', 'backup second.backup');
+  expect(statSync(at('second.backup')).mode & 0o777).toBe(0o600);
+  await Promise.all([cotal('second', 'down'), cotal('third', 'restore second.backup')]);
+
+  const addresses = (await freeNodePorts(3)).map((port) => `--node 127.0.0.1:${port}`).join(' ');
+  const init = await cotal('third', `cluster init ${addresses} --out nodes --durability relaxed --json`);
+  const { nodes, servers } = init.json<{ nodes: { folder: string }[]; servers: string }>();
+  const { path } = await findNatsServer();
+  for (const { folder } of nodes) spawn(path, ['-c', join(folder, 'nats.conf')], { cwd: folder, stdio: 'ignore' });
+  await cotal('third', `up --detach --server ${servers} --replicas 3`);
+
+  await cotal('third', `post ${channel} new --as alice`);
+  const [bob, carol] = await Promise.all([readUpTo('third', 'bob', 'new'), readUpTo('third', 'carol', 'new')]);
+  const numbered = Array.from({ length: Math.max(accepted.length, bob.size - 2) }, (_, n) => String(n));
+  expect([...bob]).toEqual([...numbered, 'uncopied', 'new']);
+  expect([carol.has('0'), carol.has('uncopied')]).toEqual([false, true]);
+  const shown = {
+    'channel list': /meanwhile +live/,
+    'timer list': /pause.*armed/,
+    'agent list': /gone.*retired/,
+    doctor: /store/,
+  };
+  await Promise.all(
+    Object.entries(shown).map(async ([words, text]) => expect((await cotal('third', words)).stdout).toMatch(text)),
+  );
+});
