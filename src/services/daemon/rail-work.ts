@@ -167,10 +167,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
 
     postRecipients: async ({ principal, args: { channel, seq } }) => {
       const found: StoredPost[] = [];
-      const range = await posts.range(
-        { channel, after: seq - 1, upTo: seq },
-        async (page) => found.push(...page) === 0,
-      );
+      const range = await posts.range({ channel, after: seq - 1, upTo: seq }, async (page) => found.push(...page) > 0);
       if (range.kind === 'silent') return 'silent';
       const read = found[0] && readPost(space, found[0].subject, found[0].data);
       if (read?.kind !== 'post' || read.principal !== principal) {
