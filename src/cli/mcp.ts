@@ -13,15 +13,18 @@ export const define: Define = (command, frame) => {
   command.requiredOption('--as <name>', 'the agent that the application acts as').action(
     frame.action<[options: { as: string }]>(async (call, { as }) => {
       const { serveMcp } = await import('../mcp/server.ts');
+      const more = { timeoutMs: TIMEOUT_MS };
       const withAgent: WithAgent = (work) =>
         asAgent(
           call,
           as,
           async (agent, place) => {
+            // This completes joins that were made without a daemon. A connection that has joined also gets posts live,
+            // whose copies a later call would repeat.
             await establish(agent, new JoinedChannels(place, agent.member), false);
-            return work(agent);
+            return agent.standings().length === 0 ? work(agent) : asAgent(call, as, work, more);
           },
-          { timeoutMs: TIMEOUT_MS },
+          more,
         );
       if (process.stdin.isTTY) call.out.remark('• waiting for MCP on stdin; see "cotal mcp --help". Ctrl-C stops it');
       await serveMcp(withAgent, version(), call.stopped());
