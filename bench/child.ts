@@ -22,7 +22,7 @@ export async function startDaemon(mesh: MeshSpace, { inspect = false } = {}): Pr
   const words = [mesh.space, mesh.root, mesh.url, ...(inspect ? ['inspect'] : [])];
   const child = fork(fileURLToPath(new URL('daemon-child.ts', import.meta.url)), words, {
     // The same options as in the launcher, so that compiled code is reused from the cache.
-    execArgv: ['--conditions=plane3-source', '--max-semi-space-size=4'],
+    execArgv: ['--conditions=plane3-source', '--max-semi-space-size=16'],
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     env: { NODE_COMPILE_CACHE: fileURLToPath(COMPILED), ...process.env, COTAL_HOME: mesh.root },
   });

@@ -11,6 +11,7 @@ import type { Message } from '../domain/wire/message.ts';
 import { deliveryConsumer, streams } from '../domain/wire/subjects.ts';
 import { failureOf, type GatedBroker, silence } from '../services/nats/connection/gated-broker.ts';
 import { askRail } from '../services/nats/rails/rail-client.ts';
+import { headOf } from '../services/nats/streams/headers.ts';
 import { type Pull, type PullEnd, startPull } from '../services/nats/streams/pull.ts';
 import type { Journal } from '../services/ports.ts';
 import type { Tally } from '../services/tally.ts';
@@ -120,7 +121,7 @@ export class OwnCopies {
     // This is not a delivery of our consumer, so there is nothing to acknowledge.
     if (!reply.startsWith(this.#ackHead)) return this.#foreign('foreign-stream');
     const [deliveries = 0, copySeq = 0, , , behind = 0] = reply.slice(this.#ackHead.length).split('.').map(Number);
-    const read = readCopy(space, message.subject, (name) => message.headers?.get(name) ?? '', message.data);
+    const read = readCopy(space, message.subject, headOf(message).header, message.data);
     if (read.kind === 'foreign') return this.#foreign(read.why, reply);
     if (memberKey(read.member) !== memberKey(member)) return this.#foreign('foreign-member', reply);
     const { channel, seq, generation, msg } = read.copy;

@@ -233,7 +233,7 @@ function start(options: ChildrenOptions, what: ChildName): { pid: number; kept: 
 }
 
 /** Node options of every child. The small young generation saves memory when a daemon starts with a large backlog. */
-const NODE_WORDS = ['--disable-warning=ExperimentalWarning', '--max-semi-space-size=4'];
+const NODE_WORDS = ['--disable-warning=ExperimentalWarning', '--max-semi-space-size=16'];
 
 /** Node options and the path of the CLI, either from source or from the build. */
 function programOf(): string[] {

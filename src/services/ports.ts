@@ -196,7 +196,7 @@ export interface PageOfAll<T> {
 
 /** The pending entries (INBOX). */
 export interface Entries extends MemberMessages {
-  /** Stores all entries or none. */
+  /** Stores all entries or none. A few with ids, each of another member, may also be stored in part. */
   storeAll(of: { entries: readonly EntryToStore[] }): Promise<StoreOutcome>;
   /**
    * Stores entries one by one, pipelined; a duplicate counts as stored. `known`: indexes of the duplicates. `refused`:

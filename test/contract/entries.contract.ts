@@ -46,6 +46,15 @@ export function entriesContract(on: () => Ground): void {
       expect(await seqsOf(ann)).toHaveLength(2);
     });
 
+    it('of several members, one of which is known, are there once each after they were stored singly', async () => {
+      const members = [await ground.member(), await ground.member(), await ground.member()];
+      const round = members.map((member) => of(member, 1, { id: `${memberKey(member)}/1` }));
+      await store(...round.slice(1, 2));
+      expect(await entries.storeAll({ entries: round })).toEqual({ kind: 'duplicate' });
+      expect(await entries.storeEach({ entries: round })).toMatchObject({ kind: 'stored', refused: [] });
+      for (const member of members) expect(await seqsOf(member)).toHaveLength(1);
+    });
+
     it('with one id twice in a batch are duplicates, too', async () => {
       const ann = await ground.member();
       const twice = () => of(ann, 1, { id: `${memberKey(ann)}/twice` });

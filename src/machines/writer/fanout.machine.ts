@@ -34,6 +34,8 @@ export type PostFact =
   | { type: 'posts.lost'; why: string };
 export type RouteFact =
   | { type: 'round.routed'; posts: number; entries: number }
+  /** Posts keep coming, and the next round would be small. */
+  | { type: 'round.deferred' }
   | { type: 'round.empty'; met: number }
   | { type: 'broker.silent' };
 export type StoreFact =
@@ -90,7 +92,7 @@ const fanout = setup({
     hasEntries: (_, { entries }: { entries: number }) => entries > 0,
     isOwed: (_, { members }: { members: readonly string[] }) => members.length > 0,
   },
-  delays: { auditEvery: 5_000, backOff: ({ context }) => backOff(context.failures, 250, 30_000) },
+  delays: { auditEvery: 5_000, gatherFor: 40, backOff: ({ context }) => backOff(context.failures, 250, 30_000) },
 });
 
 const unopened = {
@@ -169,10 +171,16 @@ export const fanoutMachine = fanout.createMachine({
               { guard: { type: 'hasEntries', params: fact }, target: 'Storing' },
               { target: 'Settling' },
             ],
+            'round.deferred': 'Gathering',
             'round.empty': { target: 'Idle', actions: { type: 'countMet', params: fact } },
             'broker.silent': silent,
             'effect.failed': failed,
           },
+        },
+        Gathering: {
+          description: 'Lets a busy space fill its next round: every write after it then serves many posts.',
+          tags: 'serving',
+          after: { gatherFor: 'Routing' },
         },
         Storing: {
           tags: 'serving',

@@ -5,6 +5,7 @@ import type { PlannedEntry } from '../../domain/reader/lane-plan.ts';
 import { encodeCopy } from '../../domain/wire/copy.ts';
 import type { LaneMark } from '../../domain/wire/rows.ts';
 import type { Copies, CopyToStore, Entries, HeldCopy, HeldEntry, Journal, Rows } from '../ports.ts';
+import type { LaneState } from './lane-state.ts';
 
 export interface Backlog {
   readonly copies: readonly HeldCopy[];
@@ -25,10 +26,14 @@ export interface Backlog {
 export const handedUpTo = (mark: LaneMark, copies: readonly HeldCopy[]): number =>
   copies.reduce((last, { entrySeq }) => Math.max(last, entrySeq), mark.handedTo);
 
-/** Reads the stores for one member. Undefined: the broker did not answer. */
+/**
+ * Reads the stores for one member. Undefined: the broker did not answer. The lane keeps its list of upcoming entries only
+ * if the member has no others.
+ */
 export async function readBacklog(
   ports: { entries: Entries; copies: Copies; rows: Rows; journal: Journal; window: number },
   member: Member,
+  lane: LaneState,
 ): Promise<Backlog | undefined> {
   const { copies, rows } = ports;
   // After the barrier, a hand-off with an unknown outcome is either among the copies or will never be stored. A full
@@ -42,6 +47,11 @@ export async function readBacklog(
   const upTo = handedUpTo(mark, held.copies);
   const entries: PlannedEntry[] = [];
   const foreign: HeldEntry[] = [];
+  const [first = 0] = lane.upcoming.seqs;
+  if (first > upTo && held.damaged !== true && (await knowsAll(ports.entries, member, lane))) {
+    return { copies: held.copies, mark, markedAt: marked.storedAt, entries, foreign, lookedTo: first - 1, more: true };
+  }
+  lane.forgetUpcoming();
   for (let lookedTo = 0; ; ) {
     const limit = lookedTo < upTo ? ports.window : 1;
     const page = await ports.entries.page({ member, after: lookedTo, limit });
@@ -56,6 +66,14 @@ export async function readBacklog(
     if (more || !page.more)
       return { copies: held.copies, mark, markedAt: marked.storedAt, entries, foreign, lookedTo, more };
   }
+}
+
+/** The broker counts a member's entries in its index; to find them, it would search those of all members. */
+async function knowsAll(entries: Entries, member: Member, lane: LaneState): Promise<boolean> {
+  const stored = await entries.counts({ member });
+  if (stored.kind === 'silent' || !lane.upcoming.isAll) return false;
+  const [count] = stored.counts.values();
+  return count === lane.upcoming.seqs.filter((seq) => seq <= stored.lastSeq).length;
 }
 
 /** The copy to hand off for an entry; none if the message is foreign. */

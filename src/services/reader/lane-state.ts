@@ -25,6 +25,8 @@ export class LaneState {
   settled: number[] = [];
   /** Copies that were settled before the lane knew of them: DLV sequence → how. */
   readonly early = new Map<number, HowSettled>();
+  /** No lane has run yet: this is only the list of what the writer has stored for the member lately. */
+  isNew = false;
   /** The lane has looked at all entries up to this sequence. */
   after = 0;
   /** The entries above `after`, as far as they are known. */

@@ -1,6 +1,7 @@
 /** The states of all lanes: those that are running, and those that ended because they were idle ("resting"). */
 import type { HeldEntry } from '../ports.ts';
 import { type HowSettled, LaneState } from './lane-state.ts';
+import { Upcoming } from './upcoming.ts';
 
 /** Copies that the states of all resting lanes may remember together; about 16 MiB. */
 const RESTING_COPIES = 500_000;
@@ -51,10 +52,14 @@ export class LaneStates {
     return lane;
   }
 
-  /** Tells the member's lane, running or resting, about a stored entry. The lane keeps it, or only its sequence. */
+  /** Tells the member's lane, running, resting or still to start, about a stored entry. The lane keeps it, or only its sequence. */
   offer(key: string, entry: HeldEntry, window: number): void {
     const living = this.#laneStates.get(key);
     if (living !== undefined) return living.offer(entry, window);
+    if (!this.#resting.has(key)) {
+      Object.assign(this.renew(key), { isNew: true, upcoming: new Upcoming([], Number.POSITIVE_INFINITY) });
+      this.rest(key);
+    }
     const resting = this.#resting.get(key);
     if (resting?.lane.upcoming.isAll !== true) return;
     const { awaiting, upcoming } = resting.lane;

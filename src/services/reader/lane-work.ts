@@ -78,16 +78,16 @@ export class LaneWork {
     const member = memberOf(key);
     const counted = inventory.take(key);
     const kept = this.#laneStates.resume(key);
-    if (kept !== undefined) {
+    if (kept?.isNew === false) {
       tally.add('lanes.placed', 'kept');
       return resumed(kept);
     }
     tally.add('lanes.placed', counted === undefined ? 'read' : 'counted');
     const lane = this.#laneStates.renew(key);
     // Set before anything is awaited, so that it can be invalidated while the state is being recovered.
-    if (counted !== undefined) lane.upcoming = counted.upcoming;
+    lane.upcoming = (counted ?? kept ?? lane).upcoming;
     for (const [seq, how] of counted?.early ?? []) lane.settle(seq, how);
-    const backlog = counted?.backlog ?? (await readBacklog(this.#ports, member));
+    const backlog = counted?.backlog ?? (await readBacklog(this.#ports, member, lane));
     if (backlog === undefined) return SILENT;
     const { mark, markedAt, entries, more } = backlog;
     for (const held of backlog.foreign) this.#tally('foreign', held);

@@ -25,6 +25,9 @@ export class Upcoming {
   get size(): number {
     return this.#entries.length;
   }
+  get seqs(): number[] {
+    return this.#entries.map(seqOf);
+  }
   get knownTo(): number {
     return this.#knownTo;
   }
@@ -72,7 +75,7 @@ export class Upcoming {
 
   /** Keeps the sequences, but not the posts. */
   leavePosts(): void {
-    this.#entries = this.#entries.map(seqOf);
+    this.#entries = this.seqs;
   }
 }
 

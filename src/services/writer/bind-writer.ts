@@ -22,6 +22,7 @@ export function bindFanout({ period, journal }: DeliveryServices) {
         (await period().fanout.look()).kind === 'looked' ? { type: 'posts.audited' } : { type: 'broker.silent' },
       ),
       routeRound: ask(async ({ waiting }) => {
+        if (period().fanout.defers()) return { type: 'round.deferred' };
         const routed = await period().fanout.route();
         if (routed === undefined) return { type: 'round.empty', met: waiting };
         return 'kind' in routed ? { type: 'broker.silent' } : { type: 'round.routed', ...routed };

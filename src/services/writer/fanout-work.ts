@@ -57,6 +57,8 @@ export class FanoutWork {
   /** Calls of `route` so far. */
   #routes = 0;
   #next: Round | undefined;
+  /** The last round had company, and what waits behind it does not fill a batch. */
+  #isWorthGathering = false;
   /** Highest sequence that was delivered to the writer's durable consumer, by this daemon or an earlier one. */
   #position = 0;
   /** Mentions in posts up to here can be resolved: the index has every ACL row that existed before them. */
@@ -180,6 +182,14 @@ export class FanoutWork {
     return this.#attempts > 1 ? this.#buffer.length : 0;
   }
 
+  /** Whether to wait a moment before the next round; at most once for each. A post that comes alone never waits. */
+  defers(): boolean {
+    if (!this.#isWorthGathering) return false;
+    this.#isWorthGathering = false;
+    this.#next = undefined;
+    return true;
+  }
+
   /**
    * Takes the next posts, as many as fit into one batch, and decides who gets an entry. A post may arrive before the
    * grant of an agent that it mentions, even if the grant was written first. Such a post waits until the index has
@@ -265,6 +275,9 @@ export class FanoutWork {
     const settled = new Set(posts);
     this.#buffer = this.#buffer.filter((post) => !settled.has(post));
     this.#ports.posts.settle({ posts: this.#early.settle(posts) });
+    const waiting = this.#buffer.length;
+    const isSmall = Math.max(entries.length, (waiting * entries.length) / posts.length) < this.#ports.batchSize / 2;
+    this.#isWorthGathering = entries.length > 0 && posts.length + waiting > 1 && isSmall && this.#room() > 0;
     this.#round = NOTHING;
     this.#attempts = 0;
     this.#ports.tally.add('posts.settled', '', posts.length);

@@ -34,6 +34,7 @@ export const samples = samplesOf(fanoutMachine, {
     routeRound: [
       { type: 'round.routed', posts: 2, entries: 3 },
       { type: 'round.routed', posts: 1, entries: 0 },
+      { type: 'round.deferred' },
       { type: 'round.empty', met: 1 },
       { type: 'round.empty', met: 2 },
       { type: 'broker.silent' },
@@ -57,6 +58,15 @@ export const samples = samplesOf(fanoutMachine, {
   clamp: ({ waiting, failures }) => ({ waiting: Math.min(waiting, 3), failed: failures > 0 }),
   happy: ['Opening', 'Pulling.Idle', 'Pulling.Routing', 'Pulling.Storing', 'Pulling.Settling'],
   promises: [
+    {
+      clause: 'F1',
+      says: 'a round that is deferred is routed after a moment, and the writer serves meanwhile',
+      when: (step) => step.heard('round.deferred') || step.elapsed === 'gatherFor',
+      holds: (step) =>
+        (step.heard('round.deferred')
+          ? step.armed('gatherFor') && step.after.tagged('serving')
+          : step.started('routeRound') !== undefined) || 'it is not',
+    },
     {
       clause: 'F1',
       says: 'a round is settled only after all of its entries were stored, or if it has none',

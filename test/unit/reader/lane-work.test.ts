@@ -1,7 +1,7 @@
 /**
  * What a lane does when answers are late, missing or out of order.
  */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
 import type { MemberRow } from '../../../src/domain/wire/rows.ts';
 import type { ServingPeriod } from '../../../src/services/daemon/period.ts';
@@ -45,6 +45,21 @@ it('a store whose answer was lost is found by the lane, though later entries wer
   expect(await serving.lanes.authorize(key, 1)).toMatchObject({ type: 'batch.authorized', release: 2 });
 });
 
+it.each([0, 1])(
+  'a first lane searches the store only if it has more than the writer told of (%i more)',
+  async (more) => {
+    const { period, grant, entry } = bench();
+    grant(ann);
+    if (more > 0) await (await period()).copier.store([entry(ann, { channel: 'ops', seq: 1, id: 'old' })]);
+    const serving = await period();
+    const page = vi.spyOn(serving.ports.entries, 'page');
+    await serving.copier.store([entry(ann, { channel: 'ops', seq: 2, id: 'new' })]);
+    await serving.lanes.recover(key);
+    expect(await serving.lanes.authorize(key, 1)).toMatchObject({ release: 1 + more });
+    expect(page.mock.calls.length > 0).toBe(more > 0);
+  },
+);
+
 /** Two posts to her, of which the second is stored, and not acknowledged yet. */
 async function unacknowledged() {
   const world = bench();
@@ -52,6 +67,7 @@ async function unacknowledged() {
   const serving = await world.period();
   const store = (seq: number) => serving.copier.store([world.entry(ann, { channel: 'ops', seq, id: `p${seq}` })]);
   await store(1);
+  serving.lanes.forgetUpcoming(key);
   await serving.lanes.recover(key);
   const acknowledge = world.faults.hold('entries.storeAll', 1);
   const storing = store(2);

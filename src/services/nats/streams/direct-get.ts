@@ -6,6 +6,7 @@ import type { Denied, Refused, Silent } from '../../ports.ts';
 import { watchOf } from '../connection/connection-watch.ts';
 import type { GatedBroker } from '../connection/gated-broker.ts';
 import { listen } from '../connection/listening.ts';
+import { headOf } from './headers.ts';
 
 const NOT_FOUND = 404;
 const TOO_MANY = 413;
@@ -51,24 +52,23 @@ function replies(broker: GatedBroker, subject: string, query: BatchQuery): Promi
       const denied = watchOf(connection).takeDenial(new Set([subject]));
       finish({ kind: 'silent', why: denied === undefined ? 'timeout' : `publish on ${denied} was denied` });
     };
-    let timer = setTimeout(late, timeoutMs);
+    const timer = setTimeout(late, timeoutMs);
     const finish = (outcome: Collected) => {
       clearTimeout(timer);
       listening.stop();
       resolve(outcome);
     };
     const take = (message: Msg) => {
-      const code = message.headers?.code ?? 0;
+      const { code, header } = headOf(message);
       if (code === 0) {
-        messages.push(stored(message));
-        clearTimeout(timer);
-        timer = setTimeout(late, timeoutMs);
+        messages.push(stored(message, header));
+        timer.refresh();
       } else if (code === NOT_FOUND || code === TOO_MANY || code === STORE_ERROR) {
         const end =
           code === TOO_MANY ? 'too-many' : message.headers?.description === 'No Results' ? 'counted' : 'unread';
         finish({ kind: 'read', messages, pending: 0, upTo: 0, end });
       } else if (code === END_OF_BATCH) {
-        const count = (name: string) => Number(message.headers?.get(name) ?? 0);
+        const count = (name: string) => Number(header(name));
         finish({
           kind: 'read',
           messages,
@@ -95,14 +95,13 @@ function replies(broker: GatedBroker, subject: string, query: BatchQuery): Promi
 /** Reads the reply to a direct get of one message. `absent` is also the answer for a damaged one. */
 export function single(reply: { kind: 'reply'; message: Msg } | Refused | Denied | Silent): Single {
   if (reply.kind !== 'reply') return reply;
-  const code = reply.message.headers?.code ?? 0;
+  const { code, header } = headOf(reply.message);
   if (code === NOT_FOUND) return { kind: 'absent' };
   if (code !== 0) return { kind: 'refused', code: String(code), message: reply.message.headers?.description ?? '' };
-  return { kind: 'found', message: stored(reply.message) };
+  return { kind: 'found', message: stored(reply.message, header) };
 }
 
-function stored(message: Msg): StoredMessage {
-  const header = (name: string) => message.headers?.get(name) ?? '';
+function stored(message: Msg, header: StoredMessage['header']): StoredMessage {
   return {
     seq: Number(header('Nats-Sequence')),
     subject: header('Nats-Subject'),

@@ -12,10 +12,11 @@ import {
   readMemberSubject,
   streams,
 } from '../../../domain/wire/subjects.ts';
-import type { Counts, Entries, EntryToStore, PageOfAll, Silent } from '../../ports.ts';
+import type { Counts, Entries, EntryToStore, PageOfAll, Silent, StoreOutcome } from '../../ports.ts';
 import { type GatedBroker, notStored, silence } from '../connection/gated-broker.ts';
-import type { Outgoing } from './batch.ts';
+import type { EachOutcome, Outgoing } from './batch.ts';
 import { StreamStore } from './stream-store.ts';
+import { SIDE_BY_SIDE } from './write-fence.ts';
 
 export function natsEntries({
   broker,
@@ -35,6 +36,14 @@ export function natsEntries({
   });
   return {
     async storeAll({ entries }) {
+      // Setting up a batch takes the broker longer than a few single messages. If only some of those are stored, their
+      // ids make it safe to store all again, and no member's order depends on which.
+      const areFew =
+        entries.length > 1 && entries.length <= SIDE_BY_SIDE && entries.every(({ id }) => id !== undefined);
+      if (areFew && new Set(entries.map(({ key }) => key)).size === entries.length) {
+        const each = await broker.each(entries.map(outgoing));
+        return Array.isArray(each) ? together(each) : each;
+      }
       const outcome = await broker.batch(entries.map(outgoing));
       return outcome.kind === 'stored' || outcome.kind === 'duplicate' || outcome.kind === 'silent'
         ? outcome
@@ -85,6 +94,17 @@ export function natsEntries({
     counts: ({ member }) => countsOf(store, space, 'dinbox', member),
     removeForeign: ({ subjects, upTo }) => removeSubjects(store, subjects, upTo),
   };
+}
+
+/** `duplicate` unless the messages were stored one after the other: their sequences then have to be read. */
+function together(outcomes: readonly EachOutcome[]): StoreOutcome {
+  let lastSeq = 0;
+  for (const outcome of outcomes) {
+    if (outcome.kind !== 'stored' && outcome.kind !== 'duplicate') return notStored(outcome);
+    if (outcome.kind === 'duplicate' || (lastSeq > 0 && outcome.seq !== lastSeq + 1)) return { kind: 'duplicate' };
+    lastSeq = outcome.seq;
+  }
+  return { kind: 'stored', lastSeq };
 }
 
 /** One page of the messages of all members. */

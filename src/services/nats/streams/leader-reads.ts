@@ -8,12 +8,7 @@ import type { StoredMessage } from '../../../domain/wire/stored.ts';
 import type { Denied, Refused, Silent } from '../../ports.ts';
 import { MESSAGE_NOT_FOUND } from '../connection/driver-errors.ts';
 import type { GatedBroker } from '../connection/gated-broker.ts';
-
-/** Reads the headers of a stored message, which the API returns as base64. A missing header is ''. */
-function headersIn(hdrs: string): (name: string) => string {
-  const lines = Buffer.from(hdrs, 'base64').toString().split('\r\n');
-  return (name) => lines.find((line) => line.startsWith(`${name}: `))?.slice(name.length + 2) ?? '';
-}
+import { headersIn } from './headers.ts';
 
 const replySchema = z.object({
   message: z.object({
@@ -47,7 +42,7 @@ export async function readByLeader(
       seq,
       storedAt: Date.parse(time),
       data: new Uint8Array(Buffer.from(data, 'base64')),
-      header: headersIn(hdrs),
+      header: headersIn(Buffer.from(hdrs, 'base64').toString()),
     },
   };
 }

@@ -8,6 +8,7 @@
 import { createInbox, type Msg } from '@nats-io/nats-core';
 import type { GatedBroker } from '../connection/gated-broker.ts';
 import { ackSubjectV1 } from './acks.ts';
+import { headOf } from './headers.ts';
 
 export type PullEnd =
   /** All requested messages arrived, or as many bytes as one pull may bring. */
@@ -69,9 +70,8 @@ export function startPull(asked: PullRequest): Pull {
   const subscription = connection.subscribe(createInbox(broker.inboxPrefix), {
     callback: (error, message) => {
       if (error !== null) return finish('lost');
-      clearTimeout(alarm);
-      if (!over) alarm = setTimeout(() => finish('lost'), patience);
-      const code = message.headers?.code ?? 0;
+      if (!over) alarm.refresh();
+      const { code } = headOf(message);
       if (code === 0) {
         asked.message(Object.defineProperty(message, 'reply', { value: ackSubjectV1(message.reply ?? '') }));
         if (++taken >= due.count) finish(due.how);
@@ -88,7 +88,7 @@ export function startPull(asked: PullRequest): Pull {
       if (taken >= count) finish(due.how);
     },
   });
-  let alarm = setTimeout(() => finish('lost'), patience);
+  const alarm = setTimeout(() => finish('lost'), patience);
 
   function finish(how: PullEnd): void {
     if (over) return;
