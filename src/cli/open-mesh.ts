@@ -7,7 +7,6 @@
 
 import { basename, dirname } from 'node:path';
 import type { NatsConnection } from '@nats-io/nats-core';
-import { unreachable } from '../client/link.ts';
 import { accountOf } from '../domain/auth/claims.ts';
 import type { Profile } from '../domain/auth/profiles.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
@@ -17,6 +16,7 @@ import { accountsOf, type MeshKeys, meshKeys } from '../services/local/auth-stor
 import { namesIn, readIfThere } from '../services/local/files.ts';
 import { agentCredsPath, mint } from '../services/local/mint.ts';
 import { connectOnce } from '../services/nats/connection/connect.ts';
+import { dialError } from '../services/nats/connection/dial-error.ts';
 import { type BrokerAddress, brokerOf, type Place } from './place.ts';
 
 /** The principal of the command line in its requests to daemon and manager. */
@@ -76,7 +76,7 @@ async function dial({ url, tls }: BrokerAddress, credential: Credential): Promis
   try {
     return await connectOnce({ url, name: 'cotal', credential, ...(tls === undefined ? {} : { tls }) });
   } catch (error) {
-    throw unreachable(url, error);
+    throw dialError(url, error);
   }
 }
 

@@ -176,5 +176,3 @@ export class Link {
     await this.connection.close();
   }
 }
-
-export const unreachable = dialError;

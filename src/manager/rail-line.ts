@@ -4,13 +4,12 @@
  */
 
 import type { NatsConnection } from '@nats-io/nats-core';
-import { connect } from '@nats-io/transport-node';
 import { splitServers } from '../domain/servers.ts';
 import { readJson, shaped } from '../domain/wire/message.ts';
 import { adminOps, replySchema } from '../domain/wire/rail.ts';
 import { railSubject } from '../domain/wire/subjects.ts';
 import type { Attempt, RailFact } from '../machines/manager/rail-wait.machine.ts';
-import { authenticatorOf, connectOptions, type Dial } from '../services/nats/connection/connect.ts';
+import { authenticatorOf, connectOnce, type Dial } from '../services/nats/connection/connect.ts';
 import { parseDriverError } from '../services/nats/connection/driver-errors.ts';
 import { type Greeting, greetingOf } from '../services/nats/connection/greeting.ts';
 import { requestOnRail } from '../services/nats/rails/rail-client.ts';
@@ -100,12 +99,10 @@ export class RailLine {
       if (credential === undefined) throw new Error('no credential');
       return credential;
     };
-    const opening = connect({
-      ...connectOptions({ ...dial, timeoutMs: Math.max(1, Math.floor(timeoutMs)) }),
-      ...(credential === undefined ? {} : { authenticator: authenticatorOf(current) }),
-      reconnect: false,
-      ignoreAuthErrorAbort: false,
-    });
+    const opening = connectOnce(
+      { ...dial, timeoutMs: Math.max(1, Math.floor(timeoutMs)) },
+      credential === undefined ? {} : { authenticator: authenticatorOf(current) },
+    );
     this.#open = opening;
     const forget = () => {
       if (this.#open === opening) this.#open = undefined;

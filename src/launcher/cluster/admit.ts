@@ -1,34 +1,17 @@
-/** Checks servers that `cotal up` does not start, before anything is created on them or in the workspace. */
-import { setTimeout as pause } from 'node:timers/promises';
 import { z } from 'zod';
-import { errorCatalogue, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
 import { isAtLeast, NATS_SERVER_NEED } from '../../domain/launcher/versions.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
-import { accountsOf, operatorKeys, spaceKeys, spacesOf } from '../../services/local/auth-store.ts';
-import { mint } from '../../services/local/mint.ts';
-import { readSettings, trustOf } from '../../services/local/saved-settings.ts';
-import { connectOnce } from '../../services/nats/connection/connect.ts';
-import { dialError } from '../../services/nats/connection/dial-error.ts';
-import { parseDriverError } from '../../services/nats/connection/driver-errors.ts';
+import { spacesOf } from '../../services/local/auth-store.ts';
+import { readSettings } from '../../services/local/saved-settings.ts';
+import { patiently } from '../../services/nats/connection/elections.ts';
 import { greetingOf } from '../../services/nats/connection/greeting.ts';
-import { askNodes, type Nodes } from '../../services/nats/system/nodes.ts';
+import type { Nodes } from '../../services/nats/system/nodes.ts';
 import { readRestoring } from '../backup/workspace.ts';
+import { attendance, awaitLeaders, DIAL_MS, nodesOf, type Servers, STARTING_MS, unready } from './leaders.ts';
 
-export interface Servers {
-  readonly root: string;
-  readonly space: string;
-  readonly settings: MeshSettings;
-}
-
-const DIAL_MS = 3_000;
-/** How long nodes that were just started may take to listen and to find each other. */
-const STARTING_MS = 3_000;
-/** An election takes up to 9 s, and may have to be repeated. */
-export const ELECTIONS_MS = 30_000;
-const AGAIN_MS = 200;
 const USUAL_REPLICAS = 3;
-const FOREIGN = 'belongs to another operator: it does not accept the keys of this workspace';
 
 const infoSchema = z.object({
   server_id: z.string(),
@@ -56,43 +39,16 @@ export async function admitServers(asked: Servers): Promise<MeshSettings> {
     const { replicas = isNew && nodes.size >= USUAL_REPLICAS ? USUAL_REPLICAS : 1 } = settings.spaces[space] ?? {};
     const count = nodes.answering.length;
     if (isNew && count < replicas) throw new Plane3Error('cluster.too-small', { replicas, found: attendance(nodes) });
-    if (count <= nodes.size / 2) throw unready(`${attendance(nodes)}, which is no majority`);
     const spaces = { ...settings.spaces, [space]: { ...settings.spaces[space], replicas } };
     return { ...settings, spaces, durability: nodes.isStrict ? 'strict' : 'relaxed' };
   });
-  await patiently(ELECTIONS_MS, async () => mustBeLed(await nodesOf({ root, space, settings }), isNew));
+  await awaitLeaders({ root, space, settings }, isNew);
   if (kept?.servers?.some((url) => settings.servers?.includes(url))) return settings;
   for (const space of existing) {
     const { streams } = await nodesOf({ root, space, settings });
     if (streams.length === 0) throw new Plane3Error('cluster.elsewhere', { space, url: settings.servers?.join() });
   }
   return settings;
-}
-
-/**
- * A node that is away or without a leader may still have what looks lost.
- * @param missing The parts of the store that were not found.
- * @throws Plane3Error `cluster.unready` unless all nodes agree.
- */
-export async function confirmLoss(servers: Servers, missing: readonly string[]): Promise<void> {
-  const nodes = await nodesOf(servers);
-  if (nodes.answering.length < nodes.size) throw unready(`parts of the store seem lost, and ${attendance(nodes)}`);
-  mustBeLed(nodes, true);
-  const held = nodes.streams.find(({ name }) => missing.includes(`stream ${name}`));
-  if (held !== undefined) throw unready(`stream ${held.name} was not found, but a node has it`);
-}
-
-const unready = (reason: string): Plane3Error => new Plane3Error('cluster.unready', { reason });
-const attendance = ({ answering: { length }, size }: Nodes): string =>
-  length < size ? `only ${length} of ${size} nodes can be reached` : `the broker has only ${size}`;
-
-/** `isCreating`: new streams are placed only on nodes that the leader has heard from. */
-function mustBeLed({ leader, replicas, answering, streams }: Nodes, isCreating: boolean): void {
-  if (leader === null) throw unready('its nodes have elected no leader');
-  const current = replicas.filter(({ state }) => state === 'current');
-  if (isCreating && current.length < answering.length) throw unready('a node is still catching up');
-  const leaderless = streams.find((stream) => stream.leader === null);
-  if (leaderless !== undefined) throw unready(`stream ${leaderless.name} has no leader`);
 }
 
 async function greetAll(asked: Servers, known: readonly string[]): Promise<Greeted[]> {
@@ -126,37 +82,4 @@ async function oneCluster(servers: Servers, greeted: readonly Greeted[]): Promis
   const apart = greeted.find(({ server_id }) => !nodes?.answering.some(({ id }) => id === server_id));
   if (nodes === undefined || apart !== undefined) throw unready(`${apart?.url} has no route to ${greeted[0]?.url}`);
   return nodes;
-}
-
-export async function nodesOf(
-  { root, space, settings }: Servers,
-  url = settings.servers?.join() ?? '',
-): Promise<Nodes> {
-  const operator = await operatorKeys({ root, create: false });
-  const keys = spacesOf(root).includes(space) ? await spaceKeys({ root, space, create: false }) : undefined;
-  const credential = await mint({ operator }, { profile: { profile: 'health' }, name: 'local.health' });
-  const tls = trustOf(root, settings);
-  const connection = await connectOnce({
-    url,
-    name: 'nodes',
-    credential,
-    timeoutMs: DIAL_MS,
-    ...(tls && { tls }),
-  }).catch((error: unknown) => {
-    const isRefused = parseDriverError(error).kind === 'unauthorized';
-    throw isRefused ? new Plane3Error('server.unfit', { url, reason: FOREIGN }) : dialError(url, error);
-  });
-  return askNodes(connection, keys && accountsOf(keys).plane).finally(() => connection.close());
-}
-
-/** Repeats `work` while it fails with an error that may pass. */
-export async function patiently<T>(limitMs: number, work: () => Promise<T>): Promise<T> {
-  for (const deadline = performance.now() + limitMs; ; await pause(AGAIN_MS)) {
-    try {
-      return await work();
-    } catch (error) {
-      const mayPass = error instanceof Plane3Error && errorCatalogue[(error as Plane3Error).code].kind === 'retry';
-      if (!mayPass || performance.now() >= deadline) throw error;
-    }
-  }
 }

@@ -1,10 +1,13 @@
 /** Connects to the broker with a credential: with its own inbox prefix, and with TLS if the mesh demands it. */
+
+import { setTimeout as pause } from 'node:timers/promises';
 import type { Authenticator, NatsConnection } from '@nats-io/nats-core';
 import { connect, type NodeConnectionOptions } from '@nats-io/transport-node';
 import { inboxPrefix } from '../../../domain/auth/permissions.ts';
 import { splitServers } from '../../../domain/servers.ts';
 import type { Credential } from '../../credential.ts';
 import { watchOf } from './connection-watch.ts';
+import { dialError } from './dial-error.ts';
 import { parseDriverError } from './driver-errors.ts';
 
 export interface Dial {
@@ -58,6 +61,8 @@ export async function connectLasting(
   const { credential } = dial;
   const authenticate = more.authenticator ?? (credential && authenticatorOf(() => credential));
   let refusals: Error[] = [];
+  let dials = 0;
+  let isOpen = false;
   const connection = await connect({
     ...connectOptions(dial),
     reconnect: true,
@@ -65,12 +70,22 @@ export async function connectLasting(
     reconnectTimeWait: 250,
     ...more,
     ignoreAuthErrorAbort: true,
+    // A node names the others before it refuses a credential, so the client's first dial would go round forever.
+    reconnectToServer: () => {
+      if (!isOpen && ++dials > splitServers(dial.url).length) throw new Error('no server took the connection');
+      return null;
+    },
     authenticator: (nonce) => {
       // The client closes the connection with the error that an authenticator throws.
       if (refusals.length >= mostRefusals) throw refusals.at(-1);
       return authenticate?.(nonce);
     },
+  }).catch(async (error: unknown) => {
+    // The last server's error need not be the telling one.
+    if (dials > 1) await (await connectOnce(dial)).close();
+    throw error;
   });
+  isOpen = true;
   watchOf(connection).hear({
     reconnected: () => {
       refusals = [];
@@ -83,6 +98,28 @@ export async function connectLasting(
   return connection;
 }
 
-/** Opens a connection for a single task. It does not reconnect. */
-export const connectOnce = (dial: Dial): Promise<NatsConnection> =>
-  connect({ ...connectOptions(dial), reconnect: false });
+/** How long a server has to itself before the next one is tried as well. */
+const HEAD_START_MS = 300;
+
+/**
+ * Opens a connection for a single task, to the first server that takes it. It does not reconnect. If none does, a
+ * refusal is reported rather than a server that is down.
+ */
+export async function connectOnce(dial: Dial, more: NodeConnectionOptions = {}): Promise<NatsConnection> {
+  const [first = '', ...others] = splitServers(dial.url);
+  const own = connect({
+    ...connectOptions({ ...dial, url: first }),
+    ...more,
+    reconnect: false,
+    ignoreClusterUpdates: true,
+  });
+  if (others.length === 0) return own;
+  const early = await Promise.race([own.catch(() => undefined), pause(HEAD_START_MS, undefined, { ref: false })]);
+  if (early !== undefined) return early;
+  const attempts = [own, connectOnce({ ...dial, url: others.join() }, more)];
+  const winner = await Promise.any(attempts).catch(({ errors }: AggregateError) => {
+    throw errors.find((error) => dialError(first, error).code !== 'broker.unreachable') ?? errors[0];
+  });
+  for (const attempt of attempts) attempt.then((each) => (each === winner ? undefined : each.close())).catch(() => {});
+  return winner;
+}

@@ -1,0 +1,140 @@
+/** One cluster with TLS, set up and used through public commands. The tests build on each other. */
+import { cpSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { type Agent, connectAgent, textOf } from '../../src/client/client.ts';
+import { confirmLoss } from '../../src/launcher/cluster/leaders.ts';
+import { readSettings } from '../../src/services/local/saved-settings.ts';
+import { startNodes, type TestNode } from '../support/nodes.ts';
+import { until } from '../support/until.ts';
+import { type Ran, Workstation } from '../support/workstation.ts';
+
+const LONG_MS = 400_000;
+const station = new Workstation({}, { manager: true, scaled: false });
+const elsewhere = new Workstation({}, { scaled: false });
+const agents: Agent[] = [];
+let nodes: TestNode[];
+let servers: string;
+
+async function cotal(...words: string[]): Promise<Ran> {
+  const ran = await station.run(words);
+  expect(ran.code, `${words.join(' ')}\n${ran.stdout}${ran.stderr}`).toBe(0);
+  return ran;
+}
+async function add(name: string): Promise<void> {
+  await cotal('agent', 'add', name, '--read', 'team', '--post', 'team');
+  await cotal('agent', 'export', name);
+}
+async function connect(name: string, url?: string): Promise<Agent> {
+  const creds = readFileSync(join(station.folder, `${name}.creds`));
+  const agent = await connectAgent({ creds, journal: { tell: () => {} }, ...(url && { url }) });
+  agents.push(agent);
+  return agent;
+}
+async function healthy(): Promise<string> {
+  let last = '';
+  const ask = async () => {
+    const { code, stdout } = await station.run(['doctor']);
+    last = stdout;
+    return code === 0 && stdout.includes('all current') && stdout;
+  };
+  return until(ask, () => last + station.read('manager.KEY.log'), 90_000);
+}
+async function receive(agent: Agent, count: number): Promise<string[]> {
+  const seen = new Set<string>();
+  for await (const post of agent.read({ idleMs: 90_000 })) {
+    seen.add(textOf(post.message));
+    await post.confirm();
+    if (seen.size === count) break;
+  }
+  return [...seen].sort();
+}
+const contentOf = (folder: string): string =>
+  readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    .map((name) => join(folder, name))
+    .map((path) => (statSync(path, { throwIfNoEntry: false })?.isFile() ? readFileSync(path, 'latin1') : ''))
+    .join();
+function expectNoSigningKey(folder: string): void {
+  expect(contentOf(folder)).not.toMatch(/\bS[AO][A-Z2-7]{56}\b/);
+  expect(contentOf(folder)).not.toContain(station.read('broker/tls/ca.key'));
+}
+
+beforeAll(async () => {
+  nodes = await startNodes(station, ['--tls', '--durability', 'relaxed']);
+  servers = nodes.map(({ url }) => url).join();
+}, LONG_MS);
+afterAll(async () => {
+  await Promise.all(agents.map((agent) => agent.close()));
+  await Promise.all([station.dispose(), elsewhere.dispose()]);
+});
+
+it('makes nothing with fewer nodes than replicas, and the whole mesh with enough', { timeout: LONG_MS }, async () => {
+  const refused = await station.run(['up', '-d', '--server', servers, '--replicas', '5']);
+  expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining('5 replicas need 5 nodes')]);
+  expect(existsSync(station.file('broker/mesh.json'))).toBe(false);
+  expectNoSigningKey(join(station.folder, 'nodes'));
+  const up = await cotal('up', '-d', '--server', servers, '--replicas', '3', '--json');
+  expect(up.json()).toMatchObject({ healthy: true, broker: { pid: null, url: servers, durability: 'relaxed' } });
+  expect(await healthy()).toMatch(/3 of 3 answer[\s\S]*replicas of each: 3/);
+});
+
+it('loses no post, agent or revocation while each node is killed in turn', { timeout: LONG_MS }, async () => {
+  await Promise.all(['alice', 'bob', 'temp0'].map(add));
+  await cotal('join', 'team', '--as', 'bob');
+  const alice = await connect('alice');
+  const posted: string[] = [];
+  for (const [n, node] of nodes.entries()) {
+    const post = async (): Promise<void> => {
+      for (let i = 0; i < 20; i++) {
+        const text = `${n}.${i}`;
+        await Promise.all([alice.post({ channel: 'team', text }), i === 10 && node.kill()]);
+        posted.push(text);
+      }
+    };
+    await Promise.all([post(), add(`temp${n + 1}`), cotal('agent', 'retire', `temp${n}`)]);
+    await expect(connect(`temp${n}`)).rejects.toMatchObject({ code: 'credential.refused' });
+    await node.start();
+    const isRefused = () =>
+      connect(`temp${n}`, node.url).then(
+        () => false,
+        ({ code }) => code === 'credential.refused',
+      );
+    await until(isRefused, `${node.name} has not learned of the revocation`);
+    await connect(`temp${n + 1}`, node.url);
+    await healthy();
+  }
+  const bob = await connect('bob');
+  expect(await receive(bob, posted.length)).toEqual(posted.sort());
+  await bob.close();
+});
+
+it('keeps a standby without signing keys serving beyond its first credentials', { timeout: LONG_MS }, async () => {
+  const supply = async (...words: string[]): Promise<number> => {
+    const ran = await cotal('cluster', 'standby', '--out', 'standby', '--json', ...words);
+    cpSync(join(station.folder, 'standby'), elsewhere.root, { recursive: true });
+    return Date.parse(ran.json<{ expiresAt: string }>().expiresAt);
+  };
+  const expiresAt = await supply('--valid', '15');
+  const standby = elsewhere.start(['deliver', '--standby']);
+  await elsewhere.said(standby, 'standing by');
+  await supply();
+  expectNoSigningKey(elsewhere.root);
+  await until(() => Date.now() > expiresAt + 1_000, 'the first credentials have not expired');
+  expect((await cotal('down')).stdout).toContain('the servers were left alone');
+  await cotal('post', 'team', 'by the standby', '--as', 'alice');
+  expect(await receive(await connect('bob'), 1)).toEqual(['by the standby']);
+  standby.kill('SIGTERM');
+  expect((await standby.ended).code).toBe(0);
+});
+
+it('remembers the servers, and takes neither an election nor an absent node for a loss', {
+  timeout: LONG_MS,
+}, async () => {
+  await nodes[0]?.kill();
+  expect((await cotal('up', '-d')).stderr).not.toContain('rebuild');
+  const { stdout } = await cotal('status');
+  expect(stdout).toContain(`offline on ${nodes[0]?.name}`);
+  expect(stdout).toMatch(/✓ store\.lost/);
+  const settings = readSettings(station.root) ?? expect.unreachable();
+  await expect(confirmLoss({ root: station.root, space: 'main', settings }, [])).rejects.toThrow('only 2 of 3');
+});

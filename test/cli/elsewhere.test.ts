@@ -1,0 +1,91 @@
+/** Agents without a workspace, the operator's own certificate, and servers that `cotal up` cannot use. */
+import { spawn } from 'node:child_process';
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { decode } from '@nats-io/jwt';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { newPair } from '../../src/services/credential.ts';
+import { revokeUsers, spaceKeys } from '../../src/services/local/auth-store.ts';
+import { findNatsServer } from '../../src/services/local/nats-binary.ts';
+import { freeNodePorts } from '../../src/torture/brokers.ts';
+import { selfSigned } from '../support/certificate.ts';
+import { startNodes } from '../support/nodes.ts';
+import { type Ran, Workstation } from '../support/workstation.ts';
+
+const LONG = { timeout: 240_000 };
+let station: Workstation;
+let other: Workstation;
+beforeEach(() => {
+  [station, other] = [new Workstation({}, { scaled: false }), new Workstation({}, { scaled: false })];
+});
+afterEach(() => Promise.all([station.dispose(), other.dispose()]));
+
+async function refused(running: Promise<Ran>, cause: string): Promise<void> {
+  const { code, stderr } = await running;
+  expect(stderr.split('\n').filter((line) => line.startsWith('✗'))).toEqual([expect.stringContaining(cause)]);
+  expect(stderr).not.toContain('Start the mesh');
+  expect(code).not.toBe(0);
+}
+
+it('serves an exported agent with the operator’s certificate, and names what is wrong with either', LONG, async () => {
+  const { certFile, keyFile } = selfSigned(join(station.folder, 'tls'));
+  const up = ['up', '-d', '--port', 0, '--durability', 'relaxed', '--tls-cert', certFile, '--tls-key'];
+  await refused(station.run([...up, selfSigned(other.folder).keyFile]), 'is not its key');
+  await refused(station.run([...up, keyFile]), 'the CA is missing');
+  const http = `127.0.0.2:${await freeNodePorts(1)}`;
+  expect(await station.run([...up, keyFile, '--tls-ca', certFile, '--http', http])).toMatchObject({ code: 0 });
+  expect((await fetch(`http://${http}/healthz`)).status).toBe(200);
+  await station.run(['agent', 'add', 'alice', '--post', 'team']);
+  await station.run(['agent', 'add', 'bob', '--read', 'team']);
+  const file = join(other.folder, 'bob.creds');
+  await station.run(['agent', 'export', 'bob', '--out', file]);
+  expect(statSync(file).mode & 0o777).toBe(0o600);
+  await refused(station.run(['agent', 'export', 'bob', '--out', keyFile]), 'did not write');
+
+  const away = (...words: string[]) => other.run(words, { cwd: other.folder });
+  expect((await away('join', 'team', '--as', 'bob.creds')).stdout).toContain('(durable)');
+  await station.run(['post', 'team', 'over there', '--as', 'alice']);
+  expect((await away('inbox', '--as', file, '--limit', '1', '--wait', '30000')).stdout).toContain('over there');
+  expect(existsSync(join(other.folder, '.cotal'))).toBe(false);
+
+  writeFileSync(`${file}.cut`, readFileSync(file, 'utf8').replace(/-----BEGIN CERTIFICATE[\s\S]*/, ''));
+  await refused(away('inbox', '--as', `${file}.cut`), 'the CA is missing');
+  await station.run(['agent', 'retire', 'bob']);
+  await refused(away('inbox', '--as', file), 'revoked');
+});
+
+it('names why it cannot use a server, and makes nothing', LONG, async () => {
+  const [closed, plain] = await freeNodePorts(2);
+  spawn((await findNatsServer()).path, ['-a', '127.0.0.1', '-p', `${plain}`, '-l', join(other.folder, 'log')], {
+    stdio: 'ignore',
+  });
+  const url = (await startNodes(other, [], 1))[0]?.url ?? '';
+  const up = (...words: string[]) => station.run(['up', '-d', ...words]);
+  await refused(up('--replicas', '3', '--port', '0'), '3 replicas need 3 nodes');
+  await refused(up('--server', 'http://x'), 'http://x is not the address');
+  await refused(up('--server', `127.0.0.1:${closed}`), 'ECONNREFUSED');
+  await refused(up('--server', `127.0.0.1:${plain}`), 'without JetStream');
+  await refused(up('--server', url), 'another operator');
+  await refused(station.run(['cluster', 'init', '--node', url, '--node', url, '--out', 'nodes']), 'named twice');
+  expect([station.file('auth'), station.file('broker'), join(station.folder, 'nodes')].filter(existsSync)).toEqual([]);
+  await spaceKeys({ root: station.root, space: 'main', create: true });
+  await refused(up('--server', url), 'another operator');
+
+  // The server knows the accounts of this workspace, whose streams are on its own broker.
+  await other.run(['up', '-d', '--port', 0, '--durability', 'relaxed']);
+  const env = { COTAL_HOME: station.home };
+  await refused(other.run(['deliver', '--server', url], { env }), 'has no streams of space main');
+  await refused(other.run(['deliver', '--server', `127.0.0.1:${plain}`], { env }), 'without JetStream');
+  await other.run(['down']);
+  await refused(other.run(['up', '-d', '--server', url]), 'has its streams on another broker');
+});
+
+it('dates each revocation after the one before, so that no node prefers the older', async () => {
+  const place = { root: station.root, space: 'main' };
+  let before = await spaceKeys({ ...place, create: true });
+  for (let i = 0; i < 3; i++) {
+    const { keys } = await revokeUsers({ ...place, users: [newPair('user').publicKey], at: 1, push: async () => {} });
+    expect(decode(keys.accountJwt).iat).toBeGreaterThan(decode(before.accountJwt).iat);
+    before = keys;
+  }
+});
