@@ -9,6 +9,7 @@ import { type Member, memberKey, principalOf } from '../domain/names.ts';
 import { readCopy } from '../domain/wire/copy.ts';
 import type { Message } from '../domain/wire/message.ts';
 import { deliveryConsumer, streams } from '../domain/wire/subjects.ts';
+import { electionsOn, repeated } from '../services/nats/connection/elections.ts';
 import { failureOf, type GatedBroker, silence } from '../services/nats/connection/gated-broker.ts';
 import { askRail } from '../services/nats/rails/rail-client.ts';
 import { headOf } from '../services/nats/streams/headers.ts';
@@ -50,7 +51,12 @@ export class OwnCopies {
    * @throws Plane3Error `client.no-durable` if it does not exist or the broker does not answer.
    */
   async bind(): Promise<void> {
-    const reason = await this.#missing();
+    const { connection } = this.#setting.broker;
+    const reason = await repeated(
+      electionsOn(connection),
+      () => this.#missing(),
+      (seen) => seen?.certain === false && !connection.isClosed(),
+    );
     if (reason !== undefined) this.#fail(reason.why);
   }
 

@@ -1,6 +1,6 @@
 /** Reads and writes of rows that outlast an election. On a single server, nothing is repeated. */
 import type { NatsConnection } from '@nats-io/nats-core';
-import { ELECTIONS_MS, repeated } from '../services/nats/connection/elections.ts';
+import { electionsOn, repeated } from '../services/nats/connection/elections.ts';
 import { listKeys, type RowWrite, readGuardedRow, type readRow, writeRow } from '../services/nats/rows/rows.ts';
 
 export interface PatientRows {
@@ -12,7 +12,7 @@ export interface PatientRows {
 }
 
 export function patientRows(connection: NatsConnection): PatientRows {
-  const limitMs = connection.info?.cluster === undefined ? 0 : ELECTIONS_MS;
+  const limitMs = electionsOn(connection);
   const answered = <T extends { kind: string }>(work: () => Promise<T>): Promise<T> =>
     repeated(limitMs, work, ({ kind }) => (kind === 'failed' || kind === 'unanswered') && !connection.isClosed());
   return {

@@ -1,10 +1,14 @@
 /** After the loss of a node, a cluster leaves requests unanswered until it has elected new leaders. */
 import { setTimeout as pause } from 'node:timers/promises';
+import type { NatsConnection } from '@nats-io/nats-core';
 import { errorCatalogue, Plane3Error } from '../../../domain/errors/catalogue.ts';
 
 /** An election takes up to 9 s, and may have to be repeated. */
 export const ELECTIONS_MS = 30_000;
 const AGAIN_MS = 250;
+
+/** How long to wait for elections: not at all on a single server. */
+export const electionsOn = ({ info }: NatsConnection): number => (info?.cluster === undefined ? 0 : ELECTIONS_MS);
 
 /** Repeats `work`, which must be safe to repeat, while `mayPass` holds of its outcome. Returns the last outcome. */
 export async function repeated<T>(
