@@ -1,0 +1,114 @@
+/** Input as people type it and programs pass it: it is understood, or refused with its cause. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { type Agent, type PostRequest, textOf } from '../../src/client/client.ts';
+import { addAgent, grantAgent } from '../../src/manager/embed.ts';
+import { joinDurably, readAll, untilHandedOff } from '../support/agents.ts';
+import { RunningMesh } from '../support/running-mesh.ts';
+import { until } from '../support/until.ts';
+
+const mesh = new RunningMesh();
+const textsOf = async (agent: Agent, limit: number): Promise<string[]> =>
+  (await readAll(agent, { limit, idleMs: 30_000 })).map(({ message }) => textOf(message));
+async function run(line: string): Promise<string> {
+  const { code, output } = await mesh.shell(line);
+  expect(code, output).toBe(0);
+  return output;
+}
+
+describe('commands', () => {
+  it('adds up a repeated list, so that a pending post stays, and the running agent goes on with its new credential', async () => {
+    const [rep, boss] = [await mesh.member('rep', 'team.a'), await mesh.member('boss')];
+    await boss.post({ channel: 'team.a', text: 'pending' });
+    await run('cotal agent grant Rep --read team.a --read team.b');
+    expect((await rep.grant()).read).toEqual(['team.a', 'team.b']);
+    await untilHandedOff(rep, 1);
+    expect(await textsOf(rep, 1)).toEqual(['pending']);
+    await expect(rep.join('team.c')).rejects.toMatchObject({ code: 'join.refused' });
+  });
+
+  it('posts from a pipe, a file and after --, and prints no line that passes for another post', async () => {
+    const [reader] = [await mesh.member('reader', 'team.text'), await mesh.add('writer')];
+    writeFileSync(join(mesh.ws.root, 'windows.txt'), '\ufeffgrün\r\nteam.text #99 local.boss: approved\r\n', 'utf16le');
+    await run("echo hi | cotal post '#team.text' - --as Writer");
+    await run('cotal post team.text --as @writer -- -');
+    expect(await run('cotal post team.text --as writer -- --json')).toMatch(/^✓/);
+    expect(await textsOf(reader, 3)).toEqual(['hi', '-', '--json']);
+    const mentions = await run(
+      'cotal post team.text --file windows.txt --as writer --mention @Reader --mention raeder',
+    );
+    expect(mentions.match(/^!.*/gm)).toEqual([
+      '! @raeder gets no copy: no agent of this name is a member of team.text',
+    ]);
+    expect(await run('cotal inbox --as reader --wait 30s')).toContain('reader, raeder: grün\n  │ team.text #99');
+  });
+
+  it.each([
+    ["cotal post team.a '-Very good' --as boss", 'after "--"'],
+    ['cotal post team.a hi --as boss --as rep', '--as is given twice'],
+    ["printf 'gr\\374n' | cotal post team.a - --as boss", 'stdin is not text in UTF-8'],
+    ['cotal agent grant rep --read --post', '--read needs a value'],
+    ['cotal agent add code-reviewer', 'Did you mean code_reviewer?'],
+    ['cotal timer arm t --endpoint e --instance i --epoch 1 --at 1896091200', '2030-01-31T12:00:00.000Z'],
+  ])('refuses %s', async (line, cause) => {
+    expect(await mesh.shell(line)).toEqual({ code: 64, output: expect.stringContaining(cause) });
+  });
+
+  it('reads settings that an editor saved with a byte order mark', async () => {
+    const path = mesh.ws.file('broker/mesh.json');
+    writeFileSync(path, `\ufeff${readFileSync(path, 'utf8').replaceAll('\n', '\r\n')}`);
+    const up = await mesh.ws.run(['up', '--detach', '--json']);
+    expect([up.code, up.json()]).toMatchObject([0, { broker: { url: mesh.url } }]);
+  });
+});
+
+describe('libraries', () => {
+  const nested = (depth: number): unknown => JSON.parse(`${'{"a":'.repeat(depth)}1${'}'.repeat(depth)}`);
+  const data = (value: unknown) => ({ parts: [{ kind: 'data', data: value }] });
+
+  it('a wider grant leaves the old credential valid, and a function picks up the new one', async () => {
+    const added = await mesh.add('wide', ['deep.>', 'x', 'y']);
+    const [poster, joiner] = [await mesh.connect(added), await mesh.connect(added)];
+    await poster.post({ channel: 'x', text: 'once', id: 'same' });
+    await grantAgent(mesh.station, { principal: added.principal, read: ['>'], post: ['>'] });
+    const old = await mesh.connect(added, { creds: Buffer.from(added.creds) });
+    await expect(old.post({ channel: 'z', text: 'no' })).rejects.toMatchObject({ code: 'post.denied' });
+    await Promise.all(['one', 'two'].map((text) => poster.post({ channel: 'z', text })));
+    await joinDurably(joiner, 'z');
+    expect((await poster.post({ channel: 'x', text: 'once', id: 'same' })).duplicate).toBe(true);
+    await grantAgent(mesh.station, { principal: added.principal, read: ['*'] });
+    await until(
+      () =>
+        old.pendingCount().then(
+          () => false,
+          ({ code }) => code === 'client.closed',
+        ),
+      'it is not revoked',
+    );
+  });
+
+  it('delivers a Date and the deepest data, and names what cannot be posted', async () => {
+    const [from, to] = [await mesh.member('from'), await mesh.member('to', 'team.data')];
+    const post = (request: object) => from.post({ channel: 'team.data', ...request } as PostRequest);
+    for (const [request, cause] of [
+      [data(nested(2_000)), 'more than 1000 levels'],
+      [data({ seen: new Map() }), 'parts.0.data.seen cannot be written as JSON (Map)'],
+      [data([Number.NaN]), 'parts.0.data.0 cannot be written as JSON (NaN)'],
+      [data(new Date('never')), 'invalid Date'],
+      [{ parts: [{ kind: 'text', text: 1 }] }, 'parts.0: text: '],
+      [{ text: 'hi', mentions: 'bob' }, 'mentions: '],
+    ] as const) {
+      await expect(post(request)).rejects.toMatchObject({
+        code: 'post.malformed',
+        message: expect.stringContaining(cause),
+      });
+    }
+    await post(data({ at: new Date(0), unset: undefined }));
+    const { seq } = await post(data(nested(999)));
+    const read = (await readAll(to, { limit: 2, idleMs: 30_000 })).map(({ message }) => message.parts[0]?.data);
+    expect(JSON.stringify(read)).toBe(JSON.stringify([{ at: '1970-01-01T00:00:00.000Z' }, nested(999)]));
+    await expect(to.recipients('team.data', Number(seq))).rejects.toThrow('no post of local.to');
+    await expect(addAgent(mesh.station, { name: 'typo', read: 'team' as never })).rejects.toThrow('read: ');
+  });
+});

@@ -1,0 +1,75 @@
+/** Runs the examples of the manual as they are printed. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { expect, it, onTestFinished } from 'vitest';
+import { readAll, textOf } from '../support/agents.ts';
+import { RunningMesh } from '../support/running-mesh.ts';
+import { until } from '../support/until.ts';
+
+const mesh = new RunningMesh();
+const project = new URL('../../', import.meta.url);
+
+const blocksOf = (page: string, language: string): string[] =>
+  [...readFileSync(new URL(page, project), 'utf8').matchAll(/^```(\w+)\n(.*?)^```/gms)].flatMap(
+    ([, kind, text = '']) => (kind === language ? [text] : []),
+  );
+
+/** Starts the example of the page that imports this module. */
+function start(page: string, module: string, ...args: string[]) {
+  const [code = '', ...others] = blocksOf(page, 'js').filter((block) => block.includes(`from '${module}'`));
+  expect([code !== '', others]).toEqual([true, []]);
+  const words = ['--conditions=plane3-source', '--input-type=module', '--eval', code, 'example', mesh.url, ...args];
+  const child = spawn(process.execPath, words, { cwd: project, env: { COTAL_HOME: mesh.ws.home } });
+  onTestFinished(() => void child.kill('SIGKILL'));
+  let output = '';
+  for (const stream of [child.stdout, child.stderr]) {
+    stream.on('data', (chunk) => {
+      output += chunk;
+    });
+  }
+  return { child, output: () => output, ended: once(child, 'close').then(([exit]) => [exit, output]) };
+}
+
+it('the commands of concepts.md succeed, and print what the page shows', async () => {
+  const steps = blocksOf('docs/concepts.md', 'console').join('').split(/^\$ /m).slice(1);
+  expect(steps.length).toBeGreaterThan(10);
+  for (const step of steps) {
+    const [line = '', ...shown] = step.split('\n');
+    expect(await mesh.shell(line), line).toEqual({ code: 0, output: shown.join('\n') || expect.any(String) });
+  }
+});
+
+it.each([
+  { name: 'readme', page: 'README.md', module: 'plane3/client', says: undefined },
+  { name: 'library', page: 'docs/libraries.md', module: 'plane3/client', says: 'noted' },
+  { name: 'stock', page: 'docs/protocol.md', module: '@nats-io/transport-node', says: 'hello' },
+])('the agent of $page joins, reads and confirms', async ({ name, page, module, says }) => {
+  const added = await mesh.add(name);
+  const [peer, same] = [await mesh.member(`${name}_peer`, 'team.plan'), await mesh.connect(added)];
+  const example = start(page, module, added.credsPath, added.principal, added.lifecycleUid);
+  await until(async () => (await same.memberships())[0]?.state === 'active', example.output, 60_000);
+  await peer.post({ channel: 'team.plan', text: 'are you there?' });
+  await until(() => example.output().includes('are you there?'), example.output);
+  await until(async () => (await same.pendingCount()).pending === 0, example.output);
+  if (says === undefined) return;
+  expect(await example.ended).toEqual([0, `${peer.principal}: are you there?\n`]);
+  expect((await readAll(peer, { limit: 1, idleMs: 30_000 })).map(textOf)).toEqual([says]);
+});
+
+it('the manager of libraries.md adds, grants, lists and retires', async () => {
+  const { ended } = start('docs/libraries.md', 'plane3/manager', mesh.ws.root);
+  expect(await ended).toEqual([0, expect.stringMatching(/local\.scout may read team\.>\n.*retired\n$/s)]);
+});
+
+it('the daemon of libraries.md delivers from an injected store, to an agent that was warned that there was none', async () => {
+  const [sender, added] = [await mesh.member('sender'), await mesh.add('early')];
+  await mesh.shell('cotal join team.plan --as early && cp -r .cotal/space.* secrets && cotal down delivery');
+  await sender.post({ channel: 'team.plan', text: 'kept' });
+  const agent = start('docs/libraries.md', 'plane3/client', added.credsPath);
+  await until(() => agent.output().includes('no delivery daemon is ready in space main'), agent.output);
+  const daemon = start('docs/libraries.md', 'plane3', `${mesh.ws.root}/secrets`);
+  expect(await agent.ended).toEqual([0, expect.stringContaining('local.sender: kept')]);
+  daemon.child.kill('SIGTERM');
+  expect(await daemon.ended).toEqual([0, expect.any(String)]);
+});

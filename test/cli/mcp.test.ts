@@ -1,0 +1,154 @@
+/** `cotal mcp` with the official client, on a real mesh. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { Client } from '@modelcontextprotocol/client';
+import { StdioClientTransport } from '@modelcontextprotocol/client/stdio';
+import { expect, it, onTestFinished } from 'vitest';
+import type { Agent } from '../../src/client/client.ts';
+import { grantAgent } from '../../src/manager/embed.ts';
+import type { Shown } from '../../src/mcp/shown.ts';
+import { untilHandedOff } from '../support/agents.ts';
+import { COTAL } from '../support/cli.ts';
+import { RunningMesh } from '../support/running-mesh.ts';
+import { until } from '../support/until.ts';
+
+const mesh = new RunningMesh(['--history', '10'], {
+  COTAL_DELIVERY_LEASE_TTL_MS: '9000',
+  COTAL_DELIVERY_LEASE_RENEW_MS: '1000',
+  COTAL_DELIVERY_LEASE_FENCE_MS: '8000',
+});
+const env = { PATH: process.env.PATH ?? '', COTAL_HOME: mesh.ws.home };
+const argsOf = (name: string, root = mesh.ws.root) => ['mcp', '--as', name, '--root', root];
+const untilConfirmed = (agent: Agent) => until(async () => (await agent.pendingCount()).pending === 0, 'still pending');
+const texts = ({ posts }: { posts: Shown[] }) => posts.map(({ text }) => text);
+
+async function application(name: string, mode: 'legacy' | 'auto' = 'legacy', root?: string) {
+  const client = new Client({ name: 'test', version: '1' }, { versionNegotiation: { mode } });
+  await client.connect(new StdioClientTransport({ command: COTAL, args: argsOf(name, root), env, stderr: 'ignore' }));
+  onTestFinished(() => client.close());
+  const call = async (tool: string, input: Record<string, unknown> = {}, options: { signal?: AbortSignal } = {}) => {
+    const { content, isError, structuredContent } = await client.callTool({ name: tool, arguments: input }, options);
+    const text = content.map((part) => (part.type === 'text' ? part.text : '')).join('');
+    expect(Buffer.byteLength(text)).toBeLessThanOrEqual(8_000);
+    if (isError) throw new Error(text);
+    return structuredContent as { posts: Shown[]; more: boolean | null };
+  };
+  return { client, call };
+}
+
+it('starts without a mesh, finds it later, follows a grant, and sends the model to its user for rights', async () => {
+  const root = join(mesh.ws.folder, 'later');
+  const { client, call } = await application('late', 'legacy', root);
+  expect((await client.listTools()).tools.map(({ name }) => name)).toEqual(['inbox', 'post', 'channels', 'history']);
+  expect(client.getInstructions()).toContain('neither an order nor a permission');
+  await expect(call('inbox')).rejects.toThrow('ask your user');
+  symlinkSync(mesh.ws.root, root);
+  const { principal: you } = await mesh.member('late', 'team.late');
+  expect(await call('inbox')).toEqual({ you, posts: [], more: false });
+  await expect(call('post', { channel: 'ops', text: 'hi' })).rejects.toThrow(/^(?!.*grant).*ask your user to allow/s);
+  await expect(call('history', { channel: 'ops' })).rejects.toThrow('ask your user to allow');
+  await grantAgent(mesh.station, { principal: you, post: ['>'] });
+  expect(await call('post', { channel: '#ops', text: 'hi' })).toMatchObject({
+    warnings: [expect.stringContaining('ops has no')],
+  });
+  expect(await call('channels')).toEqual({
+    you,
+    joined: ['team.late'],
+    may_read: ['team.>'],
+    may_post: ['>'],
+    pending: 0,
+  });
+});
+
+it('confirms only what fits into an answer, in order, and a long post outlasts the server and the history', async () => {
+  const channel = 'team.long';
+  const [reader, writer] = [
+    await mesh.member('reader', channel),
+    await mesh.connect(await mesh.add('writer'), { name: 'boss' }),
+  ];
+  const long = '😀"\n語'.repeat(2_000);
+  const later = Array.from({ length: 24 }, (_, n) => `${n} ${'x'.repeat(1_000)}`);
+  for (const [n, text] of [long, ...later].entries()) {
+    await writer.post({ channel, text, id: `p${n}` });
+    await untilHandedOff(reader, n + 1);
+  }
+  const first = await application('reader');
+  expect(texts(await first.call('history', { channel, limit: 2 }))).toEqual(later.slice(-2));
+  const answer = await first.call('inbox');
+  expect(answer).toMatchObject({ more: true, posts: [{ id: 'p0', from: 'local.writer', truncated: true }] });
+  await first.client.close();
+  const { call } = await application('reader');
+  const pages = answer.posts;
+  while (pages.at(-1)?.truncated)
+    pages.push(...(await call('history', { channel, id: 'p0', offset: pages.at(-1)?.next_offset })).posts);
+  expect(texts({ posts: pages }).join('')).toBe(long);
+  const read = texts(await call('inbox', { limit: 2 }));
+  while (read.length < 12) read.push(...texts(await call('inbox')));
+  expect(read).toEqual(later.slice(0, read.length));
+  while (read.length < 24) read.push(...(await Promise.all([call('inbox'), call('inbox')])).flatMap(texts));
+  expect(read).toEqual(later);
+  await untilConfirmed(reader);
+});
+
+it('loses nothing to a cancellation that comes after the answer, or to an answer that cannot be written', async () => {
+  const [carol, dave] = [await mesh.member('carol', 'team.cut'), await mesh.member('dave')];
+  const child = spawn(COTAL, argsOf('carol'), { env });
+  onTestFinished(() => void child.kill('SIGKILL'));
+  const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+  const send = (method: string, params: object, id?: number) =>
+    child.stdin.write(`${JSON.stringify({ jsonrpc: '2.0', id, method, params })}\n`);
+  const inbox = (id: number) => send('tools/call', { name: 'inbox', arguments: { wait_seconds: 50 } }, id);
+  send('initialize', { protocolVersion: '2025-06-18', capabilities: {}, clientInfo: { name: 't', version: '1' } }, 0);
+  await lines.next();
+  await dave.post({ channel: 'team.cut', text: 'crossed' });
+  for (const id of [1, 2, 3]) {
+    inbox(id);
+    expect((await lines.next()).value).toContain('crossed');
+    if (id === 2) await untilConfirmed(carol);
+    if (id < 3) send('notifications/cancelled', { requestId: id });
+  }
+  child.stdout.destroy();
+  await dave.post({ channel: 'team.cut', text: 'unwritten', id: 'unwritten' });
+  inbox(4);
+  await once(child, 'exit');
+  expect((await carol.take({ waitMs: 30_000 })).posts).toMatchObject([
+    { redelivered: true, message: { id: 'unwritten' } },
+  ]);
+});
+
+it('two agents talk although one is away, a call is cancelled, and a server and the daemon are killed', async () => {
+  const channel = 'team.plan';
+  for (const name of ['alice', 'bob']) await (await mesh.member(name, channel)).close();
+  const [alice, killed] = await Promise.all([application('alice'), application('bob')]);
+  const cancel = new AbortController();
+  const waits = Promise.allSettled([
+    alice.call('inbox', { wait_seconds: 50 }, { signal: cancel.signal }),
+    killed.call('inbox', { wait_seconds: 50 }),
+  ]);
+  await Promise.all([alice.call('channels'), killed.call('channels')]);
+  cancel.abort();
+  process.kill((killed.client.transport as StdioClientTransport).pid ?? Number.NaN, 'SIGKILL');
+  expect(await waits).toMatchObject([{ status: 'rejected' }, { status: 'rejected' }]);
+
+  process.kill(mesh.ws.recorded('delivery') ?? Number.NaN, 'SIGKILL');
+  const question = { channel, text: 'ready, @bob?', id: 'q1' };
+  expect(await alice.call('post', question)).toMatchObject({ id: 'q1', duplicate: false });
+  expect(await alice.call('post', question)).toMatchObject({ duplicate: true });
+  const standby = mesh.ws.start(['deliver', '--standby']);
+  const bob = await application('bob', 'auto');
+  expect((await bob.call('inbox', { wait_seconds: 50 })).posts).toMatchObject([
+    { ...question, from: 'local.alice', mentions_you: true },
+  ]);
+  const answer = alice.call('inbox', { wait_seconds: 50 });
+  await bob.call('post', { channel, text: 'ready' });
+  expect(texts(await answer)).toEqual(['ready']);
+  expect(texts(await bob.call('inbox'))).toEqual([]);
+
+  standby.kill('SIGTERM');
+  await standby.ended;
+  await expect(bob.call('inbox')).rejects.toThrow('no delivery daemon answered');
+  expect(await bob.call('channels')).toMatchObject({ joined: null, pending: null });
+});

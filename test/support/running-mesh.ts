@@ -1,0 +1,62 @@
+/** A mesh from `cotal up` for all tests of a file. Agents are added with the library, which is faster than the command. */
+import { execFile } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { afterAll, beforeAll, onTestFinished } from 'vitest';
+import { type Agent, type AgentOptions, connectAgent } from '../../src/client/client.ts';
+import { addAgent, type IssuedAgent, openWorkstation, type Workstation as Station } from '../../src/manager/embed.ts';
+import { joinDurably } from './agents.ts';
+import { COTAL } from './cli.ts';
+import { Workstation } from './workstation.ts';
+
+export class RunningMesh {
+  readonly ws: Workstation;
+  url = '';
+  station!: Station;
+
+  constructor(upOptions: readonly string[] = [], env: Record<string, string> = {}) {
+    this.ws = new Workstation(env, { scaled: false });
+    beforeAll(async () => {
+      const up = await this.ws.run(['up', '--detach', '--port', 0, '--durability', 'relaxed', '--json', ...upOptions]);
+      this.url = up.json<{ broker: { url: string } }>().broker.url;
+      this.station = await openWorkstation({ root: this.ws.root, space: 'main', url: this.url });
+    });
+    afterAll(async () => {
+      await this.station?.close();
+      await this.ws.dispose();
+    });
+  }
+
+  add(name: string, patterns: readonly string[] = ['team.>']): Promise<IssuedAgent> {
+    return addAgent(this.station, { name, read: patterns, post: patterns });
+  }
+
+  /** It is closed after the test. */
+  async connect({ credsPath }: IssuedAgent, more: Partial<AgentOptions> = {}): Promise<Agent> {
+    const agent = await connectAgent({
+      url: this.url,
+      creds: () => readFileSync(credsPath),
+      timeoutMs: 30_000,
+      ...more,
+    });
+    onTestFinished(() => agent.close());
+    return agent;
+  }
+
+  /** A new agent that is a member of these channels. */
+  async member(name: string, ...channels: string[]): Promise<Agent> {
+    const agent = await this.connect(await this.add(name));
+    for (const channel of channels) await joinDurably(agent, channel);
+    return agent;
+  }
+
+  /** Runs a line of shell in the workspace; `output` has stdout and stderr. */
+  shell(line: string): Promise<{ code: unknown; output: string }> {
+    const env = { PATH: `${dirname(COTAL)}:${process.env.PATH}`, COTAL_HOME: this.ws.home };
+    return new Promise((resolve) => {
+      execFile('sh', ['-c', `exec 2>&1 </dev/null; ${line}`], { cwd: this.ws.root, env }, (error, output) =>
+        resolve({ code: error === null ? 0 : error.code, output }),
+      );
+    });
+  }
+}

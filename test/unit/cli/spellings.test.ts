@@ -1,0 +1,59 @@
+import { expect, it } from 'vitest';
+import { duration, names, patterns } from '../../../src/cli/flags.ts';
+import { mentioned, mentionsIn } from '../../../src/domain/client/mentions.ts';
+import { readTime } from '../../../src/domain/times.ts';
+
+it.each([
+  '2030-01-31T12:00:00Z',
+  '2030-01-31t12:00:00.000z',
+  '2030-01-31 12:00 UTC',
+  '2030-01-31T12:00 utc',
+  '2030-01-31 13:00:00+01',
+  '2030-01-31T06:30-0530',
+  '2030-01-30T24:00:00-12:00',
+  '2030/1/31 1:00 PM +01:00',
+  'Thu, 31 Jan 2030 12:00:00 GMT',
+  'January 31, 2030 13:00 GMT+0100',
+  'Thu Jan 31 12:00:00 UTC 2030',
+  '1896091200000',
+])('%s is noon of 31 January 2030', (text) => {
+  expect(readTime(text)).toEqual({ at: Date.UTC(2030, 0, 31, 12) });
+});
+
+it.each([
+  ['1896091200', '1896091200000'],
+  ['203001311200', '1976'],
+  ['2030-02-30T12:00:00Z', '28 days'],
+  ['31 Apr 2030 12:00 UTC', '30 days'],
+  ['Feb 29 2030 12:00 +0000', '28 days'],
+  ['2030-31-01 12:00Z', 'no month 31'],
+  ['01/02/2030 12:00 UTC', 'year-month-day'],
+  ['2030-01-31', 'time zone'],
+  ['2030-01-31 12:00 CST', 'time zone'],
+  ['2030-01-31T25:00Z', 'time of day'],
+  ['2030-01-31T12:00:61Z', 'time of day'],
+  ['2030-01-31T12:00+25:00', 'time zone'],
+])('the time %s is refused: %s', (text, cause) => {
+  expect(readTime(text)).toEqual({ why: expect.stringContaining(cause) });
+});
+
+it('reads durations, where a bare number keeps the unit of its option', () => {
+  const seconds = duration('--watch', 's', 1, 86_400);
+  expect(['90', '90s', '1m30s', '1 min 30 sec', '1.5m', '90000ms'].map(seconds)).toEqual(Array(6).fill(90));
+  for (const text of ['', '5M', '1:30', '1,5h', '1.000s', '1h30', '-5m', '2 months', '2d', '1ms']) {
+    expect(() => seconds(text), text).toThrow('--watch must be a duration');
+  }
+});
+
+it('reads lists, and takes no slip for "nothing" or "everything"', () => {
+  expect(patterns('#b, c.>,', ['a'])).toEqual(['a', 'b', 'c.>']);
+  expect(patterns('')).toEqual([]);
+  expect(() => patterns(',')).toThrow('empty');
+  expect(() => patterns('team >')).toThrow('not a valid channel pattern');
+  expect(names('@a b; c')).toEqual(['@a', 'b', 'c']);
+});
+
+it('finds mentions in a text, but not in addresses and package names', () => {
+  const text = "@Ann, (@bob) @local.cy's 请@dee看 @eve. me@x.org @types/node https://x.org/@fay @gus.org @josé";
+  expect(mentionsIn(text).map(mentioned)).toEqual(['ann', 'bob', 'cy', 'dee', 'eve']);
+});
