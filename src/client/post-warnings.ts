@@ -5,12 +5,12 @@ import type { Agent, Posted } from './client.ts';
 /** The post is stored already, so a daemon that hangs must not hold up the answer for long. */
 const PATIENCE_MS = 4_000;
 
-/** Only a running daemon knows the recipients. Without one, `posted.delivery` says so. */
+/** Only a running daemon knows the recipients. Without its answer nobody is known to be missed. */
 export async function postWarnings(agent: Agent, channel: string, { seq, delivery }: Posted): Promise<string[]> {
   if (seq === null || delivery === 'queued') return [];
   const asked = agent.recipients(channel, seq).catch(() => undefined);
   const recipients = await Promise.race([asked, pause(PATIENCE_MS, undefined, { ref: false })]);
-  if (recipients === undefined) return ['the delivery daemon did not say who gets this post'];
+  if (recipients === undefined) return [];
   const isDurable = recipients.class === 'durable';
   const needs = isDurable ? 'is a member of' : 'may read';
   return [
