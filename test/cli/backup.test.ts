@@ -1,5 +1,4 @@
 /** One space is backed up while in use, restored on another broker, and from there on a cluster. */
-import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,9 +9,8 @@ import type { Credential } from '../../src/services/credential.ts';
 import { meshKeys } from '../../src/services/local/auth-store.ts';
 import { findMesh } from '../../src/services/local/mesh-registry.ts';
 import { agentCredsPath, mint } from '../../src/services/local/mint.ts';
-import { findNatsServer } from '../../src/services/local/nats-binary.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
-import { freeNodePorts } from '../../src/torture/brokers.ts';
+import { startNodes } from '../support/nodes.ts';
 import { until } from '../support/until.ts';
 import { type Ran, Workstation } from '../support/workstation.ts';
 
@@ -119,12 +117,8 @@ it('delivers what was pending, after a killed restore and again on a cluster', {
   expect(statSync(at('second.backup')).mode & 0o777).toBe(0o600);
   await Promise.all([cotal('second', 'down'), cotal('third', 'restore second.backup')]);
 
-  const addresses = (await freeNodePorts(3)).map((port) => `--node 127.0.0.1:${port}`).join(' ');
-  const init = await cotal('third', `cluster init ${addresses} --out nodes --durability relaxed --json`);
-  const { nodes, servers } = init.json<{ nodes: { folder: string }[]; servers: string }>();
-  const { path } = await findNatsServer();
-  for (const { folder } of nodes) spawn(path, ['-c', join(folder, 'nats.conf')], { cwd: folder, stdio: 'ignore' });
-  await cotal('third', `up --detach --server ${servers} --replicas 3`);
+  const nodes = await startNodes(ws, ['--durability', 'relaxed', '--root', at('third')]);
+  await cotal('third', `up --detach --server ${nodes.map(({ url }) => url)} --replicas 3`);
 
   await cotal('third', `post ${channel} new --as alice`);
   const [bob, carol] = await Promise.all([readUpTo('third', 'bob', 'new'), readUpTo('third', 'carol', 'new')]);

@@ -37,7 +37,7 @@ export const clusterErrors = defineErrors({
   'cluster.elsewhere': {
     kind: 'refuse',
     template: 'space {space} has its streams on another broker, not on {url}',
-    help: 'Nothing was changed. Move it with "cotal backup" and "cotal restore".',
+    help: 'Nothing was changed. Move it with "cotal backup" and, in a new directory, "cotal restore".',
   },
   'cluster.option': {
     kind: 'refuse',
