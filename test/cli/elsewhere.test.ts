@@ -28,7 +28,7 @@ async function refused(running: Promise<Ran>, cause: string): Promise<void> {
 }
 
 it('serves an exported agent with the operator’s certificate, and names what is wrong with either', LONG, async () => {
-  const { certFile, keyFile } = selfSigned(join(station.folder, 'tls'));
+  const { certFile, keyFile } = selfSigned(join(station.folder, 'tls'), 'DNS:mesh.invalid,IP:127.0.0.1');
   const up = ['up', '-d', '--port', 0, '--durability', 'relaxed', '--tls-cert', certFile, '--tls-key'];
   await refused(station.run([...up, selfSigned(other.folder).keyFile]), 'is not its key');
   await refused(station.run([...up, keyFile]), 'the CA is missing');

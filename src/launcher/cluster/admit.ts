@@ -1,26 +1,16 @@
-import { z } from 'zod';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
-import { isAtLeast, NATS_SERVER_NEED } from '../../domain/launcher/versions.ts';
-import { readJson, shaped } from '../../domain/wire/message.ts';
 import { spacesOf } from '../../services/local/auth-store.ts';
 import { readSettings } from '../../services/local/saved-settings.ts';
 import { patiently } from '../../services/nats/connection/elections.ts';
-import { greetingOf } from '../../services/nats/connection/greeting.ts';
+import { fitServer, greetingOf, type ServerInfo } from '../../services/nats/connection/greeting.ts';
 import type { Nodes } from '../../services/nats/system/nodes.ts';
 import { readRestoring } from '../backup/workspace.ts';
 import { attendance, awaitLeaders, DIAL_MS, nodesOf, type Servers, STARTING_MS, unready } from './leaders.ts';
 
 const USUAL_REPLICAS = 3;
 
-const infoSchema = z.object({
-  server_id: z.string(),
-  version: z.string(),
-  jetstream: z.boolean().optional(),
-  auth_required: z.boolean().optional(),
-  tls_required: z.boolean().optional(),
-});
-type Greeted = z.infer<typeof infoSchema> & { readonly url: string };
+type Greeted = ServerInfo & { readonly url: string };
 
 /**
  * Returns the settings with what the servers decide: TLS, durability, and the default of the replicas. A server that was
@@ -65,12 +55,7 @@ async function greetAll(asked: Servers, known: readonly string[]): Promise<Greet
 
 function mustFit({ root, settings }: Servers, url: string, line: string): Greeted {
   const unfit = (reason: string) => new Plane3Error('server.unfit', { url, reason });
-  const info = shaped(infoSchema, readJson(Buffer.from(line.replace(/^INFO /, ''))));
-  if (info === undefined) throw unfit('is not a nats-server');
-  if (!info.jetstream) throw unfit('runs without JetStream');
-  if (!isAtLeast(info.version, NATS_SERVER_NEED))
-    throw unfit(`is version ${info.version}, older than ${NATS_SERVER_NEED}`);
-  if (!info.auth_required) throw unfit('has no operator: it lets everybody in');
+  const info = fitServer(url, line);
   if (settings.tls && !info.tls_required) throw unfit('runs without TLS');
   if (spacesOf(root).length === 0) throw unfit('belongs to another operator: this workspace has no keys');
   return { ...info, url };

@@ -9,7 +9,7 @@ import { unfitForLease } from '../../domain/daemon/lease.ts';
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { storeName } from '../../domain/manager/store-proof.ts';
-import { areAmong } from '../../domain/servers.ts';
+import { areAmong, splitServers } from '../../domain/servers.ts';
 import { bucketStream, buckets } from '../../domain/wire/subjects.ts';
 import { readIfThere } from '../local/files.ts';
 import { fsStore } from '../local/fs-store.ts';
@@ -19,6 +19,7 @@ import { authFolder, brokerFolder, workspaceRoot } from '../local/workspace.ts';
 import { connectOnce, type Dial } from '../nats/connection/connect.ts';
 import { CurrentConnection } from '../nats/connection/current-connection.ts';
 import { parseDriverError, unresolvedName, whyOf } from '../nats/connection/driver-errors.ts';
+import { fitServer, greetingOf } from '../nats/connection/greeting.ts';
 import { readMaxAge } from '../nats/rows/rows.ts';
 import { admit, type SweepSource } from '../nats/system/sweep.ts';
 import type { Clock, SecretStore } from '../ports.ts';
@@ -39,6 +40,7 @@ export interface StartRequest {
   readonly clock: Clock;
 }
 
+const GREETING_MS = 1_000;
 const LOCAL_DEFAULT = 'nats://127.0.0.1:4222';
 
 export class Start {
@@ -162,6 +164,11 @@ export class Start {
       if (kind === 'unauthorized' || kind === 'expired') {
         const path = this.#asked.creds ?? 'delivery.creds';
         throw new Plane3Error('start.unauthorized', { url: dial.url, path, reason }, { cause: error });
+      }
+      // A server with default limits hangs up on a credential of this size.
+      for (const url of kind === 'timeout' ? [] : splitServers(dial.url)) {
+        const greeting = await greetingOf(url, GREETING_MS);
+        if ('line' in greeting) fitServer(url, greeting.line);
       }
       throw new Plane3Error('start.unreachable', { url: dial.url, reason }, { cause: error });
     }

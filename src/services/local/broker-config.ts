@@ -84,6 +84,9 @@ const clusterOf = ({ port, routes, password, tls, advertise, clientsMove }: Brok
   name: 'plane3',
   host,
   port,
+  // Until its routes are closed, a silent node gets its share of all reads. By default that takes over a minute.
+  ping_interval: '2s',
+  ping_max: 3,
   no_advertise: !clientsMove,
   authorization: { user: 'route', password },
   tls: tlsOf(tls),

@@ -1,10 +1,13 @@
 /** Connects to the broker with a credential: with its own inbox prefix, and with TLS if the mesh demands it. */
 
+import { X509Certificate } from 'node:crypto';
+import { isIP } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Authenticator, NatsConnection } from '@nats-io/nats-core';
+import { type ConnectionOptions, checkServerIdentity } from 'node:tls';
+import type { Authenticator, NatsConnection, TlsOptions } from '@nats-io/nats-core';
 import { connect, type NodeConnectionOptions } from '@nats-io/transport-node';
 import { inboxPrefix } from '../../../domain/auth/permissions.ts';
-import { splitServers } from '../../../domain/servers.ts';
+import { parseAddress, splitServers } from '../../../domain/servers.ts';
 import type { Credential } from '../../credential.ts';
 import { watchOf } from './connection-watch.ts';
 import { dialError } from './dial-error.ts';
@@ -42,7 +45,25 @@ export function connectOptions({ url, name, credential, tls, timeoutMs = 5_000 }
     ...(credential === undefined
       ? {}
       : { authenticator: authenticatorOf(() => credential), inboxPrefix: inboxPrefix(credential.publicKey) }),
-    ...(tls === undefined ? {} : { tls: { ...(tls.caFile && { caFile: tls.caFile }), ...(tls.ca && { ca: tls.ca }) } }),
+    ...(tls === undefined ? {} : { tls: tlsOptions(url, tls) }),
+  };
+}
+
+/** The client checks a server that it dials by IP against "localhost". A certificate for a given IP must pass too. */
+function tlsOptions(
+  url: string,
+  { caFile, ca }: NonNullable<Dial['tls']>,
+): TlsOptions & Pick<ConnectionOptions, 'checkServerIdentity'> {
+  const addresses = splitServers(url)
+    .map((server) => parseAddress(server).host)
+    .filter(isIP);
+  return {
+    ...(caFile && { caFile }),
+    ...(ca && { ca }),
+    checkServerIdentity: (host, peer) =>
+      host === 'localhost' && addresses.some((address) => new X509Certificate(peer.raw).checkIP(address))
+        ? undefined
+        : checkServerIdentity(host, peer),
   };
 }
 

@@ -3,7 +3,11 @@
  * server accepts a connection and stays silent, the NATS client keeps the socket of its dial open.
  */
 import { createConnection } from 'node:net';
+import { z } from 'zod';
+import { Plane3Error } from '../../../domain/errors/catalogue.ts';
+import { isAtLeast, NATS_SERVER_NEED } from '../../../domain/launcher/versions.ts';
 import { parseAddress } from '../../../domain/servers.ts';
+import { readJson, shaped } from '../../../domain/wire/message.ts';
 
 export type Greeting = { readonly line: string } | { readonly why: string };
 
@@ -38,4 +42,25 @@ export function greetingOf(url: string, timeoutMs: number, signal?: AbortSignal)
     socket.once('close', () => end({ why: 'the broker closed the connection' }));
     if (signal?.aborted) cancel();
   });
+}
+
+const infoSchema = z.object({
+  server_id: z.string(),
+  version: z.string(),
+  jetstream: z.boolean().optional(),
+  auth_required: z.boolean().optional(),
+  tls_required: z.boolean().optional(),
+});
+export type ServerInfo = z.infer<typeof infoSchema>;
+
+/** @throws Plane3Error `server.unfit` if no mesh can run on the server that greets with this line. */
+export function fitServer(url: string, line: string): ServerInfo {
+  const unfit = (reason: string) => new Plane3Error('server.unfit', { url, reason });
+  const info = shaped(infoSchema, readJson(Buffer.from(line.replace(/^INFO /, ''))));
+  if (info === undefined) throw unfit('is not a nats-server');
+  if (!info.jetstream) throw unfit('runs without JetStream');
+  if (!isAtLeast(info.version, NATS_SERVER_NEED))
+    throw unfit(`is version ${info.version}, older than ${NATS_SERVER_NEED}`);
+  if (!info.auth_required) throw unfit('has no operator: it lets everybody in');
+  return info;
 }
