@@ -4,7 +4,7 @@ import { agentFileText, brokerIn } from '../domain/client/agent-file.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { brokerFromOutside } from '../launcher/cluster/handout.ts';
 import { readIfThere, SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../services/local/files.ts';
-import { filled } from './flags.ts';
+import { filled, urls } from './flags.ts';
 import { type Define, examples } from './frame.ts';
 import { actorNamed, agentCreds, principalNamed } from './open-mesh.ts';
 import { brokerOf } from './place.ts';
@@ -13,7 +13,7 @@ export const define: Define = (command, frame) => {
   command
     .argument('<name>', 'name of the agent, or owner.name')
     .option('--out <file>', 'where to write it (default: NAME.creds)', filled('--out'))
-    .option('--server <urls>', 'the servers as the agent reaches them (default: those of the mesh)')
+    .option('--server <urls>', 'the servers as the agent reaches them (default: those of the mesh)', urls)
     .action(
       frame.action(async (call, name: string, flags: { out?: string; server?: string }) => {
         const place = call.place();
@@ -27,7 +27,7 @@ export const define: Define = (command, frame) => {
           call.out.remark('! Only this machine reaches that address. For others: "cotal up --tls --host ADDRESS".');
         }
         call.out.answer(
-          { name, principal: principalNamed(name), file, servers: broker.url },
+          { name, principal: principalNamed(name, place), file, servers: broker.url },
           `✓ wrote ${file} for ${broker.url}\n  Keep it private. Use it anywhere:  cotal inbox --as ${file}`,
         );
         return 0;

@@ -1,7 +1,7 @@
 /** `cotal cluster standby`: writes or renews the workspace of a standby daemon on another machine. */
 import { resolve } from 'node:path';
 import { writeStandby } from '../launcher/cluster/handout.ts';
-import { filled, whole } from './flags.ts';
+import { filled, urls, whole } from './flags.ts';
 import { type Define, examples } from './frame.ts';
 
 const DAY_S = 86_400;
@@ -10,7 +10,7 @@ export const define: Define = (command, frame) => {
   command
     .requiredOption('--out <dir>', 'where to write it', filled('--out'))
     .option('--valid <seconds>', 'lifetime of its credentials (default: a week)', whole('--valid', 1, 366 * DAY_S))
-    .option('--server <urls>', 'the servers as the standby reaches them (default: those of the mesh)')
+    .option('--server <urls>', 'the servers as the standby reaches them (default: those of the mesh)', urls)
     .action(
       frame.action(async (call, flags: { out: string; valid?: number; server?: string }) => {
         const [place, out, lifeS] = [call.place(), resolve(flags.out), flags.valid ?? 7 * DAY_S];

@@ -6,7 +6,7 @@ import { reportEnd } from '../launcher/end-report.ts';
 import { createDaemon, type DaemonOptions, type Ended } from '../main.ts';
 import { clearStopped, isStopped, logPath } from '../services/local/process-record.ts';
 import type { ExitCode } from './failure.ts';
-import { portOf } from './flags.ts';
+import { portOf, urls } from './flags.ts';
 import { type Define, examples } from './frame.ts';
 import { journalOf } from './journal.ts';
 import { httpAddress, httpFlag, inspectFlag, inspectPort, recordFlag, watched } from './watching.ts';
@@ -33,6 +33,7 @@ export const define: Define = (command, frame) => {
     .option(
       '--server <url>',
       'address of the broker, or several with commas (default: that of the mesh on this machine)',
+      urls,
     )
     .option('--creds <file>', 'delivery credential (default: that of the workspace)')
     .option('--tls', 'require TLS (always required if the mesh was started with it)')

@@ -1,6 +1,6 @@
 /** Refuses command lines that commander would read in a way that was hardly meant. */
 import type { Command } from 'commander';
-import { filled } from './flags.ts';
+import { filled, urls } from './flags.ts';
 
 /** These say who acts, on what, or when. Other options may be repeated, as by a wrapper that sets defaults. */
 const ONLY_ONCE = ['--as', '--id', '--file', '--at', '--in', '--class', '--step', '--snapshot'];
@@ -21,11 +21,11 @@ export function checkVersionFlag(program: Command, argv: readonly string[], isPo
 export function checkValues(command: Command, warn: (line: string) => void): void {
   for (const option of command.options.filter(({ required }) => required)) {
     const name = `--${option.name()}`;
-    const isList = option.parseArg?.length === 2;
     let before: string | undefined;
     command.on(`option:${option.name()}`, (value: string) => {
       if (command.options.some(({ long }) => long === value)) command.error(`${name} needs a value before ${value}`);
       if (/<(file|dir)>/.test(option.flags)) filled(name)(value);
+      const isList = option.parseArg === urls || Array.isArray(command.getOptionValue(option.attributeName()));
       if (!isList && before !== undefined && before !== value) {
         if (ONLY_ONCE.includes(name)) command.error(`${name} is given twice: "${before}" and "${value}"`);
         warn(`! ${name} is given twice; the last one counts`);

@@ -17,6 +17,9 @@ export function list(text: string, before?: readonly string[]): string[] {
 export const names = (text: string, before?: readonly string[]): string[] =>
   list(text.trim().replace(/[\s;]+/g, ','), before);
 
+/** Addresses of servers, which are passed on as one text. */
+export const urls = (text: string, before?: string): string => (before === undefined ? text : `${before},${text}`);
+
 /** Spaces do not separate patterns: `team >` would grant everything. */
 export const patterns = (text: string, before?: readonly string[]): string[] =>
   list(text, before).map((pattern) => parsePattern(pattern.replace(/^#(?=\w)/, '')));

@@ -6,7 +6,7 @@ import { reportEnd } from '../launcher/end-report.ts';
 import { openManager } from '../manager/process.ts';
 import { clearStopped, isStopped, logPath } from '../services/local/process-record.ts';
 import type { ExitCode } from './failure.ts';
-import { portOf } from './flags.ts';
+import { portOf, urls } from './flags.ts';
 import { type Define, examples } from './frame.ts';
 import { journalOf } from './journal.ts';
 import { isOpen } from './open-mesh.ts';
@@ -28,6 +28,7 @@ export const define: Define = (command, frame) => {
     .option(
       '--server <url>',
       'address of the broker, or several with commas (default: that of the mesh on this machine)',
+      urls,
     )
     .option('--tls', 'require TLS (always required if the mesh was started with it)')
     .option('--standby', 'if another manager is serving, wait and take over when it ends')

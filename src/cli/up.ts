@@ -10,7 +10,7 @@ import { createUp, type UpReport } from '../launcher/up.ts';
 import { logPath } from '../services/local/process-record.ts';
 import type { Journal } from '../services/ports.ts';
 import type { ExitCode } from './failure.ts';
-import { filled, oneOf, portOf, whole } from './flags.ts';
+import { filled, oneOf, portOf, urls, whole } from './flags.ts';
 import { type Define, examples } from './frame.ts';
 import { journalOf } from './journal.ts';
 import { Progress } from './progress.ts';
@@ -41,7 +41,7 @@ export const define: Define = (command, frame) => {
     .option('--open', 'a mesh without accounts, for trying things out: live messages only, nothing is stored')
     .option('--host <address>', 'address to listen on (first start: 127.0.0.1)', filled('--host'))
     .option('--port <n>', 'port of the broker, 0 for any free one (first start: 4222)', portOf('--port'))
-    .option('--server <urls>', 'start no broker, and use these servers: URL,URL,URL (see "cotal cluster init")')
+    .option('--server <urls>', 'start no broker, and use these servers: URL,URL,URL (see "cotal cluster init")', urls)
     .option('--tls', 'require TLS, with a certificate authority created for this mesh')
     .option('--tls-cert <file>', 'require TLS, with your own certificate, which must name --host', filled('--tls-cert'))
     .option('--tls-key <file>', 'the key of that certificate', filled('--tls-key'))

@@ -55,11 +55,26 @@ describe('commands', () => {
     expect(await mesh.shell(line)).toEqual({ code: 64, output: expect.stringContaining(cause) });
   });
 
-  it('reads settings that an editor saved with a byte order mark', async () => {
+  it('adds up repeated servers', async () => {
+    expect(
+      await run('mkdir c && cotal cluster init --root c --node 127.0.0.1:5001 --node 127.0.0.1:5002 --out nodes'),
+    ).not.toContain('twice');
+    await mesh.add('far');
+    const other = mesh.url.replace('127.0.0.1', 'localhost');
+    const exported = await run(`cotal agent export Far --server ${mesh.url} --server ${other} --json 2>/dev/null`);
+    expect(JSON.parse(exported)).toMatchObject({ principal: 'local.far', servers: `${mesh.url},${other}` });
+  });
+
+  it('reads settings that an editor saved with a byte order mark, and names a misspelled one', async () => {
     const path = mesh.ws.file('broker/mesh.json');
     writeFileSync(path, `\ufeff${readFileSync(path, 'utf8').replaceAll('\n', '\r\n')}`);
     const up = await mesh.ws.run(['up', '--detach', '--json']);
     expect([up.code, up.json()]).toMatchObject([0, { broker: { url: mesh.url } }]);
+    const valid = readFileSync(path, 'utf8');
+    writeFileSync(path, valid.replace('{', '{"sevrers": [],'));
+    const refused = await mesh.ws.run(['up', '--detach']);
+    writeFileSync(path, valid);
+    expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('sevrers') });
   });
 });
 

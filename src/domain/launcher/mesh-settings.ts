@@ -11,13 +11,13 @@ const DEFAULT_HOST = '127.0.0.1';
 /** `--port 0`: the broker chooses a free port. */
 export const FREE_PORT = 0;
 
-const layoutSchema = z.object({
+const layoutSchema = z.strictObject({
   replicas: z.int().min(1).max(5).exactOptional(),
   history: z.int().min(1).exactOptional(),
   quota: z.int().min(1).exactOptional(),
 });
 
-export const settingsSchema = z.object({
+export const settingsSchema = z.strictObject({
   /** 2 if it has `servers`: a program that knows only version 1 would start an empty broker in their place. */
   version: z.literal([1, 2]),
   mode: z.enum(['auth', 'open']),

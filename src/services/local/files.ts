@@ -114,14 +114,15 @@ export function readJsonFile<T>(path: string, schema: z.ZodType<T>): T | undefin
   let value: unknown;
   try {
     value = JSON.parse(text);
-  } catch {
-    throw new Plane3Error('file.unreadable', { path, reason: 'it is not JSON' });
+  } catch (error) {
+    const where = / \(line \d+ column \d+\)$/.exec(String(error))?.[0] ?? '';
+    throw new Plane3Error('file.unreadable', { path, reason: `it is not JSON${where}` });
   }
   const parsed = schema.safeParse(value);
   if (parsed.success) return parsed.data;
   const issue = parsed.error.issues[0];
   const where = issue === undefined || issue.path.length === 0 ? 'it' : issue.path.join('.');
-  throw new Plane3Error('file.unreadable', { path, reason: `${where} is not what it should be` });
+  throw new Plane3Error('file.unreadable', { path, reason: `${where} is not what it should be (${issue?.message})` });
 }
 
 /** Whether a process with this pid exists, whoever owns it. A zombie counts, because it still has its pid. */
