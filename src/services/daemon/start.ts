@@ -166,7 +166,7 @@ export class Start {
         throw new Plane3Error('start.unauthorized', { url: dial.url, path, reason }, { cause: error });
       }
       // A server with default limits hangs up on a credential of this size.
-      for (const url of kind === 'timeout' ? [] : splitServers(dial.url)) {
+      for (const url of kind === 'timeout' || /tls|certificate/.test(reason) ? [] : splitServers(dial.url)) {
         const greeting = await greetingOf(url, GREETING_MS);
         if ('line' in greeting) fitServer(url, greeting.line);
       }

@@ -1,11 +1,13 @@
 import { jetstream, jetstreamManager } from '@nats-io/jetstream';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { TimeoutError } from '@nats-io/nats-core';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { gateSchema, headSchema, ledgerSchema } from '../../../src/domain/manager/auth-rows.ts';
 import { memberKey } from '../../../src/domain/names.ts';
 import { readJson } from '../../../src/domain/wire/message.ts';
 import { readAcl } from '../../../src/domain/wire/rows.ts';
 import { buckets, chatSubject, deliveryConsumer, memberRowKey, streams } from '../../../src/domain/wire/subjects.ts';
 import { newUid } from '../../../src/manager/lifecycle.ts';
+import { patientRows } from '../../../src/manager/patient-rows.ts';
 import { listKeys, type RowRead, readGuardedRow, readRow, writeRow } from '../../../src/services/nats/rows/rows.ts';
 import { type Mesh, startMesh } from '../../support/mesh.ts';
 
@@ -26,6 +28,23 @@ const authRow = async (key: string) => {
 };
 
 describe('adding an agent', () => {
+  it('tells its own unanswered write from that of another, on a cluster', async () => {
+    const connection = await mesh.connect('manager');
+    const rows = patientRows({ info: { cluster: 'c' }, isClosed: () => false } as typeof connection);
+    const request = connection.request.bind(connection);
+    const key = `uid.${newUid()}`;
+    const unansweredOnce = (principal: string) => {
+      vi.spyOn(connection, 'request').mockImplementationOnce(async (...asked) => {
+        await request(...asked);
+        throw new TimeoutError();
+      });
+      return rows.write({ connection, bucket: bucket.auth, key, value: { principal }, expect: 0 });
+    };
+    expect((await unansweredOnce('local.first')).kind).toBe('stored');
+    expect((await unansweredOnce('local.second')).kind).toBe('conflict');
+    expect(connection.request).toHaveBeenCalledTimes(6);
+  });
+
   it('writes uid, head, gate, ledger row and ACL row, and makes the durable', async () => {
     const { member, principal, credential } = await mesh.addAgent({
       name: 'Alice',
