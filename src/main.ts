@@ -270,6 +270,11 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
       alive: () => actor.getSnapshot().status === 'active',
       stalledMs: () => stalls.totalMs,
       owed,
+      ranking: (search) => period?.serving.ranking(search),
+      credentialExpiresAt: () => {
+        const exp = period && start.keeper.current.claims.exp;
+        return exp && exp * 1_000;
+      },
     },
     stop: (reason = 'stop') => {
       if (actor.getSnapshot().status === 'active') actor.send({ type: 'stop.requested', signal: reason });

@@ -4,25 +4,34 @@
  *
  *   /<token>/                the page
  *   /<token>/chart/<name>    the diagram of a machine
+ *   /<token>/overview        the state and the counters of the daemon
+ *   /<token>/members?search= the members that are furthest behind
  *   /<token>/socket          the messages for the page
  *   /<token>/socket?whole    the same with definitions and events, for Stately's inspector
  *   /<token>/stately         a page that embeds Stately's inspector and passes the messages on to it
  */
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto';
+import { readdirSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
+import { createRequire } from 'node:module';
+import { extname } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { WebSocketServer } from 'ws';
 import { catalogue, chartFile } from '../machines/catalogue.ts';
-import type { Ring } from './ring.ts';
+import type { Exhibit } from './metrics.ts';
+import { membersOf, overviewOf } from './overview.ts';
+import { Ring } from './ring.ts';
 import { type Answer, refusal, type Site } from './site.ts';
+import type { Tap } from './tap.ts';
 import { Viewers } from './viewers.ts';
 
 export interface InspectorOptions {
   /** Such as delivery, up or manager. */
   readonly process: string;
   readonly space: string;
-  readonly ring: Ring;
+  readonly tap: Tap;
+  readonly exhibit: () => Exhibit | undefined;
 }
 
 /** Where Stately hosts its inspector. Nothing is loaded from there unless somebody opens `/stately`. */
@@ -31,23 +40,32 @@ const MOST_MESSAGE = 1_024;
 
 const own =
   "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
-const pages: Readonly<Record<string, readonly [file: string, type: string, policy: string]>> = {
-  '': ['inspector.html', 'text/html; charset=utf-8', own],
-  'inspector.css': ['inspector.css', 'text/css; charset=utf-8', own],
-  'inspector.js': ['inspector.js', 'text/javascript; charset=utf-8', own],
-  'history.js': ['history.js', 'text/javascript; charset=utf-8', own],
-  'chart.js': ['chart.js', 'text/javascript; charset=utf-8', own],
-  'tree.js': ['tree.js', 'text/javascript; charset=utf-8', own],
-  'element.js': ['element.js', 'text/javascript; charset=utf-8', own],
-  stately: ['stately.html', 'text/html; charset=utf-8', `${own}; frame-src ${STATELY}`],
-  'stately.js': ['stately.js', 'text/javascript; charset=utf-8', own],
+const types: Readonly<Record<string, string>> = {
+  '.html': 'text/html; charset=utf-8',
+  '.css': 'text/css; charset=utf-8',
+  '.js': 'text/javascript; charset=utf-8',
+  '.svg': 'image/svg+xml',
 };
-const charts: ReadonlySet<string> = new Set(catalogue.map(({ name }) => name));
 const here = (path: string): URL => new URL(path, import.meta.url);
+const json = (value: object): Answer => ({ status: 200, type: 'application/json', body: JSON.stringify(value) });
+
+/** Every file that is served, by its path after the token. */
+const servedFiles = (): ReadonlyMap<string, URL | string> =>
+  new Map<string, URL | string>([
+    ['', here('page/inspector.html')],
+    ['stately', here('page/stately.html')],
+    ['panzoom.js', createRequire(import.meta.url).resolve('@panzoom/panzoom/dist/panzoom.es.js')],
+    ...readdirSync(here('page/'))
+      .filter((file) => /\.(js|css)$/.test(file))
+      .map((file) => [file, here(`page/${file}`)] as const),
+    ...catalogue.map(({ name }) => [`chart/${name}`, here(`../../diagrams/${chartFile(name)}`)] as const),
+  ]);
 
 export class Inspector implements Site {
   readonly token = randomBytes(24).toString('base64url');
   readonly viewers: Viewers;
+  readonly #options: InspectorOptions;
+  readonly #files = servedFiles();
   readonly #sockets = new WebSocketServer({
     noServer: true,
     clientTracking: false,
@@ -55,7 +73,10 @@ export class Inspector implements Site {
     perMessageDeflate: false,
   });
 
-  constructor({ process: name, space, ring }: InspectorOptions) {
+  constructor(options: InspectorOptions) {
+    const { process: name, space, tap } = options;
+    const ring = new Ring(tap);
+    this.#options = options;
     this.viewers = new Viewers({
       ring,
       hello: () => ({
@@ -70,25 +91,18 @@ export class Inspector implements Site {
   }
 
   async answer(path: string): Promise<Answer | undefined> {
-    const { rest } = this.#admitted(path);
+    const { rest, query } = this.#admitted(path);
     if (rest === undefined) return NO_TOKEN;
-    const page = Object.hasOwn(pages, rest) ? pages[rest] : undefined;
-    if (page !== undefined) {
-      const [file, type, policy] = page;
-      return {
-        status: 200,
-        type,
-        body: await readFile(here(`page/${file}`)),
-        headers: { 'Content-Security-Policy': policy },
-      };
-    }
-    const [, chart] = /^chart\/([\w-]+)$/.exec(rest) ?? [];
-    if (chart === undefined || !charts.has(chart)) return undefined;
+    const { tap, exhibit } = this.#options;
+    if (rest === 'overview') return json(overviewOf(tap, exhibit()));
+    if (rest === 'members') return json(await membersOf(exhibit(), new URLSearchParams(query).get('search') ?? ''));
+    const file = this.#files.get(rest);
+    if (file === undefined) return undefined;
     return {
       status: 200,
-      type: 'image/svg+xml',
-      body: await readFile(here(`../../diagrams/${chartFile(chart)}`)),
-      headers: { 'Content-Security-Policy': own },
+      type: types[extname(String(file))] ?? 'text/plain',
+      body: await readFile(file),
+      headers: { 'Content-Security-Policy': rest === 'stately' ? `${own}; frame-src ${STATELY}` : own },
     };
   }
 

@@ -1,6 +1,7 @@
 /** The metrics of a process, collected on request from its counters, its state machines and the store. */
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import { type MetricEntry, type MetricName, metricOf, metrics } from '../domain/inspector/metrics.ts';
+import type { RankingAnswer } from '../domain/inspector/overview.ts';
 import { leavesOf } from './ring.ts';
 import type { Tap } from './tap.ts';
 
@@ -17,6 +18,10 @@ export interface Exhibit {
   stalledMs(): number;
   /** The pending entries; undefined while the store cannot be read. */
   owed(): Promise<{ readonly entries: number; readonly oldestAgeMs: number } | undefined>;
+  /** The members that are furthest behind, among those with this text in their name or channels; undefined unless it serves. */
+  ranking?(search: string): Promise<RankingAnswer> | undefined;
+  /** Milliseconds since the epoch. */
+  credentialExpiresAt?(): number | undefined;
 }
 
 /** The shortest interval between two reads of the store, however often metrics are requested. */

@@ -97,7 +97,7 @@ export class Ring {
   #next = 1;
 
   constructor(tap: Tap, of: { capacity?: number } & Partial<ShareBounds> = {}) {
-    this.#capacity = of.capacity ?? 4_096;
+    this.#capacity = of.capacity ?? 16_384;
     this.#share = new Share({ ...usualShare, ...of });
     this.#tap = tap;
     tap.listen({

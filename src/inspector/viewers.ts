@@ -4,7 +4,7 @@
  *
  *   - after each batch, the viewer gets a ping, which every WebSocket answers by itself; nothing more is prepared or
  *     sent before the answer, so a viewer that does not read costs nothing;
- *   - a batch has at most 100 records and 256 KiB, and there is at most one every 50 ms;
+ *   - a batch has at most 1,000 records, ends at 256 KiB of unsent data, and there is at most one every 50 ms;
  *   - there are at most 8 viewers;
  *   - viewers may not send anything: their first message closes the socket.
  */
@@ -25,7 +25,7 @@ export interface ViewerBounds {
 const usualBounds: ViewerBounds = {
   viewers: 8,
   unreadBytes: 256 * 1024,
-  records: 100,
+  records: 1_000,
   everyMs: 50,
   history: 1_000,
 };
@@ -77,8 +77,13 @@ export class Viewers {
     this.#timer ??= setInterval(() => this.#turn(), this.#bounds.everyMs).unref();
   }
 
+  /** Sends the last records first, which say how the process ended, even to a viewer that is behind. */
   close(): void {
-    for (const { socket } of this.#viewers) socket.terminate();
+    for (const viewer of this.#viewers) {
+      const records = this.#ring.after(Math.max(viewer.seen, this.#ring.last - LAST_RECORDS), LAST_RECORDS);
+      for (const frame of records.flatMap((seen) => framesOf(seen, viewer.manner))) this.#send(viewer, frame);
+      viewer.socket.terminate();
+    }
     clearInterval(this.#timer);
     this.#timer = undefined;
   }
@@ -148,6 +153,7 @@ export class Viewers {
   }
 }
 
+const LAST_RECORDS = 50;
 const POLICY = 1008;
 /** The shortest interval between two full updates for a viewer that misses steps. */
 const AGAIN_MS = 1_000;

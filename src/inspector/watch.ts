@@ -11,7 +11,6 @@ import { healthSite } from './health.ts';
 import { Inspector } from './inspector.ts';
 import { type Exhibit, Metrics } from './metrics.ts';
 import { record } from './recorder.ts';
-import { Ring } from './ring.ts';
 import { openSite, type Site } from './site.ts';
 import { logSteps } from './step-log.ts';
 import { type HandStep, Tap } from './tap.ts';
@@ -35,7 +34,7 @@ export interface Watch {
   readonly inspect: (event: InspectionEvent) => void;
   /** Call this for each step of a machine that runs without an actor. */
   readonly hand: (step: HandStep) => void;
-  /** Sets the source of the metrics. Before that, the process counts as neither healthy nor ready. */
+  /** Sets the source of metrics and overview. Before that, the process counts as neither healthy nor ready. */
   show(exhibit: Exhibit): void;
   /** Closes everything. Resolves when a recording is completely written. */
   close(): Promise<void>;
@@ -52,6 +51,7 @@ export function watchProcess(options: WatchOptions): Watch | undefined {
   const { what, journal, inspect, http, record: file, steps = false } = options;
   if (inspect === undefined && http === undefined && file === undefined && !steps) return undefined;
   const tap = new Tap({ failed: once((error) => journal.tell('inspector.fault', { message: String(error) })) });
+  let shown: Exhibit | undefined;
   const closing: (() => unknown)[] = [];
   if (file !== undefined) {
     const recording = record({ file, process: what, space: options.space, journal, tap });
@@ -59,7 +59,7 @@ export function watchProcess(options: WatchOptions): Watch | undefined {
   }
   if (steps) logSteps(tap, journal);
   if (inspect !== undefined) {
-    const inspector = new Inspector({ process: what, space: options.space, ring: new Ring(tap) });
+    const inspector = new Inspector({ process: what, space: options.space, tap, exhibit: () => shown });
     const door = openDoor({
       process: what,
       journal,
@@ -70,8 +70,8 @@ export function watchProcess(options: WatchOptions): Watch | undefined {
       opened: (port) => writeAddress(options, { port, token: inspector.token }),
     });
     closing.push(() => {
-      door.send({ type: 'stop.requested' });
       inspector.close();
+      door.send({ type: 'stop.requested' });
       removeAddress(options);
     });
   }
@@ -92,7 +92,10 @@ export function watchProcess(options: WatchOptions): Watch | undefined {
   return {
     inspect: tap.inspect,
     hand: tap.hand,
-    show: (exhibit) => metrics?.show(exhibit),
+    show: (exhibit) => {
+      shown = exhibit;
+      metrics?.show(exhibit);
+    },
     close: async () => {
       await Promise.all(closing.splice(0).map((close) => close()));
     },

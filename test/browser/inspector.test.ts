@@ -80,6 +80,7 @@ describe('the inspector in a browser', () => {
     expect(what).toBe('delivery');
 
     page = await openPage(url);
+    await page.click('#machines-tab');
     await shows('brokerWatch', 'Connected');
     await shows('daemon', 'Serving');
     await page.click('#tree button[data-actor="brokerWatch"]');

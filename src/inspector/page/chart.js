@@ -1,67 +1,64 @@
 // @ts-check
 /** Shows the diagram of a machine, as drawn by `npm run diagrams`, and highlights the current states. */
+import { the } from './element.js';
+import Panzoom from './panzoom.js';
 
-/** Smallest and largest scale of a diagram. */
-const SMALLEST = 0.85;
-const LARGEST = 1.25;
-/** The machine and states that are shown. */
-let drawn = '';
+const viewport = the('viewport', HTMLElement);
+const place = the('chart', HTMLElement);
+/** At scale 1 the whole diagram fits. */
+const view = Panzoom(place, { canvas: true, minScale: 1, maxScale: 16, step: 0.5 });
 
-/** @type {Map<string, Promise<SVGSVGElement | undefined>>} */
+/** @type {Map<string | undefined, Promise<Element | undefined>>} */
 const charts = new Map();
+/** The machine that was asked for last. @type {string | undefined} */
+let wanted;
 
 /** @param {string} machine */
-function chartOf(machine) {
-  const known = charts.get(machine);
-  if (known !== undefined) return known;
-  const loading = load(machine);
-  charts.set(machine, loading);
-  return loading;
-}
-
-/** @param {string} machine @returns {Promise<SVGSVGElement | undefined>} */
 async function load(machine) {
-  const answer = await fetch(`chart/${encodeURIComponent(machine)}`);
-  if (!answer.ok) return undefined;
-  const drawing = new DOMParser().parseFromString(await answer.text(), 'image/svg+xml').documentElement;
-  if (!(drawing instanceof SVGSVGElement)) return undefined;
-  // Use the available width, but keep the text readable: scroll if the diagram does not fit.
-  const points = Number.parseFloat(drawing.getAttribute('width') ?? '');
-  if (points > 0) drawing.style.width = `clamp(${SMALLEST * points}pt, 100%, ${LARGEST * points}pt)`;
-  return drawing;
+  const answer = await fetch(`chart/${encodeURIComponent(machine)}`).catch(() => undefined);
+  return answer?.ok ? new DOMParser().parseFromString(await answer.text(), 'image/svg+xml').documentElement : undefined;
 }
-
-/** @param {Element} group */
-const titleOf = (group) => group.querySelector(':scope > title')?.textContent ?? '';
 
 /** A state path and all its ancestors. @param {string} path @returns {string[]} */
 const upward = (path) => path.split('.').map((_, n, parts) => parts.slice(0, n + 1).join('.'));
 
-/**
- * @param {Element} place
- * @param {{ machine: string | undefined, states: string[], from: string[] }} of `from`: where it came from in the step shown
- */
-export async function drawChart(place, { machine, states, from }) {
-  const chart = machine === undefined ? undefined : await chartOf(machine);
-  if (chart === undefined) {
-    place.replaceChildren();
-    return;
-  }
+/** @param {{ machine: string | undefined, states: string[], from: string[] }} of `from`: the states before the step */
+export async function drawChart({ machine, states, from }) {
+  wanted = machine;
+  if (machine !== undefined && !charts.has(machine)) charts.set(machine, load(machine));
+  const chart = await charts.get(machine);
+  if (wanted !== machine) return;
   if (place.firstChild !== chart) {
-    place.replaceChildren(chart);
-    place.scrollTo(0, 0);
+    place.replaceChildren(chart ?? '');
+    view.reset({ animate: false });
   }
-  const lit = new Set(states.flatMap(upward));
-  const left = from.filter((path) => !states.includes(path));
-  const entered = states.filter((path) => !from.includes(path));
-  const taken = new Set(left.flatMap((tail) => entered.map((head) => `${tail}->${head}`)));
-  for (const group of chart.querySelectorAll('g.node, g.cluster, g.edge')) {
-    const title = titleOf(group).replace(/^cluster_/, '');
-    group.classList.toggle('lit', !group.classList.contains('edge') && lit.has(title));
-    group.classList.toggle('taken', group.classList.contains('edge') && taken.has(title));
+  const lit = states.flatMap(upward);
+  const before = from.flatMap(upward);
+  const entered = lit.filter((path) => !before.includes(path));
+  const taken = before.flatMap((tail) => entered.map((head) => `${tail}->${head}`));
+  for (const group of place.querySelectorAll('g')) {
+    const title = group.querySelector('title')?.textContent ?? '';
+    group.classList.toggle('lit', lit.includes(title));
+    group.classList.toggle('taken', taken.includes(title));
   }
-  const now = [machine, ...states].join();
-  if (now === drawn) return;
-  drawn = now;
-  chart.querySelector('g.node.lit')?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
+  const lines = place.querySelectorAll('.node.lit [font-style="italic"]');
+  the('description', HTMLElement).textContent = [...lines].map(({ textContent }) => textContent).join(' ');
+}
+
+/** Centres the current state, at the size at which it was drawn. */
+function zoomToState() {
+  const state = place.querySelector('.node.lit');
+  if (!(state instanceof SVGGElement)) return;
+  const [all, box] = [place.getBoundingClientRect(), state.getBoundingClientRect()];
+  const scale = all.width / place.offsetWidth;
+  view.zoom((scale * state.getBBox().width) / box.width);
+  view.pan(
+    (all.left + all.right - box.left - box.right) / 2 / scale,
+    (all.top + all.bottom - box.top - box.bottom) / 2 / scale,
+  );
+}
+
+viewport.addEventListener('wheel', (event) => view.zoomWithWheel(event));
+for (const [id, act] of Object.entries({ in: view.zoomIn, out: view.zoomOut, fit: view.reset, state: zoomToState })) {
+  the(`zoom-${id}`, HTMLButtonElement).addEventListener('click', () => act());
 }

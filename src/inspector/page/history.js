@@ -86,13 +86,13 @@ export class History {
   }
 
   /** @param {any} frame */
-  #began({ plane3 }) {
+  #began({ plane3, snapshot }) {
     const { kind, seq, session, id, parent, machine, effect, states } = plane3;
     this.last = Math.max(this.last, kind === 'began' ? seq : 0);
     const known = this.actors.get(session);
     // An actor that was already running started before anything that this page has seen, unless its start is known.
     const began = kind === 'began' ? seq : (known?.began ?? 0);
-    const now = states === undefined ? known?.now : { states };
+    const now = states === undefined ? known?.now : { ...snapshot, states };
     this.actors.set(session, { session, id, parent, machine, effect, began, ended: Infinity, now });
     if (kind !== 'lives') return;
     this.#doubted.delete(session);
@@ -107,7 +107,7 @@ export class History {
     const step = { ...plane3, event, now: { ...snapshot, states } };
     const last = this.steps.at(-1);
     if (last === undefined || last.seq < step.seq) this.steps.push(step);
-    if (this.steps.length > MOST_RECORDS) this.steps.splice(0, this.steps.length - MOST_RECORDS);
+    if (this.steps.length > 1.1 * MOST_RECORDS) this.#forget();
     const actor = this.actors.get(step.session);
     if (actor !== undefined) actor.now = step.now;
   }
@@ -119,7 +119,6 @@ export class History {
   #ended(session, seq) {
     const actor = this.actors.get(session);
     if (actor !== undefined) actor.ended = seq;
-    this.#forget();
   }
 
   /** @param {number} seq */
@@ -128,9 +127,9 @@ export class History {
     this.#doubted.clear();
   }
 
-  /** Removes actors that ended before the oldest record. */
+  /** Removes the oldest records, and the actors that ended before the others. */
   #forget() {
-    if (this.actors.size < MOST_RECORDS) return;
+    this.steps = this.steps.slice(-MOST_RECORDS);
     for (const [session, { ended }] of this.actors) if (ended < this.oldest) this.actors.delete(session);
   }
 }

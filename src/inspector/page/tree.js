@@ -1,6 +1,7 @@
 // @ts-check
-/** The tree of actors: machines with their current states, and effects in grey. */
-import { make } from './element.js';
+/** The tree of actors: machines with their current states, and the effects of the chosen one in grey. */
+import { make, update } from './element.js';
+import { withoutUids } from './words.js';
 
 /**
  * @typedef {import('./history.js').Actor} Actor
@@ -12,18 +13,15 @@ const MOST_CHILDREN = 200;
 
 /**
  * @param {Element} list
- * @param {{ history: History, moment: number, chosen: string | undefined, wanted: (actor: Actor) => boolean,
- *   choose: (session: string) => void }} of
+ * @param {{ history: History, moment: number, chosen: string | undefined, wanted: (actor: Actor) => boolean }} of
  */
-export function drawTree(list, { history, moment, chosen, wanted, choose }) {
-  const alive = [...history.actors.values()].filter((actor) => history.lives(actor, moment));
+export function drawTree(list, { history, moment, chosen, wanted }) {
+  const alive = [...history.actors.values()].filter(
+    (actor) =>
+      history.lives(actor, moment) && (actor.machine !== undefined || [actor.parent, actor.session].includes(chosen)),
+  );
   const known = new Set(alive.map(({ session }) => session));
-  /** @type {Map<string, Actor[]>} */
-  const children = new Map();
-  for (const actor of alive) {
-    const parent = actor.parent !== undefined && known.has(actor.parent) ? actor.parent : '';
-    children.set(parent, [...(children.get(parent) ?? []), actor]);
-  }
+  const children = Map.groupBy(alive, ({ parent = '' }) => (known.has(parent) ? parent : ''));
   /** @param {Actor} actor @returns {boolean} */
   const isWanted = (actor) => wanted(actor) || (children.get(actor.session) ?? []).some(isWanted);
   /** @param {string} parent @returns {Element[]} */
@@ -50,13 +48,13 @@ export function drawTree(list, { history, moment, chosen, wanted, choose }) {
     const standing = (history.at(actor, moment)?.states ?? []).join(' ∥ ');
     button.dataset.actor = actor.id;
     button.setAttribute('aria-current', String(actor.session === chosen));
-    button.append(make('span', isMachine ? 'id' : 'id effect', actor.id));
+    button.append(make('span', isMachine ? 'id' : 'id effect', withoutUids(actor.id)));
     if (isMachine) button.append(make('span', 'state', standing));
     button.title = isMachine
       ? `${actor.id} — machine ${actor.machine}\n${standing}`
       : `${actor.id} — effect ${actor.effect}`;
-    button.addEventListener('click', () => choose(actor.session));
+    button.dataset.session = actor.session;
     return button;
   };
-  list.replaceChildren(...below(''));
+  update(list, below(''));
 }

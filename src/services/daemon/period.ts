@@ -6,6 +6,7 @@
 
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import type { RankingAnswer } from '../../domain/inspector/overview.ts';
 import { memberKey } from '../../domain/names.ts';
 import type { Ask, JoinAnswer, LeaveAnswer } from '../../domain/registry/membership.ts';
 import { RoutingIndex } from '../../domain/writer/routing.ts';
@@ -13,6 +14,7 @@ import type { Clock, DeliveryPorts, FollowedRows, Journal, Silent, Stoppable } f
 import { Inventory } from '../reader/inventory.ts';
 import { LaneStates } from '../reader/lane-states.ts';
 import { LaneWork } from '../reader/lane-work.ts';
+import { rankMembers } from '../reader/owed-answers.ts';
 import { type ReviewOf, Reviews } from '../reader/reviews.ts';
 import { Survey } from '../reader/survey.ts';
 import { Withdrawals } from '../reader/withdrawals.ts';
@@ -174,6 +176,13 @@ export class ServingPeriod {
         });
       },
     });
+  }
+
+  /** The members that are furthest behind. As for `cotal pending`, that is unknown while posts are not copied. */
+  async ranking(search: string): Promise<RankingAnswer> {
+    if (this.fanout.uncopied !== 0) return { kind: 'unknown', why: 'posts cannot be copied' };
+    const ranking = await rankMembers({ ...this.ports, ...this.#setting, index: this.index }, search);
+    return ranking === 'silent' ? { kind: 'unknown', why: 'the broker does not answer' } : ranking;
   }
 
   #ask(key: string, ask: { kind: 'join' } | { kind: 'leave'; generation: number }): Promise<JoinAnswer | LeaveAnswer> {

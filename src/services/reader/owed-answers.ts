@@ -2,6 +2,7 @@
  * Answers what is pending for members, in numbers: entries, copies, and entries that were given up. Never any content.
  */
 
+import type { MemberBacklog, Ranking } from '../../domain/inspector/overview.ts';
 import { type Member, memberKey, readMember } from '../../domain/names.ts';
 import { isOpen } from '../../domain/registry/interval.ts';
 import type { DataOf } from '../../domain/wire/rail.ts';
@@ -48,6 +49,41 @@ export async function owedToAll(
     members.push({ member: key, ...answer });
   }
   return { members, more: all.length > limit };
+}
+
+/** Each listed member costs up to three requests to the broker. */
+const MOST_RANKED = 50;
+
+/** The members with the most entries, among those with `search` in their principal or in one of their channels. */
+export async function rankMembers(ports: OwedPorts, search: string): Promise<Ranking | 'silent'> {
+  const [owed, held] = await Promise.all([ports.entries.counts({}), ports.copies.counts({})]);
+  if (owed.kind === 'silent' || held.kind === 'silent') return 'silent';
+  const short = shortfalls(ports);
+  const open = [...ports.index.memberships()].filter(({ row }) => isOpen(row));
+  const joined = Map.groupBy(open, ({ member }) => memberKey(member));
+  const all = [...new Set([...joined.keys(), ...owed.counts.keys()])].sort().flatMap((key) => {
+    const member = readMember(key);
+    const channels = (joined.get(key) ?? []).map(({ channel }) => channel).sort();
+    return member === undefined ? [] : [{ key, member, channels, count: owed.counts.get(key) ?? 0 }];
+  });
+  const fits = (text: string) => text.toLowerCase().includes(search.toLowerCase());
+  const matching = all.filter(({ member, channels }) => fits(`${member.owner}.${member.actor}`) || channels.some(fits));
+  const listed = matching.sort((a, b) => b.count - a.count).slice(0, MOST_RANKED);
+  const members = await Promise.all(
+    listed.map(async ({ key, member, channels }): Promise<MemberBacklog | 'silent'> => {
+      const answer = await owedOf(ports, { member, owed, held, shortfall: short.get(key) });
+      return answer === 'silent' ? answer : { member: key, channels, ...answer };
+    }),
+  );
+  if (!members.every((row) => row !== 'silent')) return 'silent';
+  return {
+    kind: 'read',
+    entries: all.reduce((sum, { count }) => sum + count, 0),
+    total: all.length,
+    behind: all.filter(({ count }) => count > 0).length,
+    matching: matching.length,
+    members,
+  };
 }
 
 /** What members did not get because of their quota, summed over their open memberships. */

@@ -114,7 +114,7 @@ describe('who may look', () => {
   it('shows nothing without the token, or with another one: not the page, not a chart, not the socket', async () => {
     const { url, address, journal } = await inspectedProcess();
     const other = `http://127.0.0.1:${address.port}/${'A'.repeat(address.token.length)}/`;
-    for (const path of ['', 'chart/lease', 'socket', 'inspector.js']) {
+    for (const path of ['', 'chart/lease', 'socket', 'inspector.js', 'panzoom.js', 'overview', 'members']) {
       expect((await fetch(`${url}${path}`)).status, path).toBe(path === 'socket' ? 404 : 200);
       for (const refused of [`${other}${path}`, `http://127.0.0.1:${address.port}/${path}`]) {
         const answer = await fetch(refused);
@@ -323,7 +323,7 @@ describe('a viewer that reads nothing', () => {
     const { socket, frames } = await view(url);
     socket.pause();
     // More than the ring holds goes by: whoever was slow has missed it.
-    for (let n = 0; n < 10_001; n++) root.send({ type: 'tick' });
+    for (let n = 0; n < 30_001; n++) root.send({ type: 'tick' });
     socket.resume();
     const lives = await until(
       () => {

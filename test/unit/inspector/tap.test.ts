@@ -169,7 +169,7 @@ describe('the tap', () => {
   it('keeps no more steps in a second than it is told, counts the others, and knows where the actor stands all the same', () => {
     let now = 1_000;
     const tap = new Tap({ now: () => now });
-    const ring = new Ring(tap, { perSecond: 10 });
+    const ring = new Ring(tap, { unsampled: 0, perSecond: 10 });
     const actor = createActor(reader, { inspect: tap.inspect }).start();
     stops.push(() => actor.stop());
     for (let n = 0; n < 50; n++) actor.send({ type: 'members.owed' });
@@ -186,7 +186,7 @@ describe('the tap', () => {
   it('keeps what happens seldom whole, however busy the rest is, and every end of what it saw begin', () => {
     let now = 1_000;
     const tap = new Tap({ now: () => now });
-    const ring = new Ring(tap);
+    const ring = new Ring(tap, { unsampled: 0 });
     const actor = createActor(reader, { inspect: tap.inspect }).start();
     for (let n = 0; n < 1_000; n++) actor.send({ type: 'members.owed' });
     now += 1_000;

@@ -1,0 +1,28 @@
+/** What the overview page of the inspector is told. */
+import type { DataOf } from '../wire/rail.ts';
+
+export interface Overview {
+  /** Milliseconds since the epoch, as is `credentialExpiresAt`. */
+  readonly at: number;
+  readonly ready: boolean;
+  readonly why: string | undefined;
+  /** Counted since the process started. */
+  readonly posts: number;
+  readonly confirmations: number;
+  readonly credentialExpiresAt: number | undefined;
+  /** The daemon and the machines that it depends on, as far as they run. */
+  readonly machines: Readonly<Record<string, { readonly states: string[]; readonly tags: string[] }>>;
+}
+
+export type MemberBacklog = DataOf<'owed'>['members'][number] & { readonly channels: readonly string[] };
+
+/** The members that are furthest behind. Only `matching` and `members` depend on the search. */
+export interface Ranking {
+  readonly kind: 'read';
+  readonly entries: number;
+  readonly total: number;
+  readonly behind: number;
+  readonly matching: number;
+  readonly members: readonly MemberBacklog[];
+}
+export type RankingAnswer = Ranking | { readonly kind: 'unknown'; readonly why: string };

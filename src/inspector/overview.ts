@@ -1,0 +1,38 @@
+/** Collects the figures of the overview page. Nothing is read unless a page asks. */
+import type { Overview, RankingAnswer } from '../domain/inspector/overview.ts';
+import { shownName, shownText } from '../domain/inspector/show.ts';
+import type { Exhibit } from './metrics.ts';
+import { leavesOf } from './ring.ts';
+import type { Tap } from './tap.ts';
+
+const MACHINES: ReadonlySet<string> = new Set(['daemon', 'lease', 'broker-watch', 'credential']);
+
+export function overviewOf(tap: Tap, exhibit: Exhibit | undefined): Overview {
+  const counts = Object.entries(exhibit?.counts() ?? {});
+  const total = (name: string) => counts.reduce((sum, [key, n]) => (key.split('{')[0] === name ? sum + n : sum), 0);
+  const machines = [...tap.live()].flatMap(({ machine = '', session }) => {
+    const now = MACHINES.has(machine) ? tap.snapshotOf(session) : undefined;
+    return now === undefined ? [] : [[machine, { states: leavesOf(now.value), tags: [...now.tags] }]];
+  });
+  const why = exhibit?.why?.();
+  return {
+    at: Date.now(),
+    ready: exhibit?.ready() === true,
+    why: why && shownText(why),
+    posts: total('posts.settled'),
+    confirmations: total('copies.settled'),
+    credentialExpiresAt: exhibit?.credentialExpiresAt?.(),
+    machines: Object.fromEntries(machines),
+  };
+}
+
+export async function membersOf(exhibit: Exhibit | undefined, search: string): Promise<RankingAnswer> {
+  const ranking = (await exhibit?.ranking?.(search)) ?? { kind: 'unknown', why: 'the daemon does not serve' };
+  if (ranking.kind === 'unknown') return ranking;
+  const members = ranking.members.map((row) => ({
+    ...row,
+    member: shownName(row.member),
+    channels: row.channels.map(shownName),
+  }));
+  return { ...ranking, members };
+}

@@ -1,0 +1,200 @@
+// @ts-check
+/** The view of the machines: their tree, one chart, and the steps, at the selected moment. */
+import { drawChart } from './chart.js';
+import { make, the, update } from './element.js';
+import { History } from './history.js';
+import { drawTree } from './tree.js';
+import { withoutUids } from './words.js';
+
+/**
+ * @typedef {import('./history.js').Actor} Actor
+ * @typedef {import('./history.js').Step} Step
+ */
+
+const MOST_ROWS = 100;
+
+export const history = new History();
+/**
+ * The selection. `moment` is undefined while the page follows the newest record. `named` counts until a session is chosen.
+ * @type {{ moment: number | undefined, chosen: string | undefined, named: string }}
+ */
+const shown = { moment: undefined, chosen: undefined, named: '' };
+
+const element = {
+  filter: the('filter', HTMLInputElement),
+  ignored: the('ignored', HTMLInputElement),
+  slider: the('slider', HTMLInputElement),
+  pause: the('pause', HTMLButtonElement),
+  when: the('when', HTMLElement),
+  tree: the('tree', HTMLElement),
+  title: the('title', HTMLElement),
+  standing: the('standing', HTMLElement),
+  context: the('context', HTMLElement),
+  step: the('step', HTMLElement),
+  steps: the('steps', HTMLElement),
+};
+
+const moment = () => Math.max(history.oldest, Math.min(shown.moment ?? history.last, history.last));
+
+/** @param {string} named the name of a machine, or `lane.<member>` */
+export function drawMachines(named) {
+  shown.named = named;
+  draw();
+}
+
+const followsMember = () => shown.chosen === undefined && shown.named.startsWith('lane.');
+/** @param {Actor | undefined} actor */
+const isNamed = (actor) => (followsMember() ? actor?.id.startsWith(`${shown.named}.`) : actor?.machine === shown.named);
+
+function draw() {
+  const now = moment();
+  element.slider.min = String(history.oldest);
+  element.slider.max = String(history.last);
+  element.slider.value = String(now);
+  element.pause.setAttribute('aria-pressed', String(shown.moment !== undefined));
+  element.pause.textContent = shown.moment === undefined ? 'Pause' : 'Paused';
+  const actor = chosenActor(now);
+  const step = actor === undefined ? undefined : stepAt(actor, now);
+  const newest = history.steps.findLast(({ seq }) => seq <= now);
+  element.when.textContent = newest === undefined ? '' : `#${now} ${clock(newest.at)}`;
+  // If the filter matches no actor, it is meant for events: show the whole tree.
+  const fits = [...history.actors.values()].some((each) => history.lives(each, now) && wantedActor(each));
+  const wanted = fits ? wantedActor : () => true;
+  drawTree(element.tree, { history, moment: now, chosen: actor?.session, wanted });
+  drawSteps(now);
+  const standing = actor === undefined ? undefined : history.at(actor, now);
+  const absent = followsMember() ? 'Not running: a lane starts when there is work for its member.' : 'Not running.';
+  element.title.textContent = withoutUids(actor?.id ?? shown.named);
+  element.standing.textContent = actor === undefined ? absent : (standing?.states ?? []).join(' ∥ ');
+  element.context.textContent = pretty(standing?.context);
+  element.step.textContent = step === undefined ? '' : pretty(wordsOf(step));
+  void drawChart({
+    machine: actor === undefined ? shown.named.split('.')[0] : actor.machine,
+    states: standing?.states ?? [],
+    from: step?.from ?? [],
+  });
+}
+
+/** @param {number} now @returns {Actor | undefined} */
+function chosenActor(now) {
+  const chosen = shown.chosen === undefined ? undefined : history.actors.get(shown.chosen);
+  if (chosen !== undefined) return chosen;
+  return [...history.actors.values()].find((actor) => isNamed(actor) && history.lives(actor, now));
+}
+
+/** @param {Actor} actor @param {number} now @returns {Step | undefined} */
+const stepAt = (actor, now) => history.steps.findLast(({ session, seq }) => session === actor.session && seq <= now);
+
+/** @param {Step} step */
+const wordsOf = ({ seq, at, event, facts, from, now, asked, said, ignored }) => ({
+  step: seq,
+  at: new Date(at).toISOString(),
+  event,
+  ...(facts.length > 0 ? { facts } : {}),
+  from,
+  to: now.states,
+  ...(asked.length > 0 ? { asked } : {}),
+  ...(said.length > 0 ? { said } : {}),
+  ...(ignored ? { ignored } : {}),
+});
+
+/** @param {number} now */
+function drawSteps(now) {
+  /** @type {HTMLElement[]} */
+  const rows = [];
+  for (let n = history.steps.length - 1; n >= 0 && rows.length < MOST_ROWS; n--) {
+    const step = history.steps[n];
+    if (step === undefined || step.seq > now || !wantedStep(step)) continue;
+    rows.push(rowOf(step, step.seq === now));
+  }
+  update(element.steps, rows);
+}
+
+/** @param {Step} step @param {boolean} isShown */
+function rowOf(step, isShown) {
+  const row = make('tr', step.ignored ? 'ignored' : '');
+  row.setAttribute('aria-current', String(isShown));
+  const followed = [
+    ...step.facts.map(({ type }) => type),
+    ...step.asked.map((id) => `asks ${id}`),
+    ...step.said.map(({ to, event }) => `tells ${to} ${event.type}`),
+  ];
+  const moved = step.from.join(' ∥ ') === step.now.states.join(' ∥ ');
+  const states = moved ? step.now.states.join(' ∥ ') : `${step.from.join(' ∥ ')} → ${step.now.states.join(' ∥ ')}`;
+  const words = [String(step.seq), clock(step.at), nameOf(step.session), step.event.type, followed.join(', '), states];
+  row.append(...words.map((text) => make('td', '', withoutUids(text))));
+  Object.assign(row.dataset, { session: step.session, seq: step.seq });
+  return row;
+}
+
+/** @param {string} session */
+const nameOf = (session) => withoutUids(history.actors.get(session)?.id ?? session);
+/** @param {number} at */
+const clock = (at) => new Date(at).toISOString().slice(11, 23);
+/** @param {unknown} value */
+const pretty = (value) => (value === undefined ? '' : withoutUids(JSON.stringify(value, undefined, 2)));
+
+const wantedWords = () => element.filter.value.trim().toLowerCase();
+/** @param {Actor} actor */
+const wantedActor = (actor) => {
+  const words = wantedWords();
+  if (words === '') return true;
+  const states = history.at(actor, moment())?.states ?? [];
+  return [withoutUids(actor.id), actor.machine ?? '', ...states].some((text) => text.toLowerCase().includes(words));
+};
+/** @param {Step} step */
+const wantedStep = (step) => {
+  if (step.ignored && !element.ignored.checked) return false;
+  if (followsMember() && !isNamed(history.actors.get(step.session))) return false;
+  const words = wantedWords();
+  const texts = [nameOf(step.session), history.actors.get(step.session)?.machine ?? '', step.event.type];
+  texts.push(...step.now.states, ...step.facts.map(({ type }) => type));
+  return words === '' || texts.some((text) => text.toLowerCase().includes(words));
+};
+
+/** Shows the actor, or the step, that was clicked. @param {Event} event */
+function choose({ target }) {
+  const item = target instanceof Element ? target.closest('[data-session]') : null;
+  if (!(item instanceof HTMLElement)) return;
+  const { session, seq } = item.dataset;
+  shown.chosen = session;
+  goTo(seq === undefined ? shown.moment : Number(seq));
+}
+
+/** @param {number | undefined} seq undefined to follow the newest record */
+function goTo(seq) {
+  shown.moment = seq;
+  draw();
+}
+
+/** Goes to the previous or next step that matches the filter. @param {-1 | 1} way */
+function walk(way) {
+  const now = moment();
+  const next =
+    way === -1
+      ? history.steps.findLast((step) => step.seq < now && wantedStep(step))
+      : history.steps.find((step) => step.seq > now && wantedStep(step));
+  if (next !== undefined) goTo(next.seq);
+}
+
+const togglePause = () => goTo(shown.moment === undefined ? history.last : undefined);
+
+window.addEventListener('hashchange', () => Object.assign(shown, { moment: undefined, chosen: undefined }));
+element.tree.addEventListener('click', choose);
+element.steps.addEventListener('click', choose);
+element.filter.addEventListener('input', draw);
+element.ignored.addEventListener('input', draw);
+element.slider.addEventListener('input', () => goTo(Number(element.slider.value)));
+element.pause.addEventListener('click', togglePause);
+the('back', HTMLButtonElement).addEventListener('click', () => walk(-1));
+the('forward', HTMLButtonElement).addEventListener('click', () => walk(1));
+the('live', HTMLButtonElement).addEventListener('click', () => goTo(undefined));
+document.addEventListener('keydown', (event) => {
+  if (event.target instanceof HTMLInputElement && event.target.type === 'search') return;
+  if (!element.tree.checkVisibility()) return;
+  const keys = { ArrowLeft: () => walk(-1), ArrowRight: () => walk(1), End: () => goTo(undefined), ' ': togglePause };
+  const act = Object.entries(keys).find(([key]) => key === event.key)?.[1];
+  if (act === undefined) return;
+  event.preventDefault();
+  act();
+});

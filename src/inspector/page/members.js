@@ -1,0 +1,44 @@
+// @ts-check
+/** Answers "who is behind?": the table of members, each with a link to its lane. */
+import { make, the, update } from './element.js';
+import { duration, number, withoutUids } from './words.js';
+
+/** @typedef {import('../../domain/inspector/overview.ts').MemberBacklog} MemberBacklog */
+
+/** @param {MemberBacklog} row @param {number} most the largest backlog in the table */
+function rowOf({ member, channels, pending, oldestAgeMs, blocked, givenUp, shortfall }, most) {
+  const notes = [
+    blocked ? 'blocked: reads without confirming' : [],
+    givenUp > 0 ? `${number(givenUp)} kept until its permissions are found` : [],
+    shortfall ? `${number(shortfall.count)} not copied: quota reached` : [],
+  ].flat();
+  return make(
+    'tr',
+    '',
+    make('td', '', Object.assign(make('a', '', withoutUids(member)), { href: `#lane.${member}` })),
+    make('td', '', ...channels.map((channel) => make('span', 'badge', channel))),
+    make('td', pending === 0 ? 'figure faint' : 'figure', number(pending)),
+    make('td', '', Object.assign(make('progress'), { max: most, value: pending, ariaHidden: 'true' })),
+    make('td', 'figure', oldestAgeMs === null ? '' : duration(oldestAgeMs)),
+    make('td', '', ...notes.map((note) => make('span', 'badge warn', note))),
+  );
+}
+
+/** @param {import('../../domain/inspector/overview.ts').Ranking} ranking */
+function summaryOf({ total, behind, matching, members }) {
+  if (total === 0) return 'none yet: an agent becomes one with "cotal join"';
+  const found = matching < total ? ` · ${number(matching)} found` : '';
+  const cut = members.length < matching ? ` · the first ${members.length} are listed; search for the others` : '';
+  return `${number(behind)} of ${number(total)} with pending posts${found}${cut}`;
+}
+
+/** @param {import('../../domain/inspector/overview.ts').RankingAnswer} ranking */
+export function drawMembers(ranking) {
+  const members = ranking.kind === 'read' ? ranking.members : [];
+  const most = Math.max(1, ...members.map(({ pending }) => pending));
+  the('summary', HTMLElement).textContent = ranking.kind === 'read' ? summaryOf(ranking) : `unknown: ${ranking.why}`;
+  update(
+    the('members', HTMLElement),
+    members.map((row) => rowOf(row, most)),
+  );
+}

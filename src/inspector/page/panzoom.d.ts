@@ -1,0 +1,2 @@
+/** The inspector serves the library under this name. */
+export { default } from '@panzoom/panzoom';

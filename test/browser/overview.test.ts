@@ -1,0 +1,180 @@
+/** The overview of the inspector in a real Chromium. The tests follow one daemon, in order, from its start to its end. */
+import { setInterval as every } from 'node:timers/promises';
+import type { Browser, Page } from 'playwright-core';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { addMembers, atHand } from '../../bench/space.ts';
+import { type Agent, connectAgent } from '../../src/client/client.ts';
+import { readAddress, urlOf } from '../../src/inspector/address.ts';
+import { STATELY } from '../../src/inspector/inspector.ts';
+import { credsText } from '../../src/services/credential.ts';
+import { joinDurably, readAll } from '../support/agents.ts';
+import { CHROMIUM_MS, openChromium } from '../support/chromium.ts';
+import { type Cotal, cotalOf, type Running } from '../support/cli.ts';
+import { type Mesh, startMesh } from '../support/mesh.ts';
+import { until } from '../support/until.ts';
+
+const WAIT_MS = 60_000;
+const BODY = 'the words of a post';
+
+let browser: Browser;
+let mesh: Mesh;
+let cotal: Cotal;
+let daemon: Running;
+let page: Page;
+let url: string;
+let alice: Agent;
+const agents: Agent[] = [];
+const errors: string[] = [];
+
+async function agent(name: string, channel: string): Promise<Agent> {
+  const { credential } = await mesh.addAgent({ name, read: ['>'], post: ['>'] });
+  const connected = await connectAgent({ url: mesh.url, creds: credsText(credential), journal: { tell: () => {} } });
+  agents.push(connected);
+  await joinDurably(connected, channel);
+  return connected;
+}
+
+const shows = (selector: string, text: RegExp) =>
+  until(
+    async () => text.test((await page.locator(selector).allInnerTexts()).join('\n')),
+    () => page.locator(selector).allInnerTexts(),
+    WAIT_MS,
+  );
+
+beforeAll(async () => {
+  [browser, mesh] = await Promise.all([openChromium(), startMesh({ durability: 'relaxed' })]);
+  cotal = cotalOf(mesh, { env: { COTAL_DELIVERY_BROKER_GONE_MS: '3000' } });
+  daemon = cotal.start('deliver', '--inspect');
+  url = urlOf(
+    await until(() => readAddress({ root: mesh.root, space: mesh.space, what: 'delivery' }), 'no address', WAIT_MS),
+  );
+  page = await browser.newPage({ viewport: { width: 1440, height: 900 } });
+  page.on('pageerror', ({ message }) => errors.push(message));
+  await page.goto(url);
+  await shows('#verdict', /^Delivering/);
+  alice = await agent('alice', 'quiet');
+}, CHROMIUM_MS);
+
+afterAll(async () => {
+  await browser?.close();
+  await Promise.all(agents.map((each) => each.close()));
+  await cotal?.dispose();
+  await mesh?.dispose();
+  expect(errors).toEqual([]);
+});
+
+it('opens on the life of the daemon, with its lease, broker and credential', async () => {
+  expect(await page.locator('#life [aria-current=true]').allInnerTexts()).toEqual(['Serving']);
+  await shows('a.card .good', /^held\nconnected\nvalid for \d+/);
+});
+
+it('shows the backlog of an absent member rise and drain, as cotal pending counts it', async () => {
+  const bob = await agent('bob', 'plan');
+  await shows('#members', /^alice.*bob\s+plan\s+0/s);
+  for (let n = 0; n < 3; n++) await alice.post({ channel: 'plan', text: BODY });
+  await shows('#members', /^bob\s+plan\s+3\s+\d+ s\s+alice/);
+  await shows('#backlog strong', /^3$/);
+  expect((await cotal.run('pending', '--json')).json()).toMatchObject([{ member: 'local.bob', pending: 3 }]);
+  expect(await (await fetch(`${url}members`)).text()).not.toContain(BODY);
+  await readAll(bob, { limit: 3, idleMs: WAIT_MS });
+  await shows('#members', /^alice.*bob\s+plan\s+0/s);
+  await shows('#backlog', /\s0\s.*peak 3/s);
+});
+
+it('shows the lane of a member by its name, in a chart that fits, zooms and pans', async () => {
+  await page.getByRole('link', { name: 'bob' }).click();
+  await shows('#title', /^lane\.bob$/);
+  await page.locator('#steps tr', { hasText: '→ AwaitingConfirm' }).first().click();
+  await shows('#description', /^The member has copies that it has not confirmed/);
+  expect(await page.textContent('body')).not.toMatch(/\.[a-z0-9]{26}\b/);
+  const nowhere = { x: Number.NaN, width: Number.NaN, height: Number.NaN };
+  const box = async (selector = '#chart svg') => (await page.locator(selector).boundingBox()) ?? nowhere;
+  const [viewport, fitted] = [await box('#viewport'), await box()];
+  expect(Math.max(fitted.width - viewport.width, fitted.height - viewport.height)).toBeLessThan(1);
+  await page.click('#zoom-state');
+  await until(async () => (await box()).width > 2 * fitted.width, box);
+  const zoomed = await box();
+  await page.dragAndDrop('#viewport', '#viewport', { targetPosition: { x: 10, y: 10 } });
+  await until(async () => (await box()).x < zoomed.x - 100, box);
+  await page.click('#overview-tab');
+});
+
+it('drops no record at 10 posts a second to 10 members', async () => {
+  const readers = await Promise.all(Array.from({ length: 10 }, (_, n) => agent(`reader${n}`, 'busy')));
+  const read = Promise.all(readers.map((reader) => readAll(reader, { limit: 50, idleMs: WAIT_MS })));
+  let posted = 0;
+  for await (const text of every(100, BODY)) {
+    await alice.post({ channel: 'busy', text });
+    if (++posted === 50) break;
+  }
+  expect((await read).flat()).toHaveLength(500);
+  await shows('#backlog strong', /^0$/);
+  for (const plot of ['#posts', '#confirmations']) await shows(plot, /peak [1-9]/);
+  expect(await page.textContent('#dropped')).toBe('0 records dropped');
+});
+
+it('gives the definitions to Stately’s inspector whenever that becomes ready', async () => {
+  // Chromium does not count a page that a route has answered as one from loopback.
+  const outer = await browser.newPage({ permissions: ['local-network-access'] });
+  const { origin } = new URL(url);
+  // A frame on loopback stands in for Stately's page.
+  const script = `onmessage = ({ data }) => data.definition && document.body.append(JSON.parse(data.definition).id + ' ')`;
+  await outer.route('**/inspect', (route) =>
+    route.fulfill({ contentType: 'text/html', body: `<body><script>${script}</script>` }),
+  );
+  await outer.route(`${url}stately*`, async (route) => {
+    const response = await route.fetch();
+    await route.fulfill({
+      contentType: response.headers()['content-type'] ?? '',
+      body: (await response.text()).replaceAll(STATELY, origin),
+    });
+  });
+  await outer.goto(`${url}stately`);
+  const [, frame] = outer.frames();
+  for (const time of ['at first', 'after a reload']) {
+    await frame?.evaluate(`document.body.replaceChildren(); parent.postMessage({ type: '@statelyai.connected' }, '*')`);
+    await until(async () => (await frame?.textContent('body'))?.includes('daemon'), `no definition ${time}`);
+  }
+  await outer.close();
+});
+
+it('lists the worst of 1,000 members first, and finds any other', async () => {
+  const crowd = await addMembers(await atHand(mesh), { channel: 'crowd', count: 1_000 });
+  await shows('#summary', /of 1,012/);
+  for (const channel of ['crowd', 'plan', 'plan']) await alice.post({ channel, text: BODY });
+  await shows('#summary', /^1,001 of 1,012/);
+  await shows('#members', /^bob\s+plan\s+2\s/);
+  expect(await page.locator('#members tr').count()).toBe(50);
+  await page.fill('#search', crowd.at(-1)?.actor.toUpperCase() ?? '');
+  await shows('#members', /^bench\.\w+999\s+crowd\s+1\s/);
+  await page.click('#members a');
+  await shows('#title', /^lane\.bench\.\w+999$/);
+  await page.goBack();
+});
+
+it('shows names as text, never as markup', async () => {
+  const row = { member: '<b>eve</b>', channels: ['<i>all</i>'], pending: 1, oldestAgeMs: 0 };
+  await page.route('**/members?*', (route) => route.fulfill({ json: { kind: 'read', members: [row] } }));
+  await shows('#members', /^<b>eve<\/b>\s+<i>all<\/i>/);
+  await page.unrouteAll();
+});
+
+it('shows nothing as good while the daemon is frozen', async () => {
+  daemon.child.kill('SIGSTOP');
+  try {
+    await shows('#verdict', /does not answer/);
+    await shows('#summary', /^unknown/);
+    expect(await page.locator('.good').count()).toBe(0);
+  } finally {
+    daemon.child.kill('SIGCONT');
+  }
+  await shows('#verdict', /^Delivering/);
+});
+
+it('says that the daemon has ended, and why', async () => {
+  await Promise.all(agents.splice(0).map((each) => each.close()));
+  process.kill(mesh.pid(), 'SIGKILL');
+  await shows('#verdict', /^The daemon has ended/);
+  await shows('#life [aria-current=true]', /^BrokerGone$/);
+  expect(await page.locator('.good').count()).toBe(0);
+});
