@@ -6,7 +6,7 @@
  *   @xstate.event     an event that a machine received, and who sent it
  *   @xstate.snapshot  the state afterwards; also how an actor ended
  *   @plane3.hello     the first message: which process this is
- *   @plane3.standing  the next `count` actors are all that are running; any other has ended
+ *   @plane3.standing  the next actors, at most `count`, are all that are running; any other has ended
  *   @plane3.dropped   how many records this viewer missed, because it was too slow or there were too many to keep
  */
 import type { StatelyActorEvent, StatelyEventEvent, StatelySnapshotEvent } from '@statelyai/inspect';
@@ -44,6 +44,8 @@ const VERSION = '0.7.2';
 export interface Manner {
   /** Whether to include the definition of each machine and separate event messages, for viewers that need them. */
   readonly whole: boolean;
+  /** Whether each batch is one message, a JSON array. A browser cannot keep up with thousands of messages a second. */
+  readonly batched?: boolean;
 }
 
 export function framesOf(seen: Seen, manner: Manner): Frame[] {

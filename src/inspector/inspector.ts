@@ -6,7 +6,7 @@
  *   /<token>/chart/<name>    the diagram of a machine
  *   /<token>/overview        the state and the counters of the daemon
  *   /<token>/members?search= the members that are furthest behind
- *   /<token>/socket          the messages for the page
+ *   /<token>/socket          everything that happens, one message each; with ?batched in arrays, for the page
  *   /<token>/socket?whole    the same with definitions and events, for Stately's inspector
  *   /<token>/stately         a page that embeds Stately's inspector and passes the messages on to it
  */
@@ -112,7 +112,7 @@ export class Inspector implements Site {
     if (rest !== 'socket') return refusal(404, 'there is nothing here');
     if (this.viewers.isFull) return refusal(503, 'enough are watching');
     this.#sockets.handleUpgrade(request, socket, head, (open) => {
-      this.viewers.add(open, socket, { whole: query === 'whole' });
+      this.viewers.add(open, socket, { whole: query === 'whole', batched: query === 'batched' });
     });
     return undefined;
   }

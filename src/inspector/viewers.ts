@@ -4,7 +4,8 @@
  *
  *   - after each batch, the viewer gets a ping, which every WebSocket answers by itself; nothing more is prepared or
  *     sent before the answer, so a viewer that does not read costs nothing;
- *   - a batch has at most 1,000 records, ends at 256 KiB of unsent data, and there is at most one every 50 ms;
+ *   - a batch has at most 1,000 records, and there is at most one every 50 ms;
+ *   - nothing is added while 256 KiB are unsent;
  *   - there are at most 8 viewers;
  *   - viewers may not send anything: their first message closes the socket.
  */
@@ -35,6 +36,8 @@ interface Viewer {
   /** The stream below the WebSocket. */
   readonly stream: Duplex;
   readonly manner: Manner;
+  /** The frames of the present batch, if they are sent as one message. */
+  readonly batch: Frame[];
   /** Whether the last ping is still unanswered. */
   owesSign: boolean;
   /** The number of the last record that was sent. */
@@ -64,7 +67,17 @@ export class Viewers {
   }
 
   add(socket: WebSocket, stream: Duplex, manner: Manner): void {
-    const viewer: Viewer = { socket, stream, manner, owesSign: false, seen: 0, standing: [], skipped: 0, shownAt: 0 };
+    const viewer: Viewer = {
+      socket,
+      stream,
+      manner,
+      batch: [],
+      owesSign: false,
+      seen: 0,
+      standing: [],
+      skipped: 0,
+      shownAt: 0,
+    };
     this.#viewers.add(viewer);
     socket.on('error', () => {});
     socket.on('close', () => this.#remove(viewer));
@@ -74,6 +87,7 @@ export class Viewers {
     socket.on('message', () => socket.close(POLICY, 'this socket only shows'));
     this.#send(viewer, this.#hello());
     this.#showStanding(viewer, manner.whole ? 0 : this.#bounds.history);
+    this.#flush(viewer);
     this.#timer ??= setInterval(() => this.#turn(), this.#bounds.everyMs).unref();
   }
 
@@ -82,6 +96,7 @@ export class Viewers {
     for (const viewer of this.#viewers) {
       const records = this.#ring.after(Math.max(viewer.seen, this.#ring.last - LAST_RECORDS), LAST_RECORDS);
       for (const frame of records.flatMap((seen) => framesOf(seen, viewer.manner))) this.#send(viewer, frame);
+      this.#flush(viewer);
       viewer.socket.terminate();
     }
     clearInterval(this.#timer);
@@ -101,6 +116,7 @@ export class Viewers {
       // Send the whole batch in one write.
       viewer.stream.cork();
       if (this.#feed(viewer)) {
+        this.#flush(viewer);
         viewer.owesSign = true;
         viewer.socket.ping(undefined, undefined, () => {});
       }
@@ -148,8 +164,13 @@ export class Viewers {
     return left < records;
   }
 
-  #send({ socket }: Viewer, frame: Frame): void {
-    socket.send(JSON.stringify(frame), () => {});
+  #send({ socket, manner, batch }: Viewer, frame: Frame): void {
+    if (manner.batched) batch.push(frame);
+    else socket.send(JSON.stringify(frame), () => {});
+  }
+
+  #flush({ socket, batch }: Viewer): void {
+    if (batch.length > 0) socket.send(JSON.stringify(batch.splice(0)), () => {});
   }
 }
 

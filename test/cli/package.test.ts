@@ -10,6 +10,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
 import { createTestHarness } from 'wrangler';
+import { CHROMIUM_MS, openChromium } from '../support/chromium.ts';
 import { until } from '../support/until.ts';
 import { SCALED, Workstation } from '../support/workstation.ts';
 
@@ -129,6 +130,28 @@ it('runs a mesh, and the agents and managers of other programs', async () => {
   expect(await bob.ended).toEqual([0, null]);
   expect((await ws.run(['down'])).code).toBe(0);
 });
+
+it(
+  'shows the overview of the daemon and the chart of the manager, from its own files',
+  async ({ onTestFinished }) => {
+    await ws.run(['up', '--port', 0, '--detach', '--inspect']);
+    const browser = await openChromium();
+    onTestFinished(() => browser.close());
+    for (const [what, selector] of Object.entries({
+      delivery: '#summary:has-text("none yet")',
+      manager: '#stage:has(h1:text-is("manager")) .node.lit',
+    })) {
+      const { url } = (await ws.run(['inspect', what, '--json'])).json<{ url: string }>();
+      const page = await browser.newPage();
+      const origins = new Set<string>();
+      page.on('request', (request) => origins.add(new URL(request.url()).origin));
+      await page.goto(url);
+      await page.waitForSelector(selector);
+      expect([...origins]).toEqual([new URL(url).origin]);
+    }
+  },
+  CHROMIUM_MS,
+);
 
 const released = (name: string) => readFileSync(join(home, 'test', 'released', name), 'utf8');
 

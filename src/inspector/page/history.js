@@ -28,9 +28,13 @@ export class History {
   /** Sessions of actors that may have ended while this page missed records. @type {Set<string>} */
   #doubted = new Set();
   #stillToCome = 0;
+  /** While the past is looked at, ten times as many records are kept. */
+  isPaused = false;
 
   /** @param {any} frame a message from the socket, as written by frames.ts */
   hear(frame) {
+    // The list of running actors is shorter than announced if some ended while it was sent.
+    if (frame.plane3?.kind !== 'lives') this.#endDoubted(this.last);
     switch (frame.type) {
       case '@plane3.hello':
         this.hello = frame;
@@ -107,7 +111,7 @@ export class History {
     const step = { ...plane3, event, now: { ...snapshot, states } };
     const last = this.steps.at(-1);
     if (last === undefined || last.seq < step.seq) this.steps.push(step);
-    if (this.steps.length > 1.1 * MOST_RECORDS) this.#forget();
+    if (this.steps.length > (this.isPaused ? 10 : 1.1) * MOST_RECORDS) this.#forget();
     const actor = this.actors.get(step.session);
     if (actor !== undefined) actor.now = step.now;
   }

@@ -10,7 +10,7 @@ const AGAIN_MS = 1_000;
 /** A frozen process keeps its socket open, so only an unanswered request shows it. */
 const ANSWER_MS = 5_000;
 /** The shortest interval between two redraws caused by new messages. */
-const PICTURE_MS = 200;
+const PICTURE_MS = 250;
 /** What each process opens on. @type {Record<string, string>} */
 const MAIN = {
   delivery: 'overview',
@@ -31,11 +31,13 @@ let isDue = false;
 const view = () => location.hash.slice(1) || MAIN[history.hello?.process ?? ''] || '';
 
 function listen() {
-  const socket = new WebSocket(new URL('socket', location.href.replace(/^http/, 'ws')));
+  const socket = new WebSocket(new URL('socket?batched', location.href.replace(/^http/, 'ws')));
   socket.addEventListener('message', ({ data }) => {
     isClosed = false;
-    history.hear(JSON.parse(data));
-    if (!isDue) setTimeout(draw, PICTURE_MS);
+    for (const frame of JSON.parse(data)) history.hear(frame);
+    // The overview is redrawn when its own figures arrive.
+    if (isDue || !the('overview-view', HTMLElement).hidden) return;
+    setTimeout(draw, PICTURE_MS);
     isDue = true;
   });
   socket.addEventListener('close', () => {
@@ -57,7 +59,7 @@ async function readOverview() {
 }
 
 async function readMembers() {
-  if (view() !== 'overview' || document.hidden) return plotBacklog(undefined);
+  if (history.hello?.process !== 'delivery' || document.hidden) return plotBacklog(undefined);
   const answer = await ask(`members?${new URLSearchParams({ search: search.value.trim() })}`, 3 * ANSWER_MS);
   ranking = answer ?? { kind: 'unknown', why: 'the daemon does not answer' };
   plotBacklog(ranking.kind === 'read' ? ranking.entries : undefined);

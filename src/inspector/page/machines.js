@@ -11,7 +11,7 @@ import { withoutUids } from './words.js';
  * @typedef {import('./history.js').Step} Step
  */
 
-const MOST_ROWS = 100;
+const MOST_ROWS = 50;
 
 export const history = new History();
 /**
@@ -48,6 +48,7 @@ const isNamed = (actor) => (followsMember() ? actor?.id.startsWith(`${shown.name
 
 function draw() {
   const now = moment();
+  history.isPaused = shown.moment !== undefined;
   element.slider.min = String(history.oldest);
   element.slider.max = String(history.last);
   element.slider.value = String(now);

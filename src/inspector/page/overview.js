@@ -39,7 +39,7 @@ function verdictOf(overview, end) {
       ? ['bad', 'The daemon has ended', `${end}. ${again}`]
       : ['bad', 'The daemon is gone, or does not answer', again];
   }
-  if (overview.ready) return ['good', 'Delivering', 'Posts are copied for every member.'];
+  if (overview.ready) return ['good', 'Delivering', 'Posts are being copied and handed off.'];
   const { states = [], tags = [] } = overview.machines.daemon ?? {};
   return [
     'warn',

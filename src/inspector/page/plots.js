@@ -15,7 +15,7 @@ function plot(id) {
   return (newest) => {
     const now = performance.now();
     points = [...points.filter(({ at }) => now - at <= SPAN_MS), { at: now, value: newest }];
-    const peak = Math.max(...points.map(({ value = 0 }) => value));
+    const peak = Math.max(...points.map(({ value = -1 }) => value));
     const line = points.map(({ at, value }, n) => {
       const pen = points[n - 1]?.value === undefined ? 'M' : 'L';
       return value === undefined
@@ -24,7 +24,7 @@ function plot(id) {
     });
     figure.querySelector('path')?.setAttribute('d', line.join(''));
     figure.querySelector('strong')?.replaceChildren(newest === undefined ? 'unknown' : number(newest));
-    figure.querySelector('small')?.replaceChildren(`last minute, peak ${number(peak)}`);
+    figure.querySelector('small')?.replaceChildren(peak < 0 ? '' : `last minute, peak ${number(peak)}`);
   };
 }
 

@@ -153,7 +153,7 @@ export const fanoutMachine = fanout.createMachine({
           after: { auditEvery: 'Auditing' },
         },
         Auditing: {
-          description: 'Checks whether retention removed posts before they were copied.',
+          description: 'Looks for posts that never arrived here, or that retention removed.',
           tags: 'serving',
           invoke: { id: 'auditPosts', src: 'auditPosts', ...ends },
           on: { 'posts.audited': 'Idle', 'broker.silent': 'Idle', 'effect.failed': 'Idle' },

@@ -59,11 +59,10 @@ export async function rankMembers(ports: OwedPorts, search: string): Promise<Ran
   const [owed, held] = await Promise.all([ports.entries.counts({}), ports.copies.counts({})]);
   if (owed.kind === 'silent' || held.kind === 'silent') return 'silent';
   const short = shortfalls(ports);
-  const open = [...ports.index.memberships()].filter(({ row }) => isOpen(row));
-  const joined = Map.groupBy(open, ({ member }) => memberKey(member));
+  const joined = channelsByMember(ports);
   const all = [...new Set([...joined.keys(), ...owed.counts.keys()])].sort().flatMap((key) => {
     const member = readMember(key);
-    const channels = (joined.get(key) ?? []).map(({ channel }) => channel).sort();
+    const channels = (joined.get(key) ?? []).sort();
     return member === undefined ? [] : [{ key, member, channels, count: owed.counts.get(key) ?? 0 }];
   });
   const fits = (text: string) => text.toLowerCase().includes(search.toLowerCase());
@@ -84,6 +83,15 @@ export async function rankMembers(ports: OwedPorts, search: string): Promise<Ran
     matching: matching.length,
     members,
   };
+}
+
+function channelsByMember({ index }: OwedPorts): Map<string, string[]> {
+  const all = new Map<string, string[]>();
+  for (const { channel, member, row } of index.memberships()) {
+    const key = memberKey(member);
+    if (isOpen(row)) all.set(key, [...(all.get(key) ?? []), channel]);
+  }
+  return all;
 }
 
 /** What members did not get because of their quota, summed over their open memberships. */
