@@ -107,6 +107,11 @@ export class Ring {
     });
   }
 
+  /** Whether a viewer reads the records. Otherwise frequent ones are only sampled. */
+  set isRead(isRead: boolean) {
+    this.#share.isRead = isRead;
+  }
+
   /** The number of the newest record; 0 if there is none. */
   get last(): number {
     return this.#next - 1;

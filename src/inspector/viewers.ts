@@ -40,6 +40,7 @@ interface Viewer {
   readonly batch: Frame[];
   /** Whether the last ping is still unanswered. */
   owesSign: boolean;
+  pingedAt: number;
   /** The number of the last record that was sent. */
   seen: number;
   /** Sessions of running actors that are still to be sent. Their state is read at that moment. */
@@ -73,12 +74,14 @@ export class Viewers {
       manner,
       batch: [],
       owesSign: false,
+      pingedAt: 0,
       seen: 0,
       standing: [],
       skipped: 0,
       shownAt: 0,
     };
     this.#viewers.add(viewer);
+    this.#ring.isRead = true;
     socket.on('error', () => {});
     socket.on('close', () => this.#remove(viewer));
     socket.on('pong', () => {
@@ -106,11 +109,14 @@ export class Viewers {
   #remove(viewer: Viewer): void {
     this.#viewers.delete(viewer);
     if (this.#viewers.size > 0) return;
+    this.#ring.isRead = false;
     clearInterval(this.#timer);
     this.#timer = undefined;
   }
 
   #turn(): void {
+    const now = performance.now();
+    this.#ring.isRead = [...this.#viewers].some(({ owesSign, pingedAt }) => !owesSign || now - pingedAt < STALLED_MS);
     for (const viewer of this.#viewers) {
       if (viewer.owesSign || viewer.socket.readyState !== OPEN) continue;
       // Send the whole batch in one write.
@@ -118,6 +124,7 @@ export class Viewers {
       if (this.#feed(viewer)) {
         this.#flush(viewer);
         viewer.owesSign = true;
+        viewer.pingedAt = now;
         viewer.socket.ping(undefined, undefined, () => {});
       }
       viewer.stream.uncork();
@@ -174,6 +181,8 @@ export class Viewers {
   }
 }
 
+/** A viewer that leaves a ping unanswered for this long does not count as reading. */
+const STALLED_MS = 3_000;
 const LAST_RECORDS = 50;
 const POLICY = 1008;
 /** The shortest interval between two full updates for a viewer that misses steps. */

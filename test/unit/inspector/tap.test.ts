@@ -169,7 +169,7 @@ describe('the tap', () => {
   it('keeps no more steps in a second than it is told, counts the others, and knows where the actor stands all the same', () => {
     let now = 1_000;
     const tap = new Tap({ now: () => now });
-    const ring = new Ring(tap, { unsampled: 0, perSecond: 10 });
+    const ring = new Ring(tap, { perSecond: 10 });
     const actor = createActor(reader, { inspect: tap.inspect }).start();
     stops.push(() => actor.stop());
     for (let n = 0; n < 50; n++) actor.send({ type: 'members.owed' });
@@ -186,7 +186,7 @@ describe('the tap', () => {
   it('keeps what happens seldom whole, however busy the rest is, and every end of what it saw begin', () => {
     let now = 1_000;
     const tap = new Tap({ now: () => now });
-    const ring = new Ring(tap, { unsampled: 0 });
+    const ring = new Ring(tap);
     const actor = createActor(reader, { inspect: tap.inspect }).start();
     for (let n = 0; n < 1_000; n++) actor.send({ type: 'members.owed' });
     now += 1_000;
@@ -201,6 +201,25 @@ describe('the tap', () => {
     const sessions = (kind: Seen['kind']) => records.filter((each) => each.kind === kind).map(({ session }) => session);
     expect(sessions('ended')).toEqual(expect.arrayContaining(sessions('began')));
     expect(ring.skipped).toBe(980 + 98);
+  });
+
+  it('keeps every record while it is read, and samples for as long as the process is busy', () => {
+    let now = 1_000;
+    const tap = new Tap({ now: () => now });
+    const ring = new Ring(tap);
+    ring.isRead = true;
+    const actor = createActor(reader, { inspect: tap.inspect }).start();
+    stops.push(() => actor.stop());
+    const keptOf = (perSecond: number) => {
+      const before = ring.last;
+      for (let n = 0; n < perSecond; n++, now += 1_000 / perSecond) actor.send({ type: 'nobody.wants' });
+      return ring.last - before;
+    };
+    for (let second = 0; second < 4; second++) expect(keptOf(2_000)).toBe(2_000);
+    keptOf(10_000);
+    expect(keptOf(4_000)).toBeLessThan(5);
+    now += 4_000;
+    expect(keptOf(2_000)).toBe(2_000);
   });
 
   it('sees a machine that is stepped by hand from its first step to its last, and forgets it then', () => {
