@@ -65,7 +65,7 @@ const { values, positionals } = asked();
 const [what = ''] = positionals;
 const file = new URL(`${what}.bench.ts`, here);
 if (!known.includes(what) || !existsSync(file)) {
-  refuse(`"${what}" is not one of ${known.join(', ')}\n  npm run -s bench -- fanout --json`);
+  refuse(`"${what}" is not one of ${known.join(', ')}\n  npm run -s bench -- versus --json`);
 }
 const { bench } = (await import(file.href)) as { bench: Bench };
 const minutes = values.minutes === undefined ? undefined : Number(values.minutes);

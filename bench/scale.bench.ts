@@ -17,7 +17,7 @@ export const bench: Bench = {
     for (const [i, part] of wanted.entries()) {
       const shared = { say, at: (done: number) => at((i + done) / wanted.length) };
       if (part === 'members') {
-        const members = quick ? [10, 100] : [10, 30, 100, 300, 1_000, 3_000, 10_000];
+        const members = quick ? [10, 100] : [10, 100, 1_000, 10_000];
         figures.members = spread('members', await membersCurve({ members, copies: quick ? 2_000 : 20_000, ...shared }));
       } else if (part === 'spaces') {
         const spaces = quick ? [1, 3] : [1, 2, 5, 10, 20];

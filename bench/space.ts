@@ -18,24 +18,13 @@ import {
 } from '../src/domain/wire/subjects.ts';
 import { newUid } from '../src/manager/lifecycle.ts';
 import { credsText, newPair, readCreds } from '../src/services/credential.ts';
-import { Fence } from '../src/services/fence.ts';
 import { planeOf } from '../src/services/local/auth-store.ts';
-import { systemClock } from '../src/services/local/clock.ts';
 import { BATCH_MAX, type Outgoing, publishBatch } from '../src/services/nats/streams/batch.ts';
-import type { Journal } from '../src/services/ports.ts';
 import { type Mesh, type MeshOptions, startMesh } from '../test/support/mesh.ts';
 import type { MeshSpace } from '../test/support/mesh-space.ts';
 
 const encoder = new TextEncoder();
 export const TIMEOUT_MS = 30_000;
-export const silentJournal: Journal = { tell: () => {} };
-
-/** A fence that holds for the whole measurement. */
-export function heldFence(): Fence {
-  const fence = new Fence({ clock: systemClock, fenceMs: Number.MAX_SAFE_INTEGER });
-  fence.renewed(systemClock.now());
-  return fence;
-}
 
 export interface SpaceAtHand<M extends MeshSpace = MeshSpace> {
   readonly mesh: M;

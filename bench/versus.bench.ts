@@ -6,7 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Asked, Bench } from './bench.ts';
 import { median, rounded } from './figures.ts';
 import { heldBy } from './processes.ts';
-import { type Open, plain, plane3 } from './versus/systems.ts';
+import { type Open, plain, plane3, workQueueRate } from './versus/systems.ts';
 
 const POSTS = 400;
 const SINGLE_POSTS = 20;
@@ -84,6 +84,7 @@ export const bench: Bench = {
     const isWanted = (part: string): boolean => asked.parts.length === 0 || asked.parts.includes(part);
     return {
       ...(isWanted('10') ? await compare(10, 5, asked) : {}),
+      workQueuePerSecond: await workQueueRate(10, POSTS),
       ...(isWanted('100') ? { hundredMembers: await compare(100, 3, asked) } : {}),
     };
   },

@@ -4,6 +4,7 @@ import { type Agent, connectAgent } from 'plane3/client';
 import { credsText } from '../../src/services/credential.ts';
 import { type Mesh, startMesh } from '../../test/support/mesh.ts';
 import { startDaemon } from '../child.ts';
+import { storeAll } from '../space.ts';
 
 export interface System {
   readonly mesh: Mesh;
@@ -52,6 +53,39 @@ export const plane3: Open = async (members, got) => {
     },
   };
 };
+
+/** Confirmations per second on a bare work queue that is already filled. DLV is one, so plane3 cannot be faster. */
+export async function workQueueRate(members: number, each: number): Promise<number> {
+  const mesh = await startMesh({ durability: 'strict', open: true });
+  try {
+    const connection = await mesh.connect('manager');
+    const manager = await jetstreamManager(connection);
+    await manager.streams.add({ name: 'QUEUE', subjects: ['q.*'], retention: 'workqueue', allow_atomic: true });
+    const consumers = [];
+    for (let n = 0; n < members; n++) {
+      await manager.consumers.add('QUEUE', {
+        durable_name: `m${n}`,
+        ack_policy: AckPolicy.Explicit,
+        filter_subject: `q.${n}`,
+      });
+      consumers.push(await jetstream(await mesh.connect('manager')).consumers.get('QUEUE', `m${n}`));
+    }
+    const length = members * each;
+    await storeAll(
+      connection,
+      Array.from({ length }, (_, n) => ({ subject: `q.${n % members}`, data: new Uint8Array(200) })),
+    );
+    const began = performance.now();
+    const readers = consumers.map(async (consumer) => {
+      for await (const message of await consumer.fetch({ max_messages: each }))
+        await message.ackAck({ timeout: 60_000 });
+    });
+    await Promise.all(readers);
+    return Math.round((length * 1_000) / (performance.now() - began));
+  } finally {
+    await mesh.dispose();
+  }
+}
 
 export const plain: Open = async (members, got) => {
   const mesh = await startMesh({ durability: 'strict', open: true });

@@ -62,9 +62,9 @@ export function railsContract(on: () => Ground): void {
         echo(request);
       });
       const before = ground.journal.told('rail.dropped').length;
-      const steered = `cotal.${ground.space}.ctl.delivery.local.bob.reply.1`;
+      const steered = `cotal.${ground.space}.ctl.delivery-admin.local.bob.reply.1`;
       expect(
-        await ground.request({ rail: 'delivery', principal: 'local.ann', body: json({}), reply: steered }),
+        await ground.request({ rail: 'delivery-admin', principal: 'local.ann', body: json({}), reply: steered }),
       ).toBeUndefined();
       await until(
         () => ground.journal.told('rail.dropped').length === before + 1,

@@ -48,8 +48,8 @@ const scenes = {
     { at: 6_400, do: 'kill', target: 'serving', forMs: 200 },
   ],
   'ignores-the-leave': [
-    ...posts(1_500, 9_000, 100),
-    { at: 2_500, do: 'leave', agent: 'agent1', channel: 'ops' } as const,
+    ...posts(1_500, 14_000, 100),
+    { at: 5_000, do: 'leave', agent: 'agent1', channel: 'ops' } as const,
   ],
   'surfaces-live-first': [
     { at: 0, do: 'busy', agent: 'agent1', forMs: 60_000, postMs: 300 },

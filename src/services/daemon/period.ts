@@ -154,6 +154,7 @@ export class ServingPeriod {
         clock,
         index: this.index,
         window: this.#setting.window,
+        laneStates: this.laneStates,
         uncopied: () => this.fanout.uncopied,
         ask: (key, ask) => this.#ask(key, ask),
         channelSeen: (channel, revision) => this.#revisions.wait(channel, revision),
@@ -181,7 +182,10 @@ export class ServingPeriod {
   /** The members that are furthest behind. As for `cotal pending`, that is unknown while posts are not copied. */
   async ranking(search: string): Promise<RankingAnswer> {
     if (this.fanout.uncopied !== 0) return { kind: 'unknown', why: 'posts cannot be copied' };
-    const ranking = await rankMembers({ ...this.ports, ...this.#setting, index: this.index }, search);
+    const ranking = await rankMembers(
+      { ...this.ports, ...this.#setting, index: this.index, laneStates: this.laneStates },
+      search,
+    );
     return ranking === 'silent' ? { kind: 'unknown', why: 'the broker does not answer' } : ranking;
   }
 

@@ -17,9 +17,8 @@ import {
 } from '../../domain/wire/rail.ts';
 import { type AclState, mayRead } from '../../domain/wire/rows.ts';
 import { memberRowKey } from '../../domain/wire/subjects.ts';
-import type { RoutingIndex } from '../../domain/writer/routing.ts';
-import type { Clock, Copies, Entries, Posts, RailRequest, Rows, StoredPost } from '../ports.ts';
-import { owedTo, owedToAll } from '../reader/owed-answers.ts';
+import type { Posts, RailRequest, StoredPost } from '../ports.ts';
+import { type OwedPorts, owedTo, owedToAll } from '../reader/owed-answers.ts';
 
 /**
  * Carries out the joins and leaves of each principal in the order in which it asked for them, separately for each
@@ -57,15 +56,9 @@ type Handler<O extends DeliveryOp | AdminOp> = (asked: {
 }) => Promise<DataOf<O> | Silence>;
 export type Handlers = { [O in DeliveryOp | AdminOp]?: Handler<O> };
 
-export interface RailPorts {
+export interface RailPorts extends OwedPorts {
   readonly space: string;
-  readonly rows: Rows;
   readonly posts: Posts;
-  readonly entries: Entries;
-  readonly copies: Copies;
-  readonly index: RoutingIndex;
-  readonly clock: Clock;
-  readonly window: number;
   maxPayload(): number;
   /** Number of posts that the writer currently fails to copy; undefined if it cannot even see them. */
   uncopied(): number | undefined;

@@ -46,6 +46,12 @@ export class LaneStates {
     return this.#laneStates.has(key);
   }
 
+  /** Entries that are no longer pending, and that the lane collects for one removal while other copies are out. */
+  settledOf(key: string): ReadonlySet<number> {
+    const lane = this.#laneStates.get(key);
+    return new Set(lane !== undefined && lane.awaiting.size > 0 ? lane.settled : []);
+  }
+
   renew(key: string): LaneState {
     const lane = new LaneState();
     this.#laneStates.set(key, lane);

@@ -10,6 +10,7 @@ import type { Shortfall } from '../../domain/wire/rows.ts';
 import type { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { Clock, Copies, Counts, Entries, Rows } from '../ports.ts';
 import { together } from '../writer/shortfalls.ts';
+import type { LaneStates } from './lane-states.ts';
 
 export interface OwedPorts {
   readonly rows: Rows;
@@ -19,6 +20,7 @@ export interface OwedPorts {
   readonly clock: Clock;
   /** The copies that a member may have at a time. */
   readonly window: number;
+  readonly laneStates: Pick<LaneStates, 'settledOf'>;
 }
 
 type Owed = DataOf<'pendingCount'>;
@@ -63,7 +65,8 @@ export async function rankMembers(ports: OwedPorts, search: string): Promise<Ran
   const all = [...new Set([...joined.keys(), ...owed.counts.keys()])].sort().flatMap((key) => {
     const member = readMember(key);
     const channels = (joined.get(key) ?? []).sort();
-    return member === undefined ? [] : [{ key, member, channels, count: owed.counts.get(key) ?? 0 }];
+    const count = Math.max(0, (owed.counts.get(key) ?? 0) - ports.laneStates.settledOf(key).size);
+    return member === undefined ? [] : [{ key, member, channels, count }];
   });
   const fits = (text: string) => text.toLowerCase().includes(search.toLowerCase());
   const matching = all.filter(({ member, channels }) => fits(`${member.owner}.${member.actor}`) || channels.some(fits));
@@ -113,16 +116,17 @@ async function owedOf(
   const mark = await ports.rows.mark({ member });
   if (mark.kind === 'silent') return 'silent';
   const { givenUp } = mark.mark;
-  const first = await ports.entries.page({ member, after: givenUp?.upTo ?? 0, limit: 1 });
+  const settled = ports.laneStates.settledOf(key);
+  const first = await ports.entries.page({ member, after: givenUp?.upTo ?? 0, limit: settled.size + 1 });
   if (first.kind === 'silent') return 'silent';
-  const oldest = first.entries[0];
+  const oldest = first.entries.find(({ seq }) => !settled.has(seq)) ?? first.entries.at(-1);
   const handedOff = held.counts.get(key) ?? 0;
   // A member that is away has a full window too, but has not read it.
   const place = handedOff >= ports.window ? await ports.copies.place({ member }) : undefined;
   if (place?.kind === 'silent') return 'silent';
   const isBlocked = place?.kind === 'read' && place.unconfirmed >= ports.window;
   return {
-    pending: Math.max(0, (owed.counts.get(key) ?? 0) - (givenUp?.count ?? 0)),
+    pending: Math.max(0, (owed.counts.get(key) ?? 0) - (givenUp?.count ?? 0) - settled.size),
     handedOff,
     oldestAgeMs: oldest === undefined ? null : Math.max(0, ports.clock.now().wallMs - oldest.storedAt),
     givenUp: givenUp?.count ?? 0,

@@ -5,7 +5,8 @@ import { parseDriverError, whyOf } from './driver-errors.ts';
 export function dialError(url: string, error: unknown): Plane3Error {
   const { kind } = parseDriverError(error);
   const facts = { url, reason: whyOf(error) };
-  const named = (code: 'credential.refused' | 'tls.untrusted' | 'broker.unreachable') => new Plane3Error(code, facts, { cause: error });
+  const named = (code: 'credential.refused' | 'tls.untrusted' | 'broker.unreachable') =>
+    new Plane3Error(code, facts, { cause: error });
   if (kind === 'unauthorized' || kind === 'expired') return named('credential.refused');
   // The client keeps only the text of these errors: OpenSSL's, and its own for a CA file that is missing.
   return named(/certificate|doesn't exist/.test(facts.reason) ? 'tls.untrusted' : 'broker.unreachable');
