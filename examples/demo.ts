@@ -44,7 +44,7 @@ const chapter = (text: string) => say(`\n${styleText('bold', text, { stream: pro
 
 /** Runs a command, and shows it with its output. */
 async function cotal(...words: string[]): Promise<Ran> {
-  say(dim(`  $ cotal ${words.map((word) => (/\s/.test(word) ? `"${word}"` : word)).join(' ')}`));
+  say(dim(`  $ cotal ${words.map((word) => (/[\s>*]/.test(word) ? `"${word}"` : word)).join(' ')}`));
   const ran = await quietly(...words);
   for (const line of `${ran.stdout}${ran.stderr}`.split('\n')) if (line.trim() !== '') say(`    ${line}`);
   return ran;

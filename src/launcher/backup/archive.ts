@@ -119,6 +119,7 @@ export type ShowProgress = (step: string, done: number) => void;
 /** Checks every byte of the file. @throws Plane3Error `restore.file` */
 export function readArchive(path: string, progress: ShowProgress): Manifest {
   try {
+    if (!existsSync(path)) throw new Error('there is no such file');
     if (!beginsAsBackup(path)) throw new Error('it was not written by "cotal backup"');
     const end = Math.max(0, statSync(path).size - HASH_BYTES);
     const hash = createHash('sha256');

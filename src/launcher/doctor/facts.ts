@@ -172,7 +172,7 @@ function processFacts({ root, space }: FactOptions, what: RecordedProcess): Fact
       : record.kind === 'stale'
         ? `not running; its record is stale: ${record.reason}`
         : isStopped(name)
-          ? 'was stopped with "cotal down"'
+          ? 'was stopped with "cotal down" or Ctrl-C; "cotal up" starts it'
           : 'not running';
   return [
     fact(
