@@ -22,7 +22,7 @@ export function metricsTable(): string {
   return `# Metrics
 
 \`cotal up --http PORT\` and \`cotal deliver --http PORT\` serve the delivery daemon's metrics on a loopback port;
-\`cotal manager --http PORT\` serves those of the manager.
+\`cotal manager --http PORT\` serves those of the manager. \`--http HOST:PORT\` serves them on another address.
 
 - \`/metrics\`: the metrics below, in the Prometheus format, and those of Node.js (\`process_*\`, \`nodejs_*\`)
 - \`/healthz\`: 200 while the process is running normally

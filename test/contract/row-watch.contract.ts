@@ -82,6 +82,8 @@ export function rowWatchContract(on: () => Ground): void {
       await put(channel, undefined);
       await put('=defaults', { deliveryClass: 'durable' });
       await ground.putRow({ bucket: 'members', key, row: { broken: true } });
+      // A bucket keeps one value of a key: one that is replaced before it was sent is never told.
+      await until(() => news.heard.includes(`unreadable ${channel} ${memberKey(ann)}`), 'the unreadable row');
       await ground.putRow({ bucket: 'members', key, row: undefined });
       await ground.putRow({ bucket: 'acl', key: memberKey(ann), row: { retired: true, retiredAt: 1, revision: 2 } });
       const wanted = [
