@@ -165,12 +165,14 @@ describe.each(Object.entries(BROKERS))('two accounts on %s', (_, start) => {
   it('a client surfaces no answer that was steered to its channel', async () => {
     const client = await connectAgent({ url: mesh.url, creds: credsText(bob.credential) });
     onTestFinished(() => client.close());
-    await client.join('team');
-    await steer([`cotal.main.chat.${alice.principal}.team`]);
-    await alice.post('team', { text: 'real' });
+    // A durable channel surfaces by its copies, whatever arrives live.
+    await jetstream(plane).publish('$KV.cotal_channels_main.talk', '{"deliveryClass":"live"}');
+    await client.join('talk');
+    await steer([`cotal.main.chat.${alice.principal}.talk`]);
+    await alice.post('talk', { text: 'real' });
     const seen = [];
-    for await (const post of client.read({ follow: true, limit: 1 })) seen.push(textOf(post));
-    expect(seen).toEqual(['real']);
+    for await (const post of client.read({ follow: true, limit: 1 })) seen.push(post.source, textOf(post));
+    expect(seen).toEqual(['live', 'real']);
   });
 
   it('a reader that has ended leaves no pull behind that swallows the next post', async () => {
