@@ -128,7 +128,7 @@ function many(curve: readonly Point[]): Record<string, Chart> {
       lines: [line(curve, 'spaces', 'copiesPerSecond', 'copies')],
     },
     'scale-spaces-memory': {
-      title: 'DaemonConnection set by spaces on one broker',
+      title: 'Resident set by spaces on one broker',
       ...{ x, y: 'MiB' },
       lines: [
         line(curve, 'spaces', 'daemonRssMiB', 'a daemon'),
