@@ -41,6 +41,7 @@ import { Presence } from './presence.ts';
 import { Receiver, type Surfaced } from './receiver.ts';
 import { RouteWatch } from './route-watch.ts';
 import { type Batch, type TakeOptions, take } from './take.ts';
+import { Tiers } from './tiers.ts';
 
 export { Plane3Error } from '../domain/errors/catalogue.ts';
 export { type Message, type Part, textOf } from '../domain/wire/message.ts';
@@ -49,8 +50,9 @@ export type { ReadOptions } from './inbox.ts';
 export type { Left, Standing } from './memberships.ts';
 export type { AgentOptions } from './options.ts';
 export type { WatchIntervals } from './plane-watch.ts';
-export type { DeliveryTier, Posted, PostRequest } from './posting.ts';
+export type { Posted, PostRequest } from './posting.ts';
 export type { Confirmed, Source, Surfaced } from './receiver.ts';
+export type { DeliveryTier } from './tiers.ts';
 export type { Batch, Grant, Journal, TakeOptions };
 
 const TIMEOUT_MS = 5_000;
@@ -114,6 +116,7 @@ export class Agent {
   readonly #link: Link;
   readonly #journal: Journal;
   readonly #rows: PlaneRows;
+  readonly #tiers: Tiers;
   readonly #watch: PlaneWatch;
   /** Undefined in open mode. */
   readonly #copies: OwnCopies | undefined;
@@ -134,6 +137,7 @@ export class Agent {
     this.#link = link;
     this.#journal = journal;
     this.#rows = new PlaneRows(link.broker, space);
+    this.#tiers = new Tiers(this.#rows);
     this.#watch = new PlaneWatch(this.#rows, of.watch ?? { urgentMs: 1_000, calmMs: 10_000 });
     const shared = { broker: link.broker, space, member, journal, tally: this.tally };
     this.#copies = this.open ? undefined : new OwnCopies(shared);
@@ -266,7 +270,7 @@ export class Agent {
     const { space, principal, name, open } = this;
     const renewing = this.#link.renewFor('pub', chatSubject(space, principal, request.channel));
     if (renewing !== undefined) await renewing;
-    return post({ secret, patienceMs, broker, space, principal, name, rows: this.#rows, open }, request);
+    return post({ secret, patienceMs, broker, space, principal, name, tiers: this.#tiers, open }, request);
   }
 
   /**

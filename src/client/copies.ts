@@ -5,12 +5,13 @@
 import type { Msg } from '@nats-io/nats-core';
 import { z } from 'zod';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { type Member, memberKey, principalOf } from '../domain/names.ts';
+import { isSameMember, type Member, principalOf } from '../domain/names.ts';
 import { readCopy } from '../domain/wire/copy.ts';
 import type { Message } from '../domain/wire/message.ts';
 import { deliveryConsumer, streams } from '../domain/wire/subjects.ts';
 import { electionsOn, repeated } from '../services/nats/connection/elections.ts';
 import { failureOf, type GatedBroker, silence } from '../services/nats/connection/gated-broker.ts';
+import { request } from '../services/nats/connection/request.ts';
 import { askRail } from '../services/nats/rails/rail-client.ts';
 import { headOf } from '../services/nats/streams/headers.ts';
 import { type Pull, type PullEnd, startPull } from '../services/nats/streams/pull.ts';
@@ -129,7 +130,7 @@ export class OwnCopies {
     const [deliveries = 0, copySeq = 0, , , behind = 0] = reply.slice(this.#ackHead.length).split('.').map(Number);
     const read = readCopy(space, message.subject, headOf(message).header, message.data);
     if (read.kind === 'foreign') return this.#foreign(read.why, reply);
-    if (memberKey(read.member) !== memberKey(member)) return this.#foreign('foreign-member', reply);
+    if (!isSameMember(read.member, member)) return this.#foreign('foreign-member', reply);
     const { channel, seq, generation, msg } = read.copy;
     if (msg.space !== space) return this.#foreign('foreign-space', reply);
     const { broker } = this.#setting;
@@ -156,7 +157,7 @@ export class OwnCopies {
     const shut = broker.shut();
     if (shut !== undefined) return { kind: 'unanswered', why: shut.why };
     try {
-      await broker.connection.request(reply, how, { timeout: broker.timeoutMs });
+      await request(broker.connection, reply, how, { timeout: broker.timeoutMs });
       return { kind: 'confirmed' };
     } catch (error) {
       const failure = failureOf(error);

@@ -6,9 +6,9 @@ import type { PulledCopy } from './receiver.ts';
 
 /** A reader is fast after so many posts in a row, none of which took longer than this. */
 const FAST_POSTS = 16;
-const FAST_MS = 50;
+const FAST_MS = 250;
 /** It then pulls what it handles in this time, at most a page. */
-const BATCH_MS = 100;
+const BATCH_MS = 250;
 const PAGE = 64;
 
 export class Pace {

@@ -14,9 +14,9 @@ import { chatSubject, streams } from '../domain/wire/subjects.ts';
 import { whyOf } from '../services/nats/connection/driver-errors.ts';
 import { patiently } from '../services/nats/connection/elections.ts';
 import type { GatedBroker } from '../services/nats/connection/gated-broker.ts';
-import type { PlaneRows } from '../services/nats/rows/plane-rows.ts';
 import { publishOne } from '../services/nats/streams/batch.ts';
 import { postRequest } from './post-request.ts';
+import type { DeliveryTier, Tiers } from './tiers.ts';
 
 export interface PostRequest {
   /** The full name of a channel, without wildcards. */
@@ -35,17 +35,6 @@ export interface PostRequest {
   readonly replyTo?: string;
   readonly contextId?: string;
 }
-
-/**
- * How a stored post will be delivered. Whether an agent has seen it is a different question.
- *
- *   durable   a daemon is ready: every member gets a copy, redelivered until it is confirmed
- *   queued    no daemon is ready: the copies are made once there is one
- *   live      the channel is live, or the post is too large to copy: only current subscribers get it
- *             (on a live channel also the agents that it mentions)
- *   unknown   the lease row or the channel row could not be read
- */
-export type DeliveryTier = 'durable' | 'queued' | 'live' | 'unknown';
 
 export interface Posted {
   readonly id: string;
@@ -69,7 +58,7 @@ export interface PostingSetting {
   readonly secret: string;
   /** How long an unanswered post is sent again with its id. Default: 0. */
   readonly patienceMs?: number;
-  readonly rows: PlaneRows;
+  readonly tiers: Tiers;
   /** Open mode: the broker stores nothing and does not acknowledge posts. */
   readonly open: boolean;
 }
@@ -107,7 +96,7 @@ async function publish(setting: PostingSetting, message: Message): Promise<Poste
     });
     return { id, seq: null, duplicate: false, delivery: 'live' };
   }
-  const copied = carriedSize(data, channel) <= broker.maxPayload;
+  const reading = carriedSize(data, channel) <= broker.maxPayload ? setting.tiers.of(channel) : undefined;
   const [outcome, delivery] = await Promise.all([
     publishOne({
       connection: broker.connection,
@@ -115,11 +104,12 @@ async function publish(setting: PostingSetting, message: Message): Promise<Poste
       timeoutMs: broker.timeoutMs,
       request: postRequest(broker, streams(space).chat),
     }),
-    copied ? tierOf(setting, channel) : ('live' as const),
+    reading?.tier ?? ('live' as const),
   ]);
   switch (outcome.kind) {
     case 'stored':
     case 'duplicate':
+      if (reading !== undefined) setting.tiers.offer(reading);
       return { id, seq: outcome.seq, duplicate: outcome.kind === 'duplicate', delivery };
     case 'denied':
       throw new Plane3Error('post.denied', { member: principal, channel, subject: outcome.subject });
@@ -168,11 +158,4 @@ function messageOf({ space, principal, name }: PostingSetting, request: PostRequ
     ...(contextId === undefined ? {} : { contextId }),
   });
   return parsed.success ? parsed.data : refuse(firstIssue(parsed.error));
-}
-
-async function tierOf({ rows }: PostingSetting, channel: string): Promise<DeliveryTier> {
-  const [lease, deliveryClass] = await Promise.all([rows.lease(), rows.classOf(channel)]);
-  if (deliveryClass === 'live') return 'live';
-  if (deliveryClass === 'unknown' || lease.kind === 'unknown') return 'unknown';
-  return lease.kind === 'ready' ? 'durable' : 'queued';
 }

@@ -15,6 +15,8 @@ const TOKEN = /^[A-Za-z0-9_]{1,64}$/;
 const SPACE = /^[A-Za-z0-9_-]{1,64}$/;
 const UID = /^[a-z0-9]{26}$/;
 const SEGMENT = /^[A-Za-z0-9_-]+$/;
+const CHANNEL = /^[\w-]+(?:\.[\w-]+)*$/;
+const MEMBER = /^(\w{1,64})\.(\w{1,64})\.([a-z0-9]{26})$/;
 const CHANNEL_MAX = 4096;
 
 const check = (code: Parameters<typeof refuse>[0], valid: (text: string) => boolean) => (text: string) =>
@@ -32,8 +34,7 @@ const isPrincipal = (text: string) => {
   return tokens.length === 2 && tokens.every((token) => TOKEN.test(token));
 };
 
-export const isChannel = (text: string): boolean =>
-  text.length <= CHANNEL_MAX && text.split('.').every((segment) => SEGMENT.test(segment));
+export const isChannel = (text: string): boolean => text.length <= CHANNEL_MAX && CHANNEL.test(text);
 
 const isPattern = (text: string): boolean =>
   text.length <= CHANNEL_MAX &&
@@ -80,17 +81,19 @@ export interface Member {
 }
 
 export const memberKey = (member: Member): string => `${member.owner}.${member.actor}.${member.uid}`;
+export const isSameMember = (a: Member, b: Member): boolean =>
+  a.uid === b.uid && a.actor === b.actor && a.owner === b.owner;
 export const principalOf = (member: Member): string => `${member.owner}.${member.actor}`;
 
 /** Reads `owner.actor.uid`; undefined if it is not a member. */
 export function readMember(key: string): Member | undefined {
-  const [owner, actor, uid, ...rest] = key.split('.');
-  if (owner === undefined || actor === undefined || uid === undefined || rest.length > 0) return undefined;
-  return TOKEN.test(owner) && TOKEN.test(actor) && UID.test(uid) ? { owner, actor, uid } : undefined;
+  const [whole, owner = '', actor = '', uid = ''] = MEMBER.exec(key) ?? [];
+  return whole === undefined ? undefined : { owner, actor, uid };
 }
 
 /** Whether the pattern covers the channel. `a.>` does not cover `a`. */
 export function covers(pattern: string, channel: string): boolean {
+  if (pattern === '>' || pattern === channel) return true;
   const want = pattern.split('.');
   const have = channel.split('.');
   for (let i = 0; i < want.length; i++) {

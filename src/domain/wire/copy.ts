@@ -1,14 +1,6 @@
 import { z } from 'zod';
 import { channelSchema, type Member, memberKey, sequenceSchema } from '../names.ts';
-import {
-  type Foreign,
-  type ForeignKind,
-  type HeaderLookup,
-  joined,
-  MEMBER_HEADER,
-  startsWith,
-  WRITER_HEADER,
-} from './entry.ts';
+import { type Foreign, type ForeignKind, type HeaderLookup, joined, MEMBER_HEADER, WRITER_HEADER } from './entry.ts';
 import { messageSchema, readJson, shaped } from './message.ts';
 import { readMemberSubject } from './subjects.ts';
 
@@ -42,13 +34,13 @@ export type ReadEnvelope = { kind: 'copy'; member: Member; envelope: CopyEnvelop
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
-const headOf = (channel: string): Uint8Array => encoder.encode(`{"version":1,"channel":"${channel}","msg":`);
+const headOf = (channel: string): string => `{"version":1,"channel":"${channel}","msg":`;
 const TAIL = /,"seq":(\d{1,16}),"generation":(\d{1,9})\}$/;
 const TAIL_BYTES = 64;
 
 /** Encodes a copy around the bytes of its post. */
 export const encodeCopy = (post: Uint8Array, { channel, seq, generation }: CopyEnvelope): Uint8Array =>
-  joined([headOf(channel), post, encoder.encode(`,"seq":${seq},"generation":${generation}}`)]);
+  joined([encoder.encode(headOf(channel)), post, encoder.encode(`,"seq":${seq},"generation":${generation}}`)]);
 
 /** The bytes of the post in a copy that has this envelope. */
 export function postOfCopy(data: Uint8Array, envelope: CopyEnvelope): Uint8Array {
@@ -96,8 +88,9 @@ export function readCopy(space: string, subject: string, header: HeaderLookup, d
 export function readEnvelope(space: string, subject: string, header: HeaderLookup, data: Uint8Array): ReadEnvelope {
   const place = addressed(space, subject, header);
   if (place.kind === 'foreign') return place;
+  const head = headOf(place.channel);
   const tail = TAIL.exec(decoder.decode(data.subarray(Math.max(0, data.length - TAIL_BYTES))));
-  if (tail === null || !startsWith(data, headOf(place.channel))) return foreign('not-a-copy');
+  if (tail === null || decoder.decode(data.subarray(0, head.length)) !== head) return foreign('not-a-copy');
   const envelope = { channel: place.channel, seq: Number(tail[1]), generation: Number(tail[2]) };
   return { kind: 'copy', member: place.member, envelope, entrySeq: place.entrySeq };
 }

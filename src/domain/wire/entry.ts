@@ -77,7 +77,7 @@ export function readEntry(space: string, subject: string, header: HeaderLookup, 
 const channelOf = (message: unknown): unknown =>
   typeof message === 'object' && message !== null && 'channel' in message ? message.channel : undefined;
 
-export const startsWith = (data: Uint8Array, head: Uint8Array): boolean =>
+const startsWith = (data: Uint8Array, head: Uint8Array): boolean =>
   data.length >= head.length && head.every((byte, i) => data[i] === byte);
 
 export function joined(parts: readonly Uint8Array[]): Uint8Array {

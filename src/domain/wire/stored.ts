@@ -2,7 +2,7 @@
  * Reads what is stored in INBOX and DLV under a member's subjects. Anything that we did not write is marked as foreign.
  */
 
-import { type Member, memberKey, readMember } from '../names.ts';
+import { isSameMember, type Member, readMember } from '../names.ts';
 import { readEnvelope } from './copy.ts';
 import { type Entry, type HeaderLookup, readEntry } from './entry.ts';
 
@@ -20,11 +20,13 @@ export function heldByAll<M extends { readonly subject: string }, T>(
   messages: readonly M[],
   held: (member: Member, message: M) => T,
 ): { key: string; held: T }[] {
-  return messages.flatMap((message) => {
-    const key = message.subject.split('.').slice(3, 6).join('.');
+  const all: { key: string; held: T }[] = [];
+  for (const message of messages) {
+    const key = /^(?:[^.]+\.){3}([^.]+\.[^.]+\.[^.]+)/.exec(message.subject)?.[1] ?? '';
     const member = readMember(key);
-    return member === undefined ? [] : [{ key, held: held(member, message) }];
-  });
+    if (member !== undefined) all.push({ key, held: held(member, message) });
+  }
+  return all;
 }
 
 interface Held {
@@ -39,7 +41,7 @@ interface Held {
 export function heldEntry(space: string, member: Member, message: StoredMessage): Held {
   const { seq, storedAt, subject, data, header } = message;
   const read = readEntry(space, subject, header, data);
-  if (read.kind === 'entry' && memberKey(read.member) === memberKey(member)) {
+  if (read.kind === 'entry' && isSameMember(read.member, member)) {
     return { seq, storedAt, entry: read.entry, post: read.post };
   }
   const why = read.kind === 'foreign' ? read.why : 'foreign-member';
@@ -49,7 +51,7 @@ export function heldEntry(space: string, member: Member, message: StoredMessage)
 /** A copy of this member. If the message is not one, `entrySeq` is 0. */
 export function heldCopy(space: string, member: Member, { seq, subject, data, header }: StoredMessage) {
   const read = readEnvelope(space, subject, header, data);
-  const foreign = read.kind === 'foreign' || memberKey(read.member) !== memberKey(member);
+  const foreign = read.kind === 'foreign' || !isSameMember(read.member, member);
   if (foreign) return { seq, channel: subject.split('.').slice(6).join('.'), generation: 0, post: 0, entrySeq: 0 };
   const { channel, generation, seq: post } = read.envelope;
   return { seq, channel, generation, post, entrySeq: read.entrySeq };

@@ -65,9 +65,8 @@ export function readMemberSubject(
 ): { member: Member; channel: string } | undefined {
   const rest = after(subject, `cotal.${space}.${family}.`);
   if (rest === undefined) return undefined;
-  const [owner, actor, uid, ...segments] = rest.split('.');
-  const member = readMember(`${owner}.${actor}.${uid}`);
-  const channel = segments.join('.');
+  const [, key = '', channel = ''] = /^(\w+\.\w+\.\w+)\.(.+)$/.exec(rest) ?? [];
+  const member = readMember(key);
   return member !== undefined && isChannel(channel) ? { member, channel } : undefined;
 }
 

@@ -18,6 +18,7 @@ import {
 } from '../streams/batch.ts';
 import { isLeaderless } from '../streams/leaderless.ts';
 import { parseDriverError, wordsOfFailure } from './driver-errors.ts';
+import { request } from './request.ts';
 
 const errorSchema = z.looseObject({ error: z.looseObject({ err_code: z.number(), description: z.string() }) });
 
@@ -114,7 +115,7 @@ export class GatedBroker {
     if (shut !== undefined) return shut;
     try {
       const data = body === undefined ? undefined : JSON.stringify(body);
-      return { kind: 'reply', message: await this.connection.request(subject, data, { timeout: this.timeoutMs }) };
+      return { kind: 'reply', message: await request(this.connection, subject, data, { timeout: this.timeoutMs }) };
     } catch (error) {
       return failureOf(error);
     }

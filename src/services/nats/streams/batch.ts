@@ -11,6 +11,7 @@ import { inBatches } from '../../../domain/wire/batches.ts';
 import { readJson } from '../../../domain/wire/message.ts';
 import { watchOf } from '../connection/connection-watch.ts';
 import { CONFLICT_CODES, DUPLICATE_IN_BATCH, ID_IN_PROCESS, parseDriverError } from '../connection/driver-errors.ts';
+import { request } from '../connection/request.ts';
 
 /** The broker's limit for messages in one batch. */
 export const BATCH_MAX = 1000;
@@ -78,7 +79,7 @@ export async function publishBatch(asked: {
 
   watchOf(connection);
   const ask = (message: Outgoing & { head: EncodedHeaders }) =>
-    connection.request(message.subject, message.data, { headers: asHeaders(message.head), timeout: timeoutMs });
+    request(connection, message.subject, message.data, { headers: asHeaders(message.head), timeout: timeoutMs });
   try {
     // The broker also answers the first message. If it refuses to open a batch, the reason is in that answer.
     const opened = ready[0] === undefined ? undefined : outcomeOf(ask(ready[0]));
@@ -143,12 +144,12 @@ export async function publishOne(asked: {
   /** In place of the connection's own. */
   request?: Request;
 }): Promise<EachOutcome> {
-  const { connection, message, timeoutMs, request = connection.request.bind(connection) } = asked;
+  const { connection, message, timeoutMs, request: send = request.bind(undefined, connection) } = asked;
   const head = headersOf(message);
   const tooLarge = sizeRefusal(connection, { ...message, head });
   if (tooLarge !== undefined) return tooLarge;
   try {
-    const reply = await request(message.subject, message.data, {
+    const reply = await send(message.subject, message.data, {
       headers: asHeaders(head),
       timeout: timeoutMs,
     });

@@ -5,8 +5,12 @@ import type { HeaderLookup } from '../../../domain/wire/entry.ts';
 export const headersIn =
   (text: string): HeaderLookup =>
   (name) => {
-    const at = text.indexOf(`\r\n${name}:`);
-    return at < 0 ? '' : text.slice(at + name.length + 3, text.indexOf('\r\n', at + 2)).trim();
+    for (let at = text.indexOf(name); at >= 0; at = text.indexOf(name, at + 1)) {
+      const end = at + name.length;
+      if (text[end] === ':' && text.startsWith('\r\n', at - 2))
+        return text.slice(end + 1, text.indexOf('\r\n', end)).trim();
+    }
+    return '';
   };
 
 /** The status of a message (0 if it has none) and its headers. The client has no public way to their bytes. */

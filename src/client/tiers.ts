@@ -1,0 +1,51 @@
+/** Finds out how the posts to a channel are delivered, from the lease row and the channel rows. */
+import type { PlaneRows } from '../services/nats/rows/plane-rows.ts';
+
+/**
+ * How a stored post will be delivered. Whether an agent has seen it is a different question.
+ *
+ *   durable   a daemon is ready: every member gets a copy, redelivered until it is confirmed
+ *   queued    no daemon is ready: the copies are made once there is one
+ *   live      the channel is live, or the post is too large to copy: only current subscribers get it
+ *             (on a live channel also the agents that it mentions)
+ *   unknown   the lease row or the channel row could not be read
+ */
+export type DeliveryTier = 'durable' | 'queued' | 'live' | 'unknown';
+
+const SHARED_MS = 50;
+
+export interface Reading {
+  readonly channel: string;
+  readonly at: number;
+  readonly tier: Promise<DeliveryTier>;
+}
+
+/** A burst shares a reading for `SHARED_MS`. A sender that waits for anything else between two posts gets a new one. */
+export class Tiers {
+  readonly #rows: Pick<PlaneRows, 'lease' | 'classOf'>;
+  #offered: Reading | undefined;
+
+  constructor(rows: Pick<PlaneRows, 'lease' | 'classOf'>) {
+    this.#rows = rows;
+  }
+
+  of(channel: string): Reading {
+    const [last, at] = [this.#offered, performance.now()];
+    return last?.channel === channel && at - last.at < SHARED_MS ? last : { channel, at, tier: this.#read(channel) };
+  }
+
+  /** The post of this reading has ended. One that follows in the same turn of the event loop may use it too. */
+  offer(reading: Reading): void {
+    this.#offered = reading;
+    setImmediate(() => {
+      this.#offered = undefined;
+    });
+  }
+
+  async #read(channel: string): Promise<DeliveryTier> {
+    const [lease, deliveryClass] = await Promise.all([this.#rows.lease(), this.#rows.classOf(channel)]);
+    if (deliveryClass === 'live') return 'live';
+    if (deliveryClass === 'unknown' || lease.kind === 'unknown') return 'unknown';
+    return lease.kind === 'ready' ? 'durable' : 'queued';
+  }
+}

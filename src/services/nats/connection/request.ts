@@ -1,0 +1,34 @@
+/**
+ * A request that fails like `connection.request`. That one also builds an error with its stack for every request that
+ * succeeds, which is an eighth of a busy reader's processor time. The client's table of open requests is still used: it
+ * routes replies, denials and the end of the connection.
+ */
+import { type Msg, type MsgHdrs, type NatsConnection, nuid, type Payload, TimeoutError } from '@nats-io/nats-core';
+import type { NatsConnectionImpl } from '@nats-io/nats-core/internal';
+
+export function request(
+  connection: NatsConnection,
+  subject: string,
+  data: Payload | undefined,
+  { timeout, headers }: { timeout: number; headers?: MsgHdrs },
+): Promise<Msg> {
+  if (connection.isClosed() || connection.isDraining()) return connection.request(subject);
+  const { protocol } = connection as NatsConnectionImpl;
+  return new Promise((resolve, reject) => {
+    const resolver = (error: unknown, reply?: Msg): void => {
+      clearTimeout(timer);
+      protocol.muxSubscriptions.cancel(open);
+      if (error === null && reply !== undefined) resolve(reply);
+      else reject(error);
+    };
+    const timer = setTimeout(() => resolver(new TimeoutError()), timeout);
+    const open = { token: nuid.next(), requestSubject: subject, received: 0, resolver, cancel: resolver };
+    try {
+      protocol.request(open);
+      const reply = `${protocol.muxSubscriptions.baseInbox}${open.token}`;
+      connection.publish(subject, data, headers === undefined ? { reply } : { reply, headers });
+    } catch (error) {
+      resolver(error);
+    }
+  });
+}
