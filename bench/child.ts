@@ -1,9 +1,11 @@
 /** Starts the daemon of `daemon-child.ts` and requests its figures. */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { MeshSpace } from '../test/support/mesh-space.ts';
 
+export const CHECKOUT: string = fileURLToPath(new URL('..', import.meta.url));
 /** The compile cache that `bin/cotal` uses. */
 const COMPILED = new URL('../node_modules/.cache/plane3', import.meta.url);
 
@@ -17,12 +19,15 @@ export interface ChildDaemon {
 }
 
 /** @param inspect whether to open the inspector, on a free port */
-export async function startDaemon(mesh: MeshSpace, { inspect = false } = {}): Promise<ChildDaemon> {
+export async function startDaemon(
+  mesh: MeshSpace,
+  { inspect = false, checkout = CHECKOUT, semiSpaceMiB = 16 } = {},
+): Promise<ChildDaemon> {
   const started = performance.now();
   const words = [mesh.space, mesh.root, mesh.url, ...(inspect ? ['inspect'] : [])];
-  const child = fork(fileURLToPath(new URL('daemon-child.ts', import.meta.url)), words, {
+  const child = fork(join(checkout, 'bench/daemon-child.ts'), words, {
     // The same options as in the launcher, so that compiled code is reused from the cache.
-    execArgv: ['--conditions=plane3-source', '--max-semi-space-size=16'],
+    execArgv: ['--conditions=plane3-source', `--max-semi-space-size=${semiSpaceMiB}`],
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     env: { NODE_COMPILE_CACHE: fileURLToPath(COMPILED), ...process.env, COTAL_HOME: mesh.root },
   });

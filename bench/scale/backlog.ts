@@ -92,7 +92,7 @@ async function owe(space: SpaceAtHand, members: readonly Member[], each: number)
 }
 
 /** Waits until the lanes of all `members` members have recovered their state. */
-async function placed(
+export async function placed(
   space: SpaceAtHand,
   daemon: ChildDaemon,
   { began, cpuMs, members }: { began: number; cpuMs: number; members: number },

@@ -74,6 +74,8 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   laneLimit: 'name',
   placingLimit: 'name',
   restingLimit: 'name',
+  crowd: 'name',
+  prepared: 'name',
   inventory: 'name',
   room: 'name',
   round: 'name',

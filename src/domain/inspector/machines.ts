@@ -36,6 +36,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
       'placing',
       'resting',
       'restingLimit',
+      'crowd',
       'inventory',
       'started',
       'failures',

@@ -18,9 +18,11 @@ import { assign, raise, sendParent, setup } from 'xstate';
 import { backOff } from '../../domain/pacing.ts';
 import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, fact, surpriseOf } from '../effects.ts';
 
-export type RecoverFact =
-  /** `waiting`: entries to hand off (beyond the first page perhaps more). `refused`: copies no longer allowed. */
-  { type: 'place.recovered'; waiting: number; outstanding: number; settled: number; refused: number } | VerdictFact;
+/**
+ * `waiting`: entries to hand off (beyond the first page perhaps more). `refused`: copies no longer allowed. `prepared`:
+ * the waiting entries are in memory.
+ */
+export type RecoverFact = ({ type: 'place.recovered'; prepared?: true } & Place) | VerdictFact;
 /** An earlier run gave up because there was no ACL row, and there is still none. */
 export type VerdictFact = { type: 'verdict.stands' };
 /** `met`: how many of the waiting nudges this batch handled; 0 while the store has more than was read. */
@@ -62,6 +64,8 @@ export type LaneEvent =
 
 export type LaneEnd = 'rested' | 'retired' | 'given-up';
 export type LaneReport =
+  /** The lane has recovered its state, and need not search the store for its first hand-off. */
+  | { type: 'lane.prepared'; member: string }
   /**
    * The lane has recovered its state, and has handed off a window of copies or waits for the member, the broker or a
    * row. `rests` is set if it is idle, so that its state can be kept without it: how many nudges it has handled.
@@ -163,6 +167,7 @@ const lane = setup({
     refuseReviews: (_, _facts: Who) => {},
     tellGivenUp: (_, _facts: Who & { attempts: number }) => {},
     tellRefusedStore: (_, _facts: Who & { code: string; failures: number }) => {},
+    reportPrepared: sendParent(({ context }): LaneReport => ({ type: 'lane.prepared', member: context.member })),
     reportPlaced: sendParent(({ context }): LaneReport => ({ type: 'lane.placed', member: context.member })),
     reportResting: sendParent(
       ({ context: { member, nudges } }): LaneReport => ({ type: 'lane.placed', member, rests: nudges }),
@@ -178,6 +183,7 @@ const lane = setup({
   },
   guards: {
     mustReview: ({ context }) => context.refused > 0 || context.reviews > 0,
+    isPrepared: (_, { prepared }: Place & { prepared?: true }) => prepared === true,
     hasNews: ({ context }) => context.waiting > 0 || context.reviews > 0,
     hasOutstanding: ({ context }) => context.outstanding > 0,
     hasSettled: ({ context }) => context.settled > 0,
@@ -264,7 +270,14 @@ export const laneMachine = lane.createMachine({
       entry: 'forgetPlace',
       invoke: { id: 'recoverPlace', src: 'recoverPlace', input: who, ...ends },
       on: {
-        'place.recovered': { target: 'Deciding', actions: { type: 'keepPlace', params: fact } },
+        'place.recovered': [
+          {
+            guard: { type: 'isPrepared', params: fact },
+            target: 'Deciding',
+            actions: [{ type: 'keepPlace', params: fact }, 'reportPrepared'],
+          },
+          { target: 'Deciding', actions: { type: 'keepPlace', params: fact } },
+        ],
         ...verdict,
         ...retired,
         ...unknown,

@@ -60,6 +60,11 @@ export interface ReaderInput {
   readonly placingLimit: number;
   /** How many lanes may be idle at a time. Beyond that, the one that has been idle longest ends. */
   readonly restingLimit: number;
+  /**
+   * While this many members wait, a new lane ends as soon as it is idle: theirs would displace it anyway, and every
+   * step costs more with each lane that runs.
+   */
+  readonly crowd?: number;
   readonly lane: Omit<LaneInput, 'member'>;
   readonly inventory: InventoryInput;
 }
@@ -71,13 +76,16 @@ export interface ReaderContext extends ReaderInput {
   readonly waiting: readonly string[];
   /** Reviews that waiting members' lanes must make first. */
   readonly reviews: Readonly<Record<string, number>>;
-  /** Members whose lane is recovering its state. */
-  readonly placing: Readonly<Record<string, true>>;
+  /** Members whose lane is recovering its state or making its first hand-off, and whether it may search the store. */
+  readonly placing: Readonly<Record<string, boolean>>;
   /** Members whose lane is idle, longest idle first. */
   readonly resting: readonly string[];
   readonly started: number;
   readonly failures: number;
 }
+
+/** What a prepared lane counts towards `placingLimit`. Many of them share each read of rows and each write. */
+const PREPARED_LOAD = 1 / 16;
 
 /** The report that an idle lane would send when it ends. */
 const quiet = ({ lanes }: ReaderContext, member: string): ReaderEvent => ({
@@ -86,6 +94,10 @@ const quiet = ({ lanes }: ReaderContext, member: string): ReaderEvent => ({
   end: 'rested',
   nudges: lanes[member]?.sent ?? 0,
 });
+
+type Placed = { member: string; rests?: number };
+const isAtRest = ({ lanes }: ReaderContext, { member, rests }: Placed): boolean =>
+  rests !== undefined && lanes[member]?.sent === rests;
 
 const reader = setup({
   types: { context: {} as ReaderContext, events: {} as ReaderEvent, input: {} as ReaderInput },
@@ -126,7 +138,8 @@ const reader = setup({
     /** Starts lanes for waiting members. If there is no room, the lanes that have been idle longest end. */
     seat: enqueueActions(({ context, enqueue }) => {
       const { laneLimit, placingLimit, waiting } = context;
-      const looking = Math.min(waiting.length, placingLimit - Object.keys(context.placing).length);
+      const load = Object.values(context.placing).reduce((sum, searches) => sum + (searches ? 1 : PREPARED_LOAD), 0);
+      const looking = Math.min(waiting.length, Math.ceil(placingLimit - load));
       if (looking <= 0) return;
       const lanes = { ...context.lanes };
       const free = Math.min(looking, laneLimit - Object.keys(lanes).length);
@@ -155,9 +168,13 @@ const reader = setup({
       const { [member]: _placed, ...placing } = context.placing;
       return { placing };
     }),
+    countPrepared: assign(({ context }, { member }: { member: string }) => ({
+      placing: { ...context.placing, [member]: false },
+    })),
     countResting: assign(({ context }, { member }: { member: string }) => ({
       resting: [...context.resting.filter((each) => each !== member), member],
     })),
+    endAtOnce: raise(({ context }, { member }: { member: string }) => quiet(context, member)),
     /** If too many lanes are idle, ends the one that has been idle longest. */
     endLongestRest: enqueueActions(({ context, enqueue }) => {
       const [longest] = context.resting;
@@ -196,11 +213,14 @@ const reader = setup({
     forgetFailures: assign({ failures: 0 }),
   },
   guards: {
-    isPlacing: ({ context }, { member }: { member: string }) => context.placing[member] === true,
+    isPlacing: ({ context }, { member }: { member: string }) => context.placing[member] !== undefined,
     isOfAll: (_, { effect }: { effect: string }) => effect === 'survey' || effect === 'inventory',
     isLane: ({ context }, { effect }: { effect: string }) => memberOf(context, effect) !== undefined,
-    comesToRest: ({ context }, { member, rests }: { member: string; rests?: number }) =>
-      rests !== undefined && context.lanes[member]?.sent === rests,
+    comesToRest: ({ context }, report: Placed) => isAtRest(context, report),
+    givesWay: ({ context }, report: Placed) =>
+      isAtRest(context, report) &&
+      report.member in context.placing &&
+      context.waiting.length >= (context.crowd ?? Number.POSITIVE_INFINITY),
     hasMetAll: ({ context }, { member, nudges }: { member: string; nudges: number }) =>
       context.lanes[member]?.sent === nudges,
   },
@@ -279,7 +299,12 @@ export const readerMachine = reader.createMachine({
         'seat',
       ],
     },
+    'lane.prepared': {
+      guard: { type: 'isPlacing', params: fact },
+      actions: [{ type: 'countPrepared', params: fact }, 'seat'],
+    },
     'lane.placed': [
+      { guard: { type: 'givesWay', params: fact }, actions: { type: 'endAtOnce', params: fact } },
       {
         guard: { type: 'comesToRest', params: fact },
         actions: [

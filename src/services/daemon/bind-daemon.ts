@@ -186,6 +186,7 @@ export const systemInput = (of: {
         laneLimit: numbers.laneLimit,
         placingLimit: numbers.placingLimit,
         restingLimit: numbers.restingLimit,
+        crowd: numbers.restingLimit,
         inventory: { room: numbers.inventoryRoom },
         lane: {
           window: numbers.windowSize,

@@ -3,6 +3,7 @@
 import { type Member, memberKey } from '../../domain/names.ts';
 import type { PlannedEntry } from '../../domain/reader/lane-plan.ts';
 import { encodeCopy } from '../../domain/wire/copy.ts';
+import type { Entry } from '../../domain/wire/entry.ts';
 import type { LaneMark } from '../../domain/wire/rows.ts';
 import type { Copies, CopyToStore, Entries, HeldCopy, HeldEntry, Journal, Rows } from '../ports.ts';
 import type { LaneState } from './lane-state.ts';
@@ -14,6 +15,8 @@ export interface Backlog {
   readonly markedAt: number;
   /** Entries up to the last one that was handed off. Those whose copies all match their post may be missing. */
   readonly entries: readonly PlannedEntry[];
+  /** Whether the entry of this sequence is one that is missing for that reason. */
+  readonly isMatched?: (seq: number) => boolean;
   /** The foreign messages among them. */
   readonly foreign: readonly HeldEntry[];
   /** Everything of the member up to this sequence was read … */
@@ -76,11 +79,15 @@ async function knowsAll(entries: Entries, member: Member, lane: LaneState): Prom
   return count === lane.upcoming.seqs.filter((seq) => seq <= stored.lastSeq).length;
 }
 
+/** The writer gives all members of a post the same entry, so their copy is encoded once. */
+const encoded = new WeakMap<Entry, Uint8Array>();
+
 /** The copy to hand off for an entry; none if the message is foreign. */
 export function toCopy({ seq, entry, post }: HeldEntry): { copy: CopyToStore; held: HeldCopy }[] {
   if (entry === undefined) return [];
   const { channel, generation } = entry;
-  const data = encodeCopy(post, { channel, seq: entry.seq, generation });
+  const data = encoded.get(entry) ?? encodeCopy(post, entry);
+  encoded.set(entry, data);
   return [
     { copy: { entrySeq: seq, channel, data }, held: { seq: 0, channel, generation, post: entry.seq, entrySeq: seq } },
   ];

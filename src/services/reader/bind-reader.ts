@@ -1,10 +1,9 @@
-/** Binds the reader, its lanes and the inventory to the work of the serving period. No decisions are made here. */
-import { memberKey } from '../../domain/names.ts';
 import { inventoryMachine } from '../../machines/reader/inventory.machine.ts';
 import { laneMachine } from '../../machines/reader/lane.machine.ts';
 import { readerMachine } from '../../machines/reader/reader.machine.ts';
 import { askLogged, listen } from '../bind-effects.ts';
 import type { DeliveryServices } from '../daemon/period.ts';
+import { hearConfirmations } from './bind-confirmations.ts';
 
 function bindLane({ period, journal, numbers }: DeliveryServices) {
   const ask = askLogged(journal);
@@ -45,34 +44,14 @@ export function bindInventory({ period, journal }: DeliveryServices) {
 }
 
 export function bindReader(services: DeliveryServices) {
-  const { period, tally, journal, numbers } = services;
+  const { period, journal, numbers } = services;
   const ask = askLogged(journal);
   return readerMachine.provide({
     actors: {
       lane: bindLane(services),
       inventory: bindInventory(services),
       survey: ask((of) => period().survey.make(of)),
-      hearConfirmations: listen((tell) => {
-        const serving = period();
-        let came = new Map<string, number>();
-        const flush = () => {
-          const members = [...came].map(([member, count]) => ({ member, count }));
-          came = new Map();
-          tell({ type: 'confirmations.came', members });
-        };
-        return serving.ports.copies.hearSettled({
-          bound: () => tell({ type: 'confirmations.bound' }),
-          lost: (why) => tell({ type: 'confirmations.lost', why }),
-          settled: ({ member, seq, how }) => {
-            const key = memberKey(member);
-            const isKnown = serving.lanes.settled({ key, copySeq: seq, how });
-            tally.add('copies.settled', how);
-            // All confirmations of one turn of the event loop are reported together.
-            if (came.size === 0) setImmediate(flush);
-            came.set(key, (came.get(key) ?? 0) + (isKnown ? 1 : 0));
-          },
-        });
-      }),
+      hearConfirmations: listen((tell) => hearConfirmations(services, tell)),
     },
     actions: {
       forgetLane: (_, { member, end }) => {

@@ -23,7 +23,7 @@ export class InventorySlice {
   readonly #copies: HeldCopy[] = [];
   readonly #entries: PlannedEntry[] = [];
   readonly #foreign: HeldEntry[] = [];
-  /** INBOX sequence of an entry → the post of its copies. NaN, which matches no post, if its copies differ. */
+  /** INBOX sequence of an entry that was not read yet → the post of its copies; NaN if they differ. */
   readonly #posts = new Map<number, number>();
   #mark: LaneMark = { handedTo: 0 };
   #markedAt = 0;
@@ -33,6 +33,8 @@ export class InventorySlice {
   /** The entries from there on that the window has room for. */
   readonly #upcoming: number[] = [];
   #isCut = false;
+  /** The entry at the mark has its copy and is older than the mark. No entry below it can still wait for a hand-off. */
+  isMarkProven = false;
 
   constructor(window: number) {
     this.#window = window;
@@ -55,6 +57,14 @@ export class InventorySlice {
     return this.#upTo;
   }
 
+  /** The first sequence that has to be read: the mark, if every one of these many entries seems to have its copy. */
+  firstWanted(entries: number): number {
+    const { handedTo, withheld, orphans } = this.#mark;
+    if (withheld !== undefined || orphans === true) return 0;
+    const isEven = entries === this.#copies.length && entries === this.#posts.size && !this.#posts.has(0);
+    return isEven && handedTo === this.#upTo && this.#posts.has(handedTo) ? handedTo : 0;
+  }
+
   takeEntry(held: HeldEntry): boolean {
     const { seq, storedAt, entry } = held;
     if (seq > this.#upTo) {
@@ -66,6 +76,8 @@ export class InventorySlice {
     if (entry === undefined) this.#foreign.push(held);
     if (entry === undefined || this.#posts.get(seq) !== entry.seq)
       this.#entries.push({ seq, storedAt, post: entry?.seq, channel: entry?.channel });
+    else if (seq === this.#upTo) this.isMarkProven = storedAt <= this.#markedAt;
+    this.#posts.delete(seq);
     return this.#entries.length <= this.#limit;
   }
 
@@ -74,14 +86,15 @@ export class InventorySlice {
     return this.#upcoming.length;
   }
 
-  /** @param readTo Highest INBOX sequence that was read. */
-  taken(readTo: number): Taken {
+  /** INBOX was read above `skipped` and up to `readTo`. */
+  taken(skipped: number, readTo: number): Taken {
     const lookedTo = this.#above === undefined ? readTo : this.#above - 1;
     const backlog: Backlog = {
       copies: this.#copies,
       mark: this.#mark,
       markedAt: this.#markedAt,
       entries: this.#entries,
+      isMatched: (seq) => seq <= skipped || !this.#posts.has(seq),
       foreign: this.#foreign,
       lookedTo,
       more: this.#above !== undefined,

@@ -8,7 +8,7 @@
  * changed only by the member's own lane, and every lane calls `take` before it does anything. Members therefore never
  * wait for an inventory: if something happens to one of them earlier, its lane reads for itself.
  */
-import type { Copies, Entries, HeldCopy, HeldEntry, Rows } from '../ports.ts';
+import type { Copies, Entries, HeldCopy, HeldEntry, PageOfAll, Rows, Silent } from '../ports.ts';
 import { memberOf } from './authorize.ts';
 import { InventorySlice, type Taken } from './inventory-slice.ts';
 import type { HowSettled } from './lane-state.ts';
@@ -80,14 +80,13 @@ export class Inventory {
     if ((await copies.barrier()).kind !== 'stands') return false;
     const isWorthIt = () => this.#round === round && round.slices.size >= inventoryFrom;
     const read = new Map<string, number>();
-    for (let after = 0, more = true; more; ) {
-      const page = isWorthIt() ? await copies.pageOfAll({ after, limit: PAGE }) : undefined;
-      if (page?.kind !== 'read' || this.#round !== round) return false;
+    if (!isWorthIt()) return false;
+    for await (const page of pagesOf(copies, 0, Number.POSITIVE_INFINITY)) {
+      if (page.kind !== 'read' || !isWorthIt()) return false;
       for (const { key, held } of page.held) {
         round.takeCopy(key, held);
         read.set(key, (read.get(key) ?? 0) + 1);
       }
-      ({ upTo: after, more } = page);
     }
     const stored = await copies.counts({});
     const members = [...round.slices];
@@ -101,16 +100,21 @@ export class Inventory {
       if (marked?.kind !== 'read') return false;
       wanted = Math.max(wanted, slice.marked(marked.mark, marked.storedAt));
     }
+    const owed = await entries.counts({});
+    if (owed.kind !== 'read') return false;
+    round.skip(owed.counts, inventoryFrom);
+    const { skipped } = round;
     let wasted = 0;
-    for (let isWanted = true; isWanted; ) {
-      const page = isWorthIt() ? await entries.pageOfAll({ after: round.lookedTo, limit: PAGE }) : undefined;
-      if (page?.kind !== 'read' || this.#round !== round) return false;
+    for await (const page of pagesOf(entries, skipped, wanted)) {
+      if (page.kind !== 'read' || !isWorthIt()) return false;
+      const all = page.held;
       const isOn = round.lookedTo >= wanted;
-      const next = page.held.filter(({ key, held }) => round.takeEntry(key, held));
-      if (isOn) wasted = Math.max(0, wasted + page.held.length - SEARCHED * next.length);
+      const next = all.filter(({ key, held }) => round.takeEntry(key, held));
+      if (isOn) wasted = Math.max(0, wasted + all.length - SEARCHED * next.length);
       round.lookedTo = page.upTo;
-      isWanted = page.more && (round.lookedTo < wanted || wasted < TRIED);
+      if (round.lookedTo >= wanted && wasted >= TRIED) break;
     }
+    if (skipped > 0) for (const [key, slice] of round.slices) round.keep(key, slice.isMarkProven);
     return true;
   }
 
@@ -125,7 +129,7 @@ export class Inventory {
       this.#drop(round);
       round.end({ type: 'round.taken' });
     }
-    return slice.taken(round.readTo);
+    return slice.taken(round.skipped, round.readTo);
   }
 
   /** Remembers a settled copy for the member's lane. */
@@ -149,12 +153,33 @@ export class Inventory {
   }
 }
 
+/** The pages of a store. Below `aheadTo`, the broker reads the next page while the caller works on this one. */
+async function* pagesOf<T>(
+  store: { pageOfAll(of: { after: number; limit: number }): Promise<PageOfAll<T> | Silent> },
+  after: number,
+  aheadTo: number,
+): AsyncGenerator<PageOfAll<T> | Silent> {
+  let page = await store.pageOfAll({ after, limit: PAGE });
+  while (page.kind === 'read' && page.more) {
+    const next = { after: page.upTo, limit: PAGE };
+    const ahead = page.upTo < aheadTo ? store.pageOfAll(next) : undefined;
+    ahead?.catch(() => {});
+    // Lets the request leave the process.
+    await new Promise(setImmediate);
+    yield page;
+    page = await (ahead ?? store.pageOfAll(next));
+  }
+  yield page;
+}
+
 /** A round: first it is read, then it is handed out. */
 class Round {
   /** The slices that lanes have not taken yet. */
   readonly slices: Map<string, InventorySlice>;
-  /** Members with too many messages for a slice. Their lanes read for themselves. */
+  /** Members with too many messages for a slice, or with entries that were skipped. Their lanes read for themselves. */
   readonly leftOut: string[] = [];
+  /** INBOX is read above this sequence. */
+  skipped = 0;
   /** Highest INBOX sequence that was read. */
   lookedTo = 0;
   /** The same, but only set once everything was read. */
@@ -166,20 +191,38 @@ class Round {
     this.slices = new Map(members.map((key) => [key, new InventorySlice(window)]));
   }
 
+  /**
+   * Skips the entries that tell nothing new. The members that do need them are left out, if their searches cost less
+   * than reading for all, and at least `fewest` others remain.
+   */
+  skip(entries: ReadonlyMap<string, number>, fewest: number): void {
+    const uneven: string[] = [];
+    let first = Number.POSITIVE_INFINITY;
+    for (const [key, slice] of this.slices) {
+      const wanted = slice.firstWanted(entries.get(key) ?? 0);
+      if (wanted === 0) uneven.push(key);
+      else first = Math.min(first, wanted);
+    }
+    if (first <= PAGE || uneven.length >= SEARCHED || this.slices.size - uneven.length < Math.max(1, fewest)) return;
+    for (const key of uneven) this.keep(key, false);
+    this.skipped = first - 1;
+    this.lookedTo = this.skipped;
+  }
+
   takeCopy(key: string, copy: HeldCopy): void {
-    this.#keep(key, this.slices.get(key)?.takeCopy(copy));
+    this.keep(key, this.slices.get(key)?.takeCopy(copy));
   }
 
   /** Returns true if the entry is one of those that the member's lane hands off next. */
   takeEntry(key: string, entry: HeldEntry): boolean {
     const slice = this.slices.get(key);
     const known = slice?.ahead;
-    this.#keep(key, slice?.takeEntry(entry));
+    this.keep(key, slice?.takeEntry(entry));
     return slice?.ahead !== known;
   }
 
-  #keep(key: string, hasRoom = true): void {
-    if (hasRoom) return;
+  keep(key: string, isKept = true): void {
+    if (isKept) return;
     this.slices.delete(key);
     this.leftOut.push(key);
   }

@@ -23,6 +23,8 @@ export class LaneState {
   refused: HeldCopy[] = [];
   /** INBOX sequences of settled entries, which have to be removed. */
   settled: number[] = [];
+  /** Confirmations that the lane's machine has not counted yet. */
+  untold = 0;
   /** Copies that were settled before the lane knew of them: DLV sequence → how. */
   readonly early = new Map<number, HowSettled>();
   /** No lane has run yet: this is only the list of what the writer has stored for the member lately. */
@@ -34,6 +36,8 @@ export class LaneState {
   /** Entries that were stored while the lane reads the store. Undefined: it is not reading, or has missed some. */
   heard: HeldEntry[] | undefined;
   mark: LaneMark = { handedTo: 0 };
+  /** The lane has found copies whose entries were lost. */
+  hasOrphans = false;
   batch = NO_BATCH;
   /** A readable membership row of this member was written, or one was deleted, since the last look. */
   isRowTold = false;

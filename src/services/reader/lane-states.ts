@@ -110,6 +110,7 @@ export class LaneStates {
     lane.upcoming.leavePosts();
     if (this.#restingEntries + lane.upcoming.size > this.#limit.entries) lane.forgetUpcoming();
     lane.early.clear();
+    lane.untold = 0;
     const resting = { lane, copies, entries: 0, bytes: 0 };
     this.#resting.set(key, resting);
     this.#restingCopies += copies;
@@ -127,10 +128,24 @@ export class LaneStates {
   /** Handles a settled copy. Returns true if the member's lane, running or resting, was waiting for it. */
   settle(key: string, copySeq: number, how: HowSettled): boolean {
     const living = this.#laneStates.get(key);
-    if (living !== undefined) return living.settle(copySeq, how);
-    const isKnown = this.#resting.get(key)?.lane.settle(copySeq, how) ?? false;
+    const isKnown = (living ?? this.#resting.get(key)?.lane)?.settle(copySeq, how) ?? false;
     if (!isKnown) this.doubt(key);
+    else if (living !== undefined) living.untold++;
     return isKnown;
+  }
+
+  /** Whether the member's running lane waits for further confirmations before it removes entries. */
+  isCollecting(key: string, removalBatch: number): boolean {
+    const lane = this.#laneStates.get(key);
+    return lane !== undefined && lane.awaiting.size > 0 && lane.settled.length < removalBatch;
+  }
+
+  /** The confirmations that the machine of the member's lane has to count now. */
+  takeUntold(key: string): number {
+    const lane = this.#laneStates.get(key) ?? { untold: 0 };
+    const { untold } = lane;
+    lane.untold = 0;
+    return untold;
   }
 
   /** True if the member's lane rests with a full window. New entries then have to wait until a copy is confirmed. */

@@ -93,9 +93,12 @@ export class LaneWork {
     for (const held of backlog.foreign) this.#tally('foreign', held);
     const foreign = backlog.copies.filter((copy) => copy.entrySeq === 0);
     const all = backlog.copies.filter((copy) => copy.entrySeq > 0);
-    // If the store has assigned an entry's sequence again, a copy of the earlier post does not count for the new entry.
+    // The sequence of a lost entry is assigned again, to anybody. Its copy must not count for the new entry.
     const posts = new Map(entries.map(({ seq, post }) => [seq, post]));
-    const ours = all.filter(({ entrySeq, post }) => (posts.get(entrySeq) ?? post) === post);
+    const ours = all.filter(({ entrySeq, post }) =>
+      posts.has(entrySeq) ? (posts.get(entrySeq) ?? post) === post : backlog.isMatched?.(entrySeq),
+    );
+    lane.hasOrphans = ours.length < all.length;
     const copied = new Set(ours.map((copy) => copy.entrySeq));
     const plan = planLane(entries, copied, { ...mark, storedAt: markedAt });
     lane.mark = { ...mark, handedTo: plan.handedTo };
@@ -122,6 +125,7 @@ export class LaneWork {
       outstanding: ours.length - confirmed,
       settled: plan.settled.length + confirmed,
       refused: lane.refused.length,
+      ...preparedness(lane),
     } as const;
   }
 
@@ -265,6 +269,7 @@ export class LaneWork {
     const handedTo = Math.max(lane.mark.handedTo, last);
     const post = release.at(-1)?.entry?.seq ?? lane.mark.post;
     lane.mark = withheld.length === 0 ? { handedTo, post } : { handedTo, withheld };
+    if (lane.hasOrphans) lane.mark.orphans = true;
     lane.batch = NO_BATCH;
     return this.#mark(key, lane);
   }
@@ -295,11 +300,14 @@ interface Next {
 }
 
 /** The state that an idle lane left. Entries that have arrived since are in its list or have to be read. */
-const resumed = ({ awaiting, settled, refused }: LaneState) =>
+const resumed = (lane: LaneState) =>
   ({
     type: 'place.recovered',
     waiting: 1,
-    outstanding: awaiting.size,
-    settled: settled.length,
-    refused: refused.length,
+    outstanding: lane.awaiting.size,
+    settled: lane.settled.length,
+    refused: lane.refused.length,
+    ...preparedness(lane),
   }) as const;
+
+const preparedness = ({ upcoming }: LaneState): { prepared?: true } => (upcoming.isAtHand ? { prepared: true } : {});

@@ -36,6 +36,11 @@ export class Upcoming {
     return this.#knownTo === Number.POSITIVE_INFINITY;
   }
 
+  /** Whether the lane can hand off all of them without reading the store. */
+  get isAtHand(): boolean {
+    return this.isAll && this.#entries.every((entry) => typeof entry !== 'number');
+  }
+
   /**
    * Adds an entry that was stored, unless the lane has looked at it already. If there is no room, the lane has to read
    * this and all later entries from the store.

@@ -338,6 +338,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R5',
+    says: 'a lane reports that it is prepared exactly if its waiting entries are in memory',
+    when: (step) => step.heard('place.recovered'),
+    holds: (step) =>
+      (step.reported('lane.prepared') !== undefined) === (step.fact.prepared === true) || 'it says otherwise',
+  },
+  {
+    clause: 'R5',
     says: 'an idle lane also reports how many nudges it has handled; others do not',
     when: (step) => step.reported('lane.placed') !== undefined,
     holds: (step) =>

@@ -31,6 +31,7 @@ export const samples = samplesOf(laneMachine, {
   answers: {
     recoverPlace: [
       { type: 'place.recovered', ...place },
+      { type: 'place.recovered', ...place, waiting: 1, prepared: true },
       { type: 'place.recovered', ...place, waiting: 1, outstanding: 1 },
       { type: 'place.recovered', ...place, settled: 1, refused: 1 },
       { type: 'verdict.stands' },

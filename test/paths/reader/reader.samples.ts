@@ -38,6 +38,7 @@ const isNudge = (step: ReaderStep) =>
 const sentTo = ({ effects }: ReaderStep, id: string | undefined) =>
   effects.flatMap((effect) => (effect.kind === 'send' && effect.to === id ? [effect.event] : []));
 const lanesOf = (context: Context) => Object.keys(context.lanes ?? {});
+const searching = (context: Context) => Object.values(context.placing).filter(Boolean).length;
 /** Reviews that a member waits with; undefined where it does not wait. */
 const waitsWith = ({ waiting, reviews }: Context, member: string) =>
   waiting.includes(member) ? (reviews[member] ?? 0) : undefined;
@@ -47,6 +48,7 @@ const isOwnFailure = (step: ReaderStep) =>
 export const samples = samplesOf(readerMachine, {
   inputs: {
     'room for one': { laneLimit: 1, placingLimit: 2, restingLimit: 1, lane, inventory },
+    'a crowd': { laneLimit: 2, placingLimit: 1, restingLimit: 1, crowd: 1, lane, inventory },
     'room for two, one by one': { laneLimit: 2, placingLimit: 1, restingLimit: 1, lane, inventory },
   },
   events: [
@@ -59,6 +61,7 @@ export const samples = samplesOf(readerMachine, {
     named('the lane of a is quiet, all met', { type: 'lane.quiet', member: 'a', end: 'rested', nudges: 1 } as const),
     named('the lane of a is quiet, new', { type: 'lane.quiet', member: 'a', end: 'rested', nudges: 0 } as const),
     { type: 'lane.quiet', member: 'b', end: 'retired', nudges: 0 },
+    { type: 'lane.prepared', member: 'a' },
     named('the lane of a waits for a row', { type: 'lane.placed', member: 'a' } as const),
     named('the lane of a rests, all met', { type: 'lane.placed', member: 'a', rests: 1 } as const),
     named('the lane of a rests, new', { type: 'lane.placed', member: 'a', rests: 0 } as const),
@@ -74,8 +77,8 @@ export const samples = samplesOf(readerMachine, {
   },
   spawned: ['lane.a.0', 'lane.b.0', 'lane.b.1'],
   clampChild: (id) => id.split('.').slice(0, -1).join('.'),
-  clamp: ({ laneLimit, lanes, waiting, reviews, placing, resting, failures }) => ({
-    room: laneLimit,
+  clamp: ({ laneLimit, crowd, lanes, waiting, reviews, placing, resting, failures }) => ({
+    room: [laneLimit, crowd],
     lanes: Object.fromEntries(
       Object.entries(lanes)
         .sort()
@@ -83,7 +86,7 @@ export const samples = samplesOf(readerMachine, {
     ),
     waiting: Object.fromEntries(waiting.map((member) => [member, Math.min(reviews[member] ?? 0, 1)])),
     resting,
-    placing: Object.keys(placing).sort(),
+    placing: Object.entries(placing).sort(),
     failed: failures > 0,
   }),
   happy: ['Listening.Binding', 'Listening.Surveying', 'Listening.Reading'],
@@ -217,7 +220,7 @@ export const samples = samplesOf(readerMachine, {
       when: ({ after }) => after.status === 'active',
       holds: ({ after: { context } }) =>
         (lanesOf(context).length <= context.laneLimit &&
-          Object.keys(context.placing).length <= context.placingLimit &&
+          searching(context) <= context.placingLimit &&
           Object.keys(context.placing).every((member) => member in context.lanes)) ||
         'there are more',
     },
@@ -242,6 +245,9 @@ export const samples = samplesOf(readerMachine, {
         const met = rests !== undefined && step.before.context.lanes[member]?.sent === rests;
         const restsNow = step.after.context.resting.includes(member);
         if (!met) return restsNow === step.before.context.resting.includes(member) || 'it rests too early';
+        const { placing, waiting, crowd = Number.POSITIVE_INFINITY } = step.before.context;
+        if (member in placing && waiting.length >= crowd)
+          return !(member in step.after.context.lanes) || 'it stays in a crowd';
         return restsNow || step.after.context.lanes[member] === undefined || 'it does not rest';
       },
     },
@@ -250,12 +256,12 @@ export const samples = samplesOf(readerMachine, {
       says: 'no member waits while there is room for its lane',
       when: (step) =>
         isNudge(step) ||
-        (step.heard('lane.placed') && !step.ignored) ||
+        (step.heard('lane.placed', 'lane.prepared') && !step.ignored) ||
         (step.heard('lane.quiet') && lanesOf(step.after.context).length < lanesOf(step.before.context).length),
       holds: ({ after: { context } }) =>
         context.waiting.length === 0 ||
         (lanesOf(context).length === context.laneLimit && context.resting.length === 0) ||
-        Object.keys(context.placing).length === context.placingLimit ||
+        searching(context) === context.placingLimit ||
         'somebody waits for nothing',
     },
     {
@@ -299,8 +305,15 @@ export const samples = samplesOf(readerMachine, {
     {
       clause: 'R8',
       says: 'a lane counts as recovering until it reports its state or ends',
-      when: (step) => step.heard('lane.placed') && step.before.context.placing?.[step.fact.member] === true,
+      when: (step) => step.heard('lane.placed') && step.before.context.placing?.[step.fact.member] !== undefined,
       holds: ({ after, fact }) => after.context.placing[fact.member] === undefined || 'it counts as looking for ever',
+    },
+    {
+      clause: 'R8',
+      says: 'a prepared lane no longer counts as searching; one that had reported its state is not counted again',
+      when: (step) => step.heard('lane.prepared'),
+      holds: ({ before, after, fact: { member } }) =>
+        after.context.placing[member] === (member in before.context.placing ? false : undefined) || 'it is miscounted',
     },
     {
       clause: 'R8',

@@ -58,6 +58,7 @@ it.each([1, 10, 200])(
     await arrive();
     expect(await recovered(serving)).toEqual({
       type: 'place.recovered',
+      prepared: true,
       waiting: 1,
       outstanding: pending,
       settled: 0,

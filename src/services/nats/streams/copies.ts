@@ -9,7 +9,6 @@ import {
   copiesOf,
   copySubject,
   deliveryConsumer,
-  everybodys,
   readDeliveryConsumer,
   streams,
 } from '../../../domain/wire/subjects.ts';
@@ -72,8 +71,7 @@ export function natsCopies({
       const [count = 0] = stored.counts.values();
       return count > copies.length ? { kind: 'read', copies, damaged: true } : { kind: 'read', copies };
     },
-    pageOfAll: (of) =>
-      pageOfAll(store, everybodys(space, 'dlv'), of, (member, message) => heldCopy(space, member, message)),
+    pageOfAll: (of) => pageOfAll(store, of, (member, message) => heldCopy(space, member, message)),
     remove: ({ seqs }) => store.remove(seqs),
     purge: ({ member, channel, upTo }) =>
       store.purge({

@@ -83,7 +83,7 @@ export function natsEntries({
       return { kind: 'read', entries: messages.map((message) => heldEntry(space, member, message)), readTo };
     },
     async pageOfAll(of) {
-      return pageOfAll(store, everybodys(space, 'dinbox'), of, (member, message) => heldEntry(space, member, message));
+      return pageOfAll(store, of, (member, message) => heldEntry(space, member, message));
     },
     remove: ({ seqs }) => store.remove(seqs),
     purge: ({ member, channel, upTo }) =>
@@ -107,17 +107,24 @@ function together(outcomes: readonly EachOutcome[]): StoreOutcome {
   return { kind: 'stored', lastSeq };
 }
 
-/** One page of the messages of all members. */
+/** One page of the messages of all members. They are decoded on access, so the next page can be requested first. */
 export async function pageOfAll<T>(
   store: StreamStore,
-  filter: string,
   { after, limit }: { after: number; limit: number },
   held: (member: Member, message: StoredMessage) => T,
 ): Promise<PageOfAll<T> | Silent> {
-  const page = await store.page({ filter, after, limit });
+  // With any narrower filter, the broker compares the subjects of a whole block for each page.
+  const page = await store.page({ filter: '>', after, limit });
   if (page.kind === 'silent') return page;
   const { messages, pending } = page;
-  return { kind: 'read', held: heldByAll(messages, held), upTo: messages.at(-1)?.seq ?? after, more: pending > 0 };
+  return {
+    kind: 'read',
+    get held() {
+      return heldByAll(messages, held);
+    },
+    upTo: messages.at(-1)?.seq ?? after,
+    more: pending > 0,
+  };
 }
 
 /** Refusals that concern the message itself: it is too large, or its headers are. Only such an entry is dropped. */

@@ -1,0 +1,53 @@
+/**
+ * Reports settled copies to the reader. A lane's state learns of each at once. Its machine is told at once only if it
+ * then has something to do, because a step of two machines costs more than everything else that a copy needs.
+ */
+import { memberKey } from '../../domain/names.ts';
+import type { ConfirmationFact } from '../../machines/reader/reader.machine.ts';
+import type { DeliveryServices } from '../daemon/period.ts';
+import type { Stoppable } from '../ports.ts';
+
+/** All other confirmations are reported together after this time. */
+const GATHER_MS = 250;
+
+export function hearConfirmations(
+  { period, tally, numbers }: DeliveryServices,
+  tell: (fact: ConfirmationFact) => void,
+): Stoppable {
+  const { lanes, laneStates, ports } = period();
+  const [due, later] = [new Set<string>(), new Set<string>()];
+  let soon: NodeJS.Immediate | undefined;
+  let timer: NodeJS.Timeout | undefined;
+  const report = (keys: Set<string>): void => {
+    const members = [...keys].map((member) => ({ member, count: laneStates.takeUntold(member) }));
+    keys.clear();
+    tell({ type: 'confirmations.came', members });
+  };
+  const hearing = ports.copies.hearSettled({
+    bound: () => tell({ type: 'confirmations.bound' }),
+    lost: (why) => {
+      if (due.size + later.size > 0) report(new Set([...due, ...later]));
+      tell({ type: 'confirmations.lost', why });
+    },
+    settled: ({ member, seq, how }) => {
+      const key = memberKey(member);
+      const isKnown = lanes.settled({ key, copySeq: seq, how });
+      tally.add('copies.settled', how);
+      if (isKnown && laneStates.isCollecting(key, numbers.removalBatch)) {
+        if (later.size === 0) timer = setTimeout(report, GATHER_MS, later);
+        later.add(key);
+        return;
+      }
+      if (later.delete(key) && later.size === 0) clearTimeout(timer);
+      if (due.size === 0) soon = setImmediate(report, due);
+      due.add(key);
+    },
+  });
+  return {
+    stop: () => {
+      clearImmediate(soon);
+      clearTimeout(timer);
+      return hearing.stop();
+    },
+  };
+}
