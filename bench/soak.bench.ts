@@ -5,7 +5,7 @@
  * It uses a real broker with strict durability, a real daemon process, and members that are complete agents in separate
  * processes, which read and confirm.
  *
- * nats-server remembers the id of every entry for two hours, so its memory levels off only then. The run shortens that time
+ * nats-server remembers the id of every post for two hours, so its memory levels off only then. The run shortens that time
  * to a fraction of its own length, to see the level instead of the way there.
  */
 import { setTimeout as pause } from 'node:timers/promises';
@@ -25,7 +25,7 @@ import { type BenchSpace, connectAllowed } from './space.ts';
 const SHARE = 0.7;
 const MINUTE_MS = 60_000;
 const SAMPLE_MS = 10_000;
-/** Share of the run for which the broker remembers the id of an entry. */
+/** Share of the run for which the broker remembers the id of a post. */
 const REMEMBERED = 1 / 12;
 const DRAIN_MS = 120_000;
 const FULL_MINUTES = 30;
@@ -106,7 +106,7 @@ async function soak({ space, daemon, load, minutes, say, at }: Soak) {
 async function rememberIds(space: BenchSpace, forMs: number): Promise<void> {
   const connection = await connectAllowed(space, ['$JS.API.STREAM.INFO.*', '$JS.API.STREAM.UPDATE.*']);
   const jsm = await jetstreamManager(connection, { checkAPI: false });
-  await jsm.streams.update(streams(space.mesh.space).inbox, { duplicate_window: nanos(forMs) });
+  await jsm.streams.update(streams(space.mesh.space).chat, { duplicate_window: nanos(forMs) });
   await connection.close();
 }
 

@@ -1,6 +1,6 @@
 /**
- * Decides how many copies a reader pulls at a time: one, unless it has shown that it works through a backlog in
- * milliseconds. Then a round trip for each post would be most of its time.
+ * Decides how many copies a reader pulls at a time: one, unless it has shown that it works through a backlog quickly.
+ * Its time includes the wait for each confirmation, which a busy broker makes longer: single pulls would add to that.
  */
 import type { PulledCopy } from './receiver.ts';
 
@@ -23,7 +23,7 @@ export class Pace {
 
   get batch(): number {
     if (this.#posts < FAST_POSTS) return 1;
-    return Math.max(1, Math.min(PAGE, this.#behind ?? 0, Math.floor(BATCH_MS / this.#meanMs)));
+    return Math.max(1, Math.min(PAGE, this.#behind ?? 0, Math.ceil(BATCH_MS / this.#meanMs)));
   }
 
   /** Redeliveries are pulled one by one: a copy that went back a second time would queue behind the others. */

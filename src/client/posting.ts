@@ -18,6 +18,9 @@ import { publishOne } from '../services/nats/streams/batch.ts';
 import { postRequest } from './post-request.ts';
 import type { DeliveryTier, Tiers } from './tiers.ts';
 
+/** The broker keeps every message id in memory for two hours. */
+export const MSG_ID_BYTES = 12;
+
 export interface PostRequest {
   /** The full name of a channel, without wildcards. */
   readonly channel: string;
@@ -84,7 +87,7 @@ async function publish(setting: PostingSetting, message: Message): Promise<Poste
   const data = new TextEncoder().encode(JSON.stringify(message));
   // All senders share the broker's memory of message ids: whoever could guess this one could use it up beforehand.
   const key = duplicateKey(message);
-  const msgId = key && createHmac('sha256', setting.secret).update(key).digest('base64url');
+  const msgId = key && createHmac('sha256', setting.secret).update(key).digest().toString('base64url', 0, MSG_ID_BYTES);
   const shut = broker.shut();
   if (shut !== undefined) throw new Plane3Error('post.unanswered', { id, channel, reason: shut.why });
   if (setting.open) {

@@ -62,7 +62,7 @@ it('is moved to two accounts once, and opens whole with the old credentials of i
   expect((await cotal('agent', 'list')).stdout).toMatch(/gone.*retired/);
   expect((await cotal('timer', 'list')).stdout).toContain(expected.timer);
   expect((await keys()).space.revoked).toMatchObject(revoked);
-  await cotal('doctor');
+  expect((await cotal('doctor')).stdout).toMatch(/store\.layout.*up to date/);
   await cotal('post', 'team.plan', 'plan 4', '--as', 'alice');
   await cotal('down');
   expect((await up()).stderr).not.toContain('moved');

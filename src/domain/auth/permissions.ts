@@ -234,14 +234,14 @@ function scheduler(space: string): Permissions {
   };
 }
 
-/** Saves and loads whole streams, with the rows and timers that changed during their snapshots. */
+/** Saves, loads and upgrades whole streams, with the rows and timers that changed during their snapshots. */
 function backup(space: string): Permissions {
   const { all, keyed } = savedStreams(space);
   const { channels, members, acl, auth } = buckets(space);
   return {
     publish: [
       ...all.flatMap((name) => [
-        ...['INFO', 'SNAPSHOT', 'RESTORE', 'DELETE'].map((verb) => `${API}.STREAM.${verb}.${name}`),
+        ...['INFO', 'SNAPSHOT', 'RESTORE', 'UPDATE', 'DELETE'].map((verb) => `${API}.STREAM.${verb}.${name}`),
         `$JS.SNAPSHOT.*.${name}.>`,
       ]),
       ...keyed.map((name) => `${API}.STREAM.MSG.GET.${name}`),

@@ -32,6 +32,9 @@ export interface LayoutOptions {
 const DEFAULT_HISTORY = 10_000;
 /** After this many milliseconds without a renewal the manager's leases expire. */
 export const MANAGER_TTL_MS = 10_000;
+/** How long the broker remembers the ids of posts, and those of their entries (docs/decisions/ids.md). */
+export const POST_IDS_MS: number = 120 * 60_000;
+export const ENTRY_IDS_MS: number = 3 * 60_000;
 
 /** Stream and consumer configurations with the broker's field names. Durations are nanoseconds. */
 export interface StreamLayout {
@@ -123,12 +126,18 @@ export function streamLayouts(options: LayoutOptions): StreamLayout[] {
       ...more,
     });
   return [
-    { ...common, name: name.chat, subjects: [`cotal.${space}.chat.>`], max_msgs_per_subject: history },
+    {
+      ...common,
+      name: name.chat,
+      subjects: [`cotal.${space}.chat.>`],
+      max_msgs_per_subject: history,
+      duplicate_window: POST_IDS_MS * MILLISECOND,
+    },
     {
       ...common,
       name: name.inbox,
       subjects: [`cotal.${space}.dinbox.>`],
-      duplicate_window: 2 * HOUR,
+      duplicate_window: ENTRY_IDS_MS * MILLISECOND,
       metadata: { [QUOTA_METADATA]: String(quota) },
     },
     { ...common, name: name.dlv, subjects: [`cotal.${space}.dlv.>`], retention: 'workqueue' },
@@ -152,6 +161,11 @@ export function streamLayouts(options: LayoutOptions): StreamLayout[] {
     kept(bucket.auth, { allow_direct: false }),
   ];
 }
+
+/** Whether the store has the value of version 0.1.0. That works too, and `cotal up` replaces it. */
+export const isOutdated = ({ of, field, have }: Difference): boolean =>
+  field === 'duplicate_window' &&
+  ((of.startsWith('stream CHAT_') && have === 2 * MINUTE) || (of.startsWith('stream INBOX_') && have === 2 * HOUR));
 
 /**
  * A difference between an existing space and the wanted layout, for the operator: an option of `cotal up` by its name,

@@ -90,7 +90,8 @@ export async function layoutFact(of: {
     if (seen.kind === 'failed') return fact(name, null, null, `unknown: ${seen.what}: ${seen.failure.kind}`);
     const differences = seen.differences.map(describeDifference);
     const wrong = [...seen.missing.map((what) => `${what} is missing`), ...differences];
-    return fact(name, wrong.length === 0, wrong, wrong.length === 0 ? 'up to date' : wrong.join('; '));
+    const fine = seen.outdated.length === 0 ? 'up to date' : 'of an earlier version; "cotal up" updates it';
+    return fact(name, wrong.length === 0, wrong, wrong.length === 0 ? fine : wrong.join('; '));
   } catch (error) {
     return fact(name, null, null, `unknown: ${describeError(error).message}`);
   } finally {

@@ -138,8 +138,13 @@ export async function restoreEntries(store: Store): Promise<void> {
     bytes = 0;
     if (entries.length > 0) must(await store.entries.storeEach({ entries: entries.splice(0) }), 'stored');
   };
-  for (const source of [entriesOfCopies(store), entriesOfPosts(store)]) {
-    for await (const entry of source) {
+  // The broker forgets ids sooner than a rebuild may end, or be repeated.
+  const known = new Set<string>();
+  for await (const { header } of store.messages(streams(store.space).inbox)) known.add(header('Nats-Msg-Id'));
+  for (const source of [entriesOfCopies, entriesOfPosts]) {
+    for await (const entry of source(store)) {
+      if (entry.id !== undefined && known.has(entry.id)) continue;
+      if (entry.id !== undefined && source === entriesOfCopies) known.add(entry.id);
       bytes += entry.data.length;
       if (entries.push(entry) >= BATCH || bytes >= BATCH_BYTES) await flush();
     }

@@ -98,8 +98,9 @@ export class ServingPeriod {
     this.withdrawals = new Withdrawals(shared, this.laneStates);
     this.copier = new Copier({ ...shared, lanes: this.lanes });
     const isFull = (member: string) => this.laneStates.isFull(member, setting.window);
+    const settled = (member: string) => this.laneStates.living(member)?.settled.length ?? 0;
     const grantsTold = async () => (await this.#watch?.caughtUp()) ?? NOT_FOLLOWED;
-    this.fanout = new FanoutWork({ ...shared, copier: this.copier, grantsTold, isFull }, of.unsettled);
+    this.fanout = new FanoutWork({ ...shared, copier: this.copier, grantsTold, isFull, settled }, of.unsettled);
     const passedOver = (member: string) => void this.#review(member, { again: true });
     this.survey = new Survey({ ...shared, isLiving, passedOver });
     this.memberships = new MembershipWork({
@@ -113,6 +114,8 @@ export class ServingPeriod {
 
   /** Starts to follow the rows that posts are routed by. Resolves once all existing rows are known. */
   async open(): Promise<{ kind: 'open' } | Silent> {
+    // Before any lane runs, because lanes remove entries.
+    await this.fanout.recall();
     const followed = await this.ports.rowWatch.follow({
       channel: (key, row, revision) => {
         this.index.applyChannel(key, row, revision);

@@ -67,6 +67,8 @@ export async function startBroker(start: BrokerStart): Promise<BrokerOutcome> {
   const child = spawn(binary.path, ['-c', config ?? configPath(root)], {
     cwd: config && brokerFolder(root),
     detached: true,
+    // By default, Go lets the heap grow to twice of what is in use, which is mostly remembered ids.
+    env: { GOGC: '50', ...process.env },
     stdio: ['ignore', output, output],
   });
   closeSync(output);

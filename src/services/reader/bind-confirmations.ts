@@ -6,9 +6,26 @@ import { memberKey } from '../../domain/names.ts';
 import type { ConfirmationFact } from '../../machines/reader/reader.machine.ts';
 import type { DeliveryServices } from '../daemon/period.ts';
 import type { Stoppable } from '../ports.ts';
+import type { LaneState } from './lane-state.ts';
 
 /** All other confirmations are reported together after this time. */
 const GATHER_MS = 250;
+/** After so many reports without a pause, the member's next copy is expected soon. */
+const BUSY = 8;
+
+const streakOf = ({ told }: LaneState): number => (performance.now() - told.at < 2 * GATHER_MS ? told.times : 0);
+
+/** Whether more confirmations are likely to follow, so that one write can remove the entries of all. */
+const mayWait = (lane: LaneState | undefined, batch: number): boolean =>
+  lane !== undefined && lane.settled.length < batch && (lane.awaiting.size > 0 || streakOf(lane) >= BUSY);
+
+function takeUntold(lane: LaneState | undefined): number {
+  if (lane === undefined) return 0;
+  const { untold } = lane;
+  lane.untold = 0;
+  lane.told = { at: performance.now(), times: streakOf(lane) + 1 };
+  return untold;
+}
 
 export function hearConfirmations(
   { period, tally, numbers }: DeliveryServices,
@@ -19,7 +36,7 @@ export function hearConfirmations(
   let soon: NodeJS.Immediate | undefined;
   let timer: NodeJS.Timeout | undefined;
   const report = (keys: Set<string>): void => {
-    const members = [...keys].map((member) => ({ member, count: laneStates.takeUntold(member) }));
+    const members = [...keys].map((member) => ({ member, count: takeUntold(laneStates.living(member)) }));
     keys.clear();
     tell({ type: 'confirmations.came', members });
   };
@@ -33,7 +50,7 @@ export function hearConfirmations(
       const key = memberKey(member);
       const isKnown = lanes.settled({ key, copySeq: seq, how });
       tally.add('copies.settled', how);
-      if (isKnown && laneStates.isCollecting(key, numbers.removalBatch)) {
+      if (isKnown && mayWait(laneStates.living(key), Math.min(numbers.removalBatch, numbers.windowSize))) {
         if (later.size === 0) timer = setTimeout(report, GATHER_MS, later);
         later.add(key);
         return;

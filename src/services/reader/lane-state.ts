@@ -25,6 +25,8 @@ export class LaneState {
   settled: number[] = [];
   /** Confirmations that the lane's machine has not counted yet. */
   untold = 0;
+  /** When the machine was last told of some, and how often in a row without a pause. */
+  told = { at: 0, times: 0 };
   /** Copies that were settled before the lane knew of them: DLV sequence → how. */
   readonly early = new Map<number, HowSettled>();
   /** No lane has run yet: this is only the list of what the writer has stored for the member lately. */

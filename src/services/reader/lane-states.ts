@@ -41,6 +41,11 @@ export class LaneStates {
     return this.#laneStates.get(key) ?? this.renew(key);
   }
 
+  /** The state of the member's running lane. */
+  living(key: string): LaneState | undefined {
+    return this.#laneStates.get(key);
+  }
+
   /** Whether the member has a running lane. */
   isLiving(key: string): boolean {
     return this.#laneStates.has(key);
@@ -132,20 +137,6 @@ export class LaneStates {
     if (!isKnown) this.doubt(key);
     else if (living !== undefined) living.untold++;
     return isKnown;
-  }
-
-  /** Whether the member's running lane waits for further confirmations before it removes entries. */
-  isCollecting(key: string, removalBatch: number): boolean {
-    const lane = this.#laneStates.get(key);
-    return lane !== undefined && lane.awaiting.size > 0 && lane.settled.length < removalBatch;
-  }
-
-  /** The confirmations that the machine of the member's lane has to count now. */
-  takeUntold(key: string): number {
-    const lane = this.#laneStates.get(key) ?? { untold: 0 };
-    const { untold } = lane;
-    lane.untold = 0;
-    return untold;
   }
 
   /** True if the member's lane rests with a full window. New entries then have to wait until a copy is confirmed. */

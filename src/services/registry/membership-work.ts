@@ -8,14 +8,16 @@ import type { RowReading } from '../../domain/registry/membership.ts';
 import { type AclState, type MemberRow, mayRead } from '../../domain/wire/rows.ts';
 import { readMemberRowKey } from '../../domain/wire/subjects.ts';
 import type { RoutingIndex } from '../../domain/writer/routing.ts';
-import type { Clock, EntryToStore, Posts, Rows } from '../ports.ts';
+import type { Clock, Entries, EntryToStore, Posts, Rows } from '../ports.ts';
 import type { ReviewAnswer } from '../reader/reviews.ts';
 import type { Copier } from '../writer/copier.ts';
 import type { FanoutWork } from '../writer/fanout-work.ts';
+import { StoredBefore } from '../writer/stored-before.ts';
 
 export interface MembershipPorts {
   readonly rows: Rows;
   readonly posts: Posts;
+  readonly entries: Entries;
   readonly index: RoutingIndex;
   readonly fanout: Pick<FanoutWork, 'position' | 'entriesFor' | 'settledTo'>;
   readonly copier: Copier;
@@ -110,10 +112,12 @@ export class MembershipWork {
     if (upTo <= joinCursor) return { type: 'copies.complete', copies: 0 } as const;
     const only = memberKey(member);
     let copies = 0;
+    let before: StoredBefore | undefined;
     let refusedBy: string | undefined;
     const read = await posts.range({ channel, after: joinCursor, upTo }, async (page) => {
       const entries: EntryToStore[] = page.flatMap((post) => fanout.entriesFor(post, only));
-      const stored = await copier.store(entries);
+      before ??= await StoredBefore.ofMember(this.#ports.entries, member, joinCursor);
+      const stored = await copier.store(copier.missing(entries, before));
       if (stored.kind !== 'stored') {
         refusedBy = stored.kind;
         return false;

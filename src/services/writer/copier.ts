@@ -7,6 +7,7 @@ import type { Clock, Entries, EntryToStore, Journal } from '../ports.ts';
 import type { LaneWork } from '../reader/lane-work.ts';
 import type { Tally } from '../tally.ts';
 import type { OwedCounts } from './owed.ts';
+import type { StoredBefore } from './stored-before.ts';
 
 /** Tracks for which members entries are being stored, and whether several calls store entries of the same member. */
 interface Addressed {
@@ -71,6 +72,13 @@ export class Copier {
 
   constructor(ports: CopierPorts) {
     this.#ports = ports;
+  }
+
+  /** The entries that still have to be stored. Nobody may have told the lanes about the others. */
+  missing(entries: readonly EntryToStore[], before: StoredBefore): EntryToStore[] {
+    const stored = new Set(entries.filter((entry) => before.has(entry)));
+    this.#forgetUpcoming([...stored]);
+    return entries.filter((entry) => !stored.has(entry));
   }
 
   /** Stores the entries in atomic batches, or one by one if the broker refuses a batch. */

@@ -14,6 +14,7 @@ import type { Copier } from './copier.ts';
 import { EarlyPosts } from './early-posts.ts';
 import { type Gap, RetentionLosses } from './retention-losses.ts';
 import { type Remark, type Routed, type RoutingPorts, routePost } from './route-post.ts';
+import { StoredBefore } from './stored-before.ts';
 
 export interface FanoutPorts extends RoutingPorts {
   readonly posts: Posts;
@@ -63,6 +64,7 @@ export class FanoutWork {
   #position = 0;
   /** Mentions in posts up to here can be resolved: the index has every ACL row that existed before them. */
   #namedTo = 0;
+  #storedBefore = new StoredBefore();
   readonly #early = new EarlyPosts();
   readonly #passed: { seq: number; pass: () => void }[] = [];
   #lookedAt = 0;
@@ -88,6 +90,11 @@ export class FanoutWork {
   /** Highest sequence that was delivered. Later posts are routed with the current index, so a join catches up to it. */
   get position(): number {
     return this.#position;
+  }
+
+  /** Finds out which entries of unacknowledged posts exist already. */
+  async recall(): Promise<void> {
+    this.#storedBefore = await StoredBefore.ofRounds(this.#ports);
   }
 
   async open() {
@@ -202,6 +209,7 @@ export class FanoutWork {
     else await this.#ports.shortfalls.flush();
     if (this.#buffer.length > 0) this.#attempts++;
     this.#letPass();
+    if (this.#attempts > 1) await this.recall();
     let ready = this.#next?.posts[0] === this.#buffer[0] ? this.#next : this.#compose(0);
     this.#next = undefined;
     if (ready === undefined && this.#buffer.length > 0) {
@@ -249,7 +257,7 @@ export class FanoutWork {
 
   /** Stores the round in atomic batches. A post with more entries than fit into one batch needs several. */
   async storeRound() {
-    const storing = this.#ports.copier.storeAll(this.#round.entries);
+    const storing = this.#ports.copier.storeAll(this.#ports.copier.missing(this.#round.entries, this.#storedBefore));
     // Route the next round while the broker stores this one. Its posts are already at or below `position`: if somebody
     // joins meanwhile, the catch-up copies them; if somebody leaves, the reader removes their entries.
     this.#next = this.#compose(this.#round.posts.length);
@@ -261,7 +269,7 @@ export class FanoutWork {
    * dropped.
    */
   async storeEach() {
-    return this.#ports.copier.storeEach(this.#round.entries);
+    return this.#ports.copier.storeEach(this.#ports.copier.missing(this.#round.entries, this.#storedBefore));
   }
 
   /**

@@ -16,6 +16,8 @@ export interface RoutingPorts {
   readonly journal: Journal;
   readonly tally: Tally;
   readonly quota: number;
+  /** How many of the member's entries only wait for their removal. */
+  settled(member: string): number;
   /** Largest message that the broker accepts, in bytes. */
   maxPayload(): number;
 }
@@ -61,7 +63,8 @@ export function routePost(ports: RoutingPorts, post: StoredPost, namedTo: number
   const bodies = new Map<string, { entry: Entry; data: Uint8Array }>();
   const entries: EntryToStore[] = [];
   for (const target of route.targets) {
-    if (ports.owed.of(target.key) < ports.quota) {
+    const over = ports.owed.of(target.key) - ports.quota;
+    if (over < 0 || over < ports.settled(target.key)) {
       entries.push(toEntry(post, sender, channel, message.id, target, bodies));
       continue;
     }

@@ -33,6 +33,16 @@ async function consumerOf(added: AddedAgent) {
 }
 
 describe('the inbox', () => {
+  it('surfaces nothing again that was confirmed just before the broker was killed', async () => {
+    const { bob, back } = await owed(['one', 'two', 'three']);
+    for await (const post of back.read({ limit: 2 })) await post.confirm();
+    await ground.mesh.killBroker();
+    await ground.mesh.startBroker();
+    const { num_pending } = await until(() => consumerOf(bob), 'the consumer is back');
+    expect(num_pending).toBe(1);
+    expect((await readAll(await ground.connect(bob))).map(textOf)).toEqual(['three']);
+  });
+
   it('surfaces to a member that was away what was posted meanwhile, once, until it is confirmed', async () => {
     const { back } = await owed(['one', 'two']);
     const read = await readAll(back);

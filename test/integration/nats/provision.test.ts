@@ -7,7 +7,12 @@ import { standingConsumers, streamLayouts } from '../../../src/domain/wire/layou
 import { buckets, LEASE_KEY, streams } from '../../../src/domain/wire/subjects.ts';
 import { makeDeliveryDurable, newUid } from '../../../src/manager/lifecycle.ts';
 import { readRow, writeRow } from '../../../src/services/nats/rows/rows.ts';
-import { type ProvisionOutcome, provision } from '../../../src/services/nats/streams/provision.ts';
+import {
+  compareStore,
+  type ProvisionOutcome,
+  provision,
+  updateStore,
+} from '../../../src/services/nats/streams/provision.ts';
 import { type Mesh, type MeshOptions, startMesh } from '../../support/mesh.ts';
 import { until } from '../../support/until.ts';
 
@@ -45,6 +50,22 @@ describe('provisioning a space', () => {
     expect(outcome.kind === 'ready' ? outcome.created : outcome).not.toContain('stream CHAT_main');
     expect((await provision({ connection, space: 'main' })).kind).toBe('ready');
   });
+
+  it.each([120e9, 7_200e9])(
+    'accepts the duplicate windows of 0.1.0, and updates only them: %i in CHAT',
+    async (window) => {
+      const { mesh, connection } = await begin();
+      const { streams } = await jetstreamManager(connection, { checkAPI: false });
+      const chat = await streams.add({ ...layoutOf('CHAT_main'), duplicate_window: window });
+      const inbox = await streams.add({ ...layoutOf('INBOX_main'), duplicate_window: 7_200e9, description: 'kept' });
+      expect((await provision({ connection, space: 'main' })).kind).toBe('ready');
+      const seen = await compareStore({ connection, space: 'main' });
+      const api = await jetstreamManager(await mesh.connect('backup'), { checkAPI: false });
+      await updateStore(api, seen.kind === 'read' ? seen.outdated : []);
+      expect((await streams.info('CHAT_main')).config).toEqual({ ...chat.config, duplicate_window: 7_200e9 });
+      expect((await streams.info('INBOX_main')).config).toEqual({ ...inbox.config, duplicate_window: 180e9 });
+    },
+  );
 
   it('names each difference, changes nothing and makes nothing', async () => {
     const { connection } = await begin();

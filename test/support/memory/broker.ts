@@ -2,6 +2,7 @@
  * An in-memory broker for one space, for tests: its streams and buckets, and what happens to them outside of the
  * daemon. It outlives the daemons that use it. The ports reach it through a `Wire`, where faults can be injected.
  */
+import { ENTRY_IDS_MS, POST_IDS_MS } from '../../../src/domain/wire/layout.ts';
 import { FANOUT_CONSUMER } from '../../../src/domain/wire/subjects.ts';
 import type { ManualClock } from './clock.ts';
 import { MemoryDeliveries } from './deliveries.ts';
@@ -17,8 +18,6 @@ export interface MemoryBrokerSetting {
   readonly leaseTtlMs?: number;
   readonly maxPayload?: number;
 }
-
-const HOUR = 3_600_000;
 
 export class MemoryBroker {
   readonly space: string;
@@ -44,8 +43,8 @@ export class MemoryBroker {
     this.space = space;
     this.maxPayload = maxPayload;
     const bucket = () => new MemoryStream({ clock, perSubject: 1 });
-    this.chat = new MemoryStream({ clock, perSubject: history });
-    this.inbox = new MemoryStream({ clock, duplicateWindowMs: 2 * HOUR });
+    this.chat = new MemoryStream({ clock, perSubject: history, duplicateWindowMs: POST_IDS_MS });
+    this.inbox = new MemoryStream({ clock, duplicateWindowMs: ENTRY_IDS_MS });
     this.dlv = new MemoryStream({ clock });
     this.channels = bucket();
     this.members = bucket();

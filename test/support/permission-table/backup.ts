@@ -3,7 +3,7 @@ import { api, byLeader, kv, kvStream, type Part } from './words.ts';
 const ROWS = ['channels', 'members', 'acl', 'auth'];
 const KEYED = ['EPT_main', ...ROWS.map(kvStream)];
 const whole = (stream: string) => [
-  ...['INFO', 'SNAPSHOT', 'RESTORE', 'DELETE'].map((verb) => api(`STREAM.${verb}.${stream}`)),
+  ...['INFO', 'SNAPSHOT', 'RESTORE', 'UPDATE', 'DELETE'].map((verb) => api(`STREAM.${verb}.${stream}`)),
   `$JS.SNAPSHOT.ACK.${stream}.id.100.1`,
   `$JS.SNAPSHOT.RESTORE.${stream}.id`,
 ];

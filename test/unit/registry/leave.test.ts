@@ -20,6 +20,7 @@ async function withdrawn(position: number): Promise<{ answer: unknown; order: st
   index.applyMember(CHANNEL, member, row, 1);
   const order: string[] = [];
   const work = new MembershipWork({
+    entries: {} as never,
     rows: new Proxy({} as never, { get: never }),
     posts: new Proxy({} as never, { get: never }),
     copier: new Proxy({} as never, { get: never }),

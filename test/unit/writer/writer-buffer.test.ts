@@ -10,6 +10,7 @@ import { until } from '../../support/until.ts';
 
 const ann = memberNamed('ann');
 const ACK_WAIT_MS = 60_000;
+const DAY_MS = 86_400_000;
 
 /** A writer that copies the posts of a channel to ann. */
 async function writing() {
@@ -20,7 +21,7 @@ async function writing() {
     subject: keySubject(buckets(SPACE).members, memberRowKey('ops', ann)),
     data: encodeRow({ ...row, generation: 1, writerIdentity: 'w', updatedAt: 1 }),
   });
-  const { fanout } = await world.period();
+  const { fanout, memberships } = await world.period();
   await fanout.open();
   const post = (id: string, { channel = 'ops', mentions = [] as string[] } = {}) => {
     const message = JSON.parse(new TextDecoder().decode(world.post('local.bob', channel, id)));
@@ -30,7 +31,7 @@ async function writing() {
   const hear = () => fanout.hear({ waiting: () => {}, lost: () => {} });
   const received = (seq: number) => until(() => fanout.position >= seq, `post ${seq} is received`);
   const copied = () => world.broker.inbox.all().filter(({ subject }) => subject.includes(memberKey(ann))).length;
-  return { ...world, fanout, post, hear, received, copied };
+  return { ...world, fanout, memberships, post, hear, received, copied };
 }
 
 it('a post that is delivered again while it cannot be stored waits there once, and is copied once', async () => {
@@ -202,4 +203,50 @@ it.each([
   const round = await again.route();
   if (routed === undefined) expect(round).toBeUndefined();
   else expect(round).toMatchObject(routed);
+});
+
+/** Five posts were copied and acknowledged. Three more were copied a day ago, but not acknowledged. */
+async function interrupted() {
+  const world = await writing();
+  const { fanout, post, received } = world;
+  const pull = world.hear();
+  for (const id of 'abcde') post(id);
+  await received(5);
+  await fanout.route();
+  await fanout.storeRound();
+  await fanout.settle();
+  for (const id of ['f', '', 'g']) post(id);
+  await received(8);
+  await fanout.route();
+  await fanout.storeRound();
+  await pull.stop();
+  world.clock.advance(DAY_MS);
+  return world;
+}
+
+it.each(['the same', 'the next'])(
+  '%s daemon repeats a round after its ids expired, and copies nothing twice',
+  async (who) => {
+    const world = await interrupted();
+    const { fanout } = who === 'the same' ? world : await world.period();
+    if (who === 'the next') await fanout.open();
+    expect(await fanout.route()).toMatchObject({ posts: 3 });
+    expect(await fanout.storeRound()).toEqual({ kind: 'stored' });
+    expect(await fanout.settle()).toMatchObject({ members: [memberKey(ann)] });
+    expect(world.copied()).toBe(8);
+  },
+);
+
+it('what is missing of such a round is copied', async () => {
+  const { fanout, broker, copied } = await interrupted();
+  broker.inbox.rewind(6);
+  await fanout.route();
+  await fanout.storeRound();
+  expect(copied()).toBe(8);
+});
+
+it('a catch-up copies nothing twice after the ids expired', async () => {
+  const { memberships, copied } = await interrupted();
+  expect(await memberships.catchUp(memberRowKey('ops', ann), 0)).toMatchObject({ type: 'copies.complete' });
+  expect(copied()).toBe(8);
 });

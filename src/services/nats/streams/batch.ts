@@ -121,10 +121,12 @@ export async function publishEach(asked: {
   isShut?: () => boolean;
 }): Promise<EachOutcome[]> {
   const { connection, messages, timeoutMs, isShut = () => false } = asked;
+  const ask = request.bind(undefined, connection);
   const outcomes: EachOutcome[] = [];
   for (const part of inBatches(messages, PIPELINE, ({ data }) => data.length)) {
     const isOver = isShut() || outcomes.some(({ kind }) => kind === 'unanswered');
-    const send = (message: Outgoing) => (isOver ? NOT_SENT : publishOne({ connection, message, timeoutMs }));
+    const send = (message: Outgoing) =>
+      isOver ? NOT_SENT : publishOne({ connection, message, timeoutMs, request: ask });
     outcomes.push(...(await Promise.all(part.map(send))));
   }
   return outcomes;
@@ -144,7 +146,7 @@ export async function publishOne(asked: {
   /** In place of the connection's own. */
   request?: Request;
 }): Promise<EachOutcome> {
-  const { connection, message, timeoutMs, request: send = request.bind(undefined, connection) } = asked;
+  const { connection, message, timeoutMs, request: send = connection.request.bind(connection) } = asked;
   const head = headersOf(message);
   const tooLarge = sizeRefusal(connection, { ...message, head });
   if (tooLarge !== undefined) return tooLarge;

@@ -1,12 +1,13 @@
 /**
  * Creates the streams, buckets and consumers of a space, or reports how existing ones differ. Everything is compared
- * first, and missing parts are created only if nothing differs. Existing parts are never changed.
+ * first, and missing parts are created only if nothing differs. Only `updateStore` changes existing parts.
  */
 import { type JetStreamManager, jetstreamManager } from '@nats-io/jetstream';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { type Difference, differencesOf } from '../../../domain/wire/differences.ts';
 import {
   type ConsumerLayout,
+  isOutdated,
   type LayoutOptions,
   standingConsumers,
   streamLayouts,
@@ -52,11 +53,26 @@ export async function provision(asked: Asked): Promise<ProvisionOutcome> {
 export async function compareStore(
   asked: Asked,
 ): Promise<
-  | { kind: 'read'; missing: string[]; differences: Difference[] }
+  | { kind: 'read'; missing: string[]; differences: Difference[]; outdated: Difference[] }
   | { kind: 'failed'; what: string; failure: DriverFailure }
 > {
   const seen = await look((await piecesOf(asked, LOOK_MS)).flat());
   return seen.kind === 'failed' ? seen : { ...seen, missing: seen.missing.map(({ what }) => what) };
+}
+
+/** Replaces the outdated values that `compareStore` has found. A provisioner may not do that. */
+export async function updateStore(
+  { streams }: JetStreamManager,
+  outdated: readonly Difference[],
+): Promise<ProvisionOutcome> {
+  for (const { of, field, wanted } of outdated) {
+    try {
+      await streams.update(of.replace('stream ', ''), { [field]: wanted });
+    } catch (error) {
+      return { kind: 'failed', what: of, failure: parseDriverError(error), created: [] };
+    }
+  }
+  return { kind: 'ready', created: [] };
 }
 
 async function piecesOf(asked: Asked, timeoutMs: number): Promise<Piece[][]> {
@@ -92,7 +108,7 @@ function consumerPiece(manager: JetStreamManager, stream: string, wanted: Consum
 async function look(
   pieces: readonly Piece[],
 ): Promise<
-  | { kind: 'read'; missing: Piece[]; differences: Difference[] }
+  | { kind: 'read'; missing: Piece[]; differences: Difference[]; outdated: Difference[] }
   | { kind: 'failed'; what: string; failure: DriverFailure }
 > {
   const seen = await Promise.all(pieces.map((piece) => attempt(piece, () => piece.look())));
@@ -103,7 +119,12 @@ async function look(
     if (result.config === undefined) missing.push(piece);
     else differences.push(...differencesOf(piece.what, result.config, piece.wanted));
   }
-  return { kind: 'read', missing, differences };
+  return {
+    kind: 'read',
+    missing,
+    differences: differences.filter((each) => !isOutdated(each)),
+    outdated: differences.filter(isOutdated),
+  };
 }
 
 /** Compares all pieces, then creates the missing ones in parallel. */

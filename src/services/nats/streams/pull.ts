@@ -5,7 +5,7 @@
  * A cluster sends a message only once its delivery is replicated, so the status that ends a pull can overtake messages.
  * The pull waits for as many as that status accounts for.
  */
-import { createInbox, type Msg } from '@nats-io/nats-core';
+import { createInbox, type Msg, type NatsConnection, type Subscription } from '@nats-io/nats-core';
 import type { GatedBroker } from '../connection/gated-broker.ts';
 import { ackSubjectV1 } from './acks.ts';
 import { headOf } from './headers.ts';
@@ -52,6 +52,9 @@ const GRACE_MS = 5_000;
 const PULL_BYTES = 16 * 1024 * 1024;
 const MILLISECOND = 1_000_000;
 
+/** The subscription of a pull that got all it asked for. It ends with the next pull, which saves a write to the socket. */
+const spent = new WeakMap<NatsConnection, Subscription>();
+
 export function startPull(asked: PullRequest): Pull {
   const { broker, stream, durable, batch, waitMs } = asked;
   const { connection } = broker;
@@ -67,6 +70,8 @@ export function startPull(asked: PullRequest): Pull {
   const beats = waitMs > 2 * HEARTBEAT_MS;
   const patience = beats ? 2 * HEARTBEAT_MS + GRACE_MS : waitMs + GRACE_MS;
 
+  spent.get(connection)?.unsubscribe();
+  spent.delete(connection);
   const subscription = connection.subscribe(createInbox(broker.inboxPrefix), {
     callback: (error, message) => {
       if (error !== null) return finish('lost');
@@ -94,14 +99,17 @@ export function startPull(asked: PullRequest): Pull {
     if (over) return;
     over = true;
     clearTimeout(alarm);
-    if (how !== 'cancelled') subscription.unsubscribe();
+    if (how === 'full' && !spent.has(connection)) spent.set(connection, subscription);
+    else if (how !== 'cancelled') subscription.unsubscribe();
     ended();
     asked.end(how);
   }
 
   function request(query: object): void {
     const subject = `$JS.API.CONSUMER.MSG.NEXT.${stream}.${durable}`;
-    const body = { batch, max_bytes: PULL_BYTES + broker.maxPayload, ...query };
+    // A limit that cannot be reached would only make the broker send one more status.
+    const limit = (batch - 1) * broker.maxPayload > PULL_BYTES ? { max_bytes: PULL_BYTES + broker.maxPayload } : {};
+    const body = { batch, ...limit, ...query };
     connection.publish(subject, JSON.stringify(body), { reply: subscription.getSubject() });
   }
 
