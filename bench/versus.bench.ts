@@ -73,6 +73,7 @@ async function compare(members: number, runs: number, { quick, say }: Asked): Pr
     throughputRatio: ratio('copiesPerSecond'),
     latencyRatio: ratio('latencyMs'),
     clientTimeRatio: ratio('clientsUs'),
+    workQueuePerSecond: await workQueueRate(members, posts),
     plane3: medians('plane3'),
     plain: medians('plain'),
   };
@@ -84,7 +85,6 @@ export const bench: Bench = {
     const isWanted = (part: string): boolean => asked.parts.length === 0 || asked.parts.includes(part);
     return {
       ...(isWanted('10') ? await compare(10, 5, asked) : {}),
-      workQueuePerSecond: await workQueueRate(10, POSTS),
       ...(isWanted('100') ? { hundredMembers: await compare(100, 3, asked) } : {}),
     };
   },

@@ -67,6 +67,7 @@ export async function workQueueRate(members: number, each: number): Promise<numb
         durable_name: `m${n}`,
         ack_policy: AckPolicy.Explicit,
         filter_subject: `q.${n}`,
+        ack_wait: 300e9,
       });
       consumers.push(await jetstream(await mesh.connect('manager')).consumers.get('QUEUE', `m${n}`));
     }
@@ -77,7 +78,7 @@ export async function workQueueRate(members: number, each: number): Promise<numb
     );
     const began = performance.now();
     const readers = consumers.map(async (consumer) => {
-      for await (const message of await consumer.fetch({ max_messages: each }))
+      for await (const message of await consumer.fetch({ max_messages: each, expires: 300_000 }))
         await message.ackAck({ timeout: 60_000 });
     });
     await Promise.all(readers);

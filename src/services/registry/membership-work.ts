@@ -112,12 +112,13 @@ export class MembershipWork {
     if (upTo <= joinCursor) return { type: 'copies.complete', copies: 0 } as const;
     const only = memberKey(member);
     let copies = 0;
-    let before: StoredBefore | undefined;
+    const before = new StoredBefore();
+    let recalled: { kind: string } | undefined;
     let refusedBy: string | undefined;
     const read = await posts.range({ channel, after: joinCursor, upTo }, async (page) => {
       const entries: EntryToStore[] = page.flatMap((post) => fanout.entriesFor(post, only));
-      before ??= await StoredBefore.ofMember(this.#ports.entries, member, joinCursor);
-      const stored = await copier.store(copier.missing(entries, before));
+      recalled ??= await before.readMember(this.#ports.entries, member, joinCursor);
+      const stored = recalled.kind === 'silent' ? recalled : await copier.store(copier.missing(entries, before));
       if (stored.kind !== 'stored') {
         refusedBy = stored.kind;
         return false;

@@ -64,7 +64,9 @@ export class FanoutWork {
   #position = 0;
   /** Mentions in posts up to here can be resolved: the index has every ACL row that existed before them. */
   #namedTo = 0;
-  #storedBefore = new StoredBefore();
+  readonly #storedBefore = new StoredBefore();
+  /** Why the last `recall` failed. */
+  #unrecalled: Silent | undefined;
   readonly #early = new EarlyPosts();
   readonly #passed: { seq: number; pass: () => void }[] = [];
   #lookedAt = 0;
@@ -94,7 +96,8 @@ export class FanoutWork {
 
   /** Finds out which entries of unacknowledged posts exist already. */
   async recall(): Promise<void> {
-    this.#storedBefore = await StoredBefore.ofRounds(this.#ports);
+    const read = await this.#storedBefore.readRounds(this.#ports);
+    this.#unrecalled = read.kind === 'silent' ? read : undefined;
   }
 
   async open() {
@@ -209,7 +212,8 @@ export class FanoutWork {
     else await this.#ports.shortfalls.flush();
     if (this.#buffer.length > 0) this.#attempts++;
     this.#letPass();
-    if (this.#attempts > 1) await this.recall();
+    if (this.#attempts > 1 || this.#unrecalled !== undefined) await this.recall();
+    if (this.#unrecalled !== undefined) return this.#unrecalled;
     let ready = this.#next?.posts[0] === this.#buffer[0] ? this.#next : this.#compose(0);
     this.#next = undefined;
     if (ready === undefined && this.#buffer.length > 0) {

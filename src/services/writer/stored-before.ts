@@ -1,80 +1,77 @@
 /**
  * The entries that an interrupted round or catch-up has stored. The broker knows their ids for a few minutes, so after a
- * longer outage they have to be read (docs/decisions/ids.md). What cannot be read is stored again.
+ * longer outage they have to be read (docs/decisions/ids.md). A damaged entry is stored again.
  */
 import { createHash } from 'node:crypto';
 import { type Member, memberKey } from '../../domain/names.ts';
-import type { Entries, EntryToStore, HeldEntry, Posts, Rows } from '../ports.ts';
+import type { Entries, EntryToStore, HeldEntry, Posts, Rows, Silent } from '../ports.ts';
 
 const PAGE = 256;
 /** How many sequences are read at most, since a start waits for it. */
 const FURTHEST = 2 ** 16;
+/** Probes in a row that have to find older posts. One may have met a catch-up or a provider link's entry. */
+const PROBES = 3;
+
+type Read = { kind: 'read' } | Silent;
+const READ = { kind: 'read' } as const;
+const unlessDamaged = (page: Silent): Read => ('damaged' in page ? READ : page);
 
 /** With the post's bytes, because a CHAT that has lost its end assigns the same sequences again. */
 const printOf = (key: string, { entry, post }: Pick<HeldEntry, 'entry' | 'post'>): string =>
   createHash('sha256').update(`${key} ${entry?.seq} ${entry?.generation} `).update(post).digest('base64');
 
 export class StoredBefore {
-  readonly #prints = new Set<string>();
+  /** The sequence of each entry's post, by the entry's print. */
+  readonly #posts = new Map<string, number>();
   #lastPost = 0;
 
-  /** The entries of the posts that the writer has not acknowledged. They are the end of INBOX. */
-  static async ofRounds({
-    entries,
-    posts,
-    rows,
-  }: {
-    entries: Entries;
-    posts: Posts;
-    rows: Rows;
-  }): Promise<StoredBefore> {
-    const found = new StoredBefore();
+  /** Adds the entries of the posts that the writer has not acknowledged. They are the end of INBOX. */
+  async readRounds({ entries, posts, rows }: { entries: Entries; posts: Posts; rows: Rows }): Promise<Read> {
     const [place, frontier] = await Promise.all([posts.place(), posts.frontier()]);
+    if (frontier.kind === 'silent') return frontier;
     // A consumer that is missing starts again at the stored floor.
     const known = place.kind === 'place' ? { row: place } : await rows.floor();
-    if (!('row' in known) || frontier.kind === 'silent') return found;
+    if (!('row' in known)) return known;
     const floor = known.row?.floor ?? 0;
-    if (floor >= frontier.seq) return found;
+    for (const [print, post] of this.#posts) if (post <= floor) this.#posts.delete(print);
+    if (floor >= frontier.seq) return READ;
     const counts = await entries.counts({});
-    if (counts.kind !== 'read' || counts.counts.size === 0) return found;
+    if (counts.kind === 'silent' || counts.counts.size === 0) return counts;
     let after = counts.lastSeq;
-    for (let step = 1; after > 0 && step < FURTHEST; step *= 2) {
+    for (let step = 4, older = 0; after > 0 && step < FURTHEST && older < PROBES; step *= 2) {
       after = Math.max(0, after - step);
       const probe = await entries.pageOfAll({ after, limit: 1 });
-      if (probe.kind !== 'read') break;
-      // The sequence in an entry of a provider link is not one of CHAT.
-      const entry = probe.held[0]?.held.entry;
-      const isTelling = entry !== undefined && !entry.channel.startsWith('hosted.');
-      if (isTelling && entry.seq <= floor) break;
+      if (probe.kind === 'silent') return unlessDamaged(probe);
+      const post = probe.held[0]?.held.entry?.seq ?? frontier.seq;
+      older = post <= floor || post > frontier.seq ? older + 1 : 0;
     }
     for (let more = true; more; ) {
       const page = await entries.pageOfAll({ after, limit: PAGE });
-      if (page.kind !== 'read') break;
-      for (const { key, held } of page.held) found.#add(key, held, floor);
+      if (page.kind === 'silent') return unlessDamaged(page);
+      for (const { key, held } of page.held) this.#add(key, held, floor);
       ({ upTo: after, more } = page);
     }
-    return found;
+    return READ;
   }
 
-  /** One member's entries of posts above `floor`. */
-  static async ofMember(entries: Entries, member: Member, floor: number): Promise<StoredBefore> {
-    const found = new StoredBefore();
+  /** Adds one member's entries of posts above `floor`. */
+  async readMember(entries: Entries, member: Member, floor: number): Promise<Read> {
     for (let after: number | undefined = 0; after !== undefined; ) {
       const page = await entries.page({ member, after, limit: PAGE });
-      if (page.kind !== 'read') break;
-      for (const held of page.entries) found.#add(memberKey(member), held, floor);
+      if (page.kind === 'silent') return unlessDamaged(page);
+      for (const held of page.entries) this.#add(memberKey(member), held, floor);
       after = page.more ? page.entries.at(-1)?.seq : undefined;
     }
-    return found;
+    return READ;
   }
 
   #add(key: string, held: HeldEntry, floor: number): void {
     if (held.entry === undefined || held.entry.seq <= floor) return;
-    this.#prints.add(printOf(key, held));
+    this.#posts.set(printOf(key, held), held.entry.seq);
     this.#lastPost = Math.max(this.#lastPost, held.entry.seq);
   }
 
   has(wanted: EntryToStore): boolean {
-    return wanted.entry.seq <= this.#lastPost && this.#prints.has(printOf(wanted.key, wanted));
+    return wanted.entry.seq <= this.#lastPost && this.#posts.has(printOf(wanted.key, wanted));
   }
 }

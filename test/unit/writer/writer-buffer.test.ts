@@ -250,3 +250,21 @@ it('a catch-up copies nothing twice after the ids expired', async () => {
   expect(await memberships.catchUp(memberRowKey('ops', ann), 0)).toMatchObject({ type: 'copies.complete' });
   expect(copied()).toBe(8);
 });
+
+it.each(['a catch-up follows it', 'the first reads fail', 'its entries are removed between two attempts'])(
+  'an old round is not copied twice if %s',
+  async (what) => {
+    const { period, faults, broker, entry, tally } = await interrupted();
+    if (what.includes('catch-up'))
+      await (await period()).copier.store([entry(memberNamed('cyd'), { channel: 'ops', seq: 1, id: 'a' })]);
+    if (what.includes('fail')) faults.silent('entries.pageOfAll', 2);
+    const stored = tally.get('copies.stored');
+    const { fanout } = await period();
+    await fanout.open();
+    expect(await fanout.route()).toMatchObject(what.includes('fail') ? { kind: 'silent' } : { posts: 3 });
+    if (what.includes('removed')) for (const { seq } of broker.inbox.all()) broker.inbox.remove(seq);
+    expect(await fanout.route()).toMatchObject({ posts: 3 });
+    await fanout.storeRound();
+    expect(tally.get('copies.stored')).toBe(stored);
+  },
+);

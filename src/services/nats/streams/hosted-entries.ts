@@ -55,12 +55,18 @@ export class HostedEntries {
     const key = memberKey(member);
     // With the grant's revision, so that an entry that the reader refused can be stored again after a new grant.
     const id = `hosted\n${channel}\n${key}\n${of.grant.revision}\n${of.msgId}`;
+    const [subject, msgId] = [entrySubject(space, member, channel), createHash('sha256').update(id).digest('hex')];
+    // The link stores one entry at a time. If it was interrupted at this one, the broker may have forgotten the id since.
+    const last = await new StreamStore(broker, streams(space).inbox).last(subject);
+    if (last.kind === 'silent') return last;
+    if (last.kind === 'found' && last.message.header('Nats-Msg-Id') === msgId)
+      return { kind: 'stored', entrySeq: last.message.seq } as const;
     const outcome = await broker.each([
       {
-        subject: entrySubject(space, member, channel),
+        subject,
         data: encodeEntry(post, { channel, seq, reason: 'live-mention', generation: 0 }),
         headers: { [WRITER_HEADER]: writer, [MEMBER_HEADER]: key },
-        msgId: createHash('sha256').update(id).digest('hex'),
+        msgId,
       },
     ]);
     if (!Array.isArray(outcome)) return outcome;
