@@ -10,7 +10,12 @@ it('a link finds the entry that it stored last, after the broker has forgotten i
   onTestFinished(mesh.dispose);
   const connection = await mesh.connect('delivery');
   const api = await jetstreamManager(connection);
-  await api.streams.update('INBOX_main', { duplicate_window: 100e6 });
+  await api.streams.add({
+    name: 'INBOX_main',
+    subjects: ['cotal.main.dinbox.>'],
+    allow_direct: true,
+    duplicate_window: 100e6,
+  });
   const dial = async () => ({ connection, publicKey: 'link' });
   const entries = new HostedEntries({ space: 'main', writer: 'test', timeoutMs: 10_000, renewAfterMs: 600_000, dial });
   const grant = { kind: 'grant', name: 'ann', allow: ['>'], issued: ['>'], revision: 1 } as const;
