@@ -1,6 +1,6 @@
 /**
  * Reports settled copies to the reader. A lane's state learns of each at once. Its machine is told at once only if it
- * then has something to do, because a step of two machines costs more than everything else that a copy needs.
+ * then has something to do, because each report is a step of two machines.
  */
 import { memberKey } from '../../domain/names.ts';
 import type { ConfirmationFact } from '../../machines/reader/reader.machine.ts';

@@ -1,3 +1,4 @@
+/** Binds the reader, its lanes and the inventory to the work of the serving period. No decisions are made here. */
 import { inventoryMachine } from '../../machines/reader/inventory.machine.ts';
 import { laneMachine } from '../../machines/reader/lane.machine.ts';
 import { readerMachine } from '../../machines/reader/reader.machine.ts';

@@ -38,8 +38,6 @@ export class LaneState {
   /** Entries that were stored while the lane reads the store. Undefined: it is not reading, or has missed some. */
   heard: HeldEntry[] | undefined;
   mark: LaneMark = { handedTo: 0 };
-  /** The lane has found copies whose entries were lost. */
-  hasOrphans = false;
   batch = NO_BATCH;
   /** A readable membership row of this member was written, or one was deleted, since the last look. */
   isRowTold = false;

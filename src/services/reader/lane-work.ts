@@ -98,10 +98,9 @@ export class LaneWork {
     const ours = all.filter(({ entrySeq, post }) =>
       posts.has(entrySeq) ? (posts.get(entrySeq) ?? post) === post : backlog.isMatched?.(entrySeq),
     );
-    lane.hasOrphans = ours.length < all.length;
     const copied = new Set(ours.map((copy) => copy.entrySeq));
     const plan = planLane(entries, copied, { ...mark, storedAt: markedAt });
-    lane.mark = { ...mark, handedTo: plan.handedTo };
+    lane.mark = { ...mark, handedTo: plan.handedTo, orphans: ours.length < all.length || undefined };
     if (plan.handedTo < mark.handedTo)
       this.#ports.journal.tell('lane.mark-ahead', { member: key, seq: plan.handedTo + 1 });
     const judge = await openJudge(rows, member, all.map(asJudged));
@@ -268,8 +267,8 @@ export class LaneWork {
     lane.after = Math.max(lane.after, last);
     const handedTo = Math.max(lane.mark.handedTo, last);
     const post = release.at(-1)?.entry?.seq ?? lane.mark.post;
-    lane.mark = withheld.length === 0 ? { handedTo, post } : { handedTo, withheld };
-    if (lane.hasOrphans) lane.mark.orphans = true;
+    const { orphans } = lane.mark;
+    lane.mark = withheld.length === 0 ? { handedTo, post, orphans } : { handedTo, withheld, orphans };
     lane.batch = NO_BATCH;
     return this.#mark(key, lane);
   }

@@ -29,6 +29,14 @@ describe('ids', () => {
     expect(texts(await bob.take(1, 1_000))).toEqual([]);
   });
 
+  it('CHAT itself recognizes a repeat, and does so for two hours', async () => {
+    const alice = await suite.agent('alice');
+    const first = await alice.post(CHANNEL, { id: 'same' });
+    expect(await alice.post(CHANNEL, { id: 'same' })).toBe(first);
+    const info = await alice.connection.request(`$JS.API.STREAM.INFO.${streams(suite.mesh.space).chat}`, '', PATIENCE);
+    expect(info.json()).toMatchObject({ config: { duplicate_window: 7_200e9 } });
+  });
+
   it('two senders with one id, and one sender with one id on two channels, all surface', async () => {
     const [alice, carol, bob] = [await suite.agent('alice'), await suite.agent('carol'), await suite.agent('bob')];
     await bob.join(CHANNEL);
