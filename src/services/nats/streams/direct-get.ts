@@ -61,7 +61,7 @@ function replies(broker: GatedBroker, subject: string, query: BatchQuery): Promi
     const take = (message: Msg) => {
       const { code, header } = headOf(message);
       if (code === 0) {
-        messages.push(new Stored(message, header));
+        messages.push(stored(message, header));
         timer.refresh();
       } else if (code === NOT_FOUND || code === TOO_MANY || code === STORE_ERROR) {
         const end =
@@ -98,23 +98,15 @@ export function single(reply: { kind: 'reply'; message: Msg } | Refused | Denied
   const { code, header } = headOf(reply.message);
   if (code === NOT_FOUND) return { kind: 'absent' };
   if (code !== 0) return { kind: 'refused', code: String(code), message: reply.message.headers?.description ?? '' };
-  return { kind: 'found', message: new Stored(reply.message, header) };
+  return { kind: 'found', message: stored(reply.message, header) };
 }
 
-class Stored implements StoredMessage {
-  readonly seq: number;
-  readonly subject: string;
-  readonly data: Uint8Array;
-  readonly header: StoredMessage['header'];
-
-  constructor({ data }: Msg, header: StoredMessage['header']) {
-    this.seq = Number(header('Nats-Sequence'));
-    this.subject = header('Nats-Subject');
-    this.data = data;
-    this.header = header;
-  }
-
-  get storedAt(): number {
-    return Date.parse(this.header('Nats-Time-Stamp'));
-  }
+function stored(message: Msg, header: StoredMessage['header']): StoredMessage {
+  return {
+    seq: Number(header('Nats-Sequence')),
+    subject: header('Nats-Subject'),
+    storedAt: Date.parse(header('Nats-Time-Stamp')),
+    data: message.data,
+    header,
+  };
 }
