@@ -183,6 +183,8 @@ const lane = setup({
   },
   guards: {
     mustReview: ({ context }) => context.refused > 0 || context.reviews > 0,
+    /** A row that keeps changing would otherwise keep other members' lanes from starting. */
+    mustReviewAgain: ({ context }, { met }: { met: number }) => context.reviews > met,
     isPrepared: (_, { prepared }: Place & { prepared?: true }) => prepared === true,
     hasNews: ({ context }) => context.waiting > 0 || context.reviews > 0,
     hasOutstanding: ({ context }) => context.outstanding > 0,
@@ -413,7 +415,14 @@ export const laneMachine = lane.createMachine({
       description: 'Takes back copies that the member may no longer read.',
       invoke: reviewing,
       on: {
-        'copies.withdrawn': { target: 'Deciding', actions: { type: 'countReviewed', params: fact } },
+        'copies.withdrawn': [
+          {
+            guard: { type: 'mustReviewAgain', params: fact },
+            target: 'Deciding',
+            actions: [{ type: 'countReviewed', params: fact }, 'reportPlaced'],
+          },
+          { target: 'Deciding', actions: { type: 'countReviewed', params: fact } },
+        ],
         ...retired,
         ...silent,
       },

@@ -44,6 +44,9 @@ const isTrouble = (step: LaneStep) =>
   step.from !== undefined && step.heard('broker.silent', 'effect.failed') && !step.before.is('Retired');
 const isRetired = (step: LaneStep) => step.before.is('Retired.Removing');
 
+const reviewsAgain = (step: Parameters<typeof hasFilled>[0]) =>
+  step.before.is('Withdrawing') && step.heard('copies.withdrawn') && step.after.context.reviews > 0;
+
 export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'R1',
@@ -325,8 +328,8 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R5',
-    says: 'so does a lane that has handed off a full window, even if the member confirms at once',
-    when: hasFilled,
+    says: 'so does a lane that has handed off a full window, even if the member confirms at once, or that has to review again',
+    when: (step) => hasFilled(step) || reviewsAgain(step),
     holds: (step) => step.reported('lane.placed') !== undefined || 'it keeps others from theirs',
   },
   {
@@ -334,7 +337,11 @@ export const promises: readonly PathPromise<Context>[] = [
     says: 'a lane that recovers its state, or hands off its first copies, does not report that yet',
     when: (step) => step.reported('lane.placed') !== undefined,
     holds: (step) =>
-      isIn(step.after, placed) || step.after.context.unknowns > 0 || hasFilled(step) || 'it says so too early',
+      isIn(step.after, placed) ||
+      step.after.context.unknowns > 0 ||
+      hasFilled(step) ||
+      reviewsAgain(step) ||
+      'it says so too early',
   },
   {
     clause: 'R5',
