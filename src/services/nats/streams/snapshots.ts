@@ -1,6 +1,8 @@
 /** JetStream's stream snapshots, which the client library does not offer. Every failure is thrown. */
 import { createInbox, type NatsConnection } from '@nats-io/nats-core';
 import { z } from 'zod';
+import { parseDriverError } from '../connection/driver-errors.ts';
+import { electionsOn, patiently } from '../connection/elections.ts';
 
 const CHUNK_BYTES = 128 * 1024;
 const ANSWER_MS = 30_000;
@@ -69,6 +71,9 @@ export async function loadSnapshot(
     ANSWER_MS,
   );
   const subject = z.object({ deliver_subject: z.string() }).parse(opened).deliver_subject;
-  for (const chunk of chunks) await ask(connection, subject, chunk, STORE_MS);
+  // Another node's answer can arrive before its subscription is known here. Nobody has got the chunk then.
+  const isUnheard = (error: unknown): boolean => parseDriverError(error).kind === 'no-responders';
+  for (const chunk of chunks)
+    await patiently(electionsOn(connection), () => ask(connection, subject, chunk, STORE_MS), isUnheard);
   await ask(connection, subject, '', STORE_MS);
 }
