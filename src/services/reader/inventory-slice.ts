@@ -25,6 +25,7 @@ export class InventorySlice {
   readonly #foreign: HeldEntry[] = [];
   /** INBOX sequence of an entry that was not read yet → the post of its copies; NaN if they differ. */
   readonly #posts = new Map<number, number>();
+  readonly #channels = new Map<string, string>();
   #mark: LaneMark = { handedTo: 0 };
   #markedAt = 0;
   #upTo = 0;
@@ -43,10 +44,17 @@ export class InventorySlice {
 
   /** Returns false if the member has too many copies for a slice. */
   takeCopy(copy: HeldCopy): boolean {
-    this.#copies.push(copy);
+    this.#copies.push({ ...copy, channel: this.#interned(copy.channel) });
     const { entrySeq, post } = copy;
     this.#posts.set(entrySeq, (this.#posts.get(entrySeq) ?? post) === post ? post : Number.NaN);
     return this.#copies.length <= this.#limit;
+  }
+
+  /** One string for each channel: in V8, a substring keeps the whole text that it was cut from in memory. */
+  #interned(channel: string): string {
+    const known = this.#channels.get(channel);
+    if (known === undefined) this.#channels.set(channel, channel);
+    return known ?? channel;
   }
 
   /** Sets the lane's mark. Returns the sequence up to which the member's entries have to be read. */
@@ -75,7 +83,7 @@ export class InventorySlice {
     }
     if (entry === undefined) this.#foreign.push(held);
     if (entry === undefined || this.#posts.get(seq) !== entry.seq)
-      this.#entries.push({ seq, storedAt, post: entry?.seq, channel: entry?.channel });
+      this.#entries.push({ seq, storedAt, post: entry?.seq, channel: entry && this.#interned(entry.channel) });
     else if (seq === this.#upTo) this.isMarkProven = storedAt <= this.#markedAt;
     this.#posts.delete(seq);
     return this.#entries.length <= this.#limit;

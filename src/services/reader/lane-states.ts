@@ -77,8 +77,7 @@ export class LaneStates {
     if (this.#restingEntries >= this.#limit.entries) return upcoming.close();
     const bytes = entry.post.length;
     const isFull = awaiting.size + upcoming.size >= window || this.#restingBytes + bytes > this.#limit.bytes;
-    // Copies the bytes, because the post is part of a larger receive buffer that would otherwise stay in memory.
-    upcoming.add(isFull ? entry.seq : { ...entry, post: entry.post.slice() }, window);
+    upcoming.add(isFull ? entry.seq : entry, window);
     this.#count(resting, { entries: upcoming.size, bytes: resting.bytes + (isFull ? 0 : bytes) });
   }
 

@@ -1,6 +1,6 @@
 /** Turns one post into the entries of those who are entitled to it. */
 import { createHash } from 'node:crypto';
-import { carriedSize, type Entry, encodeEntry, entryIdentity } from '../../domain/wire/entry.ts';
+import { carriedSize, encodeEntry, entryIdentity } from '../../domain/wire/entry.ts';
 import { readPost } from '../../domain/wire/message.ts';
 import type { RoutingIndex, Target } from '../../domain/writer/routing.ts';
 import type { EntryToStore, Journal, StoredPost } from '../ports.ts';
@@ -60,7 +60,7 @@ export function routePost(ports: RoutingPorts, post: StoredPost, namedTo: number
     };
     return { entries: [], remarks: [...remarks, { say }] };
   }
-  const bodies = new Map<string, { entry: Entry; data: Uint8Array }>();
+  const bodies = new Map<string, Body>();
   const entries: EntryToStore[] = [];
   for (const target of route.targets) {
     const over = ports.owed.of(target.key) - ports.quota;
@@ -77,6 +77,8 @@ export function routePost(ports: RoutingPorts, post: StoredPost, namedTo: number
   return { entries, remarks };
 }
 
+type Body = Pick<EntryToStore, 'entry' | 'data' | 'post'>;
+
 /** @param bodies The entries of this post that are encoded already. */
 export function toEntry(
   post: StoredPost,
@@ -84,16 +86,17 @@ export function toEntry(
   channel: string,
   id: string,
   { member, key, generation, reason }: Target,
-  bodies: Map<string, { entry: Entry; data: Uint8Array }>,
+  bodies: Map<string, Body>,
 ): EntryToStore {
   const form = `${generation}/${reason}`;
   let body = bodies.get(form);
   if (body === undefined) {
     const entry = { channel, seq: post.seq, reason, generation };
-    body = { entry, data: encodeEntry(post.data, entry) };
+    // Lanes keep the post. Without a copy, they would keep the whole buffer that it was received in.
+    body = { entry, data: encodeEntry(post.data, entry), post: new Uint8Array(post.data) };
     bodies.set(form, body);
   }
   const identity = entryIdentity({ sender, channel, id, member, generation });
   const hashed = identity === undefined ? undefined : createHash('sha256').update(identity).digest('base64url');
-  return { member, key, channel, id: hashed, post: post.data, ...body };
+  return { member, key, channel, id: hashed, ...body };
 }

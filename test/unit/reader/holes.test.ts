@@ -6,9 +6,7 @@ import { expect, it } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
 import { buckets, chatSubject, keySubject, memberRowKey } from '../../../src/domain/wire/subjects.ts';
 import type { ServingPeriod } from '../../../src/services/daemon/period.ts';
-import { LaneStates } from '../../../src/services/reader/lane-states.ts';
 import { Reviews } from '../../../src/services/reader/reviews.ts';
-import { Upcoming } from '../../../src/services/reader/upcoming.ts';
 import { Withdrawals } from '../../../src/services/reader/withdrawals.ts';
 import { Copier } from '../../../src/services/writer/copier.ts';
 import { OwedCounts } from '../../../src/services/writer/owed.ts';
@@ -204,19 +202,6 @@ it('entries that a repeated catch-up finds stored are not counted again', async 
   for (let attempt = 0; attempt < 3; attempt++) expect(await copier.store(entries)).toEqual({ kind: 'stored' });
   expect(world.broker.inbox.size).toBe(3);
   expect(owed.of(key)).toBe(3);
-});
-
-it('posts that resting lanes are offered do not keep what they were received with', () => {
-  const laneStates = new LaneStates({ restingBytes: 1_000 });
-  laneStates.renew(key).upcoming = new Upcoming([], Number.POSITIVE_INFINITY);
-  laneStates.rest(key);
-  const post = new Uint8Array(new ArrayBuffer(65_536), 0, 100);
-  const entry = { channel: 'ops', seq: 1, reason: 'durable-channel', generation: 1 } as const;
-  laneStates.offer(key, { seq: 1, storedAt: 0, post, entry }, 4);
-  const offered = laneStates.resume(key)?.upcoming.first(1);
-  const [kept] = offered !== undefined && 'posts' in offered ? offered.posts : [];
-  expect(kept?.post).toHaveLength(100);
-  expect(kept?.post.buffer.byteLength).toBeLessThanOrEqual(1_000);
 });
 
 it('the mark of a retired lifecycle is removed in the end, though the broker was silent once', async () => {

@@ -1,0 +1,44 @@
+/** What the reader keeps for long must not hold on to the larger buffer or text that it was cut from. */
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { expect, it } from 'vitest';
+import { memberKey } from '../../../src/domain/names.ts';
+import { InventorySlice } from '../../../src/services/reader/inventory-slice.ts';
+import { LaneStates } from '../../../src/services/reader/lane-states.ts';
+import { toEntry } from '../../../src/services/writer/route-post.ts';
+import { memberNamed } from '../../support/period.ts';
+
+setFlagsFromString('--expose-gc');
+const collectGarbage = runInNewContext('gc');
+function heapBytes() {
+  collectGarbage();
+  return process.memoryUsage().heapUsed;
+}
+
+it('a resting lane keeps a post without the buffer of the socket', () => {
+  const member = memberNamed('ann');
+  const target = { member, key: memberKey(member), generation: 1, reason: 'durable-channel' } as const;
+  const data = Buffer.alloc(65_536, 'x').subarray(0, 100);
+  const { key, entry, post } = toEntry({ seq: 1, subject: '', data }, 'local.bob', 'ops', 'p1', target, new Map());
+  const lanes = new LaneStates();
+  lanes.offer(key, { seq: 1, storedAt: 0, post, entry }, 4);
+  const offered = lanes.resume(key)?.upcoming.first(1);
+  const [kept] = offered !== undefined && 'posts' in offered ? offered.posts : [];
+  expect(new TextDecoder().decode(kept?.post)).toBe('x'.repeat(100));
+  expect(kept?.post.buffer.byteLength).toBe(100);
+});
+
+it.each(['copies', 'entries'] as const)('an inventory keeps %s without the text around their channel', (kind) => {
+  const [name, count, textBytes] = ['deploys.production', 500, 100_000];
+  const slice = new InventorySlice(count);
+  slice.marked({ handedTo: count }, 0);
+  const before = heapBytes();
+  for (let seq = 1; seq <= count; seq++) {
+    const channel = Buffer.alloc(textBytes, name).toString().slice(0, name.length);
+    const entry = { channel, seq, reason: 'durable-channel', generation: 1 } as const;
+    if (kind === 'copies') slice.takeCopy({ seq, channel, generation: 1, post: seq, entrySeq: seq });
+    else slice.takeEntry({ seq, storedAt: 0, entry, post: new Uint8Array() });
+  }
+  expect(heapBytes() - before).toBeLessThan((count * textBytes) / 10);
+  expect(slice.taken(0, count).backlog[kind].map(({ channel }) => channel)).toEqual(Array(count).fill(name));
+});
