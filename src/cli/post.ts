@@ -27,7 +27,7 @@ export const define: Define = (command, frame) => {
     .requiredOption('--as <name>', 'the agent that posts')
     .option('--mention <names>', 'agents to mention, separated by commas; @name in the text does the same', names)
     .option('--file <file>', 'post the text of this file')
-    .option('--id <id>', 'id of the post; repeating a post with the same id is safe (default: random)')
+    .option('--id <id>', 'id of the post; a repeat within two hours is not stored again (default: random)')
     .action(
       frame.action<[channel: string, text: string | undefined, options: Options]>(
         async (call, channel, typed, options) => {
