@@ -1,14 +1,10 @@
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { type Member, memberKey, principalOf } from '../../src/domain/names.ts';
 import { memberRowKey } from '../../src/domain/wire/subjects.ts';
 import type { RowNews } from '../../src/services/ports.ts';
+import { collectGarbage } from '../support/garbage.ts';
 import { until } from '../support/until.ts';
 import { freshChannel, type Ground } from './ground.ts';
-
-setFlagsFromString('--expose-gc');
-const collectGarbage: () => void = runInNewContext('gc');
 
 class News implements RowNews {
   readonly heard: string[] = [];

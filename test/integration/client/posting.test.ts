@@ -1,3 +1,4 @@
+import { createHmac } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { type Agent, connectAgent } from '../../../src/client/client.ts';
 import { readJson } from '../../../src/domain/wire/message.ts';
@@ -43,6 +44,15 @@ describe('posting', () => {
       await alice.post({ channel: CHANNEL, text: 'b', id: '' }),
     ];
     expect([a.duplicate, b.duplicate, (b.seq ?? 0) - (a.seq ?? 0)]).toEqual([false, false, 1]);
+  });
+
+  it('keeps the form of its message ids, so that a repeat after an upgrade of the client is recognized', async () => {
+    const added = await ground.add('alice');
+    const { seq } = await (await ground.connect(added)).post({ channel: CHANNEL, text: 'one', id: 'p1' });
+    const delivery = await ground.mesh.connect('delivery');
+    const stored = await delivery.request('$JS.API.DIRECT.GET.CHAT_main', JSON.stringify({ seq }), { timeout: 30_000 });
+    const id = createHmac('sha256', added.credential.pair.seed).update('["local.alice","team.general","p1"]');
+    expect(stored.headers?.get('Nats-Msg-Id')).toBe(id.digest('base64url').slice(0, 16));
   });
 
   it('is refused clearly where the broker denies it, and nothing is stored', async () => {

@@ -1,15 +1,12 @@
 /** What the reader keeps for long must not hold on to the larger buffer or text that it was cut from. */
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { expect, it } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
 import { InventorySlice } from '../../../src/services/reader/inventory-slice.ts';
 import { LaneStates } from '../../../src/services/reader/lane-states.ts';
 import { toEntry } from '../../../src/services/writer/route-post.ts';
+import { collectGarbage } from '../../support/garbage.ts';
 import { memberNamed } from '../../support/period.ts';
 
-setFlagsFromString('--expose-gc');
-const collectGarbage = runInNewContext('gc');
 function heapBytes() {
   collectGarbage();
   return process.memoryUsage().heapUsed;
