@@ -10,11 +10,11 @@ import { type EventObject, fromCallback, fromPromise } from 'xstate';
  */
 
 /** An effect that runs once and answers with one fact. */
-export const asked = <Fact extends EventObject, Input>(name: string) =>
+export const promiseEffect = <Fact extends EventObject, Input>(name: string) =>
   fromPromise<Fact, Input>(() => Promise.reject(new Error(`effect "${name}" is not bound`)));
 
 /** An effect that runs as long as the state that invoked it, and sends facts to the machine meanwhile. */
-export const heard = <Fact extends EventObject, Input>(name: string) =>
+export const callbackEffect = <Fact extends EventObject, Input>(name: string) =>
   fromCallback<Fact, Input>(() => {
     throw new Error(`effect "${name}" is not bound`);
   });
@@ -34,8 +34,8 @@ export const answerOf =
   ({ event }: { event: EventObject }): Fact =>
     (event as unknown as { output: Fact }).output;
 
-/** Turns an error event into the fact `effect.failed`, to raise it: `faulted: raise(surpriseOf)`. */
-export const surpriseOf = ({ event }: { event: EventObject }): EffectFailed => {
+/** Turns an error event into the fact `effect.failed`, to raise it: `faulted: raise(toEffectFailed)`. */
+export const toEffectFailed = ({ event }: { event: EventObject }): EffectFailed => {
   const { actorId, error } = event as unknown as { actorId: string; error: unknown };
   if (!(error instanceof Error)) return { type: 'effect.failed', effect: actorId, message: String(error) };
   const { message, stack } = error;
@@ -43,19 +43,19 @@ export const surpriseOf = ({ event }: { event: EventObject }): EffectFailed => {
 };
 
 /** Handles both outcomes of an invoked effect; spread it into the `invoke`. */
-export const ends = { onDone: { actions: 'told' }, onError: { actions: 'faulted' } } as const;
+export const raiseOutcome = { onDone: { actions: 'told' }, onError: { actions: 'faulted' } } as const;
 
 /** Passes the event itself as the parameters of an action or guard: `params: fact`. */
 export const fact = <E>({ event }: { event: E }): E => event;
 
 /** Why a long-running effect failed, for the fact that the machine raises then. */
-export const reasonOf = ({ event }: { event: EventObject }): string => surpriseOf({ event }).message;
+export const reasonOf = ({ event }: { event: EventObject }): string => toEffectFailed({ event }).message;
 
 /**
  * Ignores failures of effects whose state was already left; XState would otherwise stop the machine. Spread it into the
  * `on` of every root state. Children that are still running have their own `onError`, which the path tests check.
  */
-export const deafToLateFailures: Readonly<Record<never, never>> = { 'xstate.error.actor.*': {} };
+export const ignoreLateErrors: Readonly<Record<never, never>> = { 'xstate.error.actor.*': {} };
 
 /**
  * Turns failures of spawned children, whose ids are `<kind>.<name>`, into the fact `effect.failed` with that id. Spread

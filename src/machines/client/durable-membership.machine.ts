@@ -33,14 +33,14 @@ import {
 import { backOff } from '../../domain/pacing.ts';
 import {
   answerOf,
-  asked,
-  deafToLateFailures,
+  callbackEffect,
   type EffectFailed,
-  ends,
   fact,
-  heard,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
   reasonOf,
-  surpriseOf,
+  toEffectFailed,
 } from '../effects.ts';
 
 /** `at`: wall clock, milliseconds. */
@@ -106,14 +106,14 @@ const membership = setup({
     tags: {} as 'live' | 'durable' | 'left' | 'settled',
   },
   actors: {
-    subscribeLive: heard<LiveFact, Channel>('subscribeLive'),
-    askDurable: asked<AskFact, Open>('askDurable'),
-    closeDurable: asked<CloseFact, Known>('closeDurable'),
-    followPlane: heard<PlaneFact, Channel & { urgent: boolean }>('followPlane'),
+    subscribeLive: callbackEffect<LiveFact, Channel>('subscribeLive'),
+    askDurable: promiseEffect<AskFact, Open>('askDurable'),
+    closeDurable: promiseEffect<CloseFact, Known>('closeDurable'),
+    followPlane: callbackEffect<PlaneFact, Channel & { urgent: boolean }>('followPlane'),
   },
   actions: {
     told: raise(answerOf<DurableMembershipEvent>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     begin: assign({ failures: 0, why: '', dropped: 0 }),
     keepGrant: assign(({ context }, grant: Grant) => ({ backstop: established(context.backstop, grant), failures: 0 })),
     keepCause: assign(({ context }, cause: Cause) => ({ backstop: unestablished(context.backstop, cause) })),
@@ -171,7 +171,7 @@ export const durableMembershipMachine = membership.createMachine({
   id: 'durable-membership',
   context: ({ input }) => ({ ...input, backstop: noBackstop, failures: 0, why: '', dropped: 0 }),
   initial: 'Left',
-  on: { ...deafToLateFailures },
+  on: { ...ignoreLateErrors },
   states: {
     Left: {
       tags: ['left', 'settled'],
@@ -215,7 +215,7 @@ export const durableMembershipMachine = membership.createMachine({
           initial: 'Asking',
           states: {
             Asking: {
-              invoke: { id: 'askDurable', src: 'askDurable', input: open, ...ends },
+              invoke: { id: 'askDurable', src: 'askDurable', input: open, ...raiseOutcome },
               initial: 'Once',
               states: {
                 Once: {
@@ -308,7 +308,7 @@ export const durableMembershipMachine = membership.createMachine({
             Verifying: {
               description:
                 'Stays durable while it is verified: the registry’s row is stored, and silence does not change it.',
-              invoke: { id: 'askDurable', src: 'askDurable', input: open, ...ends },
+              invoke: { id: 'askDurable', src: 'askDurable', input: open, ...raiseOutcome },
               on: {
                 'durable.granted': [
                   {
@@ -378,7 +378,7 @@ export const durableMembershipMachine = membership.createMachine({
       initial: 'Asking',
       states: {
         Asking: {
-          invoke: { id: 'closeDurable', src: 'closeDurable', input: known, ...ends },
+          invoke: { id: 'closeDurable', src: 'closeDurable', input: known, ...raiseOutcome },
           on: {
             'leave.closed': {
               target: '#durable-membership.Left',

@@ -10,7 +10,15 @@
  */
 import { assign, raise, sendParent, setup } from 'xstate';
 import { backstopLeft, type Outage, windowLeft } from '../../domain/daemon/outage.ts';
-import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, fact, surpriseOf } from '../effects.ts';
+import {
+  answerOf,
+  type EffectFailed,
+  fact,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
 
 /** `connection` numbers the resident connections of this process, so that events of a replaced one are recognized. */
 export type ConnectionFact =
@@ -51,12 +59,12 @@ export interface BrokerWatchContext extends BrokerWatchInput {
 const brokerWatch = setup({
   types: { context: {} as BrokerWatchContext, events: {} as BrokerWatchEvent, input: {} as BrokerWatchInput },
   actors: {
-    measureForWindow: asked<WindowFact, { since: number }>('measureForWindow'),
-    measureForBackstop: asked<BackstopFact, { since: number }>('measureForBackstop'),
+    measureForWindow: promiseEffect<WindowFact, { since: number }>('measureForWindow'),
+    measureForBackstop: promiseEffect<BackstopFact, { since: number }>('measureForBackstop'),
   },
   actions: {
     told: raise(answerOf<BrokerWatchEvent>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     startClock: assign(({ context }, { at }: { at: number }) => ({
       since: at,
       windowWaitMs: context.windowMs,
@@ -94,7 +102,7 @@ export const brokerWatchMachine = brokerWatch.createMachine({
   context: ({ input }) => ({ ...input, since: 0, windowWaitMs: input.windowMs, backstopWaitMs: input.backstopMs }),
   initial: 'Connected',
   on: {
-    ...deafToLateFailures,
+    ...ignoreLateErrors,
     'connection.replaced': [
       {
         guard: { type: 'isConnected', params: fact },
@@ -124,7 +132,7 @@ export const brokerWatchMachine = brokerWatch.createMachine({
           states: {
             Waiting: { after: { window: 'Measuring' } },
             Measuring: {
-              invoke: { id: 'measureForWindow', src: 'measureForWindow', input: since, ...ends },
+              invoke: { id: 'measureForWindow', src: 'measureForWindow', input: since, ...raiseOutcome },
               on: {
                 'window.measured': [
                   {
@@ -145,7 +153,7 @@ export const brokerWatchMachine = brokerWatch.createMachine({
           states: {
             Waiting: { after: { backstop: 'Measuring' } },
             Measuring: {
-              invoke: { id: 'measureForBackstop', src: 'measureForBackstop', input: since, ...ends },
+              invoke: { id: 'measureForBackstop', src: 'measureForBackstop', input: since, ...raiseOutcome },
               on: {
                 'backstop.measured': [
                   {

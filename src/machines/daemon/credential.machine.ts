@@ -26,7 +26,15 @@ import {
   unwanted,
 } from '../../domain/daemon/reload.ts';
 import { backOff } from '../../domain/pacing.ts';
-import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, fact, surpriseOf } from '../effects.ts';
+import {
+  answerOf,
+  type EffectFailed,
+  fact,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
 
 export type LifeFact = { type: 'life.measured'; isDue: boolean; waitMs: number };
 export type LookFact =
@@ -84,15 +92,15 @@ export interface CredentialContext extends CredentialInput {
 const credential = setup({
   types: { context: {} as CredentialContext, events: {} as CredentialEvent, input: {} as CredentialInput },
   actors: {
-    measureLife: asked<LifeFact, undefined>('measureLife'),
-    readCredential: asked<LookFact, undefined>('readCredential'),
-    proveCredential: asked<ProofFact, undefined>('proveCredential'),
-    openResident: asked<ResidentFact, undefined>('openResident'),
-    measureExpiry: asked<ExpiryFact, { since: number }>('measureExpiry'),
+    measureLife: promiseEffect<LifeFact, undefined>('measureLife'),
+    readCredential: promiseEffect<LookFact, undefined>('readCredential'),
+    proveCredential: promiseEffect<ProofFact, undefined>('proveCredential'),
+    openResident: promiseEffect<ResidentFact, undefined>('openResident'),
+    measureExpiry: promiseEffect<ExpiryFact, { since: number }>('measureExpiry'),
   },
   actions: {
     told: raise(answerOf<CredentialEvent>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     admit: raise((_, reload: Reload): CredentialEvent => ({ ...reload, type: 'reload.admitted' })),
     queue: assign(({ context }, { ticket, expected }: Reload) => ({ later: [...context.later, { ticket, expected }] })),
     board: assign(({ context }) => ({ asked: [...context.asked, ...context.later], later: [] })),
@@ -194,9 +202,9 @@ const notDialled = ['countFailure', { type: 'tellNotDialled', params: fact }] as
 const queued = { 'reload.admitted': { actions: { type: 'queue', params: fact } } } as const;
 const flies = { 'reload.admitted': { target: 'Flying', actions: { type: 'queue', params: fact } } } as const;
 
-const read = { invoke: { id: 'readCredential', src: 'readCredential', ...ends } } as const;
-const prove = { invoke: { id: 'proveCredential', src: 'proveCredential', ...ends } } as const;
-const dial = { invoke: { id: 'openResident', src: 'openResident', ...ends } } as const;
+const read = { invoke: { id: 'readCredential', src: 'readCredential', ...raiseOutcome } } as const;
+const prove = { invoke: { id: 'proveCredential', src: 'proveCredential', ...raiseOutcome } } as const;
+const dial = { invoke: { id: 'openResident', src: 'openResident', ...raiseOutcome } } as const;
 
 export const credentialMachine = credential.createMachine({
   id: 'credential',
@@ -210,7 +218,7 @@ export const credentialMachine = credential.createMachine({
     later: [],
   }),
   initial: 'Living',
-  on: { ...deafToLateFailures },
+  on: { ...ignoreLateErrors },
   states: {
     Living: {
       type: 'parallel',
@@ -242,7 +250,7 @@ export const credentialMachine = credential.createMachine({
               initial: 'Measuring',
               states: {
                 Measuring: {
-                  invoke: { id: 'measureLife', src: 'measureLife', ...ends },
+                  invoke: { id: 'measureLife', src: 'measureLife', ...raiseOutcome },
                   on: {
                     ...flies,
                     'life.measured': [
@@ -345,7 +353,7 @@ export const credentialMachine = credential.createMachine({
                   states: {
                     Waiting: { after: { backstop: 'Measuring' } },
                     Measuring: {
-                      invoke: { id: 'measureExpiry', src: 'measureExpiry', input: since, ...ends },
+                      invoke: { id: 'measureExpiry', src: 'measureExpiry', input: since, ...raiseOutcome },
                       on: {
                         'expiry.measured': [
                           {

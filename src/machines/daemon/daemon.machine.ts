@@ -21,7 +21,15 @@
  */
 import { assign, raise, sendParent, sendTo, setup } from 'xstate';
 import type { Ask } from '../../domain/registry/membership.ts';
-import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, fact, surpriseOf } from '../effects.ts';
+import {
+  answerOf,
+  type EffectFailed,
+  fact,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
 import { type ReaderInput, type ReaderReport, readerMachine } from '../reader/reader.machine.ts';
 import { registryMachine } from '../registry/registry.machine.ts';
 import { type FanoutReport, fanoutMachine } from '../writer/fanout.machine.ts';
@@ -101,16 +109,16 @@ export interface DaemonContext extends DaemonInput {
 const daemon = setup({
   types: { context: {} as DaemonContext, events: {} as DaemonEvent, input: {} as DaemonInput },
   actors: {
-    findRoot: asked<StepFact, undefined>('findRoot'),
-    readCredential: asked<StepFact, undefined>('readCredential'),
-    findBroker: asked<StepFact, undefined>('findBroker'),
-    reachBroker: asked<StepFact | NameFact, undefined>('reachBroker'),
-    admitObserver: asked<StepFact, undefined>('admitObserver'),
-    openEndpoint: asked<StepFact | NameFact, undefined>('openEndpoint'),
-    armSignals: asked<StepFact, undefined>('armSignals'),
-    writeRecord: asked<StepFact, undefined>('writeRecord'),
-    openStores: asked<StepFact | UnopenedFact, undefined>('openStores'),
-    closeAll: asked<{ type: 'all.closed' }, undefined>('closeAll'),
+    findRoot: promiseEffect<StepFact, undefined>('findRoot'),
+    readCredential: promiseEffect<StepFact, undefined>('readCredential'),
+    findBroker: promiseEffect<StepFact, undefined>('findBroker'),
+    reachBroker: promiseEffect<StepFact | NameFact, undefined>('reachBroker'),
+    admitObserver: promiseEffect<StepFact, undefined>('admitObserver'),
+    openEndpoint: promiseEffect<StepFact | NameFact, undefined>('openEndpoint'),
+    armSignals: promiseEffect<StepFact, undefined>('armSignals'),
+    writeRecord: promiseEffect<StepFact, undefined>('writeRecord'),
+    openStores: promiseEffect<StepFact | UnopenedFact, undefined>('openStores'),
+    closeAll: promiseEffect<{ type: 'all.closed' }, undefined>('closeAll'),
     lease: leaseMachine,
     registry: registryMachine,
     fanout: fanoutMachine,
@@ -119,7 +127,7 @@ const daemon = setup({
   },
   actions: {
     told: raise(answerOf<DaemonEvent>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     keepEnd: assign((_, { end, message }: { end: DaemonEnd; message: string }) => ({ end, message })),
     keepNameless: assign(({ context }, { at }: NameFact) => ({
       nameless: context.nameless + 1,
@@ -172,7 +180,7 @@ const ended = (end: DaemonEnd, message: string) => ({ type: 'keepEnd', params: {
 const fails = { onError: { actions: 'faulted' } } as const;
 /** One step of the start: an effect, and the state that follows it. */
 const step = <const S extends string>(id: S, target: string) =>
-  ({ invoke: { id, src: id, ...ends }, on: { 'step.done': target } }) as const;
+  ({ invoke: { id, src: id, ...raiseOutcome }, on: { 'step.done': target } }) as const;
 const refusedBy = {
   type: 'keepEnd',
   params: ({ event }: { event: { message: string } }) => ({ end: 'refused' as const, message: event.message }),
@@ -192,7 +200,7 @@ export const daemonMachine = daemon.createMachine({
   id: 'daemon',
   context: ({ input }) => ({ ...input, end: 'stopped', message: '', nameless: 0, namelessSince: null, why: null }),
   initial: 'Starting',
-  on: { ...deafToLateFailures },
+  on: { ...ignoreLateErrors },
   states: {
     Starting: {
       ...begins('Starting'),
@@ -428,7 +436,7 @@ export const daemonMachine = daemon.createMachine({
     },
 
     Closing: {
-      invoke: { id: 'closeAll', src: 'closeAll', ...ends },
+      invoke: { id: 'closeAll', src: 'closeAll', ...raiseOutcome },
       after: { drainLimit: 'Closed' },
       on: { 'all.closed': 'Closed', 'effect.failed': 'Closed' },
     },

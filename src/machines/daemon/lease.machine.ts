@@ -12,7 +12,16 @@
  */
 import { assign, raise, sendParent, setup } from 'xstate';
 import type { Claimant } from '../../domain/daemon/lease.ts';
-import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, fact, heard, surpriseOf } from '../effects.ts';
+import {
+  answerOf,
+  callbackEffect,
+  type EffectFailed,
+  fact,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
 
 type Denial = { subject: string; operation: string };
 /** Another holder of the row, and how long its lease can still last. */
@@ -83,15 +92,15 @@ export interface LeaseContext extends LeaseInput {
 const lease = setup({
   types: { context: {} as LeaseContext, events: {} as LeaseEvent, input: {} as LeaseInput },
   actors: {
-    claimLease: asked<ClaimFact, Claimant>('claimLease'),
-    renewLease: asked<RenewFact, Claimant & { revision: number; ready: boolean }>('renewLease'),
-    inquireLease: asked<InquiryFact, Claimant>('inquireLease'),
-    releaseLease: asked<ReleaseFact, Claimant & { revision: number }>('releaseLease'),
-    watchLease: heard<WatchFact, Claimant & { revision: number }>('watchLease'),
+    claimLease: promiseEffect<ClaimFact, Claimant>('claimLease'),
+    renewLease: promiseEffect<RenewFact, Claimant & { revision: number; ready: boolean }>('renewLease'),
+    inquireLease: promiseEffect<InquiryFact, Claimant>('inquireLease'),
+    releaseLease: promiseEffect<ReleaseFact, Claimant & { revision: number }>('releaseLease'),
+    watchLease: callbackEffect<WatchFact, Claimant & { revision: number }>('watchLease'),
   },
   actions: {
     told: raise(answerOf<LeaseEvent>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     keepRevision: assign((_, row: { revision: number }) => ({ revision: row.revision })),
     keepRival: assign((_, rival: Rival) => ({ waitsFor: nameOf(rival) })),
     report: sendParent((_, report: LeaseReport) => report),
@@ -132,10 +141,10 @@ export const leaseMachine = lease.createMachine({
   id: 'lease',
   context: ({ input }) => ({ ...input, revision: 0, waitsFor: '' }),
   initial: 'Claiming',
-  on: { ...deafToLateFailures },
+  on: { ...ignoreLateErrors },
   states: {
     Claiming: {
-      invoke: { id: 'claimLease', src: 'claimLease', input: ({ context }) => context, ...ends },
+      invoke: { id: 'claimLease', src: 'claimLease', input: ({ context }) => context, ...raiseOutcome },
       initial: 'Wanted',
       states: {
         Wanted: {
@@ -177,7 +186,7 @@ export const leaseMachine = lease.createMachine({
             Renewing: {
               description:
                 'service.ready waits for a renewal in progress: a second write would conflict with its revision.',
-              invoke: { id: 'renewLease', src: 'renewLease', input: asNotReady, ...ends },
+              invoke: { id: 'renewLease', src: 'renewLease', input: asNotReady, ...raiseOutcome },
               initial: 'ServiceStarting',
               states: {
                 ServiceStarting: {
@@ -196,7 +205,7 @@ export const leaseMachine = lease.createMachine({
           states: {
             Declaring: {
               description: 'Marks the row as ready.',
-              invoke: { id: 'renewLease', src: 'renewLease', input: asReady, ...ends },
+              invoke: { id: 'renewLease', src: 'renewLease', input: asReady, ...raiseOutcome },
               on: {
                 'row.stored': {
                   target: 'Serving',
@@ -219,7 +228,7 @@ export const leaseMachine = lease.createMachine({
               states: {
                 Resting: { after: { renewEvery: 'Renewing' } },
                 Renewing: {
-                  invoke: { id: 'renewLease', src: 'renewLease', input: asReady, ...ends },
+                  invoke: { id: 'renewLease', src: 'renewLease', input: asReady, ...raiseOutcome },
                   on: { 'row.stored': keeping('Resting') },
                 },
               },
@@ -262,7 +271,7 @@ export const leaseMachine = lease.createMachine({
       initial: 'Asking',
       states: {
         Asking: {
-          invoke: { id: 'inquireLease', src: 'inquireLease', input: ({ context }) => context, ...ends },
+          invoke: { id: 'inquireLease', src: 'inquireLease', input: ({ context }) => context, ...raiseOutcome },
           on: {
             /** The row is ours, but may be about to expire: renew it before anything else. */
             'row.ours': keeping('#lease.Held.NotReady.Renewing'),
@@ -293,12 +302,12 @@ export const leaseMachine = lease.createMachine({
       initial: 'Giving',
       states: {
         Giving: {
-          invoke: { id: 'releaseLease', src: 'releaseLease', input: ({ context }) => context, ...ends },
+          invoke: { id: 'releaseLease', src: 'releaseLease', input: ({ context }) => context, ...raiseOutcome },
           on: { 'write.conflicted': 'Looking' },
         },
         Looking: {
           description: 'Reads whether the row is still ours.',
-          invoke: { id: 'inquireLease', src: 'inquireLease', input: ({ context }) => context, ...ends },
+          invoke: { id: 'inquireLease', src: 'inquireLease', input: ({ context }) => context, ...raiseOutcome },
           on: { 'row.ours': keeping('Giving') },
         },
       },

@@ -8,7 +8,15 @@
  * The result or error of the work itself is kept by whoever does it.
  */
 import { assign, raise, setup } from 'xstate';
-import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, fact, surpriseOf } from '../effects.ts';
+import {
+  answerOf,
+  type EffectFailed,
+  fact,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
 import type { NameFact } from './daemon.machine.ts';
 
 export type WorkFact = { type: 'work.done' } | { type: 'work.failed' } | NameFact;
@@ -23,10 +31,10 @@ export interface NameWaitContext extends NameWaitInput {
 
 const nameWait = setup({
   types: { context: {} as NameWaitContext, events: {} as WorkFact | EffectFailed, input: {} as NameWaitInput },
-  actors: { work: asked<WorkFact, undefined>('work') },
+  actors: { work: promiseEffect<WorkFact, undefined>('work') },
   actions: {
     told: raise(answerOf<WorkFact>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     keepNameless: assign(({ context }, { at }: NameFact) => ({
       nameless: context.nameless + 1,
       namelessSince: context.namelessSince ?? at,
@@ -44,10 +52,10 @@ export const nameWaitMachine = nameWait.createMachine({
   id: 'name-wait',
   context: ({ input }) => ({ ...input, nameless: 0, namelessSince: null }),
   initial: 'Working',
-  on: { ...deafToLateFailures },
+  on: { ...ignoreLateErrors },
   states: {
     Working: {
-      invoke: { id: 'work', src: 'work', ...ends },
+      invoke: { id: 'work', src: 'work', ...raiseOutcome },
       on: {
         'work.done': 'Done',
         'work.failed': 'Failed',

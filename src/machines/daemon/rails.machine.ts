@@ -9,14 +9,14 @@
  */
 import { assign, raise, sendParent, setup } from 'xstate';
 import { backOff } from '../../domain/pacing.ts';
-import { deafToLateFailures, fact, heard, reasonOf } from '../effects.ts';
+import { callbackEffect, fact, ignoreLateErrors, reasonOf } from '../effects.ts';
 
 export type RailsEvent = { type: 'rails.bound' } | { type: 'rails.lost'; why: string };
 export type RailsReport = RailsEvent;
 
 const rails = setup({
   types: { context: {} as { failures: number }, events: {} as RailsEvent },
-  actors: { serveRails: heard<RailsEvent, undefined>('serveRails') },
+  actors: { serveRails: callbackEffect<RailsEvent, undefined>('serveRails') },
   actions: {
     lost: raise(({ event }): RailsEvent => ({ type: 'rails.lost', why: reasonOf({ event }) })),
     report: sendParent((_, report: RailsReport) => report),
@@ -31,7 +31,7 @@ export const railsMachine = rails.createMachine({
   id: 'rails',
   context: { failures: 0 },
   initial: 'Serving',
-  on: { ...deafToLateFailures },
+  on: { ...ignoreLateErrors },
   states: {
     Serving: {
       invoke: { id: 'serveRails', src: 'serveRails', onError: { actions: 'lost' } },

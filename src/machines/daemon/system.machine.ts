@@ -9,7 +9,7 @@
  *   U1  this machine has the tag `serving` only while its daemon reports that it serves
  */
 import { assign, raise, sendTo, setup } from 'xstate';
-import { deafToLateFailures, fact, heard, reasonOf } from '../effects.ts';
+import { callbackEffect, fact, ignoreLateErrors, reasonOf } from '../effects.ts';
 import { timerWriterMachine } from '../timers/timer-writer.machine.ts';
 import {
   type BrokerWatchInput,
@@ -62,8 +62,8 @@ const system = setup({
     brokerWatch: brokerWatchMachine,
     credential: credentialMachine,
     timerWriter: timerWriterMachine,
-    hearConnection: heard<ConnectionFact, undefined>('hearConnection'),
-    answerLiveness: heard<LivenessFact, undefined>('answerLiveness'),
+    hearConnection: callbackEffect<ConnectionFact, undefined>('hearConnection'),
+    answerLiveness: callbackEffect<LivenessFact, undefined>('answerLiveness'),
   },
   actions: {
     lost: raise(({ event }): SystemEvent => ({ type: 'connection.lost-track', why: reasonOf({ event }) })),
@@ -118,7 +118,7 @@ export const systemMachine = system.createMachine({
   },
   initial: 'Starting',
   on: {
-    ...deafToLateFailures,
+    ...ignoreLateErrors,
     'stop.requested': { actions: { type: 'stopDaemon', params: fact } },
     'daemon.ended': { actions: { type: 'keepEnd', params: fact } },
   },

@@ -8,7 +8,7 @@
  */
 import { assign, raise, setup } from 'xstate';
 import { backOff } from '../../domain/pacing.ts';
-import { deafToLateFailures, fact, heard, reasonOf } from '../effects.ts';
+import { callbackEffect, fact, ignoreLateErrors, reasonOf } from '../effects.ts';
 
 export type DoorFact =
   | { type: 'door.opened'; port: number }
@@ -34,7 +34,7 @@ export interface DoorContext extends DoorInput {
 
 const door = setup({
   types: { context: {} as DoorContext, events: {} as DoorEvent, input: {} as DoorInput },
-  actors: { keepDoor: heard<DoorFact, { port: number }>('keepDoor') },
+  actors: { keepDoor: callbackEffect<DoorFact, { port: number }>('keepDoor') },
   actions: {
     lost: raise(({ event }): DoorEvent => ({ type: 'door.lost', why: reasonOf({ event }) })),
     countRefusal: assign(({ context }, { why }: { why: string }) => ({ failures: context.failures + 1, why })),
@@ -74,7 +74,7 @@ export const doorMachine = door.createMachine({
   id: 'door',
   context: ({ input }) => ({ ...input, failures: 0, why: '' }),
   initial: 'Keeping',
-  on: { ...deafToLateFailures, 'stop.requested': '.Closed' },
+  on: { ...ignoreLateErrors, 'stop.requested': '.Closed' },
   states: {
     Keeping: {
       description: 'An HTTP server runs for the port.',

@@ -14,7 +14,16 @@
  */
 import { assign, raise, sendParent, setup } from 'xstate';
 import { isAskedFor } from '../../domain/launcher/restart.ts';
-import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, fact, heard, surpriseOf } from '../effects.ts';
+import {
+  answerOf,
+  callbackEffect,
+  type EffectFailed,
+  fact,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
 import { type StopInput, type StopOutcome, stopMachine, type TurnFact } from './stop.machine.ts';
 
 export type LookFact = { type: 'process.running'; pid: number } | { type: 'process.absent' };
@@ -81,17 +90,19 @@ export interface ChildContext extends Named {
 const child = setup({
   types: { context: {} as ChildContext, events: {} as ChildEvent, input: {} as ChildInput },
   actors: {
-    lookForProcess: asked<LookFact, Named>('lookForProcess'),
-    spawnProcess: asked<SpawnFact, Named>('spawnProcess'),
-    watchProcess: heard<ExitFact, Named & { pid: number }>('watchProcess'),
-    proveServing: heard<ProofFact, Named & { pid: number }>('proveServing'),
-    explainExit: asked<ExplainFact, Named & { pid: number; code: number | null; signal: string | null }>('explainExit'),
+    lookForProcess: promiseEffect<LookFact, Named>('lookForProcess'),
+    spawnProcess: promiseEffect<SpawnFact, Named>('spawnProcess'),
+    watchProcess: callbackEffect<ExitFact, Named & { pid: number }>('watchProcess'),
+    proveServing: callbackEffect<ProofFact, Named & { pid: number }>('proveServing'),
+    explainExit: promiseEffect<ExplainFact, Named & { pid: number; code: number | null; signal: string | null }>(
+      'explainExit',
+    ),
     stop: stopMachine,
-    awaitTurn: heard<TurnFact, StopInput>('awaitTurn'),
+    awaitTurn: callbackEffect<TurnFact, StopInput>('awaitTurn'),
   },
   actions: {
     told: raise(answerOf<ChildEvent>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     keepPid: assign((_, { pid }: { pid: number }) => ({ pid })),
     keepExit: assign((_, { code, signal }: { code: number | null; signal: string | null }) => ({ code, signal })),
     keepWait: assign((_, { waitMs }: { waitMs: number }) => ({ waitMs })),
@@ -117,8 +128,8 @@ const exit = ({ context: { name, pid, code, signal } }: At) => ({ name, pid, cod
 
 const watch = { id: 'watchProcess', src: 'watchProcess', input: who, onError: { actions: 'faulted' } } as const;
 const prove = { id: 'proveServing', src: 'proveServing', input: who, onError: { actions: 'faulted' } } as const;
-const spawn = { id: 'spawnProcess', src: 'spawnProcess', input: name, ...ends } as const;
-const explain = { id: 'explainExit', src: 'explainExit', input: exit, ...ends } as const;
+const spawn = { id: 'spawnProcess', src: 'spawnProcess', input: name, ...raiseOutcome } as const;
+const explain = { id: 'explainExit', src: 'explainExit', input: exit, ...raiseOutcome } as const;
 
 const isServing = {
   type: 'report',
@@ -160,7 +171,7 @@ const dismiss = {
   id: 'stop',
   src: 'stop',
   input: ({ context }: At): StopInput => ({ target: context.name }),
-  ...ends,
+  ...raiseOutcome,
 } as const;
 const dismissed = [
   { guard: { type: 'isOver', params: fact }, ...isStopped('#child.Stopped') },
@@ -189,7 +200,7 @@ export const childMachine = child.createMachine({
   context: ({ input: { name, retryMs } }) => ({ name, pid: 0, code: null, signal: null, waitMs: retryMs }),
   initial: 'Launching',
   on: {
-    ...deafToLateFailures,
+    ...ignoreLateErrors,
     'effect.failed': {
       target: '.Failed',
       actions: {
@@ -207,7 +218,7 @@ export const childMachine = child.createMachine({
       initial: 'Looking',
       states: {
         Looking: {
-          invoke: { id: 'lookForProcess', src: 'lookForProcess', input: name, ...ends },
+          invoke: { id: 'lookForProcess', src: 'lookForProcess', input: name, ...raiseOutcome },
           on: { 'process.running': keptPid('Proving'), 'process.absent': 'Spawning' },
         },
         Spawning: {

@@ -15,14 +15,14 @@ import { assign, enqueueActions, raise, setup } from 'xstate';
 import type { RecordedProcess } from '../../domain/launcher/process-record.ts';
 import {
   answerOf,
-  asked,
-  deafToLateFailures,
+  callbackEffect,
   type EffectFailed,
-  ends,
   fact,
   failuresOf,
-  heard,
-  surpriseOf,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
 } from '../effects.ts';
 import { type ChildName, type ChildReport, childMachine } from './child.machine.ts';
 import { type StopInput, type StopOutcome, stopMachine, type TurnFact } from './stop.machine.ts';
@@ -99,22 +99,22 @@ export const launcher = setup({
     output: {} as LauncherOutput,
   },
   actors: {
-    lockRoot: asked<LockFact, undefined>('lockRoot'),
-    plan: asked<StepFact, undefined>('plan'),
-    findBroker: asked<BrokerFact, undefined>('findBroker'),
-    startBroker: asked<StartFact, undefined>('startBroker'),
-    provision: asked<StepFact, undefined>('provision'),
-    prepareCredentials: asked<StepFact, undefined>('prepareCredentials'),
-    recordMesh: asked<StepFact, undefined>('recordMesh'),
-    watchBroker: heard<BrokerExit, { pid: number }>('watchBroker'),
+    lockRoot: promiseEffect<LockFact, undefined>('lockRoot'),
+    plan: promiseEffect<StepFact, undefined>('plan'),
+    findBroker: promiseEffect<BrokerFact, undefined>('findBroker'),
+    startBroker: promiseEffect<StartFact, undefined>('startBroker'),
+    provision: promiseEffect<StepFact, undefined>('provision'),
+    prepareCredentials: promiseEffect<StepFact, undefined>('prepareCredentials'),
+    recordMesh: promiseEffect<StepFact, undefined>('recordMesh'),
+    watchBroker: callbackEffect<BrokerExit, { pid: number }>('watchBroker'),
     child: childMachine,
     stop: stopMachine,
-    awaitTurn: heard<TurnFact, StopInput>('awaitTurn'),
-    unlockRoot: asked<{ type: 'lock.released' }, undefined>('unlockRoot'),
+    awaitTurn: callbackEffect<TurnFact, StopInput>('awaitTurn'),
+    unlockRoot: promiseEffect<{ type: 'lock.released' }, undefined>('unlockRoot'),
   },
   actions: {
     told: raise(answerOf<LauncherEvent>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     keepBroker: assign((_, { pid }: { pid: number }) => ({ brokerPid: pid })),
     keepOurs: assign(({ context }, { what }: { what: RecordedProcess }) => ({
       ours: [...context.ours.filter((each) => each !== what), what],
@@ -172,7 +172,7 @@ export const launcher = setup({
 const isKnown = (standing: ChildStatus | undefined): boolean => standing !== undefined && standing !== 'lost';
 
 const step = <const S extends string>(id: S, target: string) =>
-  ({ invoke: { id, src: id, ...ends }, on: { 'step.done': target } }) as const;
+  ({ invoke: { id, src: id, ...raiseOutcome }, on: { 'step.done': target } }) as const;
 const ended = (end: LauncherEnd, message: string) => ({ type: 'keepEnd', params: { end, message } }) as const;
 const endedBy = (end: LauncherEnd) =>
   ({
@@ -189,7 +189,7 @@ const left = [stands('unbound'), { type: 'tellLeft', params: fact }] as const;
 const signalled = { type: 'tellStopping', params: fact } as const;
 const stopped = { type: 'tellStop', params: fact } as const;
 const target = ({ context }: { context: LauncherContext }): StopInput => ({ target: context.targets[0] ?? 'broker' });
-const stopTarget = { id: 'stop', src: 'stop', input: target, ...ends } as const;
+const stopTarget = { id: 'stop', src: 'stop', input: target, ...raiseOutcome } as const;
 const stopEnds = [
   {
     guard: { type: 'isLeft', params: fact },
@@ -212,13 +212,13 @@ export const launcherMachine = launcher.createMachine({
     help: '',
   }),
   initial: 'Preparing',
-  on: { ...deafToLateFailures },
+  on: { ...ignoreLateErrors },
   states: {
     Preparing: {
       initial: 'Locking',
       states: {
         Locking: {
-          invoke: { id: 'lockRoot', src: 'lockRoot', ...ends },
+          invoke: { id: 'lockRoot', src: 'lockRoot', ...raiseOutcome },
           on: {
             'lock.taken': 'Planning',
             'lock.held': {
@@ -236,14 +236,14 @@ export const launcherMachine = launcher.createMachine({
         },
         Planning: step('plan', 'FindingBroker'),
         FindingBroker: {
-          invoke: { id: 'findBroker', src: 'findBroker', ...ends },
+          invoke: { id: 'findBroker', src: 'findBroker', ...raiseOutcome },
           on: {
             'broker.running': { target: 'Provisioning', actions: { type: 'keepBroker', params: fact } },
             'broker.absent': { target: 'StartingBroker', actions: brokerIsOurs },
           },
         },
         StartingBroker: {
-          invoke: { id: 'startBroker', src: 'startBroker', ...ends },
+          invoke: { id: 'startBroker', src: 'startBroker', ...raiseOutcome },
           on: {
             'broker.started': { target: 'Provisioning', actions: { type: 'keepBroker', params: fact } },
             /** Another process started the broker first, so it is adopted. */
@@ -428,7 +428,7 @@ export const launcherMachine = launcher.createMachine({
     },
 
     Unlocking: {
-      invoke: { id: 'unlockRoot', src: 'unlockRoot', ...ends },
+      invoke: { id: 'unlockRoot', src: 'unlockRoot', ...raiseOutcome },
       on: { 'lock.released': 'Ended', 'effect.failed': 'Ended' },
     },
 

@@ -12,7 +12,16 @@
  */
 import { assign, raise, setup } from 'xstate';
 import type { RecordedIdentity, RecordedProcess } from '../../domain/launcher/process-record.ts';
-import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, fact, heard, surpriseOf } from '../effects.ts';
+import {
+  answerOf,
+  callbackEffect,
+  type EffectFailed,
+  fact,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
 
 export type ReserveFact = { type: 'reservation.taken' } | { type: 'reservation.held'; pid: number };
 export type DependantsFact = { type: 'dependants.none' } | { type: 'dependants.running'; names: string };
@@ -73,20 +82,20 @@ const stop = setup({
     output: {} as StopOutcome,
   },
   actors: {
-    reserve: asked<ReserveFact, StopInput>('reserve'),
-    checkDependants: asked<DependantsFact, StopInput>('checkDependants'),
-    mark: asked<{ type: 'target.marked' }, StopInput>('mark'),
-    findProcess: asked<FindFact, StopInput>('findProcess'),
-    terminate: asked<SignalFact, RecordedIdentity>('terminate'),
-    kill: asked<SignalFact, RecordedIdentity>('kill'),
-    awaitDeath: heard<{ type: 'process.gone' }, RecordedIdentity>('awaitDeath'),
+    reserve: promiseEffect<ReserveFact, StopInput>('reserve'),
+    checkDependants: promiseEffect<DependantsFact, StopInput>('checkDependants'),
+    mark: promiseEffect<{ type: 'target.marked' }, StopInput>('mark'),
+    findProcess: promiseEffect<FindFact, StopInput>('findProcess'),
+    terminate: promiseEffect<SignalFact, RecordedIdentity>('terminate'),
+    kill: promiseEffect<SignalFact, RecordedIdentity>('kill'),
+    awaitDeath: callbackEffect<{ type: 'process.gone' }, RecordedIdentity>('awaitDeath'),
     /** Removes the record and, if the death is confirmed, also the credential. */
-    removeTraces: asked<{ type: 'traces.removed' }, StopInput & { confirmed: boolean }>('removeTraces'),
-    release: asked<{ type: 'reservation.released' }, StopInput>('release'),
+    removeTraces: promiseEffect<{ type: 'traces.removed' }, StopInput & { confirmed: boolean }>('removeTraces'),
+    release: promiseEffect<{ type: 'reservation.released' }, StopInput>('release'),
   },
   actions: {
     told: raise(answerOf<StopEvent>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     keepProcess: assign((_, { pid, start }: RecordedIdentity) => ({ pid, start })),
     keepEnd: assign((_, { end, message, pid }: { end: StopEnd; message: string; pid?: number }) => ({
       end,
@@ -113,10 +122,10 @@ export const stopMachine = stop.createMachine({
   id: 'stop',
   context: ({ input }) => ({ ...input, pid: 0, start: '-', end: 'failed', message: '' }),
   initial: 'Reserving',
-  on: { ...deafToLateFailures },
+  on: { ...ignoreLateErrors },
   states: {
     Reserving: {
-      invoke: { id: 'reserve', src: 'reserve', input: target, ...ends },
+      invoke: { id: 'reserve', src: 'reserve', input: target, ...raiseOutcome },
       on: {
         'reservation.taken': 'Reserved',
         'reservation.held': {
@@ -139,7 +148,7 @@ export const stopMachine = stop.createMachine({
       on: { 'effect.failed': failed, 'signal.denied': failed },
       states: {
         Checking: {
-          invoke: { id: 'checkDependants', src: 'checkDependants', input: target, ...ends },
+          invoke: { id: 'checkDependants', src: 'checkDependants', input: target, ...raiseOutcome },
           on: {
             'dependants.none': 'Marking',
             'dependants.running': {
@@ -153,11 +162,11 @@ export const stopMachine = stop.createMachine({
         },
         Marking: {
           description: 'Notes that the stop is wanted, so that nothing restarts the target.',
-          invoke: { id: 'mark', src: 'mark', input: target, ...ends },
+          invoke: { id: 'mark', src: 'mark', input: target, ...raiseOutcome },
           on: { 'target.marked': 'Looking' },
         },
         Looking: {
-          invoke: { id: 'findProcess', src: 'findProcess', input: target, ...ends },
+          invoke: { id: 'findProcess', src: 'findProcess', input: target, ...raiseOutcome },
           on: {
             'process.found': { target: 'Terminating', actions: { type: 'keepProcess', params: fact } },
             'process.none': [
@@ -174,7 +183,7 @@ export const stopMachine = stop.createMachine({
           },
         },
         Terminating: {
-          invoke: { id: 'terminate', src: 'terminate', input: found, ...ends },
+          invoke: { id: 'terminate', src: 'terminate', input: found, ...raiseOutcome },
           on: { 'signal.sent': 'Waiting', 'process.gone': 'Looking' },
         },
         Waiting: {
@@ -185,7 +194,7 @@ export const stopMachine = stop.createMachine({
           on: { 'process.gone': 'Looking' },
         },
         Killing: {
-          invoke: { id: 'kill', src: 'kill', input: found, ...ends },
+          invoke: { id: 'kill', src: 'kill', input: found, ...raiseOutcome },
           on: { 'signal.sent': 'Confirming', 'process.gone': 'Looking' },
         },
         Confirming: {
@@ -204,7 +213,7 @@ export const stopMachine = stop.createMachine({
             id: 'removeTraces',
             src: 'removeTraces',
             input: ({ context, event }) => ({ target: context.target, confirmed: isConfirmed(context, event) }),
-            ...ends,
+            ...raiseOutcome,
           },
           on: { 'traces.removed': '#stop.Leaving' },
         },
@@ -213,7 +222,7 @@ export const stopMachine = stop.createMachine({
 
     Leaving: {
       description: 'Releases the reservation.',
-      invoke: { id: 'release', src: 'release', input: target, ...ends },
+      invoke: { id: 'release', src: 'release', input: target, ...raiseOutcome },
       on: { 'reservation.released': 'Ended', 'effect.failed': 'Ended' },
     },
 

@@ -11,7 +11,15 @@
 import { assign, raise, setup } from 'xstate';
 import { type EvictionJudgement, readEviction } from '../../domain/manager/eviction.ts';
 import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';
-import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, fact, surpriseOf } from '../effects.ts';
+import {
+  answerOf,
+  type EffectFailed,
+  fact,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
 import type { StoreTrouble } from './family.machine.ts';
 import { type RailWaitOutcome, railWaitMachine } from './rail-wait.machine.ts';
 
@@ -61,14 +69,14 @@ const attach = setup({
     output: {} as AttachOutcome,
   },
   actors: {
-    issueHolder: asked<IssueFact, { session: string }>('issueHolder'),
-    revokeHolder: asked<RevokeHolderFact, Holder>('revokeHolder'),
+    issueHolder: promiseEffect<IssueFact, { session: string }>('issueHolder'),
+    revokeHolder: promiseEffect<RevokeHolderFact, Holder>('revokeHolder'),
     railWait: railWaitMachine,
-    removeHolder: asked<RemoveHolderFact, Holder>('removeHolder'),
+    removeHolder: promiseEffect<RemoveHolderFact, Holder>('removeHolder'),
   },
   actions: {
     told: raise(answerOf<IssueFact | RevokeHolderFact | RemoveHolderFact | RailWaitOutcome>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     keepHolder: assign((_, of: { principal: string; credentialId: string }) => ({
       principal: of.principal,
       credentialId: of.credentialId,
@@ -108,14 +116,14 @@ export const attachMachine = attach.createMachine({
   context: ({ input }) => ({ ...input, principal: '', credentialId: '', end: 'failed', reason: 'it has not ended' }),
   initial: 'Issuing',
   output: ({ context: { end, reason } }) => ({ type: 'attach.ended', end, reason }),
-  on: { ...deafToLateFailures },
+  on: { ...ignoreLateErrors },
   states: {
     Issuing: {
       invoke: {
         id: 'issueHolder',
         src: 'issueHolder',
         input: ({ context: { session } }) => ({ session }),
-        ...ends,
+        ...raiseOutcome,
       },
       initial: 'Wanted',
       states: {
@@ -161,7 +169,7 @@ export const attachMachine = attach.createMachine({
       },
       states: {
         Revoking: {
-          invoke: { id: 'revokeHolder', src: 'revokeHolder', input: holder, ...ends },
+          invoke: { id: 'revokeHolder', src: 'revokeHolder', input: holder, ...raiseOutcome },
           on: { 'holder.revoked': 'Evicting' },
         },
         Resting: { after: { askAgain: 'Revoking' } },
@@ -175,7 +183,7 @@ export const attachMachine = attach.createMachine({
               op: 'evictPrincipals',
               args: { principals: [principal] },
             }),
-            ...ends,
+            ...raiseOutcome,
           },
           on: {
             'wait.answered': [
@@ -190,7 +198,7 @@ export const attachMachine = attach.createMachine({
           },
         },
         Removing: {
-          invoke: { id: 'removeHolder', src: 'removeHolder', input: holder, ...ends },
+          invoke: { id: 'removeHolder', src: 'removeHolder', input: holder, ...raiseOutcome },
           on: { 'holder.removed': '#attach.Ended' },
         },
       },

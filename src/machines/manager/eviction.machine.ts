@@ -13,7 +13,15 @@
 import { assign, raise, setup } from 'xstate';
 import { type EvictionJudgement, readEviction } from '../../domain/manager/eviction.ts';
 import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';
-import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, fact, surpriseOf } from '../effects.ts';
+import {
+  answerOf,
+  type EffectFailed,
+  fact,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
 import { type RailWaitOutcome, railWaitMachine } from './rail-wait.machine.ts';
 
 /** Identifies a freeze of an endpoint. */
@@ -76,13 +84,15 @@ const eviction = setup({
     output: {} as EvictionOutcome,
   },
   actors: {
-    openCursor: asked<CursorFact, Freeze & { holders: readonly string[] }>('openCursor'),
+    openCursor: promiseEffect<CursorFact, Freeze & { holders: readonly string[] }>('openCursor'),
     railWait: railWaitMachine,
-    recordVerified: asked<RecordFact, Freeze & { revision: number; verified: readonly string[] }>('recordVerified'),
+    recordVerified: promiseEffect<RecordFact, Freeze & { revision: number; verified: readonly string[] }>(
+      'recordVerified',
+    ),
   },
   actions: {
     told: raise(answerOf<CursorFact | RecordFact | RailWaitOutcome>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     keepCursor: assign((_, of: { revision: number; remaining: readonly string[]; verified: number }) => ({
       revision: of.revision,
       remaining: of.remaining,
@@ -150,7 +160,7 @@ export const evictionMachine = eviction.createMachine({
     requests,
   }),
   on: {
-    ...deafToLateFailures,
+    ...ignoreLateErrors,
     'effect.failed': unverified(({ effect, message }) => `${effect} failed: ${message}`),
   },
   states: {
@@ -159,7 +169,7 @@ export const evictionMachine = eviction.createMachine({
         id: 'openCursor',
         src: 'openCursor',
         input: ({ context }) => ({ ...freezeOf(context), holders: context.holders }),
-        ...ends,
+        ...raiseOutcome,
       },
       on: {
         'cursor.opened': { target: 'Choosing', actions: { type: 'keepCursor', params: fact } },
@@ -184,7 +194,7 @@ export const evictionMachine = eviction.createMachine({
           op: 'evictPrincipals',
           args: { principals: nextBatch(context) },
         }),
-        ...ends,
+        ...raiseOutcome,
       },
       on: {
         'wait.answered': [
@@ -211,7 +221,7 @@ export const evictionMachine = eviction.createMachine({
           revision: context.revision,
           verified: context.judged.verified,
         }),
-        ...ends,
+        ...raiseOutcome,
       },
       on: {
         'cursor.recorded': [

@@ -9,7 +9,15 @@
  */
 import { assign, raise, setup } from 'xstate';
 import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';
-import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, fact, surpriseOf } from '../effects.ts';
+import {
+  answerOf,
+  type EffectFailed,
+  fact,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
 import { type EvictionOutcome, evictionMachine, type Freeze, freezeOf } from './eviction.machine.ts';
 
 export type StoreTrouble = { type: 'store.unanswered' } | { type: 'store.refused'; reason: string };
@@ -51,13 +59,13 @@ const family = setup({
     output: {} as FamilyOutcome,
   },
   actors: {
-    listFamily: asked<ListFact, Freeze>('listFamily'),
-    revokeFamily: asked<RevokeFact, Freeze & { credentials: readonly string[] }>('revokeFamily'),
+    listFamily: promiseEffect<ListFact, Freeze>('listFamily'),
+    revokeFamily: promiseEffect<RevokeFact, Freeze & { credentials: readonly string[] }>('revokeFamily'),
     eviction: evictionMachine,
   },
   actions: {
     told: raise(answerOf<ListFact | RevokeFact | EvictionOutcome>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     keepFamily: assign((_, of: { holders: readonly string[]; credentials: readonly string[] }) => ({
       holders: of.holders,
       credentials: of.credentials,
@@ -108,13 +116,13 @@ export const familyMachine = family.createMachine({
     requests,
   }),
   on: {
-    ...deafToLateFailures,
+    ...ignoreLateErrors,
     'effect.failed': unverified(({ effect, message }) => `${effect} failed: ${message}`),
     'store.refused': unverified(({ reason }) => reason),
   },
   states: {
     Listing: {
-      invoke: { id: 'listFamily', src: 'listFamily', input: ({ context }) => freezeOf(context), ...ends },
+      invoke: { id: 'listFamily', src: 'listFamily', input: ({ context }) => freezeOf(context), ...raiseOutcome },
       on: {
         'family.listed': { target: 'Revoking', actions: { type: 'keepFamily', params: fact } },
         'row.unreadable': unverified(({ key }) => `the ledger row ${key} cannot be read`),
@@ -127,7 +135,7 @@ export const familyMachine = family.createMachine({
         id: 'revokeFamily',
         src: 'revokeFamily',
         input: ({ context }) => ({ ...freezeOf(context), credentials: context.credentials }),
-        ...ends,
+        ...raiseOutcome,
       },
       on: { 'family.revoked': 'Evicting', 'store.unanswered': 'Resting' },
     },
@@ -142,7 +150,7 @@ export const familyMachine = family.createMachine({
           batch: context.batch,
           wait: context.wait,
         }),
-        ...ends,
+        ...raiseOutcome,
       },
       on: {
         'eviction.ended': [

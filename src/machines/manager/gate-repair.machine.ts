@@ -8,7 +8,15 @@
  */
 import { assign, raise, setup } from 'xstate';
 import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';
-import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, fact, surpriseOf } from '../effects.ts';
+import {
+  answerOf,
+  type EffectFailed,
+  fact,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
 import { type FamilyOutcome, familyMachine, type StoreTrouble } from './family.machine.ts';
 import { type RailWaitOutcome, railWaitMachine } from './rail-wait.machine.ts';
 import type { HolderFact } from './store-proof.machine.ts';
@@ -90,19 +98,19 @@ const gateRepair = setup({
     output: {} as RepairOutcome,
   },
   actors: {
-    lookAtGate: asked<FrozenFact, Instance>('lookAtGate'),
+    lookAtGate: promiseEffect<FrozenFact, Instance>('lookAtGate'),
     railWait: railWaitMachine,
-    lookForHolder: asked<HolderFact, undefined>('lookForHolder'),
+    lookForHolder: promiseEffect<HolderFact, undefined>('lookForHolder'),
     family: familyMachine,
-    lookAtRegistration: asked<JudgeFact, SeenFreeze>('lookAtRegistration'),
-    openGate: asked<ReopenFact, SeenFreeze>('openGate'),
-    forgetCursor: asked<ForgottenFact, SeenFreeze>('forgetCursor'),
+    lookAtRegistration: promiseEffect<JudgeFact, SeenFreeze>('lookAtRegistration'),
+    openGate: promiseEffect<ReopenFact, SeenFreeze>('openGate'),
+    forgetCursor: promiseEffect<ForgottenFact, SeenFreeze>('forgetCursor'),
   },
   actions: {
     told: raise(
       answerOf<FrozenFact | JudgeFact | ReopenFact | ForgottenFact | HolderFact | RailWaitOutcome | FamilyOutcome>(),
     ),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     keepFreeze: assign((_, of: { revision: number; opId: string; holder: string }) => ({
       revision: of.revision,
       opId: of.opId,
@@ -175,7 +183,7 @@ export const gateRepairMachine = gateRepair.createMachine({
     holders,
     requests,
   }),
-  on: { ...deafToLateFailures },
+  on: { ...ignoreLateErrors },
   states: {
     Working: {
       initial: 'Observing',
@@ -186,7 +194,7 @@ export const gateRepairMachine = gateRepair.createMachine({
       },
       states: {
         Observing: {
-          invoke: { id: 'lookAtGate', src: 'lookAtGate', input: instance, ...ends },
+          invoke: { id: 'lookAtGate', src: 'lookAtGate', input: instance, ...raiseOutcome },
           on: {
             'freeze.seen': [
               { guard: { type: 'isAnother', params: fact }, ...raced },
@@ -221,7 +229,7 @@ export const gateRepairMachine = gateRepair.createMachine({
               op: 'principalLiveness',
               args: { principal: holder },
             }),
-            ...ends,
+            ...raiseOutcome,
           },
           on: {
             'wait.answered': [
@@ -250,7 +258,7 @@ export const gateRepairMachine = gateRepair.createMachine({
         },
         Looking: {
           description: 'Nobody answered. The refusal also says what the lease row shows.',
-          invoke: { id: 'lookForHolder', src: 'lookForHolder', ...ends },
+          invoke: { id: 'lookForHolder', src: 'lookForHolder', ...raiseOutcome },
           on: {
             'holder.absent': refused(
               'liveness-unestablishable',
@@ -276,7 +284,7 @@ export const gateRepairMachine = gateRepair.createMachine({
               batch: context.batch,
               wait: context.wait,
             }),
-            ...ends,
+            ...raiseOutcome,
           },
           on: {
             'family.ended': [
@@ -288,16 +296,16 @@ export const gateRepairMachine = gateRepair.createMachine({
         },
         Judging: {
           description: 'Reads whether the registration was committed.',
-          invoke: { id: 'lookAtRegistration', src: 'lookAtRegistration', input: freeze, ...ends },
+          invoke: { id: 'lookAtRegistration', src: 'lookAtRegistration', input: freeze, ...raiseOutcome },
           on: { 'registration.seen': { target: 'Reopening', actions: { type: 'keepLanded', params: fact } } },
         },
         Reopening: {
-          invoke: { id: 'openGate', src: 'openGate', input: freeze, ...ends },
+          invoke: { id: 'openGate', src: 'openGate', input: freeze, ...raiseOutcome },
           on: { 'gate.written': 'Forgetting', 'gate.raced': raced },
         },
         Forgetting: {
           description: 'Removes the cursor of the eviction.',
-          invoke: { id: 'forgetCursor', src: 'forgetCursor', input: freeze, ...ends },
+          invoke: { id: 'forgetCursor', src: 'forgetCursor', input: freeze, ...raiseOutcome },
           on: { 'cursor.forgotten': done },
         },
       },

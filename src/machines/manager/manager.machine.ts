@@ -10,7 +10,16 @@
  */
 import { assign, raise, sendTo, setup } from 'xstate';
 import { type LeaseInput, type LeaseReport, leaseMachine } from '../daemon/lease.machine.ts';
-import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, fact, heard, surpriseOf } from '../effects.ts';
+import {
+  answerOf,
+  callbackEffect,
+  type EffectFailed,
+  fact,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
 import { type GateRepairInput, gateRepairMachine, type RepairOutcome } from './gate-repair.machine.ts';
 import { type RegistrationInput, type RegistrationOutcome, registrationMachine } from './registration.machine.ts';
 import { type RenewalInput, renewalMachine } from './renewal.machine.ts';
@@ -73,14 +82,14 @@ const manager = setup({
     gateRepair: gateRepairMachine,
     registration: registrationMachine,
     renewal: renewalMachine,
-    openServices: asked<OpenFact, { processEpoch: number }>('openServices'),
-    serveRail: heard<RailHeard, undefined>('serveRail'),
-    closeServices: asked<CloseFact, undefined>('closeServices'),
-    leaveBroker: asked<LeaveFact, undefined>('leaveBroker'),
+    openServices: promiseEffect<OpenFact, { processEpoch: number }>('openServices'),
+    serveRail: callbackEffect<RailHeard, undefined>('serveRail'),
+    closeServices: promiseEffect<CloseFact, undefined>('closeServices'),
+    leaveBroker: promiseEffect<LeaveFact, undefined>('leaveBroker'),
   },
   actions: {
     told: raise(answerOf<ProofOutcome | RepairOutcome | RegistrationOutcome | OpenFact | CloseFact | LeaveFact>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     keepOwner: assign({ mayRenew: true }),
     keepEpoch: assign((_, { processEpoch }: { processEpoch: number }) => ({ processEpoch })),
     keepEnd: assign((_, of: { end: ManagerEnd; message: string }) => of),
@@ -115,7 +124,7 @@ const surprise = ({ effect, message }: EffectFailed): string => `${effect} faile
 const ALONE = '#manager.Running.Ending.Alone';
 const rival = ({ holder, expiresInMs }: { holder: string; expiresInMs: number }): string =>
   `the manager lease is held by ${holder}; it ends in ${Math.ceil(expiresInMs / 1000)} s unless it is renewed`;
-const close = { id: 'closeServices', src: 'closeServices', ...ends } as const;
+const close = { id: 'closeServices', src: 'closeServices', ...raiseOutcome } as const;
 const ready = { type: 'toLease', params: { type: 'service.ready' } } as const;
 
 export const managerMachine = manager.createMachine({
@@ -123,7 +132,7 @@ export const managerMachine = manager.createMachine({
   context: ({ input }) => ({ ...input, mayRenew: false, processEpoch: 0, end: 'faulted', message: 'it has not ended' }),
   initial: 'Running',
   output: ({ context: { end, message } }) => ({ end, message }),
-  on: { ...deafToLateFailures },
+  on: { ...ignoreLateErrors },
   states: {
     Running: {
       invoke: {
@@ -163,7 +172,7 @@ export const managerMachine = manager.createMachine({
             Claiming: { on: { 'lease.held': 'Proving' } },
             Proving: {
               description: 'Checks that the daemon uses the same credential store.',
-              invoke: { id: 'storeProof', src: 'storeProof', input: ({ context }) => context.proof, ...ends },
+              invoke: { id: 'storeProof', src: 'storeProof', input: ({ context }) => context.proof, ...raiseOutcome },
               on: {
                 'proof.ended': [
                   {
@@ -181,7 +190,7 @@ export const managerMachine = manager.createMachine({
               },
             },
             Repairing: {
-              invoke: { id: 'gateRepair', src: 'gateRepair', input: ({ context }) => context.repair, ...ends },
+              invoke: { id: 'gateRepair', src: 'gateRepair', input: ({ context }) => context.repair, ...raiseOutcome },
               on: {
                 'repair.ended': [
                   {
@@ -202,7 +211,7 @@ export const managerMachine = manager.createMachine({
                 id: 'registration',
                 src: 'registration',
                 input: ({ context }) => context.registration,
-                ...ends,
+                ...raiseOutcome,
               },
               on: {
                 'registration.ended': [
@@ -223,7 +232,7 @@ export const managerMachine = manager.createMachine({
                 id: 'openServices',
                 src: 'openServices',
                 input: ({ context }) => ({ processEpoch: context.processEpoch }),
-                ...ends,
+                ...raiseOutcome,
               },
               on: {
                 'services.open': 'Railed',
@@ -311,7 +320,7 @@ export const managerMachine = manager.createMachine({
               on: { 'services.closed': 'Leaving', 'effect.failed': 'Leaving' },
             },
             Leaving: {
-              invoke: { id: 'leaveBroker', src: 'leaveBroker', ...ends },
+              invoke: { id: 'leaveBroker', src: 'leaveBroker', ...raiseOutcome },
               on: { 'broker.left': '#manager.Ended', 'effect.failed': '#manager.Ended' },
             },
           },

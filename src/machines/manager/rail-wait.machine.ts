@@ -12,7 +12,15 @@
 import { assign, raise, setup } from 'xstate';
 import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';
 import { gapBefore } from '../../domain/pacing.ts';
-import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, fact, surpriseOf } from '../effects.ts';
+import {
+  answerOf,
+  type EffectFailed,
+  fact,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
 
 export type RailFact =
   | { type: 'rail.answered'; data: unknown }
@@ -64,10 +72,10 @@ const railWait = setup({
     input: {} as RailWaitInput,
     output: {} as RailWaitOutcome,
   },
-  actors: { askRail: asked<RailFact, Attempt>('askRail') },
+  actors: { askRail: promiseEffect<RailFact, Attempt>('askRail') },
   actions: {
     told: raise(answerOf<RailFact>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     keepSilence: assign(({ context }, { why, since, leftMs }: { why: string; since: number; leftMs: number }) => ({
       attempts: context.attempts + 1,
       why: why === '' ? context.why : why,
@@ -117,7 +125,7 @@ export const railWaitMachine = railWait.createMachine({
   }),
   initial: 'Waiting',
   output: ({ context }) => context.outcome,
-  on: { ...deafToLateFailures },
+  on: { ...ignoreLateErrors },
   states: {
     Waiting: {
       after: { deadline: { target: 'Silent', actions: 'keepTimeUp' } },
@@ -128,7 +136,7 @@ export const railWaitMachine = railWait.createMachine({
             id: 'askRail',
             src: 'askRail',
             input: ({ context: { op, args, since, waitMs, attemptMs } }) => ({ op, args, since, waitMs, attemptMs }),
-            ...ends,
+            ...raiseOutcome,
           },
           on: {
             'rail.answered': ending('#rail-wait.Answered', (_, { data }) => ({ type: 'wait.answered', data })),

@@ -10,7 +10,15 @@
  */
 import { assign, raise, setup } from 'xstate';
 import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';
-import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, fact, surpriseOf } from '../effects.ts';
+import {
+  answerOf,
+  type EffectFailed,
+  fact,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
 import { type FamilyOutcome, familyMachine, type StoreTrouble } from './family.machine.ts';
 
 export interface RegistrationOperation {
@@ -77,16 +85,16 @@ const registration = setup({
     output: {} as RegistrationOutcome,
   },
   actors: {
-    observeGate: asked<ObserveFact, RegistrationOperation>('observeGate'),
-    freezeGate: asked<GateFact, GateCoordinates>('freezeGate'),
+    observeGate: promiseEffect<ObserveFact, RegistrationOperation>('observeGate'),
+    freezeGate: promiseEffect<GateFact, GateCoordinates>('freezeGate'),
     family: familyMachine,
-    commitRegistration: asked<CommitFact, GateCoordinates>('commitRegistration'),
-    reopenGate: asked<GateFact, GateCoordinates>('reopenGate'),
-    forgetCursor: asked<ForgetFact, RegistrationOperation>('forgetCursor'),
+    commitRegistration: promiseEffect<CommitFact, GateCoordinates>('commitRegistration'),
+    reopenGate: promiseEffect<GateFact, GateCoordinates>('reopenGate'),
+    forgetCursor: promiseEffect<ForgetFact, RegistrationOperation>('forgetCursor'),
   },
   actions: {
     told: raise(answerOf<ObserveFact | GateFact | CommitFact | ForgetFact | FamilyOutcome>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     keepGate: assign((_, of: { revision: number; generation: number; processEpoch: number }) => ({
       revision: of.revision,
       generation: of.generation,
@@ -147,7 +155,7 @@ export const registrationMachine = registration.createMachine({
     holders,
     requests,
   }),
-  on: { ...deafToLateFailures },
+  on: { ...ignoreLateErrors },
   states: {
     Working: {
       initial: 'Observing',
@@ -161,7 +169,7 @@ export const registrationMachine = registration.createMachine({
       },
       states: {
         Observing: {
-          invoke: { id: 'observeGate', src: 'observeGate', input: operation, ...ends },
+          invoke: { id: 'observeGate', src: 'observeGate', input: operation, ...raiseOutcome },
           on: {
             'gate.open': { target: 'Freezing', actions: { type: 'keepGate', params: fact } },
             'gate.ours': { target: 'Clearing', actions: { type: 'keepGate', params: fact } },
@@ -177,7 +185,7 @@ export const registrationMachine = registration.createMachine({
         },
         Resting: { after: { askAgain: 'Observing' } },
         Freezing: {
-          invoke: { id: 'freezeGate', src: 'freezeGate', input: coordinates, ...ends },
+          invoke: { id: 'freezeGate', src: 'freezeGate', input: coordinates, ...raiseOutcome },
           on: {
             'gate.written': { target: 'Clearing', actions: { type: 'keepRevision', params: fact } },
             'gate.raced': raced,
@@ -197,7 +205,7 @@ export const registrationMachine = registration.createMachine({
               batch,
               wait,
             }),
-            ...ends,
+            ...raiseOutcome,
           },
           on: {
             'family.ended': [
@@ -212,19 +220,19 @@ export const registrationMachine = registration.createMachine({
           },
         },
         Committing: {
-          invoke: { id: 'commitRegistration', src: 'commitRegistration', input: coordinates, ...ends },
+          invoke: { id: 'commitRegistration', src: 'commitRegistration', input: coordinates, ...raiseOutcome },
           on: {
             'registration.committed': { target: 'Reopening', actions: { type: 'keepEpoch', params: fact } },
             'registration.raced': raced,
           },
         },
         Reopening: {
-          invoke: { id: 'reopenGate', src: 'reopenGate', input: coordinates, ...ends },
+          invoke: { id: 'reopenGate', src: 'reopenGate', input: coordinates, ...raiseOutcome },
           on: { 'gate.written': 'Forgetting', 'gate.raced': raced },
         },
         Forgetting: {
           description: 'Removes the cursor of the eviction.',
-          invoke: { id: 'forgetCursor', src: 'forgetCursor', input: operation, ...ends },
+          invoke: { id: 'forgetCursor', src: 'forgetCursor', input: operation, ...raiseOutcome },
           on: { 'cursor.forgotten': ending('Registered', 'registered', () => '') },
         },
       },

@@ -12,7 +12,15 @@
 import { assign, raise, setup } from 'xstate';
 import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';
 import { restAfter } from '../../domain/manager/renewal.ts';
-import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, fact, surpriseOf } from '../effects.ts';
+import {
+  answerOf,
+  type EffectFailed,
+  fact,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
 import { type RailWaitOutcome, railWaitMachine } from './rail-wait.machine.ts';
 
 export type DueFact =
@@ -61,15 +69,15 @@ const renewal = setup({
     input: {} as RenewalInput,
   },
   actors: {
-    lookAtCredentials: asked<DueFact, undefined>('lookAtCredentials'),
-    ownRenewal: asked<OwnFact, undefined>('ownRenewal'),
-    signCredentials: asked<SignFact, { names: readonly string[] }>('signCredentials'),
+    lookAtCredentials: promiseEffect<DueFact, undefined>('lookAtCredentials'),
+    ownRenewal: promiseEffect<OwnFact, undefined>('ownRenewal'),
+    signCredentials: promiseEffect<SignFact, { names: readonly string[] }>('signCredentials'),
     railWait: railWaitMachine,
-    recordOutcome: asked<RecordedFact, RenewalRecord>('recordOutcome'),
+    recordOutcome: promiseEffect<RecordedFact, RenewalRecord>('recordOutcome'),
   },
   actions: {
     told: raise(answerOf<DueFact | OwnFact | SignFact | RecordedFact | RailWaitOutcome>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     keepDue: assign((_, { names }: { names: readonly string[] }) => ({ names })),
     keepWait: assign((_, { waitMs }: { waitMs: number }) => ({ waitMs })),
     countPass: assign(({ context }) => ({ passes: context.passes + 1 })),
@@ -127,7 +135,7 @@ export const renewalMachine = renewal.createMachine({
   }),
   initial: 'Looking',
   on: {
-    ...deafToLateFailures,
+    ...ignoreLateErrors,
     'effect.failed': {
       target: '.Resting',
       actions: {
@@ -138,7 +146,7 @@ export const renewalMachine = renewal.createMachine({
   },
   states: {
     Looking: {
-      invoke: { id: 'lookAtCredentials', src: 'lookAtCredentials', ...ends },
+      invoke: { id: 'lookAtCredentials', src: 'lookAtCredentials', ...raiseOutcome },
       on: {
         'credentials.due': {
           target: 'Owning',
@@ -165,7 +173,7 @@ export const renewalMachine = renewal.createMachine({
     Waiting: { description: 'Nothing is due; wait until the first credential is.', after: { untilDue: 'Looking' } },
     Owning: {
       description: 'Claims the renewal, so that only one manager signs.',
-      invoke: { id: 'ownRenewal', src: 'ownRenewal', ...ends },
+      invoke: { id: 'ownRenewal', src: 'ownRenewal', ...raiseOutcome },
       on: {
         'renewal.ours': [{ guard: 'isNobodyDue', target: 'Reloading' }, { target: 'Signing' }],
         'renewal.held': recorded('held', ({ by }) => `${by} renews`),
@@ -177,7 +185,7 @@ export const renewalMachine = renewal.createMachine({
         id: 'signCredentials',
         src: 'signCredentials',
         input: ({ context: { names } }) => ({ names }),
-        ...ends,
+        ...raiseOutcome,
       },
       on: {
         'credentials.signed': [
@@ -201,7 +209,7 @@ export const renewalMachine = renewal.createMachine({
           op: 'reloadCreds',
           args: { expected: offered },
         }),
-        ...ends,
+        ...raiseOutcome,
       },
       on: {
         'wait.answered': [
@@ -220,7 +228,7 @@ export const renewalMachine = renewal.createMachine({
         id: 'recordOutcome',
         src: 'recordOutcome',
         input: ({ context: { outcome, names, fingerprint, reason } }) => ({ outcome, names, fingerprint, reason }),
-        ...ends,
+        ...raiseOutcome,
       },
       on: { 'outcome.recorded': 'Resting' },
     },

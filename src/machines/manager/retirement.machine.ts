@@ -12,7 +12,15 @@
 import { assign, raise, setup } from 'xstate';
 import { AGENT_FAMILY } from '../../domain/manager/eviction.ts';
 import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';
-import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, fact, surpriseOf } from '../effects.ts';
+import {
+  answerOf,
+  type EffectFailed,
+  fact,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
 import { type FamilyOutcome, familyMachine, type StoreTrouble } from './family.machine.ts';
 
 /** `revision`: of the head. `opId`: of the retirement in progress, or of the one that starts now. */
@@ -75,16 +83,16 @@ const retirement = setup({
     output: {} as RetirementOutcome,
   },
   actors: {
-    lookAtLifecycle: asked<LifecycleFact, { principal: string }>('lookAtLifecycle'),
-    markRetiring: asked<MarkFact, Retiring>('markRetiring'),
+    lookAtLifecycle: promiseEffect<LifecycleFact, { principal: string }>('lookAtLifecycle'),
+    markRetiring: promiseEffect<MarkFact, Retiring>('markRetiring'),
     family: familyMachine,
-    removeBelongings: asked<RemoveFact, Retiring>('removeBelongings'),
-    writeTombstone: asked<TombFact, Retiring>('writeTombstone'),
-    settleRetirement: asked<SettleFact, Retiring>('settleRetirement'),
+    removeBelongings: promiseEffect<RemoveFact, Retiring>('removeBelongings'),
+    writeTombstone: promiseEffect<TombFact, Retiring>('writeTombstone'),
+    settleRetirement: promiseEffect<SettleFact, Retiring>('settleRetirement'),
   },
   actions: {
     told: raise(answerOf<LifecycleFact | MarkFact | RemoveFact | TombFact | SettleFact | FamilyOutcome>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     keepLifecycle: assign(({ context }, of: { uid: string; revision: number; opId?: string }) => ({
       uid: of.uid,
       revision: of.revision,
@@ -156,7 +164,7 @@ export const retirementMachine = retirement.createMachine({
     memberships,
     marks,
   }),
-  on: { ...deafToLateFailures },
+  on: { ...ignoreLateErrors },
   states: {
     Working: {
       initial: 'Observing',
@@ -171,7 +179,7 @@ export const retirementMachine = retirement.createMachine({
             id: 'lookAtLifecycle',
             src: 'lookAtLifecycle',
             input: ({ context: { principal } }) => ({ principal }),
-            ...ends,
+            ...raiseOutcome,
           },
           on: {
             'lifecycle.active': [succeeded, { target: 'Marking', actions: { type: 'keepLifecycle', params: fact } }],
@@ -198,7 +206,7 @@ export const retirementMachine = retirement.createMachine({
         },
         Resting: { after: { askAgain: 'Observing' } },
         Marking: {
-          invoke: { id: 'markRetiring', src: 'markRetiring', input: retiring, ...ends },
+          invoke: { id: 'markRetiring', src: 'markRetiring', input: retiring, ...raiseOutcome },
           on: {
             'lifecycle.marked': { target: 'Clearing', actions: { type: 'keepMark', params: fact } },
             'lifecycle.raced': raced,
@@ -218,7 +226,7 @@ export const retirementMachine = retirement.createMachine({
               batch,
               wait,
             }),
-            ...ends,
+            ...raiseOutcome,
           },
           on: {
             'family.ended': [
@@ -229,15 +237,15 @@ export const retirementMachine = retirement.createMachine({
           },
         },
         Removing: {
-          invoke: { id: 'removeBelongings', src: 'removeBelongings', input: retiring, ...ends },
+          invoke: { id: 'removeBelongings', src: 'removeBelongings', input: retiring, ...raiseOutcome },
           on: { 'belongings.removed': { target: 'Tombstoning', actions: { type: 'keepRemoved', params: fact } } },
         },
         Tombstoning: {
-          invoke: { id: 'writeTombstone', src: 'writeTombstone', input: retiring, ...ends },
+          invoke: { id: 'writeTombstone', src: 'writeTombstone', input: retiring, ...raiseOutcome },
           on: { 'tombstone.written': 'Settling' },
         },
         Settling: {
-          invoke: { id: 'settleRetirement', src: 'settleRetirement', input: retiring, ...ends },
+          invoke: { id: 'settleRetirement', src: 'settleRetirement', input: retiring, ...raiseOutcome },
           on: {
             'lifecycle.settled': ending('Retired', 'retired', () => ''),
             'lifecycle.raced': raced,

@@ -8,7 +8,14 @@
  */
 import { assign, raise, setup } from 'xstate';
 import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';
-import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, surpriseOf } from '../effects.ts';
+import {
+  answerOf,
+  type EffectFailed,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
 import { type RailWaitOutcome, railWaitMachine } from './rail-wait.machine.ts';
 
 export type VerifyFact =
@@ -55,12 +62,12 @@ const storeProof = setup({
   },
   actors: {
     railWait: railWaitMachine,
-    verifyProof: asked<VerifyFact, { challenge: string; answer: unknown }>('verifyProof'),
-    lookForHolder: asked<HolderFact, undefined>('lookForHolder'),
+    verifyProof: promiseEffect<VerifyFact, { challenge: string; answer: unknown }>('verifyProof'),
+    lookForHolder: promiseEffect<HolderFact, undefined>('lookForHolder'),
   },
   actions: {
     told: raise(answerOf<RailWaitOutcome | VerifyFact | HolderFact>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     keepAnswer: assign((_, { data }: { data: unknown }) => ({ answer: data })),
     keepEnd: assign((_, of: { end: ProofEnd; message: string; ours?: string; theirs?: string }) => ({
       outcome: { type: 'proof.ended' as const, ours: '', theirs: '', ...of },
@@ -86,7 +93,7 @@ export const storeProofMachine = storeProof.createMachine({
   initial: 'Challenging',
   output: ({ context }) => context.outcome,
   on: {
-    ...deafToLateFailures,
+    ...ignoreLateErrors,
     'effect.failed': ending('.Undetermined', 'undetermined', ({ effect, message }) => `${effect} failed: ${message}`),
   },
   states: {
@@ -100,7 +107,7 @@ export const storeProofMachine = storeProof.createMachine({
           op: 'reloadStoreIdentity',
           args: { challenge },
         }),
-        ...ends,
+        ...raiseOutcome,
       },
       on: {
         'wait.answered': {
@@ -122,7 +129,7 @@ export const storeProofMachine = storeProof.createMachine({
         id: 'verifyProof',
         src: 'verifyProof',
         input: ({ context: { challenge, answer } }) => ({ challenge, answer }),
-        ...ends,
+        ...raiseOutcome,
       },
       on: {
         'proof.matched': ending(
@@ -147,7 +154,7 @@ export const storeProofMachine = storeProof.createMachine({
     },
     Looking: {
       description: 'Nobody answered. The lease row says whether anybody could have.',
-      invoke: { id: 'lookForHolder', src: 'lookForHolder', ...ends },
+      invoke: { id: 'lookForHolder', src: 'lookForHolder', ...raiseOutcome },
       on: {
         'holder.absent': {
           target: 'NoDaemon',

@@ -18,7 +18,16 @@
  */
 
 import { assign, raise, setup } from 'xstate';
-import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, fact, heard, surpriseOf } from '../effects.ts';
+import {
+  answerOf,
+  callbackEffect,
+  type EffectFailed,
+  fact,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
 
 export interface Failure {
   /** A stable code: one from the peer, or a `LinkErrorCode`. */
@@ -109,15 +118,15 @@ const link = setup({
   },
   actors: {
     /** The socket of one attempt: reads the token, connects and reports what arrives. Closed when the state is left. */
-    holdSocket: heard<SocketFact, { renewToken: boolean }>('holdSocket'),
-    writeRegister: asked<RegisterFact, undefined>('writeRegister'),
-    sendHeartbeat: asked<HeartbeatFact, undefined>('sendHeartbeat'),
-    syncInventory: asked<InventoryFact, undefined>('syncInventory'),
-    planRetry: asked<RetryFact, { failures: number; guidanceMs: number | null }>('planRetry'),
+    holdSocket: callbackEffect<SocketFact, { renewToken: boolean }>('holdSocket'),
+    writeRegister: promiseEffect<RegisterFact, undefined>('writeRegister'),
+    sendHeartbeat: promiseEffect<HeartbeatFact, undefined>('sendHeartbeat'),
+    syncInventory: promiseEffect<InventoryFact, undefined>('syncInventory'),
+    planRetry: promiseEffect<RetryFact, { failures: number; guidanceMs: number | null }>('planRetry'),
   },
   actions: {
     told: raise(answerOf<LinkEvent>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     keepFailure: assign(
       ({ context }, { code, message, guidanceMs = null }: Failure & { guidanceMs?: number | null }) => ({
         failures: context.failures + 1,
@@ -192,7 +201,7 @@ export const providerLinkMachine = link.createMachine({
     waitMs: 1_000,
   }),
   initial: 'Attempt',
-  on: { ...deafToLateFailures, 'stop.requested': '.Stopped' },
+  on: { ...ignoreLateErrors, 'stop.requested': '.Stopped' },
   states: {
     Attempt: {
       description: 'One connection, from the dial to its end.',
@@ -235,7 +244,7 @@ export const providerLinkMachine = link.createMachine({
           initial: 'TransportConnected',
           states: {
             TransportConnected: {
-              invoke: { id: 'writeRegister', src: 'writeRegister', ...ends },
+              invoke: { id: 'writeRegister', src: 'writeRegister', ...raiseOutcome },
               on: { 'register.written': 'Registering' },
             },
             Registering: {},
@@ -263,7 +272,7 @@ export const providerLinkMachine = link.createMachine({
               initial: 'Sending',
               states: {
                 Sending: {
-                  invoke: { id: 'sendHeartbeat', src: 'sendHeartbeat', ...ends },
+                  invoke: { id: 'sendHeartbeat', src: 'sendHeartbeat', ...raiseOutcome },
                   on: { 'heartbeat.written': 'Resting' },
                 },
                 Resting: { after: { heartbeatEvery: 'Sending' } },
@@ -273,7 +282,7 @@ export const providerLinkMachine = link.createMachine({
               initial: 'Asking',
               states: {
                 Asking: {
-                  invoke: { id: 'syncInventory', src: 'syncInventory', ...ends },
+                  invoke: { id: 'syncInventory', src: 'syncInventory', ...raiseOutcome },
                   on: {
                     'inventory.replied': [
                       {
@@ -322,7 +331,7 @@ export const providerLinkMachine = link.createMachine({
             id: 'planRetry',
             src: 'planRetry',
             input: ({ context: { failures, guidanceMs } }) => ({ failures, guidanceMs }),
-            ...ends,
+            ...raiseOutcome,
           },
           on: {
             'retry.planned': { target: 'Waiting', actions: { type: 'keepWait', params: fact } },

@@ -10,7 +10,14 @@
  * Every run first asks the database how far the repair is. Nothing is remembered between runs.
  */
 import { assign, raise, setup } from 'xstate';
-import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, surpriseOf } from '../effects.ts';
+import {
+  answerOf,
+  type EffectFailed,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
 
 export const REPAIR_STEPS = ['dry-run', 'snapshot', 'apply', 'verify', 'rollback'] as const;
 export type RepairStep = (typeof REPAIR_STEPS)[number];
@@ -75,18 +82,18 @@ const repair = setup({
     output: {} as RepairEnd,
   },
   actors: {
-    findRun: asked<FindFact, undefined>('findRun'),
-    countRows: asked<CountFact, RepairInput>('countRows'),
-    awaitApproval: asked<ApprovalFact, RepairInput & { rows: number }>('awaitApproval'),
-    survey: asked<SurveyFact, undefined>('survey'),
-    takeSnapshot: asked<SnapshotFact, undefined>('takeSnapshot'),
-    apply: asked<ApplyFact, undefined>('apply'),
-    verify: asked<VerifyFact, undefined>('verify'),
-    rollBack: asked<RollbackFact, undefined>('rollBack'),
+    findRun: promiseEffect<FindFact, undefined>('findRun'),
+    countRows: promiseEffect<CountFact, RepairInput>('countRows'),
+    awaitApproval: promiseEffect<ApprovalFact, RepairInput & { rows: number }>('awaitApproval'),
+    survey: promiseEffect<SurveyFact, undefined>('survey'),
+    takeSnapshot: promiseEffect<SnapshotFact, undefined>('takeSnapshot'),
+    apply: promiseEffect<ApplyFact, undefined>('apply'),
+    verify: promiseEffect<VerifyFact, undefined>('verify'),
+    rollBack: promiseEffect<RollbackFact, undefined>('rollBack'),
   },
   actions: {
     told: raise(answerOf<RepairEvent>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     keepRows: assign((_, { rows }: { rows: number }) => ({ rows })),
     keepEnd: assign((_, { end, rows = 0 }: { end: RepairEnd['end']; rows?: number }) => ({ end, rows })),
     keepRefusal: assign((_, { refusal }: { refusal: RepairRefusal }) => ({
@@ -125,7 +132,7 @@ export const repairRunMachine = repair.createMachine({
   context: ({ input }) => ({ ...input, end: 'failed', rows: 0, refusal: null, message: '' }),
   initial: 'Finding',
   on: {
-    ...deafToLateFailures,
+    ...ignoreLateErrors,
     'effect.failed': {
       target: '.Failed',
       actions: { type: 'keepFailure', params: ({ event: { effect, message } }) => ({ effect, message }) },
@@ -133,7 +140,7 @@ export const repairRunMachine = repair.createMachine({
   },
   states: {
     Finding: {
-      invoke: { id: 'findRun', src: 'findRun', ...ends },
+      invoke: { id: 'findRun', src: 'findRun', ...raiseOutcome },
       on: {
         'run.found': [
           { guard: { type: 'isAsked', params: { step: 'dry-run' } }, target: 'Surveying' },
@@ -155,15 +162,15 @@ export const repairRunMachine = repair.createMachine({
     },
 
     Surveying: {
-      invoke: { id: 'survey', src: 'survey', ...ends },
+      invoke: { id: 'survey', src: 'survey', ...raiseOutcome },
       on: { 'rows.surveyed': { target: 'Surveyed', actions: ending('surveyed') } },
     },
     Snapshotting: {
-      invoke: { id: 'takeSnapshot', src: 'takeSnapshot', ...ends },
+      invoke: { id: 'takeSnapshot', src: 'takeSnapshot', ...raiseOutcome },
       on: { 'snapshot.taken': { target: 'Snapshotted', actions: ending('taken') } },
     },
     Counting: {
-      invoke: { id: 'countRows', src: 'countRows', input: ({ context: { step } }) => ({ step }), ...ends },
+      invoke: { id: 'countRows', src: 'countRows', input: ({ context: { step } }) => ({ step }), ...raiseOutcome },
       on: {
         'rows.counted': {
           target: 'AwaitingApproval',
@@ -177,7 +184,7 @@ export const repairRunMachine = repair.createMachine({
         id: 'awaitApproval',
         src: 'awaitApproval',
         input: ({ context: { step, rows } }) => ({ step, rows }),
-        ...ends,
+        ...raiseOutcome,
       },
       on: {
         'approval.given': [
@@ -188,18 +195,18 @@ export const repairRunMachine = repair.createMachine({
       },
     },
     Applying: {
-      invoke: { id: 'apply', src: 'apply', ...ends },
+      invoke: { id: 'apply', src: 'apply', ...raiseOutcome },
       on: { 'rows.changed': { target: 'Applied', actions: ending('applied') } },
     },
     Verifying: {
-      invoke: { id: 'verify', src: 'verify', ...ends },
+      invoke: { id: 'verify', src: 'verify', ...raiseOutcome },
       on: {
         'rows.verified': { target: 'Verified', actions: ending('verified') },
         'rows.unverified': { target: 'Unverified', actions: ending('unverified') },
       },
     },
     RollingBack: {
-      invoke: { id: 'rollBack', src: 'rollBack', ...ends },
+      invoke: { id: 'rollBack', src: 'rollBack', ...raiseOutcome },
       on: { 'rows.restored': { target: 'RolledBack', actions: ending('restored') } },
     },
 

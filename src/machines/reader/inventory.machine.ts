@@ -11,7 +11,15 @@
  * Members are reported as `members.owed`, as the writer does after it stored entries.
  */
 import { assign, raise, sendParent, setup } from 'xstate';
-import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, fact, surpriseOf } from '../effects.ts';
+import {
+  answerOf,
+  type EffectFailed,
+  fact,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
 
 /** A member, and how many messages may have to be kept in memory for it. */
 export interface Counted {
@@ -47,12 +55,12 @@ export interface InventoryContext extends InventoryInput {
 const inventory = setup({
   types: { context: {} as InventoryContext, events: {} as InventoryEvent, input: {} as InventoryInput },
   actors: {
-    readRound: asked<RoundFact, { members: readonly string[] }>('readRound'),
-    handOut: asked<HandedFact, undefined>('handOut'),
+    readRound: promiseEffect<RoundFact, { members: readonly string[] }>('readRound'),
+    handOut: promiseEffect<HandedFact, undefined>('handOut'),
   },
   actions: {
     told: raise(answerOf<InventoryEvent>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     beginAnew: assign((_, { members }: { members: readonly Counted[] }) => ({ later: members })),
     nextRound: assign(({ context: { later, room } }) => {
       let left = room;
@@ -95,7 +103,7 @@ export const inventoryMachine = inventory.createMachine({
   context: ({ input }) => ({ ...input, round: [], later: [] }),
   initial: 'Idle',
   on: {
-    ...deafToLateFailures,
+    ...ignoreLateErrors,
     'members.counted': { target: '.Reading', actions: { type: 'beginAnew', params: fact } },
     'effect.failed': {
       target: '.Idle',
@@ -110,7 +118,7 @@ export const inventoryMachine = inventory.createMachine({
         id: 'readRound',
         src: 'readRound',
         input: ({ context }) => ({ members: context.round }),
-        ...ends,
+        ...raiseOutcome,
       },
       on: {
         'round.read': { target: 'HandingOut', actions: { type: 'report', params: fact } },
@@ -118,7 +126,7 @@ export const inventoryMachine = inventory.createMachine({
       },
     },
     HandingOut: {
-      invoke: { id: 'handOut', src: 'handOut', ...ends },
+      invoke: { id: 'handOut', src: 'handOut', ...raiseOutcome },
       on: {
         'round.taken': [
           { guard: 'isMoreLater', target: 'Reading' },

@@ -16,7 +16,15 @@
 
 import { assign, raise, sendParent, setup } from 'xstate';
 import { backOff } from '../../domain/pacing.ts';
-import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, fact, surpriseOf } from '../effects.ts';
+import {
+  answerOf,
+  type EffectFailed,
+  fact,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
 
 /**
  * `waiting`: entries to hand off (beyond the first page perhaps more). `refused`: copies no longer allowed. `prepared`:
@@ -109,18 +117,20 @@ const hasFilled = ({ outstanding, settled, window }: LaneContext, more = 0): boo
 const lane = setup({
   types: { context: {} as LaneContext, events: {} as LaneEvent, input: {} as LaneInput },
   actors: {
-    recoverPlace: asked<RecoverFact | RowFact | Silence, Who>('recoverPlace'),
-    authorizeBatch: asked<AuthorizeFact | VerdictFact | RowFact | Silence, Who & { waiting: number }>('authorizeBatch'),
-    handOff: asked<StoreFact | Silence, Who>('handOff'),
-    markHandedOff: asked<MarkFact | Silence, Who>('markHandedOff'),
-    removeSettled: asked<RemoveFact | Silence, Who & { settled: number }>('removeSettled'),
-    removeEverything: asked<RemoveFact | Silence, Who>('removeEverything'),
-    reviewCopies: asked<ReviewFact | RetiredFact | Silence, Who & { reviews: number }>('reviewCopies'),
-    markGivenUp: asked<MarkFact | Silence, Who & { attempts: number }>('markGivenUp'),
+    recoverPlace: promiseEffect<RecoverFact | RowFact | Silence, Who>('recoverPlace'),
+    authorizeBatch: promiseEffect<AuthorizeFact | VerdictFact | RowFact | Silence, Who & { waiting: number }>(
+      'authorizeBatch',
+    ),
+    handOff: promiseEffect<StoreFact | Silence, Who>('handOff'),
+    markHandedOff: promiseEffect<MarkFact | Silence, Who>('markHandedOff'),
+    removeSettled: promiseEffect<RemoveFact | Silence, Who & { settled: number }>('removeSettled'),
+    removeEverything: promiseEffect<RemoveFact | Silence, Who>('removeEverything'),
+    reviewCopies: promiseEffect<ReviewFact | RetiredFact | Silence, Who & { reviews: number }>('reviewCopies'),
+    markGivenUp: promiseEffect<MarkFact | Silence, Who & { attempts: number }>('markGivenUp'),
   },
   actions: {
     told: raise(answerOf<LaneEvent>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     forgetPlace: assign({ waiting: 0, outstanding: 0, settled: 0, refused: 0 }),
     forgetReviews: assign({ reviews: 0 }),
     keepPlace: assign(({ context }, place: Place) => ({
@@ -241,7 +251,7 @@ const reviewing = {
   id: 'reviewCopies',
   src: 'reviewCopies',
   input: ({ context }: { context: LaneContext }) => ({ member: context.member, reviews: context.reviews }),
-  ...ends,
+  ...raiseOutcome,
 } as const;
 const resting = { laneRest: { actions: { type: 'reportQuiet', params: { end: 'rested' } } } } as const;
 
@@ -260,7 +270,7 @@ export const laneMachine = lane.createMachine({
   }),
   initial: 'Recovering',
   on: {
-    ...deafToLateFailures,
+    ...ignoreLateErrors,
     'entries.arrived': { actions: 'countArrived' },
     'copies.confirmed': { actions: { type: 'countConfirmed', params: fact } },
     'review.asked': { actions: 'countReview' },
@@ -270,7 +280,7 @@ export const laneMachine = lane.createMachine({
     Recovering: {
       description: 'Finds out what is pending and what was handed off.',
       entry: 'forgetPlace',
-      invoke: { id: 'recoverPlace', src: 'recoverPlace', input: who, ...ends },
+      invoke: { id: 'recoverPlace', src: 'recoverPlace', input: who, ...raiseOutcome },
       on: {
         'place.recovered': [
           {
@@ -305,7 +315,7 @@ export const laneMachine = lane.createMachine({
         id: 'authorizeBatch',
         src: 'authorizeBatch',
         input: ({ context }) => ({ member: context.member, waiting: context.waiting }),
-        ...ends,
+        ...raiseOutcome,
       },
       on: {
         'batch.authorized': [
@@ -325,7 +335,7 @@ export const laneMachine = lane.createMachine({
     },
 
     HandingOff: {
-      invoke: { id: 'handOff', src: 'handOff', input: who, ...ends },
+      invoke: { id: 'handOff', src: 'handOff', input: who, ...raiseOutcome },
       on: {
         'copies.stored': [
           {
@@ -354,7 +364,7 @@ export const laneMachine = lane.createMachine({
     },
 
     MarkingHandedOff: {
-      invoke: { id: 'markHandedOff', src: 'markHandedOff', input: who, ...ends },
+      invoke: { id: 'markHandedOff', src: 'markHandedOff', input: who, ...raiseOutcome },
       on: { 'mark.stored': 'Deciding', ...silent },
     },
 
@@ -390,7 +400,7 @@ export const laneMachine = lane.createMachine({
             id: 'removeSettled',
             src: 'removeSettled',
             input: ({ context }) => ({ member: context.member, settled: context.settled }),
-            ...ends,
+            ...raiseOutcome,
           },
           on: {
             'removal.failed': [
@@ -443,7 +453,7 @@ export const laneMachine = lane.createMachine({
         id: 'markGivenUp',
         src: 'markGivenUp',
         input: ({ context }) => ({ member: context.member, attempts: context.unknowns }),
-        ...ends,
+        ...raiseOutcome,
       },
       on: {
         'mark.stored': [
@@ -475,7 +485,7 @@ export const laneMachine = lane.createMachine({
       states: {
         Removing: {
           entry: ['forgetPlace', 'forgetReviews'],
-          invoke: { id: 'removeEverything', src: 'removeEverything', input: who, ...ends },
+          invoke: { id: 'removeEverything', src: 'removeEverything', input: who, ...raiseOutcome },
           on: {
             /** The removal may have missed entries that arrived while it ran. */
             'entries.removed': [{ guard: 'hasNews', target: 'Removing', reenter: true }, { target: '#lane.Gone' }],

@@ -14,15 +14,15 @@ import { assign, enqueueActions, raise, sendParent, sendTo, setup } from 'xstate
 import { backOff } from '../../domain/pacing.ts';
 import {
   answerOf,
-  asked,
-  deafToLateFailures,
+  callbackEffect,
   type EffectFailed,
-  ends,
   fact,
   failuresOf,
-  heard,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
   reasonOf,
-  surpriseOf,
+  toEffectFailed,
 } from '../effects.ts';
 import { type Counted, type InventoryEvent, type InventoryInput, inventoryMachine } from './inventory.machine.ts';
 import { type LaneEnd, type LaneInput, type LaneNudge, type LaneReport, laneMachine } from './lane.machine.ts';
@@ -102,14 +102,14 @@ const isAtRest = ({ lanes }: ReaderContext, { member, rests }: Placed): boolean 
 const reader = setup({
   types: { context: {} as ReaderContext, events: {} as ReaderEvent, input: {} as ReaderInput },
   actors: {
-    survey: asked<SurveyFact, { all: boolean }>('survey'),
-    hearConfirmations: heard<ConfirmationFact, undefined>('hearConfirmations'),
+    survey: promiseEffect<SurveyFact, { all: boolean }>('survey'),
+    hearConfirmations: callbackEffect<ConfirmationFact, undefined>('hearConfirmations'),
     lane: laneMachine,
     inventory: inventoryMachine,
   },
   actions: {
     told: raise(answerOf<ReaderEvent>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     lost: raise(({ event }): ReaderEvent => ({ type: 'confirmations.lost', why: reasonOf({ event }) })),
     /** Sends each nudge to its member's lane. A member without a lane is queued for one. */
     nudge: enqueueActions(({ context, enqueue }, { nudges }: { nudges: readonly Nudge[] }) => {
@@ -269,7 +269,7 @@ export const readerMachine = reader.createMachine({
   }),
   initial: 'Listening',
   on: {
-    ...deafToLateFailures,
+    ...ignoreLateErrors,
     ...failuresOf('lane'),
     'effect.failed': {
       guard: { type: 'isLane', params: fact },
@@ -344,7 +344,7 @@ export const readerMachine = reader.createMachine({
         },
         Surveying: {
           description: 'Finds every member that has entries or copies.',
-          invoke: { id: 'survey', src: 'survey', input: { all: true }, ...ends },
+          invoke: { id: 'survey', src: 'survey', input: { all: true }, ...raiseOutcome },
           on: {
             ...seen,
             'broker.silent': { target: '#reader.BackingOff', actions: 'countFailure' },
@@ -358,7 +358,7 @@ export const readerMachine = reader.createMachine({
         Comparing: {
           description: 'Finds only members that had something to do at the last survey and still have.',
           tags: 'serving',
-          invoke: { id: 'survey', src: 'survey', input: { all: false }, ...ends },
+          invoke: { id: 'survey', src: 'survey', input: { all: false }, ...raiseOutcome },
           on: {
             ...seen,
             'broker.silent': 'Reading',

@@ -19,7 +19,15 @@ import {
   planMembership,
   type RowReading,
 } from '../../domain/registry/membership.ts';
-import { answerOf, asked, deafToLateFailures, type EffectFailed, ends, fact, surpriseOf } from '../effects.ts';
+import {
+  answerOf,
+  type EffectFailed,
+  fact,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
 
 export type ReadFact = { type: 'row.read' } & RowReading;
 export type WriteFact =
@@ -65,18 +73,18 @@ const row = ({ context }: { context: MembershipContext }): Row => ({ key: contex
 const membership = setup({
   types: { context: {} as MembershipContext, events: {} as MembershipEvent, input: {} as MembershipInput },
   actors: {
-    readRow: asked<ReadFact | { type: 'broker.silent' }, Row>('readRow'),
-    openRow: asked<WriteFact | { type: 'broker.silent' }, Row & { generation: number }>('openRow'),
-    catchUp: asked<CatchUpFact | { type: 'broker.silent' }, Row & { generation: number; joinCursor: number }>(
+    readRow: promiseEffect<ReadFact | { type: 'broker.silent' }, Row>('readRow'),
+    openRow: promiseEffect<WriteFact | { type: 'broker.silent' }, Row & { generation: number }>('openRow'),
+    catchUp: promiseEffect<CatchUpFact | { type: 'broker.silent' }, Row & { generation: number; joinCursor: number }>(
       'catchUp',
     ),
-    activateRow: asked<WriteFact | { type: 'broker.silent' }, Row & { generation: number }>('activateRow'),
-    closeRow: asked<WriteFact | { type: 'broker.silent' }, Row & { generation: number }>('closeRow'),
-    withdraw: asked<WithdrawFact | { type: 'broker.silent' }, Row & { generation: number }>('withdraw'),
+    activateRow: promiseEffect<WriteFact | { type: 'broker.silent' }, Row & { generation: number }>('activateRow'),
+    closeRow: promiseEffect<WriteFact | { type: 'broker.silent' }, Row & { generation: number }>('closeRow'),
+    withdraw: promiseEffect<WithdrawFact | { type: 'broker.silent' }, Row & { generation: number }>('withdraw'),
   },
   actions: {
     told: raise(answerOf<MembershipEvent>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     queue: assign(({ context }, { ask }: { ask: Ask }) => ({ asks: [...context.asks, ask] })),
     keepRow: assign((_, { generation, joinCursor }: { generation: number; joinCursor: number }) => ({
       generation,
@@ -137,7 +145,7 @@ export const membershipMachine = membership.createMachine({
   context: ({ input }) => ({ ...input, asks: [], met: 0, generation: 0, joinCursor: 0, failures: 0 }),
   initial: 'Settled',
   on: {
-    ...deafToLateFailures,
+    ...ignoreLateErrors,
     'request.asked': { actions: { type: 'queue', params: fact } },
   },
   states: {
@@ -149,7 +157,7 @@ export const membershipMachine = membership.createMachine({
     },
 
     Reading: {
-      invoke: { id: 'readRow', src: 'readRow', input: row, ...ends },
+      invoke: { id: 'readRow', src: 'readRow', input: row, ...raiseOutcome },
       on: {
         'row.read': [
           { guard: plans('open'), target: 'Opening', actions: keeps },
@@ -174,7 +182,7 @@ export const membershipMachine = membership.createMachine({
         id: 'openRow',
         src: 'openRow',
         input: ({ context }) => ({ key: context.key, generation: context.generation + 1 }),
-        ...ends,
+        ...raiseOutcome,
       },
       on: {
         'row.written': { target: 'CatchingUp', actions: { type: 'keepRow', params: fact } },
@@ -188,7 +196,7 @@ export const membershipMachine = membership.createMachine({
         id: 'catchUp',
         src: 'catchUp',
         input: ({ context }) => ({ ...generation({ context }), joinCursor: context.joinCursor }),
-        ...ends,
+        ...raiseOutcome,
       },
       on: {
         'copies.complete': 'Activating',
@@ -208,7 +216,7 @@ export const membershipMachine = membership.createMachine({
     },
 
     Activating: {
-      invoke: { id: 'activateRow', src: 'activateRow', input: generation, ...ends },
+      invoke: { id: 'activateRow', src: 'activateRow', input: generation, ...raiseOutcome },
       on: { 'row.written': 'Durable', 'write.conflicted': 'Reading', ...trouble },
     },
 
@@ -226,7 +234,7 @@ export const membershipMachine = membership.createMachine({
 
     Abandoning: {
       description: 'The generation cannot be completed, so it is closed, and the answer says why it is not durable.',
-      invoke: { id: 'closeRow', src: 'closeRow', input: generation, ...ends },
+      invoke: { id: 'closeRow', src: 'closeRow', input: generation, ...raiseOutcome },
       on: {
         'row.written': {
           target: 'Answered',
@@ -243,12 +251,12 @@ export const membershipMachine = membership.createMachine({
     },
 
     Closing: {
-      invoke: { id: 'closeRow', src: 'closeRow', input: generation, ...ends },
+      invoke: { id: 'closeRow', src: 'closeRow', input: generation, ...raiseOutcome },
       on: { 'row.written': 'Withdrawing', 'write.conflicted': 'Reading', ...trouble },
     },
 
     Withdrawing: {
-      invoke: { id: 'withdraw', src: 'withdraw', input: generation, ...ends },
+      invoke: { id: 'withdraw', src: 'withdraw', input: generation, ...raiseOutcome },
       on: {
         'member.withdrawn': {
           target: 'Answered',

@@ -12,13 +12,13 @@ import { backOff } from '../../domain/pacing.ts';
 import type { Ask, JoinAnswer, LeaveAnswer } from '../../domain/registry/membership.ts';
 import {
   answerOf,
-  asked,
-  deafToLateFailures,
   type EffectFailed,
-  ends,
   fact,
   failuresOf,
-  surpriseOf,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
 } from '../effects.ts';
 import { type MembershipReport, membershipMachine } from './membership.machine.ts';
 
@@ -42,12 +42,12 @@ type Asked = { key: string; ask: Ask };
 const registry = setup({
   types: { context: {} as RegistryContext, events: {} as RegistryEvent },
   actors: {
-    listPending: asked<PendingFact, undefined>('listPending'),
+    listPending: promiseEffect<PendingFact, undefined>('listPending'),
     membership: membershipMachine,
   },
   actions: {
     told: raise(answerOf<RegistryEvent>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     ask: enqueueActions(({ context, enqueue }, { asks }: { asks: readonly Asked[] }) => {
       const rows = { ...context.rows };
       let { started } = context;
@@ -88,7 +88,7 @@ export const registryMachine = registry.createMachine({
   context: { rows: {}, started: 0, failures: 0 },
   initial: 'Resuming',
   on: {
-    ...deafToLateFailures,
+    ...ignoreLateErrors,
     ...failuresOf('membership'),
     'effect.failed': {
       actions: [
@@ -103,7 +103,7 @@ export const registryMachine = registry.createMachine({
   },
   states: {
     Resuming: {
-      invoke: { id: 'listPending', src: 'listPending', ...ends },
+      invoke: { id: 'listPending', src: 'listPending', ...raiseOutcome },
       on: {
         'rows.pending': {
           target: 'Registering',

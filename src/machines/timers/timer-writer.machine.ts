@@ -8,7 +8,7 @@
  */
 import { assign, raise, setup } from 'xstate';
 import { backOff } from '../../domain/pacing.ts';
-import { deafToLateFailures, type EffectFailed, heard, surpriseOf } from '../effects.ts';
+import { callbackEffect, type EffectFailed, ignoreLateErrors, toEffectFailed } from '../effects.ts';
 
 export type TimerWriterFact =
   /** Requests are pulled from now on. */
@@ -17,9 +17,9 @@ export type TimerWriterEvent = TimerWriterFact | EffectFailed;
 
 const timerWriter = setup({
   types: { context: {} as { failures: number }, events: {} as TimerWriterEvent },
-  actors: { writeTimers: heard<TimerWriterFact, undefined>('writeTimers') },
+  actors: { writeTimers: callbackEffect<TimerWriterFact, undefined>('writeTimers') },
   actions: {
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     countFailure: assign(({ context }) => ({ failures: context.failures + 1 })),
     forgetFailures: assign({ failures: 0 }),
     tellDown: (_, _facts: { why: string; failures: number }) => {},
@@ -52,7 +52,7 @@ export const timerWriterMachine = timerWriter.createMachine({
   id: 'timer-writer',
   context: { failures: 0 },
   initial: 'Working',
-  on: { ...deafToLateFailures },
+  on: { ...ignoreLateErrors },
   states: {
     Working: {
       invoke: { id: 'writeTimers', src: 'writeTimers', onError: { actions: 'faulted' } },

@@ -14,14 +14,14 @@ import { assign, raise, sendParent, setup } from 'xstate';
 import { backOff } from '../../domain/pacing.ts';
 import {
   answerOf,
-  asked,
-  deafToLateFailures,
+  callbackEffect,
   type EffectFailed,
-  ends,
   fact,
-  heard,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
   reasonOf,
-  surpriseOf,
+  toEffectFailed,
 } from '../effects.ts';
 
 export type OpenFact =
@@ -64,17 +64,17 @@ export interface FanoutContext {
 const fanout = setup({
   types: { context: {} as FanoutContext, events: {} as FanoutEvent },
   actors: {
-    openPosts: asked<OpenFact, undefined>('openPosts'),
-    hearPosts: heard<PostFact, undefined>('hearPosts'),
-    auditPosts: asked<AuditFact, undefined>('auditPosts'),
-    routeRound: asked<RouteFact, { waiting: number }>('routeRound'),
-    storeRound: asked<StoreFact, undefined>('storeRound'),
-    storeEach: asked<StoreFact, undefined>('storeEach'),
-    settleRound: asked<SettleFact, undefined>('settleRound'),
+    openPosts: promiseEffect<OpenFact, undefined>('openPosts'),
+    hearPosts: callbackEffect<PostFact, undefined>('hearPosts'),
+    auditPosts: promiseEffect<AuditFact, undefined>('auditPosts'),
+    routeRound: promiseEffect<RouteFact, { waiting: number }>('routeRound'),
+    storeRound: promiseEffect<StoreFact, undefined>('storeRound'),
+    storeEach: promiseEffect<StoreFact, undefined>('storeEach'),
+    settleRound: promiseEffect<SettleFact, undefined>('settleRound'),
   },
   actions: {
     told: raise(answerOf<FanoutEvent>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     lost: raise(({ event }): FanoutEvent => ({ type: 'posts.lost', why: reasonOf({ event }) })),
     countWaiting: assign(({ context }, { count }: { count: number }) => ({ waiting: context.waiting + count })),
     countMet: assign(({ context }, { met }: { met: number }) => ({ waiting: Math.max(0, context.waiting - met) })),
@@ -126,10 +126,10 @@ export const fanoutMachine = fanout.createMachine({
   id: 'fanout',
   context: { waiting: 0, failures: 0, posts: 0 },
   initial: 'Opening',
-  on: { ...deafToLateFailures },
+  on: { ...ignoreLateErrors },
   states: {
     Opening: {
-      invoke: { id: 'openPosts', src: 'openPosts', ...ends },
+      invoke: { id: 'openPosts', src: 'openPosts', ...raiseOutcome },
       on: {
         'posts.opened': {
           target: 'Pulling',
@@ -155,7 +155,7 @@ export const fanoutMachine = fanout.createMachine({
         Auditing: {
           description: 'Looks for posts that never arrived here, or that retention removed.',
           tags: 'serving',
-          invoke: { id: 'auditPosts', src: 'auditPosts', ...ends },
+          invoke: { id: 'auditPosts', src: 'auditPosts', ...raiseOutcome },
           on: { 'posts.audited': 'Idle', 'broker.silent': 'Idle', 'effect.failed': 'Idle' },
         },
         Routing: {
@@ -164,7 +164,7 @@ export const fanoutMachine = fanout.createMachine({
             id: 'routeRound',
             src: 'routeRound',
             input: ({ context }) => ({ waiting: context.waiting }),
-            ...ends,
+            ...raiseOutcome,
           },
           on: {
             'round.routed': [
@@ -184,7 +184,7 @@ export const fanoutMachine = fanout.createMachine({
         },
         Storing: {
           tags: 'serving',
-          invoke: { id: 'storeRound', src: 'storeRound', ...ends },
+          invoke: { id: 'storeRound', src: 'storeRound', ...raiseOutcome },
           on: {
             'entries.stored': 'Settling',
             'entries.duplicated': 'StoringEach',
@@ -196,7 +196,7 @@ export const fanoutMachine = fanout.createMachine({
         StoringEach: {
           description: 'The batch was refused or had duplicates: stores its entries one by one.',
           tags: 'serving',
-          invoke: { id: 'storeEach', src: 'storeEach', ...ends },
+          invoke: { id: 'storeEach', src: 'storeEach', ...raiseOutcome },
           on: {
             'entries.stored': 'Settling',
             'store.refused': held<{ code: string }>(({ code }) => code),
@@ -207,7 +207,7 @@ export const fanoutMachine = fanout.createMachine({
         Settling: {
           description: 'Acknowledges the posts of the round.',
           tags: 'serving',
-          invoke: { id: 'settleRound', src: 'settleRound', ...ends },
+          invoke: { id: 'settleRound', src: 'settleRound', ...raiseOutcome },
           on: {
             'posts.settled': [
               {

@@ -164,7 +164,7 @@ describe('the kit convicts', () => {
     const machine = changed((config) => {
       config.on = {};
     });
-    expect(faults(machine, deaths)).toContain('spread `deafToLateFailures`');
+    expect(faults(machine, deaths)).toContain('spread `ignoreLateErrors`');
   });
 
   it('a failure of a spawned child that nobody answers', () => {

@@ -9,13 +9,13 @@
 import { assign, enqueueActions, raise, sendParent, sendTo, setup, spawnChild, stopChild } from 'xstate';
 import {
   answerOf,
-  asked,
-  deafToLateFailures,
+  callbackEffect,
   type EffectFailed,
-  ends,
   failuresOf,
-  heard,
-  surpriseOf,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
 } from '../../../src/machines/effects.ts';
 
 type DialFact = { type: 'trunk.up' } | { type: 'trunk.refused' };
@@ -38,14 +38,14 @@ interface SwitchboardContext {
 const switchboard = setup({
   types: { context: {} as SwitchboardContext, events: {} as SwitchboardEvent, input: {} as { callers: string[] } },
   actors: {
-    dial: asked<DialFact, SwitchboardContext>('dial'),
-    listen: heard<{ type: 'trunk.down' }, undefined>('listen'),
-    line: heard<{ type: 'line.ended'; caller: string }, { caller: string }>('line'),
-    operator: heard<{ type: 'operator.relieved' }, undefined>('operator'),
+    dial: promiseEffect<DialFact, SwitchboardContext>('dial'),
+    listen: callbackEffect<{ type: 'trunk.down' }, undefined>('listen'),
+    line: callbackEffect<{ type: 'line.ended'; caller: string }, { caller: string }>('line'),
+    operator: callbackEffect<{ type: 'operator.relieved' }, undefined>('operator'),
   },
   actions: {
     told: raise(answerOf<SwitchboardEvent>()),
-    faulted: raise(surpriseOf),
+    faulted: raise(toEffectFailed),
     countRefusal: assign(({ context }) => ({ refusals: context.refusals + 1 })),
     forgetRefusals: assign({ refusals: 0 }),
     openLine: enqueueActions(({ enqueue, context }, { caller }: { caller: string }) => {
@@ -84,10 +84,10 @@ export const switchboardMachine = switchboard.createMachine({
   id: 'switchboard',
   context: { callers: [], refusals: 0 },
   initial: 'Dialing',
-  on: { ...deafToLateFailures },
+  on: { ...ignoreLateErrors },
   states: {
     Dialing: {
-      invoke: { id: 'dial', src: 'dial', input: ({ context }) => context, ...ends },
+      invoke: { id: 'dial', src: 'dial', input: ({ context }) => context, ...raiseOutcome },
       after: { patience: 'Refused' },
       on: { 'trunk.up': 'Open', 'trunk.refused': 'Refused', 'effect.failed': 'Refused', 'stop.requested': 'Stopped' },
     },

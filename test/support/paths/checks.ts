@@ -158,7 +158,7 @@ export function deaths({ beginnings, edges }: Exploration): string[] {
   );
   const reason = ({ to, shot, step }: Edge) =>
     shot.by === 'failure' && shot.child !== undefined && !step.before.running(shot.child)
-      ? 'a late failure ends the machine: spread `deafToLateFailures` into the `on` of its root'
+      ? 'a late failure ends the machine: spread `ignoreLateErrors` into the `on` of its root'
       : `the machine dies (${String(to.snapshot.error)})`;
   return [
     ...beginnings
