@@ -10,6 +10,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
 import { createTestHarness } from 'wrangler';
+import { RELEASES, samplePath } from '../released/samples.ts';
 import { CHROMIUM_MS, openChromium } from '../support/chromium.ts';
 import { until } from '../support/until.ts';
 import { SCALED, Workstation } from '../support/workstation.ts';
@@ -153,9 +154,9 @@ it(
   CHROMIUM_MS,
 );
 
-const released = (name: string) => readFileSync(join(home, 'test', 'released', name), 'utf8');
+const released = (name: string) => readFileSync(samplePath(name), 'utf8');
 
-it('runs the program that was written against release 2cb570c', async () => {
+it.each(RELEASES)('runs the program that was written against release %s', async (release) => {
   const up = await ws.run(['up', '--port', 0, '--detach', '--json']);
   const vault = join(folder, 'vault');
   for (const name of ['alice', 'bob']) {
@@ -165,7 +166,7 @@ it('runs the program that was written against release 2cb570c', async () => {
   cpSync(ws.file('space.KEY'), vault, { recursive: true });
   for (const part of ['manager', 'delivery']) await ws.run(['down', part]);
   const file = join(folder, 'released.mjs');
-  writeFileSync(file, stripTypeScriptTypes(released('program-2cb570c.ts.txt')));
+  writeFileSync(file, stripTypeScriptTypes(released(`program-${release}.ts.txt`)));
   const { url } = up.json<{ broker: { url: string } }>().broker;
   const ran = spawnSync(node, [file, ws.root, url, vault], {
     encoding: 'utf8',
@@ -175,15 +176,15 @@ it('runs the program that was written against release 2cb570c', async () => {
   expect(ran.status, ran.stderr).toBe(0);
 });
 
-it('has every export, type, method, command and flag of release 2cb570c', async () => {
-  const surface = JSON.parse(released('surface-2cb570c.json'));
+it.each(RELEASES)('has every export, type, method, command and flag of release %s', async (release) => {
+  const surface = JSON.parse(released(`surface-${release}.json`));
   const uses = [
     ...Object.entries(surface.exports).map(([from, names]) => `export { ${names} } from '${from}';`),
     ...Object.entries(surface.types).map(([from, names]) => `export type { ${names} } from '${from}';`),
     `export const methods: (keyof import('plane3/client').Agent)[] = ${JSON.stringify(surface.agentMethods)};`,
   ];
   writeFileSync(join(folder, 'surface.mts'), uses.join('\n'));
-  writeFileSync(join(folder, 'program.mts'), released('program-2cb570c.ts.txt'));
+  writeFileSync(join(folder, 'program.mts'), released(`program-${release}.ts.txt`));
   const options = ['--strict', '--skipLibCheck', '--verbatimModuleSyntax', '--module', 'nodenext', '--types', 'node'];
   const typeRoots = ['--typeRoots', join(home, 'node_modules', '@types')];
   const tsc = spawnSync('tsc', [...options, ...typeRoots, 'surface.mts', 'program.mts'], {

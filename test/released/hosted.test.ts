@@ -1,5 +1,4 @@
-/** A database that release 2cb570c wrote, and the answers that it gave on it, against `cotal hosted serve` of today. */
-import { execFileSync } from 'node:child_process';
+/** The database that each release wrote, and the answers that it gave on it, against `cotal hosted serve` of today. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
@@ -7,6 +6,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { until } from '../support/until.ts';
 import { type Running, Workstation } from '../support/workstation.ts';
 import { CURSOR, Peer } from '../worker/support/peer.ts';
+import { RELEASES, unpack } from './samples.ts';
 
 interface Recorded {
   readonly keys: { key: string; nodeToken: string } & Record<'ann' | 'bob', { id: string; token: string }>;
@@ -20,7 +20,6 @@ let server: Running | undefined;
 beforeEach(() => {
   ws = new Workstation();
   db = join(ws.folder, 'hosted.db');
-  execFileSync('tar', ['xzf', join(import.meta.dirname, 'hosted-2cb570c.tgz')], { cwd: ws.folder });
 });
 afterEach(async () => {
   server?.kill('SIGTERM');
@@ -43,7 +42,8 @@ function rows(sql: string): Record<string, unknown>[] {
 const placeholder = (_: string, value: unknown): unknown =>
   value === '<string>' ? expect.any(String) : value === '<integer>' ? expect.toSatisfy(Number.isInteger) : value;
 
-it('opens whole, and released callers keep their answers and payloads', async () => {
+it.each(RELEASES)('%s: opens whole, and released callers keep their answers and payloads', async (release) => {
+  unpack(`hosted-${release}.tgz`, ws.folder);
   const { keys, answers } = JSON.parse(readFileSync(join(ws.folder, 'expected.json'), 'utf8'), placeholder) as Recorded;
   const tables = rows("SELECT name FROM sqlite_master WHERE type = 'table' AND name <> 'schema_migrations'");
   const dump = () => tables.map(({ name }) => rows(`SELECT * FROM ${name} ORDER BY rowid`));
@@ -113,7 +113,8 @@ it('opens whole, and released callers keep their answers and payloads', async ()
   expect(got).toEqual(answers);
 });
 
-it('loses only its acknowledged post to retention', async () => {
+it.each(RELEASES)('%s: loses only its acknowledged post to retention', async (release) => {
+  unpack(`hosted-${release}.tgz`, ws.folder);
   rows('UPDATE messages SET created_at = unixepoch() - 2 * 86400');
   await serve({ HOSTED_RETAIN_DAYS: '1' });
   const texts = () => rows("SELECT data ->> 'text' AS text FROM messages ORDER BY 1").map(({ text }) => text);

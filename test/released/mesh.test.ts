@@ -1,5 +1,4 @@
 /** A workspace as release 2cb570c left it: one account, pending posts, a retired agent, a timer. Its keys are throw-away keys. */
-import { execFileSync } from 'node:child_process';
 import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
@@ -9,12 +8,13 @@ import { mint } from '../../src/services/local/mint.ts';
 import { findNatsServer } from '../../src/services/local/nats-binary.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { Workstation } from '../support/workstation.ts';
+import { unpack } from './samples.ts';
 
 let ws: Workstation;
 let expected: Record<string, string[]> & { surfaces: Record<string, string[]> };
 beforeEach(() => {
   ws = new Workstation({}, { manager: true, scaled: false });
-  execFileSync('tar', ['xzf', join(import.meta.dirname, 'mesh-2cb570c.tgz'), '--no-same-owner'], { cwd: ws.folder });
+  unpack('mesh-2cb570c.tgz', ws.folder);
   renameSync(join(ws.folder, 'mesh', '.cotal'), join(ws.root, '.cotal'));
   expected = JSON.parse(readFileSync(join(ws.folder, 'expected.json'), 'utf8'));
 });

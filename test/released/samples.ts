@@ -1,0 +1,10 @@
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+
+export const RELEASES = ['2cb570c', '07c95f0'] as const;
+
+export const samplePath = (name: string): string => join(import.meta.dirname, name);
+
+export function unpack(name: string, folder: string): void {
+  execFileSync('tar', ['xzf', samplePath(name), '--no-same-owner'], { cwd: folder });
+}
