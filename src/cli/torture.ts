@@ -10,13 +10,15 @@ import { firstIssue } from '../domain/wire/rail.ts';
 import { decodeText } from '../services/local/files.ts';
 import type { Charge } from '../torture/checker/finding.ts';
 import type { Verdict } from '../torture/checker/verdict.ts';
+import { whyNoDisk } from '../torture/disk.ts';
 import { isPlant, plantFile, plants } from '../torture/plants.ts';
 import { LEASE_TTL_MS, run } from '../torture/run.ts';
-import { type Script, scriptOf, scriptSchema } from '../torture/schedule.ts';
+import { needsDisk, type Script, scriptOf, scriptSchema } from '../torture/schedule.ts';
 import { shrink } from '../torture/shrink.ts';
 import { duration, whole } from './flags.ts';
 import { type Call, type Define, examples } from './frame.ts';
 import { Progress } from './progress.ts';
+import { counted } from './table.ts';
 
 interface Options {
   readonly seed?: number;
@@ -77,7 +79,16 @@ async function torture(call: Call, options: Options): Promise<0 | 1> {
   if (options.plant !== undefined && !isPlant(options.plant)) {
     throw new Plane3Error('flag.word', { name: '--plant', input: options.plant, words: plants.join(', ') });
   }
-  const script = options.script === undefined ? seeded(options) : readScript(options.script);
+  const planned = options.script === undefined ? seeded(options) : readScript(options.script);
+  const noDisk = planned.steps.some(needsDisk) ? whyNoDisk() : undefined;
+  const script =
+    noDisk === undefined ? planned : { ...planned, steps: planned.steps.filter((step) => !needsDisk(step)) };
+  const leftOut = planned.steps.length - script.steps.length;
+  if (noDisk !== undefined) {
+    const reason = `faults of the disk need the right to mount, mkfs.ext4 and perl (${noDisk})`;
+    if (options.script !== undefined) throw new Plane3Error('torture.script', { path: options.script, reason });
+    out.remark(`! ${counted(leftOut, 'fault')} left out: ${reason}`);
+  }
   const folder = options.keep === undefined ? mkdtempSync(join(tmpdir(), 'cotal-torture-')) : resolve(options.keep);
   const progress = new Progress();
   const say = (line: string) => (process.stderr.isTTY === true ? progress.say(line) : undefined);
@@ -92,7 +103,12 @@ async function torture(call: Call, options: Options): Promise<0 | 1> {
   try {
     told = await play(script, 'run');
   } catch (error) {
-    if (options.keep === undefined && call.stopped().aborted) rmSync(folder, { recursive: true, force: true });
+    if (error instanceof Plane3Error) throw error;
+    if (!call.stopped().aborted) {
+      const facts = { seed: script.seed, reason: messageOf(error), folder };
+      throw new Plane3Error('torture.no-verdict', facts, { cause: error });
+    }
+    if (options.keep === undefined) rmSync(folder, { recursive: true, force: true });
     throw error;
   } finally {
     progress.stop();
@@ -110,7 +126,11 @@ async function torture(call: Call, options: Options): Promise<0 | 1> {
       shortest = await shrink({
         script: shortest,
         charges: charged(verdict),
-        play: async (next) => (await play(next, `shrink.${++tries}`)).verdict,
+        play: (next) =>
+          play(next, `shrink.${++tries}`).then(
+            (result) => result.verdict,
+            () => void call.stopped().throwIfAborted(),
+          ),
         deadline: () => Date.now() > end,
         say: (line) => out.remark(`• ${line}`),
       });
@@ -131,6 +151,7 @@ async function torture(call: Call, options: Options): Promise<0 | 1> {
       unexplained: charges.unexplained + charges.duplicate,
       unsettled: charges.unsettled,
       ...counts,
+      leftOut,
       seconds,
       server,
       servers: script.servers,

@@ -61,17 +61,9 @@ export class BrokerServer {
       this.#config = join(brokerFolder(this.root), NODE_CONFIG);
       this.#port = parseAddress(node.url).port;
     }
-    if (options.diskMiB !== undefined) this.disk = this.#ownDisk(options.diskMiB);
-  }
-
-  /** Returns undefined if this process may not mount; faults of the disk are then skipped. */
-  #ownDisk(sizeMiB: number): Disk | undefined {
-    const place = { folder: join(brokerFolder(this.root), 'store'), image: join(this.root, 'disk') };
-    try {
-      return Disk.mount({ ...place, sizeMiB });
-    } catch {
-      return undefined;
-    }
+    if (options.diskMiB === undefined) return;
+    const folder = join(brokerFolder(this.root), 'store');
+    this.disk = Disk.mount({ folder, image: join(this.root, 'disk'), sizeMiB: options.diskMiB });
   }
 
   get url(): string {
@@ -97,6 +89,11 @@ export class BrokerServer {
     let outcome = await this.#startOn(this.#port === 0 ? await freePort() : this.#port);
     // Another run may take a free port before this server does, so try another one. A server that had a port keeps it.
     while (outcome.kind === 'port-in-use' && this.#port === 0) outcome = await this.#startOn(await freePort());
+    // A port that it had before may be taken for a moment, for example by another run that looks for a free one.
+    for (const end = Date.now() + PATIENCE_MS; outcome.kind === 'port-in-use' && Date.now() < end; ) {
+      await pause(AGAIN_MS);
+      outcome = await this.#startOn(this.#port);
+    }
     // A server does not start on a full disk, so try again until there is room.
     for (let wasFull = true; outcome.kind === 'exited' && wasFull; ) {
       await pause(AGAIN_MS);
@@ -164,8 +161,10 @@ export class BrokerServer {
   }
 
   async dispose(): Promise<void> {
+    // Whoever asked for a start hears of its failure.
+    await this.#starting?.catch(() => {});
     this.signal('SIGCONT');
-    await this.kill();
+    await this.#kill();
     this.disk?.dispose();
   }
 }
@@ -216,9 +215,10 @@ export class Brokers {
       tls: false,
       clientsMove,
     });
-    const servers = names.map((name, n) => new BrokerServer(options, name, written[n]));
+    const servers: BrokerServer[] = [];
     const brokers = new Brokers(servers, ways);
     try {
+      for (const [n, name] of names.entries()) servers.push(new BrokerServer(options, name, written[n]));
       await Promise.all(servers.map((server) => server.start()));
     } catch (error) {
       await brokers.dispose();

@@ -26,12 +26,19 @@ export class Deeds {
   readonly #file: HistoryFile;
   readonly #agents: ReadonlyMap<string, TortureAgent>;
   readonly #turns = new Map<string, Promise<void>>();
+  readonly #failed: (step: DeedStep, error: unknown) => void;
   #revision = 1;
 
-  constructor(of: { ground: Ground; file: HistoryFile; agents: ReadonlyMap<string, TortureAgent> }) {
+  constructor(of: {
+    ground: Ground;
+    file: HistoryFile;
+    agents: ReadonlyMap<string, TortureAgent>;
+    failed: (step: DeedStep, error: unknown) => void;
+  }) {
     this.#ground = of.ground;
     this.#file = of.file;
     this.#agents = of.agents;
+    this.#failed = of.failed;
   }
 
   do(step: DeedStep): void {
@@ -49,9 +56,9 @@ export class Deeds {
       case 'reopen':
         return agent.tell(step);
       case 'grant':
-        return this.#inTurn(agent, () => this.#grant(agent, step.read));
+        return this.#inTurn(step, agent, () => this.#grant(agent, step.read));
       case 'retire':
-        return this.#inTurn(agent, () => this.#retire(agent));
+        return this.#inTurn(step, agent, () => this.#retire(agent));
     }
   }
 
@@ -60,11 +67,11 @@ export class Deeds {
     await Promise.all(this.#turns.values());
   }
 
-  #inTurn(agent: TortureAgent, work: () => Promise<void>): void {
+  #inTurn(step: DeedStep, agent: TortureAgent, work: () => Promise<void>): void {
     const before = this.#turns.get(agent.name) ?? Promise.resolve();
     this.#turns.set(
       agent.name,
-      before.then(() => (agent.isRetired ? undefined : work())),
+      before.then(() => (agent.isRetired ? undefined : work())).catch((error: unknown) => this.#failed(step, error)),
     );
   }
 

@@ -4,8 +4,10 @@
  * mount, and ext4.
  */
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { messageOf } from '../domain/errors/catalogue.ts';
 
 const run = (command: string, ...args: string[]): void => {
   execFileSync(command, args, { stdio: ['ignore', 'ignore', 'pipe'] });
@@ -59,8 +61,8 @@ export class Disk {
     const block = Buffer.alloc(1 << 20);
     try {
       for (;;) writeFileSync(this.#filler, block, { flag: 'a' });
-    } catch {
-      // The disk is full, as intended.
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
     }
   }
   release(): void {
@@ -87,5 +89,21 @@ export class Disk {
   dispose(): void {
     run('umount', '-l', this.#folder);
     rmSync(this.#image, { force: true });
+  }
+}
+
+/** Why this process cannot make a disk and cut its power; undefined if it can. */
+export function whyNoDisk(): string | undefined {
+  const folder = mkdtempSync(join(tmpdir(), 'plane3-disk-'));
+  let disk: Disk | undefined;
+  try {
+    disk = Disk.mount({ folder: join(folder, 'disk'), image: join(folder, 'image'), sizeMiB: 8 });
+    disk.cutPower();
+    return undefined;
+  } catch (error) {
+    return messageOf(error).trim().split('\n').at(-1)?.replaceAll(`${folder}/`, '');
+  } finally {
+    disk?.dispose();
+    rmSync(folder, { recursive: true, force: true });
   }
 }

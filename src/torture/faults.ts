@@ -25,6 +25,8 @@ export interface FaultsOptions {
   readonly agents: ReadonlyMap<string, TortureAgent>;
   /** Incarnation of the daemon that holds the lease, as far as known. */
   readonly holder: () => string;
+  /** Called when a fault could not be made or undone. */
+  readonly failed: (step: FaultStep, error: unknown) => void;
 }
 
 /** The part of its target that a fault affects. */
@@ -62,11 +64,13 @@ export class Faults {
     const no = ++this.#no;
     const { file } = this.#of;
     file.write({ kind: 'fault', at: Date.now(), no, verb: step.do, target });
-    const work = this.#live(step, target).finally(() => {
-      file.write({ kind: 'fault-over', at: Date.now(), no });
-      this.#held.delete(hold);
-      this.#running.delete(work);
-    });
+    const work = this.#live(step, target)
+      .catch((error: unknown) => this.#of.failed(step, error))
+      .finally(() => {
+        file.write({ kind: 'fault-over', at: Date.now(), no });
+        this.#held.delete(hold);
+        this.#running.delete(work);
+      });
     this.#running.add(work);
   }
 
@@ -158,7 +162,7 @@ export class Faults {
   async #ofBroker(step: FaultStep, target: string): Promise<void> {
     const { brokers } = this.#of;
     const server = target === 'disk' ? brokers.servers[0] : brokers.find(target);
-    if (server === undefined) return;
+    if (server === undefined) throw new Error('there is no server');
     switch (step.do) {
       case 'kill':
         await server.kill();
@@ -176,7 +180,7 @@ export class Faults {
         await pause(step.forMs);
         return brokers.partition(target, false);
       case 'fill':
-        if (server.disk === undefined) return;
+        if (server.disk === undefined) throw new Error(`${server.name} has no disk of its own`);
         server.disk.fill();
         await pause(step.forMs);
         server.disk.release();
@@ -184,7 +188,7 @@ export class Faults {
         await server.stop();
         return server.start();
       case 'power-cut':
-        if (server.disk === undefined) return;
+        if (server.disk === undefined) throw new Error(`${server.name} has no disk of its own`);
         await server.cutPower();
         await pause(step.forMs);
         return server.start();

@@ -5,7 +5,6 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { encodeUser } from '@nats-io/jwt';
 import type { NatsConnection } from '@nats-io/nats-core';
-import { connect } from '@nats-io/transport-node';
 import { permissionsOf } from '../domain/auth/permissions.ts';
 import type { Profile } from '../domain/auth/profiles.ts';
 import { headKey, headSchema } from '../domain/manager/auth-rows.ts';
@@ -26,7 +25,7 @@ import {
 import type { Durability } from '../services/local/broker-config.ts';
 import { credsPath, keepCreds, mint } from '../services/local/mint.ts';
 import { findNatsServer } from '../services/local/nats-binary.ts';
-import { connectOptions } from '../services/nats/connection/connect.ts';
+import { connectLasting, connectOnce } from '../services/nats/connection/connect.ts';
 import { readGuardedRow, writeRow } from '../services/nats/rows/rows.ts';
 import { provision } from '../services/nats/streams/provision.ts';
 import { Brokers } from './brokers.ts';
@@ -98,13 +97,13 @@ export class Ground {
       durability,
       binary,
       auth: { operator, spaces: [space] },
-      dial: (url) => dial(url, provisioner, false),
+      dial: (url) => connectOnce({ url, name: 'torture', credential: provisioner }),
       ...(diskMiB === undefined ? {} : { diskMiB }),
       ...(clientsMove === undefined ? {} : { clientsMove }),
     });
     const ground = new Ground({ root, brokers, version: binary.version, keys, options });
     try {
-      const connection = await dial(brokers.url(), provisioner, true);
+      const connection = await dial(brokers.url(), provisioner);
       await provisioned(connection, { leaseTtlMs, replicas: ground.replicas });
       await connection.close();
       await ground.#audit();
@@ -142,11 +141,7 @@ export class Ground {
     const credential =
       who === 'manager' ? await mint(this.#keys, { profile, name: MANAGER }) : await this.#everything();
     if (who === 'manager') this.managerKey = credential.publicKey;
-    return dial(
-      this.brokers.servers.map(({ url }) => url),
-      credential,
-      true,
-    );
+    return dial(this.brokers.servers.map(({ url }) => url).join(), credential);
   }
   async #everything(): Promise<Credential> {
     const pair = newPair('user');
@@ -220,13 +215,12 @@ export const audited = (space: string): string[] => [
   bucketStream(buckets(space).delivery),
 ];
 
-const dial = (servers: string | string[], credential: Credential, reconnect: boolean): Promise<NatsConnection> =>
-  connect({
-    ...connectOptions({ url: '', name: 'torture', credential }),
-    servers,
-    reconnect,
-    ...(reconnect ? { maxReconnectAttempts: -1, reconnectTimeWait: 100, reconnectJitter: 0, pingInterval: 2_000 } : {}),
-  });
+/** A connection that comes back by itself, as those of daemons and agents do. */
+const dial = (url: string, credential: Credential): Promise<NatsConnection> =>
+  connectLasting(
+    { url, name: 'torture', credential },
+    { reconnectTimeWait: 100, reconnectJitter: 0, pingInterval: 2_000 },
+  );
 
 /**
  * Frees the name of an agent after an addition that failed or was not answered, so that it can be added again. The grant

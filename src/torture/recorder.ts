@@ -11,7 +11,6 @@ import { mentionsOf, readJson, readPost, shaped } from '../domain/wire/message.t
 import { isMarker, leaseRowSchema, memberRowSchema, readAcl } from '../domain/wire/rows.ts';
 import type { StoredMessage } from '../domain/wire/stored.ts';
 import {
-  barrierSubject,
   bucketStream,
   buckets,
   deliveryConsumer,
@@ -22,6 +21,7 @@ import {
 } from '../domain/wire/subjects.ts';
 import { GatedBroker } from '../services/nats/connection/gated-broker.ts';
 import { StreamStore } from '../services/nats/streams/stream-store.ts';
+import { type Backlog, readBacklog } from './backlog.ts';
 import { AUDIT, audited } from './ground.ts';
 import type { HistoryRecord } from './history.ts';
 import type { HistoryFile } from './history-file.ts';
@@ -130,10 +130,10 @@ export class Recorder {
   }
 
   /**
-   * Records every post that the channels contain now: all of them or none.
+   * Reads every post that the channels contain now.
    * @throws if the broker does not answer
    */
-  async posts(): Promise<void> {
+  async readPosts(): Promise<StoredMessage[]> {
     const store = this.#store(streams(this.#space).chat);
     const stored: StoredMessage[] = [];
     for (let more = true; more; ) {
@@ -142,6 +142,10 @@ export class Recorder {
       stored.push(...page.messages);
       more = page.pending > 0 && page.messages.length > 0;
     }
+    return stored;
+  }
+
+  recordPosts(stored: readonly StoredMessage[]): void {
     for (const { seq, subject, storedAt, data } of stored) {
       const read = readPost(this.#space, subject, data);
       if (read.kind !== 'post') continue;
@@ -158,18 +162,8 @@ export class Recorder {
     }
   }
 
-  /** Counts the messages left in the stores, and lists some of their subjects. */
-  async owed(): Promise<{ entries: number; copies: number; owed: string[] } | undefined> {
-    const { inbox, dlv } = streams(this.#space);
-    const [entries, copies] = await Promise.all([inbox, dlv].map((stream) => this.#store(stream).subjects('>')));
-    if (entries?.kind !== 'read' || copies?.kind !== 'read') return undefined;
-    copies.subjects.delete(barrierSubject(this.#space));
-    const sum = (subjects: Map<string, number>) => [...subjects.values()].reduce((total, count) => total + count, 0);
-    return {
-      entries: sum(entries.subjects),
-      copies: sum(copies.subjects),
-      owed: [...entries.subjects.keys(), ...copies.subjects.keys()].slice(0, 20),
-    };
+  backlog(): Promise<Backlog | undefined> {
+    return readBacklog(this.#broker, this.#space);
   }
 
   /** Lists remaining copies with the state of their member's durable consumer, to help explain a failure. */

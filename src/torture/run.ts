@@ -5,11 +5,13 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { jetstreamManager } from '@nats-io/jetstream';
-import { buckets, FANOUT_CONSUMER, streams } from '../domain/wire/subjects.ts';
+import { messageOf } from '../domain/errors/catalogue.ts';
+import type { StoredMessage } from '../domain/wire/stored.ts';
+import { buckets } from '../domain/wire/subjects.ts';
 import type { Durability } from '../services/local/broker-config.ts';
 import { writeRow } from '../services/nats/rows/rows.ts';
 import { TortureAgent } from './agents.ts';
+import { type Backlog, isEmpty } from './backlog.ts';
 import { judge, type Verdict } from './checker/verdict.ts';
 import { Daemon } from './daemons.ts';
 import { Deeds } from './deeds.ts';
@@ -19,7 +21,7 @@ import type { HistoryRecord } from './history.ts';
 import { HistoryFile, readHistories } from './history-file.ts';
 import { Random } from './random.ts';
 import { Recorder } from './recorder.ts';
-import { agentName, isFault, LIVE_CHANNEL, type Script } from './schedule.ts';
+import { agentName, isFault, LIVE_CHANNEL, needsDisk, type Script, type Step } from './schedule.ts';
 
 export const LEASE_TTL_MS = 6_000;
 /** The daemons of a run use short timeouts and small windows, so that much happens in a minute. */
@@ -70,7 +72,7 @@ export interface RunResult {
   readonly server: string;
 }
 
-/** @throws if the run could not be set up */
+/** @throws if the run could not be set up, or one of its steps could not be made or undone */
 export async function run(options: RunOptions): Promise<RunResult> {
   const { script, folder, durability = 'strict' } = options;
   const histories = join(folder, 'histories');
@@ -81,7 +83,7 @@ export async function run(options: RunOptions): Promise<RunResult> {
     durability,
     leaseTtlMs: LEASE_TTL_MS,
     ackWaitMs: ACK_WAIT_MS,
-    ...(script.steps.some((step) => step.do === 'fill' || step.do === 'power-cut') ? { diskMiB: DISK_MIB } : {}),
+    ...(script.steps.some(needsDisk) ? { diskMiB: DISK_MIB } : {}),
   });
   const file = new HistoryFile(histories, 'director');
   const stage = new Stage({ options, ground, file, histories });
@@ -121,6 +123,8 @@ class Stage {
   #recorder: Recorder | undefined;
   #faults: Faults | undefined;
   #deeds: Deeds | undefined;
+  /** The first step that could not be made or undone. */
+  #failure: Error | undefined;
 
   constructor(of: { options: RunOptions; ground: Ground; file: HistoryFile; histories: string }) {
     this.#options = of.options;
@@ -161,8 +165,18 @@ class Stage {
     }
     const daemons = this.#daemons;
     const agents = this.#agents;
-    this.#deeds = new Deeds({ ground, file, agents });
-    this.#faults = new Faults({ file, brokers: ground.brokers, daemons, agents, holder: () => recorder.holder });
+    const failed = (step: Step, error: unknown): void => {
+      this.#failure ??= new Error(`${describe(step)}: ${messageOf(error)}`, { cause: error });
+    };
+    this.#deeds = new Deeds({ ground, file, agents, failed });
+    this.#faults = new Faults({
+      file,
+      brokers: ground.brokers,
+      daemons,
+      agents,
+      holder: () => recorder.holder,
+      failed,
+    });
     await this.#until(() => recorder.isServed, 'no daemon serves');
     // An order that an agent gets before it is connected would be lost if it is killed next.
     await this.#until(() => [...agents.values()].every(({ wasThere }) => wasThere), 'not every agent is connected');
@@ -173,6 +187,7 @@ class Stage {
     const began = Date.now();
     for (const step of script.steps) {
       await this.#pause(Math.max(0, began + step.at - Date.now()));
+      if (this.#failure !== undefined) return;
       say?.(`${Math.round(step.at / 1000)} s: ${describe(step)}`);
       if (isFault(step)) this.#faults?.begin(step);
       else this.#deeds?.do(step);
@@ -185,36 +200,33 @@ class Stage {
     this.#options.say?.('calm: what is owed surfaces now');
     await this.#faults?.over();
     await this.#deeds?.done();
+    if (this.#failure !== undefined) throw this.#failure;
     file.write({ kind: 'calm', at: Date.now() });
     for (const daemon of this.#daemons) await daemon.start();
     for (const agent of this.#agents.values()) agent.start();
-    const deadline = Date.now() + this.#options.drainMs;
-    let left = await this.#left();
-    // Check twice: a post that was not copied yet at the first look has an entry or copy at the second.
-    for (let quiet = 0; quiet < 2 && Date.now() < deadline; ) {
-      await this.#pause(LOOK_MS);
-      left = await this.#left();
-      quiet = left !== undefined && left.entries + left.copies + left.posts === 0 ? quiet + 1 : 0;
-    }
-    await this.#recorder?.catchUp();
-    const leftovers = left !== undefined && left.copies > 0 ? await this.#recorder?.leftovers() : undefined;
+    const recorder = this.#recorder;
+    if (recorder === undefined) throw new Error('the run has not begun');
+    const { left, posts } = await this.#drain(recorder);
+    await recorder.catchUp();
+    const leftovers = left !== undefined && left.copies > 0 ? await recorder.leftovers() : undefined;
     await Promise.all([...this.#agents.values()].map((agent) => agent.end()));
-    // During a leader election requests are not answered, so repeat this.
-    await untilTaken('the posts', async () => this.#recorder?.posts());
-    const { entries = 0, copies = 0, owed = ['the broker did not say'], posts = 1 } = left ?? {};
-    file.write({ kind: 'drained', at: Date.now(), entries: entries + posts, copies, owed: leftovers ?? owed });
+    recorder.recordPosts(posts);
+    const { entries = 0, copies = 0, owed = ['the broker did not say'], posts: uncopied = 1 } = left ?? {};
+    file.write({ kind: 'drained', at: Date.now(), entries: entries + uncopied, copies, owed: leftovers ?? owed });
   }
 
-  /** Counts what is still pending: posts without entries, entries, and copies. */
-  async #left(): Promise<{ entries: number; copies: number; posts: number; owed: string[] } | undefined> {
-    const owed = await this.#recorder?.owed().catch(() => undefined);
-    if (owed === undefined) return undefined;
-    try {
-      const manager = await jetstreamManager(await this.#ground.connect('everything'), { checkAPI: false });
-      const { num_pending, num_ack_pending } = await manager.consumers.info(streams(SPACE).chat, FANOUT_CONSUMER);
-      return { ...owed, posts: num_pending + num_ack_pending };
-    } catch {
-      return undefined;
+  /** Waits until nothing is pending of the posts that it returns, or the time is up. */
+  async #drain(recorder: Recorder): Promise<{ left: Backlog | undefined; posts: StoredMessage[] }> {
+    const deadline = Date.now() + this.#options.drainMs;
+    for (;;) {
+      await this.#pause(LOOK_MS);
+      const left = await recorder.backlog();
+      const isLate = Date.now() >= deadline;
+      if (!isEmpty(left) && !isLate) continue;
+      // During a leader election requests are not answered, so repeat this.
+      const posts = await untilTaken('the posts', () => recorder.readPosts());
+      // A new leader commits posts that their senders gave up on long ago.
+      if (isLate || (posts.at(-1)?.seq ?? 0) <= (left?.lastSeq ?? 0)) return { left, posts };
     }
   }
 
@@ -238,7 +250,7 @@ class Stage {
   }
 }
 
-function describe({ at: _at, ...step }: Script['steps'][number]): string {
+function describe({ at: _at, ...step }: Step): string {
   const { do: verb, ...rest } = step;
   return `${verb} ${Object.values(rest).flat().join(' ')}`;
 }

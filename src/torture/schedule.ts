@@ -68,6 +68,7 @@ export type DeedStep = StepOf<(typeof DEEDS)[number]>;
 export type FaultStep = Exclude<Step, DeedStep>;
 
 const DEEDS = ['post', 'join', 'leave', 'grant', 'retire', 'careless', 'busy', 'throwing', 'reopen'] as const;
+export const needsDisk = (step: Step): boolean => step.do === 'fill' || step.do === 'power-cut';
 export const isFault = (step: Step): step is FaultStep => !(DEEDS as readonly string[]).includes(step.do);
 
 export interface ScheduleOptions {

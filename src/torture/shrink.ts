@@ -11,8 +11,8 @@ export interface ShrinkOptions {
   readonly script: Script;
   /** The original charges. A shorter script counts if it leads to one of these. */
   readonly charges: readonly Charge[];
-  /** Runs a script. */
-  readonly play: (script: Script) => Promise<Verdict>;
+  /** Runs a script. Undefined if the run has no verdict. */
+  readonly play: (script: Script) => Promise<Verdict | undefined>;
   /** Once this returns true, no further script is run. */
   readonly deadline: () => boolean;
   readonly say: (line: string) => void;
@@ -30,8 +30,9 @@ export async function shrink({ script, charges, play, deadline, say }: ShrinkOpt
       const steps = tightened(shortest.steps.filter((_, i) => i < from || i >= from + size));
       if (steps.length === 0) continue;
       const verdict = await play({ ...shortest, steps });
-      const again = verdict.findings.filter(({ charge }) => charges.includes(charge));
-      say(`shrink: ${steps.length} of ${script.steps.length} steps: ${again.length === 0 ? 'clean' : 'fails'}`);
+      const again = verdict?.findings.filter(({ charge }) => charges.includes(charge)) ?? [];
+      const outcome = verdict === undefined ? 'no verdict' : again.length === 0 ? 'clean' : 'fails';
+      say(`shrink: ${steps.length} of ${script.steps.length} steps: ${outcome}`);
       if (again.length === 0) continue;
       shortest = { ...shortest, steps, found: again[0]?.what ?? '' };
       isShorter = true;

@@ -16,7 +16,7 @@ const PORTS = [14221, 14222, 14223];
 /** Moves the sample to free ports. The names of the nodes, which end in `-PORT`, stay. */
 async function moveToFreePorts(folder: string) {
   const free = await freeNodePorts(PORTS.length);
-  const moved = new Map(
+  const moved = new Map<string, string>(
     PORTS.flatMap((port, n) => [0, ROUTE_OFFSET].map((by) => [`${port + by}`, `${(free[n] ?? 0) + by}`] as const)),
   );
   for (const file of globSync(['nodes/*/nats.conf', '*/.cotal/broker/mesh.json', '*.creds'], { cwd: folder })) {

@@ -27,7 +27,7 @@ export interface MeshSpace {
   /** Pid of the running broker. */
   pid(): number;
   credsFor(profile: Exclude<ProfileName, 'agent'>, facts?: CredentialFacts): Promise<Credential>;
-  /** A connection with this profile's rights or this credential; it comes back by itself, and ends with the mesh. */
+  /** A connection with this profile's rights or this credential; it comes back by itself, and lasts as long as the mesh. */
   connect(who: Exclude<ProfileName, 'agent'> | Credential): Promise<NatsConnection>;
   addAgent(asked: {
     name: string;
@@ -96,7 +96,8 @@ export function spaceOf(of: {
         return { profile };
     }
   };
-  const connect: MeshSpace['connect'] = async (who) => connectAs(typeof who === 'string' ? await credsFor(who) : who);
+  const connect: MeshSpace['connect'] = async (who) =>
+    connectAs(typeof who === 'string' ? await credsFor(who, { lifeS: null }) : who);
   let manager: Promise<NatsConnection> | undefined;
   return {
     space,

@@ -7,7 +7,6 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { NatsConnection } from '@nats-io/nats-core';
-import { connect } from '@nats-io/transport-node';
 import { spaceKey } from '../../src/domain/names.ts';
 import { describeDifference } from '../../src/domain/wire/differences.ts';
 import type { LayoutOptions } from '../../src/domain/wire/layout.ts';
@@ -17,7 +16,7 @@ import { type BrokerOutcome, brokerLog, startBroker, stopBroker } from '../../sr
 import type { Durability } from '../../src/services/local/broker-config.ts';
 import { credsPath, keepCreds } from '../../src/services/local/mint.ts';
 import { findNatsServer, type NatsServer } from '../../src/services/local/nats-binary.ts';
-import { connectOptions } from '../../src/services/nats/connection/connect.ts';
+import { connectLasting, connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { provision } from '../../src/services/nats/streams/provision.ts';
 import { selfSigned, type TestCertificate } from './certificate.ts';
 import { type MeshSpace, spaceOf } from './mesh-space.ts';
@@ -66,21 +65,16 @@ export async function startMesh(options: MeshOptions = {}): Promise<Mesh> {
   const names = [space, ...(options.besides ?? [])];
   const connections = new Set<NatsConnection>();
 
-  const dial = (credential: Credential | undefined, to: string, reconnect: boolean): Promise<NatsConnection> =>
-    connect({
-      ...connectOptions({
-        url: to,
-        name: 'test',
-        ...(open || credential === undefined ? {} : { credential }),
-        ...(tls === undefined ? {} : { tls: { caFile: tls.certFile } }),
-      }),
-      reconnect,
-      ...(reconnect ? { maxReconnectAttempts: -1, reconnectTimeWait: 50, reconnectJitter: 0 } : {}),
-    });
+  const dialOf = (credential: Credential | undefined, to: string) => ({
+    url: to,
+    name: 'test',
+    ...(open || credential === undefined ? {} : { credential }),
+    ...(tls === undefined ? {} : { tls: { caFile: tls.certFile } }),
+  });
 
   const keysOf = (name: string) => spaceKeys({ root, space: name, create: false });
   const connectAs = async (credential: Credential): Promise<NatsConnection> => {
-    const connection = await dial(credential, url, true);
+    const connection = await connectLasting(dialOf(credential, url), { reconnectTimeWait: 50, reconnectJitter: 0 });
     connections.add(connection);
     return connection;
   };
@@ -105,7 +99,7 @@ export async function startMesh(options: MeshOptions = {}): Promise<Mesh> {
       log: brokerLog(root, space),
       ...(open ? {} : { auth: { operator, spaces: await Promise.all(names.map(keysOf)) } }),
       ...(tls === undefined ? {} : { tls }),
-      dial: (to) => dial(provisioners[0], to, false),
+      dial: (to) => connectOnce(dialOf(provisioners[0], to)),
     });
     if (outcome.kind !== 'started') throw new Error(`the broker of the test: ${JSON.stringify(outcome)}`);
     child = outcome.child;
@@ -133,7 +127,7 @@ export async function startMesh(options: MeshOptions = {}): Promise<Mesh> {
   await start(-1);
   for (const [i, each] of open ? [] : spaces.entries()) {
     if (options.provisioned !== false) {
-      const connection = await dial(provisioners[i], url, false);
+      const connection = await connectOnce(dialOf(provisioners[i], url));
       const outcome = await provision({ ...options, connection, space: each.space });
       await connection.close();
       if (outcome.kind === 'differs') throw new Error(outcome.differences.map(describeDifference).join('\n'));

@@ -49,7 +49,11 @@ const scenes = {
   ],
   'ignores-the-leave': [
     ...posts(1_500, 14_000, 100),
-    { at: 5_000, do: 'leave', agent: 'agent1', channel: 'ops' } as const,
+    // Only an answered leave counts, and on a busy machine one may time out.
+    ...[4_000, 7_000, 10_000].flatMap((at): Step[] => [
+      { at: at - 1_500, do: 'join', agent: 'agent1', channel: 'ops' },
+      { at, do: 'leave', agent: 'agent1', channel: 'ops' },
+    ]),
   ],
   'surfaces-live-first': [
     { at: 0, do: 'busy', agent: 'agent1', forMs: 60_000, postMs: 300 },

@@ -31,6 +31,11 @@ export const cliErrors = defineErrors({
     template: 'cannot run the script {path}: {reason}',
     help: 'Nothing was started. A failed run of "cotal torture" prints the path of its script.',
   },
+  'torture.no-verdict': {
+    kind: 'refuse',
+    template: 'the run with seed {seed} has no verdict: {reason}',
+    help: 'This says nothing about lost posts. Its logs are in {folder}.',
+  },
   'place.root': {
     kind: 'refuse',
     template: '{directory} is not a workspace: no mesh was started there',

@@ -247,12 +247,18 @@ describe('the lease: one daemon serves a space', () => {
     const [alice, bob] = [await Agent.add(mesh, 'alice'), await Agent.add(mesh, 'bob')];
     const connection = await mesh.connect('delivery');
     const { chat } = streams(mesh.space);
+    const writer = async () =>
+      (await connection.request(`$JS.API.CONSUMER.INFO.${chat}.${FANOUT_CONSUMER}`, '', { timeout: 30_000 })).json<{
+        num_waiting: number;
+        num_ack_pending: number;
+      }>();
     /** A post is delivered to somebody who dies with it: the broker waits a minute for the acknowledgement. */
     const heldByADeadOne = async (text: string) => {
+      await until(async () => (await writer()).num_waiting === 0, writer);
       await alice.post('team', { text });
-      const pull = JSON.stringify({ batch: 1, no_wait: true });
+      const pull = JSON.stringify({ batch: 1, expires: 30e9 });
       const next = `$JS.API.CONSUMER.MSG.NEXT.${chat}.${FANOUT_CONSUMER}`;
-      const held = await connection.request(next, pull, { noMux: true, timeout: 5_000 });
+      const held = await connection.request(next, pull, { noMux: true, timeout: 35_000 });
       expect(held.string()).toContain(text);
     };
     const first = await inProcess(mesh);
@@ -261,10 +267,11 @@ describe('the lease: one daemon serves a space', () => {
     await heldByADeadOne('one');
     const second = await inProcess(mesh);
     await alice.post('team', { text: 'two' });
-    expect(texts(await bob.read(2, 10_000))).toEqual(['one', 'two']);
+    expect(texts(await bob.read(2, 30_000))).toEqual(['one', 'two']);
+    await until(async () => (await writer()).num_ack_pending === 0, writer);
     await second.stop();
     await heldByADeadOne('three');
     await inProcess(mesh);
-    expect(texts(await bob.read(1, 10_000))).toEqual(['three']);
+    expect(texts(await bob.read(1, 30_000))).toEqual(['three']);
   });
 });

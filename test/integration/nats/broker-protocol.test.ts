@@ -1,4 +1,5 @@
 /** What a broker may do to a connection: time out its handshake, use other ack subjects, stall it, or cut it. */
+import { globSync, readFileSync } from 'node:fs';
 import { encodeUser } from '@nats-io/jwt';
 import { expect, it, onTestFinished } from 'vitest';
 import { connectAgent } from '../../../src/client/client.ts';
@@ -61,6 +62,31 @@ it('an agent and a daemon come back after three authentication timeouts in a row
   await (await Agent.add(mesh, 'alice')).post('news', { text: 'back' });
   await until(async () => (await bob.pendingCount().catch(() => undefined))?.handedOff === 1, running.state, 60_000);
   expect((await readAll(bob, { limit: 1, idleMs: 30_000 })).map(textOf)).toEqual(['back']);
+});
+
+it('only connect.ts dials, so no connection has the driver’s own rule for giving up', () => {
+  const dials = /import (\* as \w+|\{[^}]*\b(connect|wsconnect)\b[^}]*\}) from '@nats-io\//;
+  const files = globSync(['src/**/*.ts', 'test/support/**/*.ts']).filter((file) =>
+    dials.test(readFileSync(file, 'utf8')),
+  );
+  expect(files).toEqual(['src/services/nats/connection/connect.ts']);
+});
+
+it('a connection of a test outlasts two authentication timeouts', async () => {
+  const mesh = await startMeshWith({ authorization: { timeout: 0.5 } });
+  const connection = await mesh.connect('manager');
+  let timeouts = 0;
+  const statuses = connection.status();
+  await connection.reconnect();
+  for await (const status of statuses) {
+    if (status.type === 'error' && /authentication timeout/i.test(status.error.message)) timeouts++;
+    // As a busy machine does: the socket is open, and the process does not get to answer.
+    if (status.type === 'reconnecting' && timeouts < 2)
+      setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_000));
+    if (status.type === 'reconnect' && timeouts >= 2) break;
+    if (status.type === 'reconnect') await connection.reconnect();
+  }
+  expect([timeouts >= 2, connection.isClosed()]).toEqual([true, false]);
 });
 
 it('a connection outlasts single refusals, and ends with the reason after two in a row', async () => {

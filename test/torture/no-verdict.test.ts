@@ -1,0 +1,65 @@
+/** A run ends with a verdict on the faults that it was asked for, or says why it has none. */
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { findNatsServer } from '../../src/services/local/nats-binary.ts';
+import { LEASE_TTL_MS, run } from '../../src/torture/run.ts';
+import { needsDisk, type Script, type Step, scriptOf } from '../../src/torture/schedule.ts';
+import { Workstation } from '../support/workstation.ts';
+
+let ws: Workstation;
+beforeEach(() => {
+  ws = new Workstation();
+});
+afterEach(async () => {
+  vi.unstubAllEnvs();
+  expect(await ws.dispose()).toEqual([]);
+});
+
+const scriptWith = (...steps: Step[]): Script => ({ version: 1, found: '', seed: 1, agents: 2, servers: 1, steps });
+const FILL = scriptWith({ at: 0, do: 'fill', target: 'disk', forMs: 100 });
+
+function file(name: string, text: string): string {
+  writeFileSync(join(ws.folder, name), text, { mode: 0o755 });
+  return join(ws.folder, name);
+}
+
+/** A PATH on which `mount` refuses, as it does for an ordinary user. */
+function withoutMount(): { PATH: string } {
+  mkdirSync(join(ws.folder, 'bin'));
+  file('bin/mount', '#!/bin/sh\necho "mount: not permitted" >&2; exit 32\n');
+  return { PATH: `${join(ws.folder, 'bin')}:${process.env.PATH}` };
+}
+
+it('names the step and the logs when the broker does not start again', async () => {
+  const { path } = await findNatsServer();
+  const once = `#!/bin/sh\n[ "$1" = -c ] && ! mkdir ${ws.folder}/started 2>/dev/null && exit 1\nexec ${path} "$@"\n`;
+  const script = scriptWith(
+    { at: 0, do: 'restart', target: 'broker' },
+    { at: 3_000, do: 'join', agent: 'agent0', channel: 'ops' },
+  );
+  const words = ['torture', '--script', file('script.json', JSON.stringify(script)), '--keep', ws.root, '--json'];
+  const ran = await ws.run(words, { env: { COTAL_NATS_SERVER: file('nats-server', once) } });
+  expect([ran.code, ran.json()]).toMatchObject([1, { error: { code: 'torture.no-verdict' } }]);
+  expect(ran.stderr).toMatch(/^✗ the run with seed 1 has no verdict: restart broker: broker did not start/);
+  expect(ran.stderr).toContain(`Its logs are in ${ws.root}`);
+  expect(ran.stderr).not.toMatch(/^\s+at /m);
+});
+
+it('does not run a script whose disk fault cannot be made', async () => {
+  const env = withoutMount();
+  const ran = await ws.run(['torture', '--script', file('script.json', JSON.stringify(FILL))], { env });
+  expect([ran.code, ran.stderr]).toEqual([1, expect.stringMatching(/need the right to mount.*not permitted/)]);
+  vi.stubEnv('PATH', env.PATH);
+  await expect(run({ script: FILL, folder: ws.root, drainMs: 1_000 })).rejects.toThrow('not permitted');
+});
+
+it('says how many disk faults it leaves out of a random run', async () => {
+  const minutes = 0.15;
+  const diskFaults = (seed: number) =>
+    scriptOf({ seed, minutes, servers: 1, leaseTtlMs: LEASE_TTL_MS }).steps.filter(needsDisk).length;
+  const seed = Array.from({ length: 500 }, (_, n) => n).find((each) => diskFaults(each) === 1) ?? expect.unreachable();
+  const ran = await ws.run(['torture', '--seed', seed, '--minutes', minutes, '--json'], { env: withoutMount() });
+  expect(ran.stderr).toContain('! 1 fault left out: faults of the disk need the right to mount');
+  expect(ran.json()).toMatchObject({ verdict: 'clean', leftOut: 1 });
+});
