@@ -140,6 +140,7 @@ export function faults(root: string): string[] {
     }
     graph.set(file, arrows);
   }
+  if (found.length + graph.size === 0) return [`${root}: has no sources`];
   return [...found.sort(), ...cycles(graph)];
 }
 

@@ -1,10 +1,9 @@
 /**
- * `npm run audit` asks the registry for known vulnerabilities of the locked dependencies. Exits 1 if there is one of
+ * Asks the registry for known vulnerabilities of the locked dependencies. Exits 1 if there is one of
  * level high or above, and 75 if the registry does not answer, because then nothing is known.
  */
 import { spawnSync } from 'node:child_process';
 import { z } from 'zod';
-import { UNKNOWN } from './counting.ts';
 
 const report = z.looseObject({ metadata: z.object({ vulnerabilities: z.record(z.string(), z.number()) }) });
 const words = ['audit', '--json', '--package-lock-only', '--omit=dev'];
@@ -22,5 +21,5 @@ if (read.success) {
   process.exitCode = high + critical > 0 ? 1 : 0;
 } else {
   process.stdout.write('• audit: the registry did not answer; vulnerabilities of the dependencies are unknown\n');
-  process.exitCode = UNKNOWN;
+  process.exitCode = 75;
 }

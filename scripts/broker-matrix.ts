@@ -2,7 +2,7 @@
  * Runs the integration tests on the default nats-server and on each binary in NATS_SERVERS, a list like PATH. Prints one
  * line for each. Exits 1 if a test failed or a server was not available. Arguments are passed to vitest.
  *
- *   NATS_SERVERS=./nats-server-2.12 npm run test:broker-matrix -- test/integration/nats/provision.test.ts
+ *   NATS_SERVERS=./nats-server-2.12 npm run probe -- broker-matrix test/integration/nats/provision.test.ts
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -26,8 +26,8 @@ function run(server: NatsServer): boolean {
     spawnSync(
       'vitest',
       [
-        ...['run', '--project', 'integration', '--reporter=default', '--reporter=json', `--outputFile.json=${report}`],
-        ...process.argv.slice(2),
+        ...['run', '--reporter=default', '--reporter=json', `--outputFile.json=${report}`],
+        ...(process.argv.length > 2 ? process.argv.slice(2) : ['test/integration/']),
       ],
       { stdio: ['ignore', 2, 2], env: { ...env, COTAL_NATS_SERVER: server.path } },
     );

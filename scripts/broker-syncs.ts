@@ -3,7 +3,7 @@
  * publish, in strict and relaxed mode. Also measures the throughput of batches. Needs strace and the right to attach
  * it. COTAL_NATS_SERVER selects the server.
  *
- *   node --conditions=plane3-source scripts/broker-syncs.ts
+ *   npm run probe -- broker-syncs
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -19,7 +19,7 @@ export async function commandsPage(): Promise<string> {
   addCommands(program, frame);
   const page = [
     '# Commands',
-    'Generated from `--help` by `npm run commands`. Every command takes `--json`, `--root` and `--space`.',
+    'Generated from `--help` by `npm run generate`. Every command takes `--json`, `--root` and `--space`.',
     helpOf(program),
   ];
   const add = async (parent: Command, entries: readonly CommandEntry[], above: string): Promise<void> => {

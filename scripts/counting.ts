@@ -74,14 +74,8 @@ export function countRun(name: string, reportFile: string, ended: string | undef
   return { passed, failed, notes };
 }
 
-/** Exit code of a program that could not find out its result (EX_TEMPFAIL). It has printed why. */
-export const UNKNOWN = 75;
-
-/**
- * Counts a program as one test, which passes if it exits with 0. An unknown result counts as neither passed nor failed.
- */
+/** Counts a program as one test, which passes if it exits with 0. */
 export function countProgram(name: string, ended: string | undefined): Count {
-  if (ended === `exit ${UNKNOWN}`) return { passed: 0, failed: 0, notes: [] };
   return ended === undefined
     ? { passed: 1, failed: 0, notes: [] }
     : { passed: 0, failed: 1, notes: [`${name}: ended with ${ended}`] };

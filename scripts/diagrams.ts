@@ -1,8 +1,8 @@
 /**
  * Draws every machine of the catalogue, and the tree of actors.
  *
- *   npm run diagrams             writes diagrams/<part>/<machine>.mmd .svg .md, life.svg, the tree as system.svg, and README.md
- *   npm run diagrams -- --check  writes nothing; lists outdated files and overlapping texts; exits 1 if there are any
+ *   npm run generate             writes diagrams/<part>/<machine>.mmd .svg .md, life.svg, the tree as system.svg, and README.md
+ *   npm run generate -- diagrams --check  writes nothing; lists outdated files and overlapping texts; exits 1 if there are any
  */
 import { existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -76,7 +76,7 @@ const forgotten = globSync('**/*.*', { cwd: values.folder }).filter((file) => !k
 if (!values.check) for (const file of forgotten) rmSync(new URL(file, folder));
 
 if (values.check) {
-  for (const file of stale) say(`✗ diagrams/${file} is out of date: npm run diagrams`);
-  for (const file of forgotten) say(`✗ diagrams/${file} belongs to no machine: npm run diagrams`);
+  for (const file of stale) say(`✗ diagrams/${file} is out of date: npm run generate`);
+  for (const file of forgotten) say(`✗ diagrams/${file} belongs to no machine: npm run generate`);
   if (stale.length + forgotten.length > 0) process.exitCode = 1;
 } else say(`diagrams: ${stale.length} written, ${files.size - stale.length} as they were, ${forgotten.length} removed`);

@@ -1,5 +1,5 @@
 /**
- * `npm run -s failover -- [--times 20] [--ttl 30000] [--json]` kills the serving daemon repeatedly, with a standby
+ * `npm run -s probe -- failover [--times 20] [--ttl 30000] [--json]` kills the serving daemon repeatedly, with a standby
  * running, and measures how long no daemon serves. Exits 1 if a post was lost, or if a takeover took longer than the
  * life of the lease plus two seconds.
  */

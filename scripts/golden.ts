@@ -1,5 +1,5 @@
 /**
- * `npm run golden` records the histories in test/golden again with the current machines. Tests compare later versions
+ * `npm run generate -- golden` records the histories in test/golden again with the current machines. Tests compare later versions
  * of the machines with them. Run it after an intended change of behaviour, and review the difference in the commit.
  */
 import { rmSync } from 'node:fs';

@@ -1,8 +1,8 @@
 /**
  * Generates docs/metrics.md and the Grafana dashboard from the catalogue of metrics.
  *
- *   npm run metrics             writes both
- *   npm run metrics -- --check  writes nothing; lists outdated files, and exits 1 if there are any
+ *   npm run generate             writes both
+ *   npm run generate -- metrics --check  writes nothing; lists outdated files, and exits 1 if there are any
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -31,7 +31,7 @@ export function metricsTable(): string {
 \`deploy/grafana.json\` is a Grafana dashboard for all of them. Members and channels are never labels, so the number of
 time series does not grow with use.
 
-This page is generated from \`src/domain/inspector/metrics.ts\` by \`npm run metrics\`.
+This page is generated from \`src/domain/inspector/metrics.ts\` by \`npm run generate\`.
 
 ${head}
 | ${widths.map((width) => '-'.repeat(width)).join(' | ')} |
@@ -88,7 +88,7 @@ if (import.meta.main) {
     const text = make();
     if (existsSync(url) && readFileSync(url, 'utf8') === text) continue;
     if (values.check) {
-      process.stdout.write(`✗ ${file} is out of date: npm run metrics\n`);
+      process.stdout.write(`✗ ${file} is out of date: npm run generate\n`);
       process.exitCode = 1;
     } else {
       writeFileSync(url, text);

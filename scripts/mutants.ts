@@ -1,7 +1,7 @@
 /**
  * Mutation tests of the machines: changes one thing in a machine at a time, and checks that the path tests notice.
  *
- *   npm run test:mutants [-- --machine NAME] [--json] [--list]
+ *   npm run probe -- mutants [--machine NAME] [--json] [--list]
  *
  * - `killed`: a promise failed, or a check for unreachable states, dead ends or crashes.
  * - `killedByGoldenOnly`: only the golden table differs, which shows a change but not whether it is wrong.

@@ -1,8 +1,8 @@
 /**
  * Explores every machine of the catalogue and prints how much was covered.
  *
- *   npm run paths               prints a table
- *   npm run -s paths -- --json  one line per machine: machine, states, edges, paths, snapshots, promises, limitHit
+ *   npm run probe -- paths               prints a table
+ *   npm run -s probe -- paths --json  one line per machine: machine, states, edges, paths, snapshots, promises, limitHit
  *
  * Exits 1 if a machine has no samples, if an exploration hit its limit, or if a promise was broken.
  */

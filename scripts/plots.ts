@@ -1,12 +1,12 @@
 /**
- * `npm run -s plots -- [--check]` draws the results in `bench/results/` as SVG files in `docs/plots/` and embeds them
+ * `npm run -s generate -- plots [--check]` draws the results in `bench/results/` as SVG files in `docs/plots/` and embeds them
  * in `docs/performance.md`. With `--check` it writes nothing, and exits 1 if a file is outdated.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { svgOf } from './plots/chart.ts';
 import { chartsOf, plotted } from './plots/charts.ts';
 
-const [BEGIN, END] = ['<!-- plots: made by npm run plots -->', '<!-- plots end -->'];
+const [BEGIN, END] = ['<!-- plots: made by npm run generate -->', '<!-- plots end -->'];
 const at = (path: string): URL => new URL(`../${path}`, import.meta.url);
 const isCheck = process.argv.includes('--check');
 
@@ -14,7 +14,6 @@ const wanted = new Map<string, string>();
 const shown: string[] = [];
 for (const name of plotted) {
   const file = at(`bench/results/${name}.json`);
-  if (!existsSync(file)) continue;
   const result = JSON.parse(readFileSync(file, 'utf8')) as { command: string; at?: string; figures: unknown };
   shown.push('', `\`${result.command}\`${result.at === undefined ? '' : `, ${result.at}`}:`);
   for (const [chart, drawn] of Object.entries(chartsOf(name, result.figures))) {
@@ -39,7 +38,7 @@ const differing = [...wanted].filter(
 );
 if (isCheck) {
   for (const file of [...stale, ...differing.map(([file]) => file)]) {
-    process.stderr.write(`plots: ${file} is not what bench/results gives: npm run -s plots\n`);
+    process.stderr.write(`plots: ${file} is not what bench/results gives: npm run -s generate\n`);
     process.exitCode = 1;
   }
 } else {

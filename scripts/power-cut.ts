@@ -1,5 +1,5 @@
 /**
- * `npm run test:power-cut` shows that with `--durability strict` nothing is acknowledged before it is synced to disk:
+ * `npm run probe -- power-cut` shows that with `--durability strict` nothing is acknowledged before it is synced to disk:
  * posts, entries, copies, member rows and tombstones, singly and in batches.
  *
  * It traces the system calls of nats-server. When an acknowledgement is written to its socket, every earlier write to

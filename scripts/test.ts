@@ -1,24 +1,28 @@
 /**
- * `npm test` runs every test of the project.
+ * Runs the groups of test/groups.ts.
  *
- *   npm test                    every group
- *   npm test -- --group unit    one group, by name; may be repeated
+ *   npm test                        the quick groups
+ *   npm run test:full               all groups
+ *   npm run test:full -- --rest     those that `npm test` leaves out
+ *   npm test -- --group NAME        any one group; may be repeated
  *
- * The groups are the projects of vitest.config.ts that have files, and the programs listed below that exist. The
- * projects share one run, so that no core idles while one of them waits for its last file; the programs follow, one
- * after the other. Output is passed on as it comes. The last line is `N passed, N failed`. The exit code is 1 if
- * something failed or nothing ran.
+ * The test files of all groups share one run of vitest, so that no core idles while a group waits for its last file. A
+ * group whose needs are not met counts as failed. The last line is `N passed, N failed`. The exit code is 1 if something
+ * failed or nothing ran.
  */
 import { spawn } from 'node:child_process';
-import { existsSync, globSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
+import type { Group } from '../test/groups.ts';
 import { type Count, countProgram, countRun, sum } from './counting.ts';
 
+const say = (line: string): void => void process.stdout.write(`${line}\n`);
+
 /** Runs a command with inherited output. Resolves with undefined if it exited with 0, or else with how it ended. */
-function ended(command: string, args: readonly string[]): Promise<string | undefined> {
+function ended([command = '', ...args]: readonly string[]): Promise<string | undefined> {
   return new Promise((done) => {
     const child = spawn(command, args, { stdio: 'inherit' });
     child.once('error', (error) => done(error.message));
@@ -26,48 +30,75 @@ function ended(command: string, args: readonly string[]): Promise<string | undef
   });
 }
 
-async function projectsWithFiles(): Promise<string[]> {
-  const file = resolve('vitest.config.ts');
-  const { default: config } = (await import(pathToFileURL(file).href)) as {
-    default: { test?: { projects?: { test: { name: string; include: string[] } }[] } };
-  };
-  const projects = (config.test?.projects ?? []).map(({ test }) => test);
-  return projects.filter(({ include }) => globSync(include).length > 0).map(({ name }) => name);
-}
-
-async function runProjects(names: readonly string[]): Promise<Count> {
+async function runFiles(groups: readonly Group[]): Promise<Count[]> {
+  const projects = groups.flatMap(({ name, files }) => (files === undefined ? [] : ['--project', name]));
+  if (projects.length === 0) return [];
   const folder = mkdtempSync(join(tmpdir(), 'plane3-test-'));
   try {
     const report = join(folder, 'report.json');
     const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`];
-    const chosen = names.flatMap((name) => ['--project', name]);
-    return countRun('vitest', report, await ended('vitest', ['run', ...chosen, '--allowOnly=false', ...reporters]));
+    return [countRun('vitest', report, await ended(['vitest', 'run', ...projects, '--allowOnly=false', ...reporters]))];
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
 }
 
-/** Tests that do not run in vitest. Each counts as one. */
-const programs = ['mutants', 'audit']
-  .map((name) => ({ name, file: `scripts/${name}.ts` }))
-  .filter(({ file }) => existsSync(file));
-
-const { values } = parseArgs({ options: { group: { type: 'string', multiple: true } } });
-const projects = await projectsWithFiles();
-const groups = [...projects, ...programs.map(({ name }) => name)];
-const wanted = values.group ?? groups;
-const counts: Count[] = wanted
-  .filter((name) => !groups.includes(name))
-  .map((name) => ({ passed: 0, failed: 1, notes: [`there is no group "${name}": ${groups.join(', ')}`] }));
-const chosen = projects.filter((name) => wanted.includes(name));
-if (chosen.length > 0) counts.push(await runProjects(chosen));
-for (const { name, file } of programs.filter(({ name }) => wanted.includes(name))) {
-  process.stdout.write(`\n── ${name} ──\n`);
-  counts.push(countProgram(name, await ended('node', ['--conditions=plane3-source', file])));
+async function runCommands(groups: readonly Group[]): Promise<Count[]> {
+  const counts: Count[] = [];
+  for (const { name, commands = [], advisory = false } of groups) {
+    for (const line of commands) {
+      say(`── ${name}: ${line}`);
+      const end = await ended(line.split(' '));
+      if (!advisory) counts.push(countProgram(`${name}: ${line}`, end));
+      else if (end !== undefined) say(`! ${name} ended with ${end}; that fails no commit, but look before a release`);
+    }
+  }
+  return counts;
 }
-const { passed, failed, notes } = sum(counts);
-process.stdout.write('\n');
-for (const note of notes) process.stdout.write(`✗ ${note}\n`);
-if (passed + failed === 0) process.stdout.write('✗ no test was run\n');
+
+/** Says what a group needs, and returns a note for each thing that this machine lacks. */
+function lacksOf({ name, needs = [] }: Group): string[] {
+  return needs.flatMap((need) => {
+    const lack = need.lack();
+    say(lack === undefined ? `✓ ${name} needs ${need.what}` : `✗ ${name} needs ${need.what}: ${lack}`);
+    return lack === undefined ? [] : [`${name} was not run: it needs ${need.what} (${lack})`];
+  });
+}
+
+function refuse(reason: string): never {
+  process.stderr.write(`✗ ${reason}\n`);
+  process.exit(64);
+}
+
+function choose(groups: readonly Group[]): Group[] {
+  const options = {
+    group: { type: 'string', multiple: true },
+    full: { type: 'boolean' },
+    rest: { type: 'boolean' },
+  } as const;
+  try {
+    const { group: wanted, full = false, rest = false } = parseArgs({ options }).values;
+    const names = groups.map(({ name }) => name);
+    const unknown = wanted?.find((name) => !names.includes(name));
+    if (unknown !== undefined) refuse(`there is no group "${unknown}": ${names.join(', ')}`);
+    return groups.filter(({ name, long = false }) => wanted?.includes(name) ?? (long ? full || rest : !rest));
+  } catch (error) {
+    refuse(`${(error as Error).message}\n  Use --group NAME for a group, and "npx vitest run FILE" for a file.`);
+  }
+}
+
+const { groups } = (await import(pathToFileURL(resolve('test/groups.ts')).href)) as { groups: readonly Group[] };
+const checked = choose(groups).map((group) => ({ group, notes: lacksOf(group) }));
+const ready = checked.flatMap(({ group, notes }) => (notes.length === 0 ? [group] : []));
+const { passed, failed, notes } = sum([
+  ...checked.map(({ notes }) => ({ passed: 0, failed: Math.min(1, notes.length), notes })),
+  ...(await runCommands(ready.filter(({ long }) => !long))),
+  ...(await runFiles(ready)),
+  ...(await runCommands(ready.filter(({ long }) => long))),
+]);
+say('');
+for (const note of notes) say(`✗ ${note}`);
+if (passed + failed === 0) say('✗ no test was run');
 process.exitCode = failed > 0 || passed === 0 ? 1 : 0;
-process.stdout.write(`${passed} passed, ${failed} failed\n`);
+say(`took ${Math.round(process.uptime())} s`);
+say(`${passed} passed, ${failed} failed`);

@@ -1,7 +1,6 @@
 /**
- * `npm run test:worker:seeds -- [--seeds 200] [--from 1] [--on workerd|in-process]` compares random runs of a node with
- * the model, without the other worker tests. `--seed N` repeats a failed run. The last line is `N passed, N failed`,
- * where each test covers twenty runs.
+ * `npm run probe -- worker-seeds [--seeds 200] [--from 1] [--on workerd|in-process]` compares random runs of a node with
+ * the model, without the other worker tests. `--seed N` repeats a failed run. Each test covers twenty runs.
  */
 import { spawnSync } from 'node:child_process';
 import { parseArgs } from 'node:util';
@@ -19,18 +18,14 @@ for (const [name, text] of Object.entries(values)) {
   process.stderr.write(`--${name} "${text}" is not a whole number\n`);
   process.exit(64);
 }
-const { status } = spawnSync(
-  'node',
-  ['--conditions=plane3-source', 'scripts/test-worker.ts', 'test/worker/model.test.ts'],
-  {
-    stdio: 'inherit',
-    env: {
-      ...process.env,
-      MODEL_SEEDS: values.seeds,
-      MODEL_FROM: values.from,
-      MODEL_ON: values.on,
-      ...(values.seed === undefined ? {} : { MODEL_SEED: values.seed }),
-    },
+const { status } = spawnSync('vitest', ['run', 'test/worker/model.test.ts'], {
+  stdio: 'inherit',
+  env: {
+    ...process.env,
+    MODEL_SEEDS: values.seeds,
+    MODEL_FROM: values.from,
+    MODEL_ON: values.on,
+    ...(values.seed === undefined ? {} : { MODEL_SEED: values.seed }),
   },
-);
+});
 process.exitCode = status ?? 1;

@@ -55,6 +55,7 @@ const contentOf = (folder: string): string =>
     .map((path) => (statSync(path, { throwIfNoEntry: false })?.isFile() ? readFileSync(path, 'latin1') : ''))
     .join();
 function expectNoSigningKey(folder: string): void {
+  expect(contentOf(folder)).toContain('BEGIN CERTIFICATE');
   expect(contentOf(folder)).not.toMatch(/\bS[AO][A-Z2-7]{56}\b/);
   expect(contentOf(folder)).not.toContain(station.read('broker/tls/ca.key'));
 }

@@ -1,7 +1,7 @@
 /**
  * A daemon that a foreground `up` keeps is killed, frozen beyond its lease and its window, or stopped for good at random
  * instants of its start. A daemon serves again within one life of the lease and 5 s, by the broker's own clock, and one at a
- * time held the row. `INSTANTS_SEED` repeats a run; `npm run -s test:instants` has more instants and the default bounds.
+ * time held the row. `INSTANTS_SEED` repeats a run; `npm run -s probe -- instants` has more instants and the default bounds.
  */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { numbers } from '../../src/domain/daemon/numbers.ts';

@@ -16,9 +16,11 @@ async function ran(code: number, ...words: string[]): Promise<Ran> {
   return done;
 }
 function remove(pattern: RegExp): void {
-  for (const folder of [ws.file(''), ws.file('broker')]) {
-    for (const name of readdirSync(folder)) if (pattern.test(name)) rmSync(join(folder, name));
-  }
+  const files = [ws.file(''), ws.file('broker')].flatMap((folder) =>
+    readdirSync(folder).flatMap((name) => (pattern.test(name) ? [join(folder, name)] : [])),
+  );
+  expect(files).not.toEqual([]);
+  for (const file of files) rmSync(file);
 }
 
 beforeEach(async () => {

@@ -237,7 +237,7 @@ it('a revoked credential restores no permission; after the loss of everything, a
     'the permissions of local.carol; retire and add them again',
   );
   await ran(0, 'agent', 'retire', 'carol');
-  await loseFolders('*');
+  expect(await loseFolders('*')).toBeGreaterThan(0);
   expect((await ran(0, 'up', '--detach', '--port', '0')).stderr).toContain(
     'lost for good with stream INBOX_main: pending posts',
   );

@@ -19,6 +19,7 @@ it('starts, finds and stops the processes of a workspace by ps, and logs with ti
 
   expect(await run(root, 'UTC', 'up', '--detach', '--port', '0')).toMatchObject({ code: 0 });
   const started = ws.processes();
+  expect(started).not.toEqual([]);
   expect(await run(root, 'Asia/Tokyo', 'up', '--detach')).toMatchObject({ code: 0 });
   expect(ws.processes()).toEqual(started);
 

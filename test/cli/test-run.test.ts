@@ -16,12 +16,17 @@ describe('the test run', () => {
        const project = (name) => ({ test: { name, include: [\`test/\${name}/**/*.test.ts\`] } });
        export default defineConfig({ test: { projects: [project('one'), project('two')] } });`,
     );
+    groups();
   });
   afterEach(() => rmSync(root, { recursive: true, force: true }));
 
   function file(name: string, text: string): void {
     mkdirSync(dirname(join(root, name)), { recursive: true });
     writeFileSync(join(root, name), text);
+  }
+  function groups(...more: string[]): void {
+    const own = ["{ name: 'one', files: [] }", "{ name: 'two', files: [] }"];
+    file('test/groups.ts', `export const groups = [${[...own, ...more]}];`);
   }
   const tests = (name: string, body: string) =>
     file(name, `import { beforeAll, describe, expect, it } from 'vitest';\n${body}\n`);
@@ -32,22 +37,42 @@ describe('the test run', () => {
       ...Object.fromEntries(outer),
       PATH: [resolve('node_modules/.bin'), process.env.PATH].join(delimiter),
     };
-    const { status, stdout } = spawnSync('node', [resolve('scripts/test.ts'), ...args], {
+    const { status, stdout, stderr } = spawnSync('node', [resolve('scripts/test.ts'), ...args], {
       cwd: root,
       env,
       encoding: 'utf8',
     });
     const lines = stdout.trimEnd().split('\n');
     const plain = lines.filter((line) => /^\d+ passed, \d+ failed$/.test(line));
-    return { status, stdout, last: lines.at(-1), plain: plain.length };
+    return { status, stdout, stderr, last: lines.at(-1), plain: plain.length };
   }
 
-  it('adds up the projects that have files and the programs that exist, and passes', () => {
+  it('adds up files and commands, and runs each group in exactly one of `npm test` and the rest', () => {
     tests('test/one/a.test.ts', "it('a', () => {}); it('b', () => {});");
     tests('test/two/c.test.ts', "it('c', () => {});");
-    file('scripts/mutants.ts', 'process.exitCode = 0;');
+    groups("{ name: 'lint', commands: ['true'] }", "{ name: 'long', long: true, commands: ['true', 'true'] }");
     expect(run()).toMatchObject({ status: 0, last: '4 passed, 0 failed', plain: 1 });
-    expect(run('--group', 'two')).toMatchObject({ status: 0, last: '1 passed, 0 failed' });
+    expect(run('--full', '--rest')).toMatchObject({ status: 0, last: '2 passed, 0 failed' });
+    expect(run('--full')).toMatchObject({ status: 0, last: '6 passed, 0 failed' });
+    expect(run('--group', 'long', '--group', 'lint')).toMatchObject({ status: 0, last: '3 passed, 0 failed' });
+  });
+
+  it('fails a group whose need is not met without running it, and runs the others', () => {
+    groups(
+      "{ name: 'disks', long: true, commands: ['echo mounted'], needs: [{ what: 'root', lack: () => 'not permitted' }] }",
+      "{ name: 'met', long: true, commands: ['true'], needs: [{ what: 'air', lack: () => undefined }] }",
+    );
+    const { status, last, stdout } = run('--rest');
+    expect({ status, last }).toEqual({ status: 1, last: '1 passed, 1 failed' });
+    expect(stdout).toMatch(/^✗ disks needs root: not permitted\n✓ met needs air\n.*disks was not run/s);
+    expect(stdout).not.toContain('mounted');
+  });
+
+  it('fails for a failed command, and only reports an advisory', () => {
+    groups("{ name: 'lint', commands: ['false', 'true'] }", "{ name: 'audit', advisory: true, commands: ['false'] }");
+    const { status, last, stdout } = run('--group', 'lint', '--group', 'audit');
+    expect({ status, last }).toEqual({ status: 1, last: '1 passed, 1 failed' });
+    expect(stdout).toContain('! audit ended with exit 1');
   });
 
   it('fails for a failed test, a load error, a file without tests, a skip, a broken hook, an `only`', () => {
@@ -69,16 +94,16 @@ describe('the test run', () => {
 
   it('fails for a late rejection and for a program that was killed', () => {
     tests('test/two/g.test.ts', "it('g', () => { void Promise.reject(new Error('late')); });");
-    file('scripts/mutants.ts', 'process.kill(process.pid, "SIGKILL");');
+    file('killed.js', 'process.kill(process.pid, "SIGKILL");');
+    groups("{ name: 'killed', commands: ['node killed.js'] }");
     const { status, last, stdout } = run();
     expect({ status, last }).toEqual({ status: 1, last: '1 passed, 2 failed' });
     expect(stdout).toContain('the runner ended with exit 1');
   });
 
   it('fails when there is nothing to run, and when there is no such group', () => {
-    const { status, last, stdout } = run();
-    expect({ status, last }).toEqual({ status: 1, last: '0 passed, 0 failed' });
-    expect(stdout).toContain('no test was run');
-    expect(run('--group', 'three')).toMatchObject({ status: 1, last: '0 passed, 1 failed' });
+    expect(run()).toMatchObject({ status: 1, last: '0 passed, 1 failed' });
+    expect(run('--rest')).toMatchObject({ status: 1, stdout: expect.stringContaining('no test was run') });
+    expect(run('--group', 'three')).toMatchObject({ status: 64, stderr: '✗ there is no group "three": one, two\n' });
   });
 });

@@ -1,8 +1,8 @@
-import { globSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { catalogue } from '../../src/machines/catalogue.ts';
 import { type Supervised, supervision } from '../../src/machines/supervision.ts';
 import { unproved } from '../support/paths/proved.ts';
+import { filesWith } from '../support/scan.ts';
 
 it('every machine file is in the catalogue, with samples and a path test', () => {
   expect(unproved().join('\n')).toBe('');
@@ -24,8 +24,9 @@ it('every machine has its place in the tree of actors', () => {
 });
 
 it('no source starts an actor from a stored snapshot: timers would not be armed again (PTH-01)', () => {
-  const restoring = globSync('src/**/*.ts').filter((file) =>
-    /\b(restoreSnapshot|getPersistedSnapshot)\b|createActor\([^;]*\bsnapshot:/.test(readFileSync(file, 'utf8')),
+  const restoring = filesWith(
+    /\b(restoreSnapshot|getPersistedSnapshot)\b|createActor\([^;]*\bsnapshot:/,
+    'src/**/*.ts',
   );
-  expect(catalogue.some(({ restorable }) => restorable) ? [] : restoring).toEqual([]);
+  expect(restoring).toEqual([]);
 });

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { faults, importsOf } from '../../scripts/arrows.ts';
+import { filesWith } from '../support/scan.ts';
 
 describe('the arrows of a tree', () => {
   let root: string;
@@ -113,4 +114,13 @@ describe('the arrows of a tree', () => {
     ].join('\n');
     expect(importsOf(source)).toEqual(['a', 'b', 'd', 'e', 'f', 'g', 'h']);
   });
+});
+
+it('only connect.ts dials, so no connection has the driver’s own rule for giving up', () => {
+  const dials = /import (\* as \w+|\{[^}]*\b(connect|wsconnect)\b[^}]*\}) from '@nats-io\//;
+  expect(filesWith(dials, 'src/**/*.ts', 'test/support/**/*.ts')).toEqual(['src/services/nats/connection/connect.ts']);
+});
+
+it('a tree without sources is a fault', () => {
+  expect(faults('docs')).toEqual(['docs: has no sources']);
 });

@@ -1,6 +1,7 @@
-import { existsSync, globSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
+import { filesMatching } from '../support/scan.ts';
 
 it('every guarantee of docs/contract.md names a test', () => {
   const rows = readFileSync('docs/contract.md', 'utf8').match(/^\| (?!guarantee|-).*/gm) ?? [];
@@ -8,7 +9,7 @@ it('every guarantee of docs/contract.md names a test', () => {
   expect(rows.filter((row) => !/\(\.\.\/test\/\S+\.test\.ts\)/.test(row))).toEqual([]);
 });
 
-it.each(globSync(['*.md', 'docs/**/*.md', 'diagrams/README.md']))(
+it.each(filesMatching('*.md', 'docs/**/*.md', 'diagrams/README.md'))(
   'every file that %s links or names exists',
   (page) => {
     const text = readFileSync(page, 'utf8');

@@ -82,8 +82,4 @@ describe('the count of a run', () => {
     expect(sum(counts)).toEqual({ passed: 1, failed: 1, notes: ['mutants: ended with exit 1'] });
     expect(sum([])).toEqual({ passed: 0, failed: 0, notes: [] });
   });
-
-  it('counts a program that could not find out what it was to show neither as passed nor as failed', () => {
-    expect(countProgram('audit', 'exit 75')).toEqual({ passed: 0, failed: 0, notes: [] });
-  });
 });

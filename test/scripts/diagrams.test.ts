@@ -70,7 +70,7 @@ describe('what lies in diagrams/', () => {
   });
 });
 
-describe('npm run diagrams -- --check', () => {
+describe('npm run generate -- diagrams --check', () => {
   let folder: string;
   beforeAll(() => {
     folder = mkdtempSync(join(tmpdir(), 'plane3-diagrams-'));
@@ -100,9 +100,9 @@ describe('npm run diagrams -- --check', () => {
     const { status, stdout } = check();
     expect(status).toBe(1);
     expect(stdout.trimEnd().split('\n').sort()).toEqual([
-      '✗ diagrams/daemon/lease.md is out of date: npm run diagrams',
-      '✗ diagrams/daemon/lease.mmd is out of date: npm run diagrams',
-      '✗ diagrams/ghost.svg belongs to no machine: npm run diagrams',
+      '✗ diagrams/daemon/lease.md is out of date: npm run generate',
+      '✗ diagrams/daemon/lease.mmd is out of date: npm run generate',
+      '✗ diagrams/ghost.svg belongs to no machine: npm run generate',
     ]);
     // It walks over every machine twice, in processes of its own.
   }, 180_000);

@@ -51,7 +51,7 @@ const readBoard = () =>
   board.parse(JSON.parse(readFileSync(new URL('../../deploy/grafana.json', import.meta.url), 'utf8')));
 
 describe('what is made from the catalogue of metrics', () => {
-  it.each(madeOfMetrics)('%s is up to date (npm run metrics)', (file, make) => {
+  it.each(madeOfMetrics)('%s is up to date (npm run generate)', (file, make) => {
     expect(readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8')).toBe(make());
   });
 

@@ -1,6 +1,5 @@
 /** What the catalogues list and the source never uses is a promise of something that does not happen. */
-import { globSync, readFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
+import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { numbers } from '../../src/domain/daemon/numbers.ts';
 import { errorCatalogue } from '../../src/domain/errors/catalogue.ts';
@@ -8,19 +7,13 @@ import { logCatalogue } from '../../src/domain/log-events/catalogue.ts';
 import { managerNumbers } from '../../src/domain/manager/manager-numbers.ts';
 import { parseLimits } from '../../src/domain/provider/limits.ts';
 import { readLinkNumbers } from '../../src/domain/provider/link-numbers.ts';
+import { filesMatching } from '../support/scan.ts';
 
-const root = fileURLToPath(new URL('../../src', import.meta.url));
-const textOf = (files: readonly string[]): string =>
-  files.map((file) => readFileSync(`${root}/${file}`, 'utf8')).join('\n');
-const catalogues = /^domain\/(errors|log-events)\//;
-const definitions = /^domain\/(numbers|manager-numbers|provider\/(limits|link-numbers))\.ts$/;
-const files = globSync('**/*.ts', { cwd: root }).filter((file) => !catalogues.test(file));
-const source = textOf(files);
-/** Where a number is defined, only what is read of it there (`.name`) counts. */
-const words = new Set([
-  ...(textOf(files.filter((file) => !definitions.test(file))).match(/\w+/g) ?? []),
-  ...[...source.matchAll(/\.(\w+)/g)].map(([, name]) => name),
-]);
+const withoutComments = (file: string): string => readFileSync(file, 'utf8').replace(/^\s*(\/\*|\*|\/\/).*$/gm, '');
+const catalogues = filesMatching('src/domain/errors/*.ts', 'src/domain/log-events/*.ts');
+const files = filesMatching('src/**/*.ts').filter((file) => !catalogues.includes(file));
+const texts = new Map(files.map((file) => [file, withoutComments(file)]));
+const source = [...texts.values()].join('\n');
 const quoted = new Set([...source.matchAll(/'([\w.-]+)'/g)].map(([, text]) => text));
 /** Templates as what they can say: `up.${name}-unbound`. */
 const templates = [...source.matchAll(/`([a-z][\w.-]*\$\{\w+\}[\w.-]*)`/g)].map(
@@ -32,14 +25,21 @@ it.each([
   ['error', errorCatalogue],
   ['log event', logCatalogue],
 ])('every %s of the catalogue is raised somewhere', (_, catalogue) => {
-  expect(Object.keys(catalogue).filter((name) => !isSaid(name))).toEqual([]);
+  const planted = 'planted.unused';
+  expect([...Object.keys(catalogue), planted].filter((name) => !isSaid(name))).toEqual([planted]);
 });
 
 it.each([
-  ['delivery daemon', numbers],
-  ['manager', managerNumbers],
-  ['provider server', parseLimits({})],
-  ['provider link', readLinkNumbers({})],
-])('every number that the %s can be given is read somewhere', (_, settings) => {
-  expect(Object.keys(settings).filter((name) => !words.has(name))).toEqual([]);
+  ['src/domain/daemon/numbers.ts', numbers],
+  ['src/domain/manager/manager-numbers.ts', managerNumbers],
+  ['src/domain/provider/limits.ts', parseLimits({})],
+  ['src/domain/provider/link-numbers.ts', readLinkNumbers({})],
+])('every setting of %s is read somewhere', (definition, settings) => {
+  const names = Object.keys(settings);
+  const own = texts.get(definition) ?? '';
+  expect(names.filter((name) => !own.includes(name))).toEqual([]);
+  // Where a setting is defined, only what is read of it there (`.name`) counts.
+  const others = [...texts].flatMap(([file, text]) => (file === definition ? [] : text.match(/\w+/g)));
+  const words = new Set([...others, ...(own.match(/(?<=\.)\w+/g) ?? [])]);
+  expect(names.filter((name) => !words.has(name))).toEqual([]);
 });

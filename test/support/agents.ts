@@ -1,5 +1,6 @@
 /** A mesh, a daemon when asked for, and agents: what the tests of the client begin with. */
 
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { encodeUser } from '@nats-io/jwt';
 import type { NatsConnection } from '@nats-io/nats-core';
@@ -10,6 +11,7 @@ import { buckets } from '../../src/domain/wire/subjects.ts';
 import type { AddedAgent } from '../../src/manager/lifecycle.ts';
 import { credsText, newPair, readCreds } from '../../src/services/credential.ts';
 import { planeOf } from '../../src/services/local/auth-store.ts';
+import { hasProc, PROC } from '../../src/services/local/processes.ts';
 import { writeRow } from '../../src/services/nats/rows/rows.ts';
 import { type InProcess, startInProcess } from './delivery/daemon.ts';
 import { type Mesh, type MeshOptions, startMesh } from './mesh.ts';
@@ -85,7 +87,10 @@ export function groundOfEachTest(options: MeshOptions = {}): Ground {
 /** Freezes the broker, and answers when it really stands still. */
 export async function freezeBroker(mesh: Mesh): Promise<void> {
   mesh.freeze();
-  const state = () => readFileSync(`/proc/${mesh.pid()}/stat`, 'utf8').split(') ')[1]?.[0];
+  const state = () =>
+    (hasProc()
+      ? readFileSync(`${PROC}/${mesh.pid()}/stat`, 'utf8').split(') ')[1]
+      : execFileSync('ps', ['-o', 'stat=', '-p', `${mesh.pid()}`], { encoding: 'utf8' }).trim())?.[0];
   await until(
     () => state() === 'T',
     () => `the broker is in state ${state()}`,

@@ -3,11 +3,14 @@
  * scaled down by the environment. After the test nothing may be left running: `dispose` ends what is and fails over it.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { spaceKey } from '../../src/domain/names.ts';
+import { namesIn } from '../../src/services/local/files.ts';
+import { hasProc, lookAt, PROC } from '../../src/services/local/processes.ts';
+import { pidsByPs } from '../../src/services/local/ps.ts';
 import { until } from './until.ts';
 
 const COTAL = fileURLToPath(new URL('../../bin/cotal', import.meta.url));
@@ -147,15 +150,10 @@ export class Workstation {
 
   /** Command lines of every process that has this workstation's folder in it. */
   processes(): { pid: number; line: string }[] {
-    return readdirSync('/proc').flatMap((name) => {
-      const pid = Number(name);
-      if (!Number.isInteger(pid) || pid === process.pid) return [];
-      try {
-        const line = readFileSync(`/proc/${pid}/cmdline`, 'utf8').replaceAll('\0', ' ').trim();
-        return line.includes(this.folder) ? [{ pid, line }] : [];
-      } catch {
-        return [];
-      }
+    return (hasProc() ? namesIn(PROC).map(Number) : pidsByPs(this.folder)).flatMap((pid) => {
+      const seen = Number.isInteger(pid) && pid !== process.pid ? lookAt(pid) : undefined;
+      const line = seen?.kind === 'alive' ? (seen.argv ?? []).join(' ').trim() : '';
+      return line.includes(this.folder) ? [{ pid, line }] : [];
     });
   }
 
@@ -194,12 +192,4 @@ export class Workstation {
 }
 
 /** Whether a process is there, and no zombie. */
-export function runs(pid: number | undefined): boolean {
-  if (pid === undefined) return false;
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-    return !['Z', 'X'].includes(stat.slice(stat.lastIndexOf(')') + 2)[0] ?? '');
-  } catch {
-    return false;
-  }
-}
+export const runs = (pid: number | undefined): boolean => pid !== undefined && lookAt(pid).kind === 'alive';

@@ -1,5 +1,5 @@
 /**
- * Random lives on workerd and in-process: a handful here, as many as one likes by `npm run test:worker:seeds`.
+ * Random lives on workerd and in-process: a handful here, as many as one likes by `npm run probe -- worker-seeds`.
  * `MODEL_SEED=N` runs one seed; `MODEL_SEEDS=N` so many, from `MODEL_FROM` on, on the kinds that `MODEL_ON` names.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';

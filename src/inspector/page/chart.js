@@ -1,5 +1,5 @@
 // @ts-check
-/** Shows the diagram of a machine, as drawn by `npm run diagrams`, and highlights the current states. */
+/** Shows the diagram of a machine, as drawn by `npm run generate`, and highlights the current states. */
 import { the } from './element.js';
 import Panzoom from './panzoom.js';
 

@@ -10,6 +10,7 @@ import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { savedStreams } from '../../domain/wire/saved-streams.ts';
 import { syncFolders } from '../../services/local/files.ts';
 import { parseDriverError, STREAM_NOT_FOUND } from '../../services/nats/connection/driver-errors.ts';
+import { electionsOn, patiently } from '../../services/nats/connection/elections.ts';
 import { unless } from '../../services/nats/streams/provision.ts';
 import { loadSnapshot } from '../../services/nats/streams/snapshots.ts';
 import { grantedMembers, restoreConsumers } from '../rebuild/agents.ts';
@@ -62,11 +63,23 @@ export async function refuseOccupied(access: StoreAccess): Promise<void> {
   });
 }
 
+/** A node that has just started may not answer, or say that the account has no JetStream. */
+const isStarting = (error: unknown): boolean =>
+  ['refused', 'timeout', 'no-responders'].includes(parseDriverError(error).kind);
+
 /** @throws Plane3Error `restore.occupied` for a stream that is not of this restore. */
-async function begunStreams({ api, connection }: BackupLink, space: string, { id }: Restoring): Promise<string[]> {
+export async function begunStreams(
+  { api, connection }: BackupLink,
+  space: string,
+  { id }: Restoring,
+): Promise<string[]> {
   const begun: string[] = [];
   for (const name of savedStreams(space).all) {
-    const info = await unless([STREAM_NOT_FOUND], () => api.streams.info(name));
+    const info = await patiently(
+      electionsOn(connection),
+      () => unless([STREAM_NOT_FOUND], () => api.streams.info(name)),
+      isStarting,
+    );
     if (info?.config.metadata?.[RESTORE_METADATA] === id) begun.push(name);
     else if (info)
       throw new Plane3Error('restore.occupied', { space, place: connection.getServer(), what: `stream ${name}` });

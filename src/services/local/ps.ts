@@ -52,9 +52,9 @@ function wordsOf(line: string): string[] {
   return words;
 }
 
-/** The processes that may belong to a mesh: they run `cotal`, or name a file in a `.cotal`. */
-export const pidsByPs = (): number[] =>
+/** The processes with this text in their command line. Those of a mesh run `cotal`, or name a file in a `.cotal`. */
+export const pidsByPs = (text = 'cotal'): number[] =>
   output('ps', '-A', '-ww', '-o', 'pid=', '-o', 'args=')
     .split('\n')
-    .filter((row) => row.includes('cotal'))
+    .filter((row) => row.includes(text))
     .map((row) => Number.parseInt(row, 10));

@@ -1,7 +1,7 @@
 /**
  * A daemon is killed, stopped for good, or frozen beyond its lease and its window at twenty random instants of its start.
  * Each time a standby that comes afterwards serves in time, no record lies, and never did two daemons have effects at a
- * time: said by the broker, of what it stored and when. `INSTANTS_SEED` repeats a run; `npm run -s test:instants` has the
+ * time: said by the broker, of what it stored and when. `INSTANTS_SEED` repeats a run; `npm run -s probe -- instants` has the
  * bounds as they are by default, with a freeze of 40 s.
  */
 import { readFileSync } from 'node:fs';

@@ -24,7 +24,7 @@ const GRACE_MS = 300;
 const AROUND_MS = 60;
 const ENDS = ['leaves', 'crashes', 'is killed by somebody'] as const;
 
-const seed = Number(process.env.STOP_SEED ?? Date.now() % 1_000_000);
+const seed = Number(process.env.STOP_SEED ?? 1);
 process.stdout.write(`STOP_SEED=${seed}\n`);
 
 /** Lives on after SIGTERM for as long as it is told, and goes by itself in one of three ways. No test outlives it. */

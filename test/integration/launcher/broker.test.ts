@@ -48,9 +48,9 @@ describe('starting a broker', () => {
     const started = await start();
     if (started.kind !== 'started') throw new Error(JSON.stringify(started));
     expect(started.url).toMatch(/^nats:\/\/127\.0\.0\.1:\d+$/);
-    expect(readFileSync(`/proc/${started.pid}/cmdline`, 'utf8')).toContain(configPath(root));
-    const session = readFileSync(`/proc/${started.pid}/stat`, 'utf8').split(' ')[5];
-    expect(Number(session)).toBe(started.pid);
+    expect(lookAt(started.pid)).toMatchObject({ argv: expect.arrayContaining([configPath(root)]) });
+    // It leads a process group of its own, which the signals of a terminal do not reach.
+    expect(process.kill(-started.pid, 0)).toBe(true);
     const log = () => readFileSync(brokerLog(root, 'main'), 'utf8');
     await until(() => log().includes('Server is ready'), log);
   });

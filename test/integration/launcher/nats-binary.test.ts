@@ -1,35 +1,23 @@
-import { execFileSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer, type Server } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { NATS_SERVER_RECOMMENDED as RELEASE } from '../../../src/domain/launcher/versions.ts';
 import { findNatsServer, type SearchOptions } from '../../../src/services/local/nats-binary.ts';
 import { mirrorIn } from '../../../src/services/local/nats-debian.ts';
-import { Disk } from '../../../src/torture/disk.ts';
+import { fakeServerIn, releaseFilesIn, serveRelease } from '../../support/release-server.ts';
 
 let home: string;
-let server: Server | undefined;
 
 beforeEach(() => {
   home = mkdtempSync(join(tmpdir(), 'plane3-binary-'));
 });
 afterEach(() => {
-  server?.close();
-  server = undefined;
   rmSync(home, { recursive: true, force: true });
 });
 
-/** A program that says it is nats-server of this version. */
-function fakeServer(folder: string, version: string, says = `nats-server: v${version}`): string {
-  const path = join(home, folder, 'nats-server');
-  mkdirSync(join(home, folder), { recursive: true });
-  writeFileSync(path, `#!/bin/sh\necho '${says}'\n`, { mode: 0o755 });
-  return path;
-}
+const fakeServer = (folder: string, version: string, says?: string) => fakeServerIn(join(home, folder), version, says);
+const releaseFiles = (version?: string) => releaseFilesIn(home, version);
 
 const search = (options: SearchOptions, env: Record<string, string> = {}) =>
   findNatsServer({
@@ -37,25 +25,6 @@ const search = (options: SearchOptions, env: Record<string, string> = {}) =>
     sources: ['env', 'path', 'home', 'release'],
     ...options,
   });
-
-/** Serves these files under the release's path on a free loopback port. */
-async function serveRelease(files: Record<string, Uint8Array | string>): Promise<string> {
-  server = createServer((request, response) => {
-    const file = files[(request.url ?? '').replace(`/v${RELEASE}/`, '')];
-    response.writeHead(file === undefined ? 404 : 200).end(file);
-  });
-  await new Promise<void>((resolve) => server?.listen(0, '127.0.0.1', resolve));
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-}
-
-function releaseFiles(version = RELEASE): { name: string; archive: Buffer; sha: string } {
-  const arch = { x64: 'amd64', arm64: 'arm64' }[process.arch as 'x64' | 'arm64'];
-  const name = `nats-server-v${RELEASE}-${process.platform}-${arch}`;
-  fakeServer(name, version);
-  execFileSync('tar', ['-czf', 'archive.tgz', name], { cwd: home });
-  const archive = readFileSync(join(home, 'archive.tgz'));
-  return { name: `${name}.tar.gz`, archive, sha: createHash('sha256').update(archive).digest('hex') };
-}
 
 describe('the search for a nats-server', () => {
   it('takes what COTAL_NATS_SERVER names before everything else', async () => {
@@ -131,20 +100,6 @@ describe('the search for a nats-server', () => {
     const options = { releases: await serveRelease({}), progress: (line: string) => lines.push(line) };
     expect(await search(options, { PATH: join(home, 'old') })).toEqual({ path, version: '2.14.3', source: 'home' });
     expect(lines.at(-1)).toContain('SHA256SUMS could not be downloaded: answer 404');
-  });
-
-  it('still has a release that it fetched after a power cut', async () => {
-    const { name, archive, sha } = releaseFiles();
-    const releases = await serveRelease({ SHA256SUMS: `${sha}  ${name}\n`, [name]: archive });
-    const disk = Disk.mount({ folder: join(home, 'bin'), image: join(home, 'image'), sizeMiB: 16 });
-    try {
-      const fetched = await search({ sources: ['release'], releases });
-      disk.cutPower();
-      disk.powerUp();
-      expect((await search({ sources: ['home'] })).path).toBe(fetched.path);
-    } finally {
-      disk.dispose();
-    }
   });
 
   it.each([

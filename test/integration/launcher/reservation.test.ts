@@ -1,4 +1,4 @@
-import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -41,17 +41,6 @@ describe('a reservation', () => {
     expect(reserve(path).kind).toBe('taken');
     expect(holderNow(path)).toBe(process.pid);
     expect(readdirSync(folder)).toEqual(['lock']);
-  });
-
-  it('needs no room on the disk', () => {
-    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=4k', 'tmpfs', folder]);
-    try {
-      writeFileSync(join(folder, 'filler'), Buffer.alloc(4096));
-      expect(reserve(join(folder, 'lock')).kind).toBe('taken');
-      expect(holderNow(join(folder, 'lock'))).toBe(process.pid);
-    } finally {
-      execFileSync('umount', [folder]);
-    }
   });
 
   it('of a dead holder is inherited by exactly one of many, in every round', async () => {

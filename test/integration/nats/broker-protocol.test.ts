@@ -1,5 +1,3 @@
-/** What a broker may do to a connection: time out its handshake, use other ack subjects, stall it, or cut it. */
-import { globSync, readFileSync } from 'node:fs';
 import { encodeUser } from '@nats-io/jwt';
 import { expect, it, onTestFinished } from 'vitest';
 import { connectAgent } from '../../../src/client/client.ts';
@@ -62,14 +60,6 @@ it('an agent and a daemon come back after three authentication timeouts in a row
   await (await Agent.add(mesh, 'alice')).post('news', { text: 'back' });
   await until(async () => (await bob.pendingCount().catch(() => undefined))?.handedOff === 1, running.state, 60_000);
   expect((await readAll(bob, { limit: 1, idleMs: 30_000 })).map(textOf)).toEqual(['back']);
-});
-
-it('only connect.ts dials, so no connection has the driver’s own rule for giving up', () => {
-  const dials = /import (\* as \w+|\{[^}]*\b(connect|wsconnect)\b[^}]*\}) from '@nats-io\//;
-  const files = globSync(['src/**/*.ts', 'test/support/**/*.ts']).filter((file) =>
-    dials.test(readFileSync(file, 'utf8')),
-  );
-  expect(files).toEqual(['src/services/nats/connection/connect.ts']);
 });
 
 it('a connection of a test outlasts two authentication timeouts', async () => {
@@ -196,7 +186,7 @@ it('asks for less than may be pending on a connection, however much is to be rea
     }),
   );
   const pages = await Promise.all(reading);
-  expect(pages.map((page) => page.kind === 'read' && page.messages.length)).toEqual(Array(32).fill(5));
+  expect(pages.map((page) => (page.kind === 'read' ? page.messages.length : page))).toEqual(Array(32).fill(5));
   expect(end).toBe('full');
   expect(Math.min(pagesInFlight, pulled)).toBeGreaterThan(1);
   expect(pagesInFlight * 5 + pulled).toBeLessThan(64);

@@ -37,7 +37,7 @@ describe('the life of the daemon', () => {
     expect(phases.flatMap((phase) => daemonMachine.getStateNodeById(phase).after)).toEqual([]);
   });
 
-  it('is as diagrams/life.svg shows it (npm run diagrams)', async () => {
+  it('is as diagrams/life.svg shows it (npm run generate)', async () => {
     const svg = readFileSync('diagrams/life.svg', 'utf8');
     expect(await drawingOf(lifeChart(all))).toMatchObject({ svg, overlaps: [] });
   });

@@ -1,4 +1,4 @@
-/** Lives of a daemon that are recorded: by the tests, and by `npm run golden` for test/golden. */
+/** Lives of a daemon that are recorded: by the tests, and by `npm run generate -- golden` for test/golden. */
 import { join } from 'node:path';
 import { buckets, LEASE_KEY } from '../../../src/domain/wire/subjects.ts';
 import { type Watch, watchProcess } from '../../../src/inspector/watch.ts';

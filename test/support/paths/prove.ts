@@ -78,11 +78,11 @@ export function provesPaths(name: string, samples: AnySamples): void {
         expect(told(unrestorable(explored()))).toBe('');
       });
     }
-    it(`is as the golden table diagrams/${pathOf(name)}.md says (npm run diagrams writes it anew)`, () => {
+    it(`is as the golden table diagrams/${pathOf(name)}.md says (npm run generate writes it anew)`, () => {
       const golden = readFileSync(new URL(`../../../diagrams/${pathOf(name)}.md`, import.meta.url), 'utf8');
       expect(goldenTable(name, explored())).toBe(golden);
     });
-    it(`is as diagrams/${pathOf(name)}.svg and .mmd show it, and there no text lies on another (npm run diagrams)`, async () => {
+    it(`is as diagrams/${pathOf(name)}.svg and .mmd show it, and there no text lies on another (npm run generate)`, async () => {
       const there = (file: string) => readFileSync(new URL(`../../../diagrams/${file}`, import.meta.url), 'utf8');
       const drawn = there(chartFile(name));
       const { svg, mmd, overlaps } = await drawingOf(chartOf(name, explored()));

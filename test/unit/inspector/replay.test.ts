@@ -18,7 +18,7 @@ describe('recorded histories', () => {
   });
 
   it.each(golden)(
-    '$name: today’s machines would do the same (where they are meant not to: npm run golden)',
+    '$name: today’s machines would do the same (where they are meant not to: npm run generate -- golden)',
     ({ name, text }) => {
       const { differences, unknown } = replay(name, text);
       expect(differences.filter(({ machine }) => compared.has(machine))).toEqual([]);

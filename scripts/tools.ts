@@ -1,0 +1,55 @@
+/**
+ * `npm run generate [-- NAME ARGUMENTS…]` writes the files that are made from the source.
+ * `npm run probe -- NAME [ARGUMENTS…]` runs a search or measurement that is too long or too special for the tests.
+ */
+import { spawnSync } from 'node:child_process';
+
+interface Tool {
+  readonly about: string;
+  /** The command line. Default: the script of that name. */
+  readonly line?: string;
+  readonly env?: Readonly<Record<string, string>>;
+  /** `npm run generate` without a name runs it. */
+  readonly always?: boolean;
+}
+
+const TOOLS: Readonly<Record<string, Readonly<Record<string, Tool>>>> = {
+  generate: {
+    diagrams: { about: 'diagrams/, from the machines (--machine NAME)', always: true },
+    commands: { about: 'docs/commands.md, from the help', always: true },
+    metrics: { about: 'docs/metrics.md and deploy/grafana.json', always: true },
+    plots: { about: 'docs/plots/, from bench/results/', always: true },
+    golden: { about: 'test/golden/, after an intended change of a machine; only by name' },
+  },
+  probe: {
+    mutants: { about: 'the mutants of the machines (--machine NAME, --list)' },
+    paths: { about: 'how much the path tests cover' },
+    fuzz: { about: 'random input for every decoder (--inputs N)' },
+    'worker-seeds': { about: 'random lives of a hosted node (--seeds N, --from N, --seed N, --on KIND)' },
+    instants: {
+      about: 'kills at many instants, with the default time limits',
+      line: 'vitest run --testTimeout 3600000 daemon/instants.test.ts cli/instants.test.ts',
+      env: { INSTANTS_BOUNDS: 'default' },
+    },
+    'broker-matrix': { about: 'the integration tests on each nats-server in NATS_SERVERS' },
+    'broker-syncs': { about: 'how often nats-server syncs (needs strace)' },
+    'power-cut': { about: 'that every acknowledgement follows its sync (needs strace)' },
+    failover: { about: 'how long a standby takes to serve (--times N, --ttl MS)' },
+  },
+};
+
+const [kind = '', name, ...args] = process.argv.slice(2);
+const tools = Object.entries(TOOLS[kind] ?? {});
+const chosen = tools.filter(([each, { always }]) => (name === undefined ? always : each === name));
+if (chosen.length === 0) {
+  const isHelp = name === '--help';
+  const problem = isHelp ? '' : name === undefined ? '✗ a name is missing\n' : `✗ there is no "${name}"\n`;
+  const list = tools.map(([each, { about }]) => `  ${each.padEnd(15)}${about}\n`).join('');
+  process.stderr.write(`${problem}npm run ${kind} -- NAME\n${list}`);
+  process.exit(isHelp ? 0 : 64);
+}
+for (const [each, { line = `node --conditions=plane3-source scripts/${each}.ts`, env }] of chosen) {
+  const [command = '', ...words] = line.split(' ');
+  const { status } = spawnSync(command, [...words, ...args], { stdio: 'inherit', env: { ...process.env, ...env } });
+  if (status !== 0) process.exitCode = status ?? 1;
+}

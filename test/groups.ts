@@ -1,0 +1,76 @@
+/** Which tests `npm test` runs, and which only `npm run test:full`. A file belongs to the first group that names it. */
+import { chromium, disks, type Need, programs, registry, relayBrokers } from './support/needs.ts';
+
+export interface Group {
+  readonly name: string;
+  /** Only `npm run test:full` runs it. */
+  readonly long?: boolean;
+  readonly needs?: readonly Need[];
+  /** Test files, as patterns below `test/` without the ending `.test.ts`. */
+  readonly files?: readonly string[];
+  /** Its files need no broker and change no global state, so they share a process. */
+  readonly pure?: boolean;
+  /** Command lines. Each counts as one test. */
+  readonly commands?: readonly string[];
+  /** Its commands depend on the day, not on the commit. What they find is printed and fails nothing. */
+  readonly advisory?: boolean;
+}
+
+const script = (line: string): string => `node --conditions=plane3-source scripts/${line}`;
+
+export const groups: readonly Group[] = [
+  {
+    name: 'mounts',
+    long: true,
+    needs: [disks],
+    files: [
+      'cli/{full-disk,full-output,power-cut}',
+      'integration/launcher/disks',
+      'integration/nats/small-disk',
+      'scripts/bootstrap',
+    ],
+  },
+  {
+    name: 'clusters',
+    long: true,
+    files: ['**/cluster', 'cli/backup', 'integration/daemon/late-commit', 'integration/nats/replicas'],
+  },
+  { name: 'torture', long: true, needs: [disks], files: ['torture/{plants,scripts}'] },
+  { name: 'browser', long: true, needs: [chromium], files: ['browser/**/*'] },
+  { name: 'relay', long: true, needs: [relayBrokers], files: ['worker/relay/**/*'] },
+  { name: 'portable', long: true, needs: [programs('ps', 'lsof')], files: ['cli/portable'] },
+  {
+    name: 'installs',
+    long: true,
+    needs: [programs('git'), registry, chromium],
+    files: ['cli/package', 'scripts/prepare'],
+  },
+  {
+    name: 'slow',
+    long: true,
+    needs: [programs('git', 'prlimit')],
+    files: [
+      'cli/{deliver,down,elsewhere,instants,life,lost-files,lost-store,manager,provider,readers,repair,unknown,up}',
+      'cli/{usual-bounds,verbs}',
+      'integration/daemon/{broker,broker-store,credential,instants,sweep}',
+      'integration/manager/process',
+      'integration/nats/broker-protocol',
+      'integration/timers/timers',
+      'integration/writer/{ids,watch-lost}',
+      'torture/**/*',
+      'worker/{faults,hosted-send,interrupted,model,usual-bounds}',
+    ],
+  },
+  { name: 'mutants', long: true, commands: [script('mutants.ts')] },
+  { name: 'audit', long: true, advisory: true, commands: [script('audit.ts')] },
+
+  { name: 'lint', commands: ['biome check --error-on-warnings .', script('arrows.ts'), script('plots.ts --check')] },
+  { name: 'types', commands: ['tsc -p tsconfig.source.json', 'tsc -p src/worker', 'tsc -p src/inspector/page'] },
+  { name: 'unit', pure: true, files: ['{unit,contract,scripts}/**/*'] },
+  { name: 'paths', pure: true, files: ['paths/**/*'] },
+  { name: 'integration', files: ['integration/**/*'] },
+  { name: 'cli', files: ['{cli,released}/**/*'] },
+  { name: 'worker', files: ['worker/**/*'] },
+];
+
+export const patternsOf = ({ files = [] }: Group): string[] => files.map((pattern) => `test/${pattern}.test.ts`);

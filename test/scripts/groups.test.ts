@@ -1,0 +1,44 @@
+import { globSync, readFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { groups, patternsOf } from '../groups.ts';
+import { chromium, disks } from '../support/needs.ts';
+import { filesMatching, filesWith } from '../support/scan.ts';
+
+const groupOf = new Map(
+  groups.toReversed().flatMap((group) => globSync(patternsOf(group)).map((file) => [file, group])),
+);
+
+it('every test file is in a group', () => {
+  expect(filesMatching('test/**/*.test.ts').filter((file) => !groupOf.has(file))).toEqual([]);
+});
+
+it('every file that a group names exists', () => {
+  const expanded = (pattern: string): string[] => {
+    const [list, names = ''] = /\{(.*?)\}/.exec(pattern) ?? [];
+    return list === undefined ? [pattern] : names.split(',').flatMap((name) => expanded(pattern.replace(list, name)));
+  };
+  expect(() => filesMatching(...groups.flatMap(patternsOf).flatMap(expanded))).not.toThrow();
+});
+
+it.each([
+  [disks.what, disks, /Disk\.mount\(|execFileSync\('mount'/],
+  [chromium.what, chromium, /openChromium\(/],
+])('a test that uses %s is in a long group that says so', (_, need, use) => {
+  const users = filesWith(use, 'test/**/*.test.ts');
+  expect(users).not.toEqual([]);
+  expect(users.filter((file) => !(groupOf.get(file)?.long && groupOf.get(file)?.needs?.includes(need)))).toEqual([]);
+});
+
+it('docs/testing.md lists every group', () => {
+  const page = readFileSync('docs/testing.md', 'utf8');
+  expect(groups.map(({ name }) => name).filter((name) => !page.includes(`| \`${name}\``))).toEqual([]);
+});
+
+it('CONTRIBUTING.md names every npm script, and nothing names a script that is not there', () => {
+  const scripts = Object.keys(JSON.parse(readFileSync('package.json', 'utf8')).scripts);
+  const page = readFileSync('CONTRIBUTING.md', 'utf8');
+  expect(scripts.filter((name) => !new RegExp(`\`(npm (run )?)?${name}[\` ]`).test(page))).toEqual([]);
+  const unknown = new RegExp(`npm run (?!(-s )?(${scripts.join('|')})(?![\\w:-]))(-s )?[a-z]`);
+  const texts = ['*.md', 'docs/**/*.md', 'diagrams/**/*.md', '{src,scripts,bench,test}/**/*.{ts,js,json}'];
+  expect(filesWith(unknown, ...texts)).toEqual([]);
+});

@@ -1,0 +1,50 @@
+/** What some groups of tests need of the machine. Nothing here installs anything. */
+import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { whyNoDisk } from '../../src/torture/disk.ts';
+
+export interface Need {
+  readonly what: string;
+  /** Why this machine does not have it; undefined if it does. */
+  lack(): string | undefined;
+}
+
+const onPath = (name: string): string | undefined =>
+  (process.env.PATH ?? '')
+    .split(delimiter)
+    .map((folder) => join(folder, name))
+    .find((path) => existsSync(path));
+
+export const programs = (...names: string[]): Need => ({
+  what: names.join(' and '),
+  lack: () => {
+    const missing = names.filter((name) => onPath(name) === undefined);
+    return missing.length === 0 ? undefined : `not on PATH: ${missing.join(', ')}`;
+  },
+});
+
+export const disks: Need = { what: 'the right to mount (root), mkfs.ext4 and perl', lack: whyNoDisk };
+
+export const findChromium = (): string | undefined =>
+  [process.env.COTAL_CHROMIUM ?? ['chromium', 'chromium-browser', 'google-chrome'].map(onPath)]
+    .flat()
+    .find((path) => path !== undefined && existsSync(path));
+
+export const chromium: Need = {
+  what: 'Chromium',
+  lack: () => (findChromium() === undefined ? 'install the package "chromium", or set COTAL_CHROMIUM' : undefined),
+};
+
+export const relayBrokers: Need = {
+  what: 'the published relay brokers',
+  lack: () => (existsSync('node_modules/relay-broker-current') ? undefined : 'they are installed on linux-x64 only'),
+};
+
+export const registry: Need = {
+  what: 'the npm registry',
+  lack: () => {
+    const { status } = spawnSync('npm', ['view', 'xstate', 'version', '--prefer-offline'], { timeout: 120_000 });
+    return status === 0 ? undefined : '"npm view xstate" failed';
+  },
+};
