@@ -24,7 +24,6 @@ const { values } = parseArgs({
   },
 });
 const folder = pathToFileURL(`${values.folder}/`);
-const viz = await instance();
 const say = (line: string) => process.stdout.write(`${line}\n`);
 
 const onDisk = (file: string): string | undefined => {
@@ -56,7 +55,8 @@ for (const entry of catalogue) {
   if (entry.name === 'daemon') await draw('life.svg', lifeChart(exploration));
 }
 const machines = catalogue.map(({ name }) => name);
-if (values.machine === undefined) files.set('system.svg', treeOf(viz, machines)).set('README.md', indexOf(machines));
+if (values.machine === undefined)
+  files.set('system.svg', treeOf(await instance(), machines)).set('README.md', indexOf(machines));
 
 const stale: string[] = [];
 for (const [file, text] of files) {

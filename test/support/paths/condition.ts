@@ -11,9 +11,18 @@ function telling(these: readonly Clamp[], others: readonly Clamp[]): readonly st
   const fields = [...new Set([...these, ...others].flatMap((clamp) => Object.keys(clamp)))];
   const view = (chosen: readonly string[]) => (clamp: Clamp) =>
     JSON.stringify(chosen.map((field) => clamp[field] ?? null));
+  // For each pair that a set of fields did not tell apart, the fields that would have. Most sets fail on one of them.
+  const needed: ReadonlySet<string>[] = [];
   const apart = (chosen: readonly string[]) => {
-    const seen = new Set(these.map(view(chosen)));
-    return !others.map(view(chosen)).some((key) => seen.has(key));
+    if (!needed.every((differing) => chosen.some((field) => differing.has(field)))) return false;
+    const seen = new Map(these.map((clamp) => [view(chosen)(clamp), clamp]));
+    for (const other of others) {
+      const same = seen.get(view(chosen)(other));
+      if (same === undefined) continue;
+      needed.push(new Set(fields.filter((field) => view([field])(same) !== view([field])(other))));
+      return false;
+    }
+    return true;
   };
   let sets: string[][] = [[]];
   for (let size = 0; size <= fields.length; size++) {
