@@ -280,13 +280,10 @@ describe('trouble in the store and with members', () => {
     // It is the start that meets the noise: a stop that is held up by it would leave the lease.
     let writing = true;
     const writer = (async () => {
-      for (let i = 0; writing; i++) {
-        noise.publish(
-          keySubject(buckets(suite.mesh.space).acl, `rows.noise.${String(i % 10).padStart(26, 'a')}`),
-          '{}',
-        );
-        if (i % 50 === 0) await noise.flush();
-      }
+      const keys = Array.from({ length: 10 }, (_, i) => `rows.noise.${String(i).padStart(26, 'a')}`);
+      const subjects = keys.map((key) => keySubject(buckets(suite.mesh.space).acl, key));
+      // Each round waits until it is stored. Faster noise would only pile up in the broker, ahead of the daemon's reads.
+      while (writing) await Promise.all(subjects.map((subject) => noise.request(subject, '{}', { timeout: 60_000 })));
     })();
     try {
       await suite.restart();
