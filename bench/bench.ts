@@ -63,6 +63,10 @@ const asked = () => {
 
 const { values, positionals } = asked();
 const [what = ''] = positionals;
+if (what === '') {
+  process.stdout.write(`npm run -s bench -- NAME [--json]\n  ${known.join(', ')}\n`);
+  process.exit(0);
+}
 const file = new URL(`${what}.bench.ts`, here);
 if (!known.includes(what) || !existsSync(file)) {
   refuse(`"${what}" is not one of ${known.join(', ')}\n  npm run -s bench -- versus --json`);

@@ -98,7 +98,8 @@ const { passed, failed, notes } = sum([
 ]);
 say('');
 for (const note of notes) say(`✗ ${note}`);
-if (passed + failed === 0) say('✗ no test was run');
-process.exitCode = failed > 0 || passed === 0 ? 1 : 0;
+const isEmpty = passed + failed === 0 && !(ready.length > 0 && ready.every(({ advisory }) => advisory));
+if (isEmpty) say('✗ no test was run');
+process.exitCode = failed > 0 || isEmpty ? 1 : 0;
 say(`took ${Math.round(process.uptime())} s`);
 say(`${passed} passed, ${failed} failed`);

@@ -42,8 +42,8 @@ const [kind = '', name, ...args] = process.argv.slice(2);
 const tools = Object.entries(TOOLS[kind] ?? {});
 const chosen = tools.filter(([each, { always }]) => (name === undefined ? always : each === name));
 if (chosen.length === 0) {
-  const isHelp = name === '--help';
-  const problem = isHelp ? '' : name === undefined ? '✗ a name is missing\n' : `✗ there is no "${name}"\n`;
+  const isHelp = name === undefined || name === '--help';
+  const problem = isHelp ? '' : `✗ there is no "${name}"\n`;
   const list = tools.map(([each, { about }]) => `  ${each.padEnd(15)}${about}\n`).join('');
   process.stderr.write(`${problem}npm run ${kind} -- NAME\n${list}`);
   process.exit(isHelp ? 0 : 64);

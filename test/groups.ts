@@ -48,7 +48,7 @@ export const groups: readonly Group[] = [
   {
     name: 'slow',
     long: true,
-    needs: [programs('git', 'prlimit')],
+    needs: [programs('git', 'openssl', 'prlimit')],
     files: [
       'cli/{deliver,down,elsewhere,instants,life,lost-files,lost-store,manager,provider,readers,repair,unknown,up}',
       'cli/{secrets,test-run,timer,usual-bounds,verbs}',
@@ -68,7 +68,7 @@ export const groups: readonly Group[] = [
   { name: 'types', commands: ['tsc -p tsconfig.source.json', 'tsc -p src/worker', 'tsc -p src/inspector/page'] },
   { name: 'unit', pure: true, files: ['{unit,contract,scripts}/**/*'] },
   { name: 'paths', pure: true, files: ['paths/**/*'] },
-  { name: 'integration', files: ['integration/**/*'] },
+  { name: 'integration', needs: [programs('openssl', 'prlimit')], files: ['integration/**/*'] },
   { name: 'cli', files: ['{cli,released}/**/*'] },
   { name: 'worker', files: ['worker/**/*'] },
 ];

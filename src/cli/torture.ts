@@ -8,6 +8,7 @@ import { join, resolve } from 'node:path';
 import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
 import { firstIssue } from '../domain/wire/rail.ts';
 import { decodeText } from '../services/local/files.ts';
+import { findNatsServer } from '../services/local/nats-binary.ts';
 import type { Charge } from '../torture/checker/finding.ts';
 import type { Verdict } from '../torture/checker/verdict.ts';
 import { whyNoDisk } from '../torture/disk.ts';
@@ -89,7 +90,9 @@ async function torture(call: Call, options: Options): Promise<0 | 1> {
     if (options.script !== undefined) throw new Plane3Error('torture.script', { path: options.script, reason });
     out.remark(`! ${counted(leftOut, 'fault')} left out: ${reason}`);
   }
+  await findNatsServer({ progress: (line) => out.remark(`• ${line}`) });
   const folder = options.keep === undefined ? mkdtempSync(join(tmpdir(), 'cotal-torture-')) : resolve(options.keep);
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
   const progress = new Progress();
   const say = (line: string) => (process.stderr.isTTY === true ? progress.say(line) : undefined);
   const play = (next: Script, name: string) => {
@@ -103,7 +106,6 @@ async function torture(call: Call, options: Options): Promise<0 | 1> {
   try {
     told = await play(script, 'run');
   } catch (error) {
-    if (error instanceof Plane3Error) throw error;
     if (!call.stopped().aborted) {
       const facts = { seed: script.seed, reason: messageOf(error), folder };
       throw new Plane3Error('torture.no-verdict', facts, { cause: error });

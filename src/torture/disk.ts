@@ -101,6 +101,7 @@ export function whyNoDisk(): string | undefined {
     disk.cutPower();
     return undefined;
   } catch (error) {
+    if (process.getuid?.() !== 0 && (error as NodeJS.ErrnoException).code === 'ENOENT') return 'this is not root';
     return messageOf(error).trim().split('\n').at(-1)?.replaceAll(`${folder}/`, '');
   } finally {
     disk?.dispose();

@@ -176,6 +176,7 @@ export class Faults {
         await pause(step.forMs);
         return server.signal('SIGCONT');
       case 'partition':
+        if (brokers.servers.length === 1) throw new Error('a single server has no others to be cut off from');
         brokers.partition(target, true);
         await pause(step.forMs);
         return brokers.partition(target, false);

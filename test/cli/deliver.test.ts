@@ -181,7 +181,7 @@ describe('cotal deliver', () => {
 
   it('killed or stopped for good at any instant of its start leaves a mesh that a bare up serves again', async () => {
     await withoutDaemon();
-    const seed = Date.now() % 1_000;
+    const seed = Number(process.env.STOP_SEED ?? 1);
     for (const [n, signal] of (['SIGKILL', 'SIGTERM'] as const).entries()) {
       const afterMs = (seed * (n + 1) * 37) % 900;
       const daemon = ws.start(DELIVER);

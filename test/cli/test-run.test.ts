@@ -73,6 +73,7 @@ describe('the test run', () => {
     const { status, last, stdout } = run('--group', 'lint', '--group', 'audit');
     expect({ status, last }).toEqual({ status: 1, last: '1 passed, 1 failed' });
     expect(stdout).toContain('! audit ended with exit 1');
+    expect(run('--group', 'audit').status).toBe(0);
   });
 
   it('fails for a failed test, a load error, a file without tests, a skip, a broken hook, an `only`', () => {

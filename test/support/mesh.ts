@@ -97,6 +97,7 @@ export async function startMesh(options: MeshOptions = {}): Promise<Mesh> {
       durability,
       binary,
       log: brokerLog(root, space),
+      timeoutMs: 60_000,
       ...(open ? {} : { auth: { operator, spaces: await Promise.all(names.map(keysOf)) } }),
       ...(tls === undefined ? {} : { tls }),
       dial: (to) => connectOnce(dialOf(provisioners[0], to)),

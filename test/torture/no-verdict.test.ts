@@ -27,6 +27,7 @@ function file(name: string, text: string): string {
 /** A PATH on which `mount` refuses, as it does for an ordinary user. */
 function withoutMount(): { PATH: string } {
   mkdirSync(join(ws.folder, 'bin'));
+  file('bin/mkfs.ext4', '#!/bin/sh\n');
   file('bin/mount', '#!/bin/sh\necho "mount: not permitted" >&2; exit 32\n');
   return { PATH: `${join(ws.folder, 'bin')}:${process.env.PATH}` };
 }
@@ -44,6 +45,13 @@ it('names the step and the logs when the broker does not start again', async () 
   expect(ran.stderr).toMatch(/^✗ the run with seed 1 has no verdict: restart broker: broker did not start/);
   expect(ran.stderr).toContain(`Its logs are in ${ws.root}`);
   expect(ran.stderr).not.toMatch(/^\s+at /m);
+});
+
+it('has no verdict on a partition of a single server', async () => {
+  const script = scriptWith({ at: 0, do: 'partition', target: 'broker', forMs: 100 });
+  await expect(run({ script, folder: ws.root, drainMs: 1_000 })).rejects.toThrow(
+    'partition broker 100: a single server',
+  );
 });
 
 it('does not run a script whose disk fault cannot be made', async () => {

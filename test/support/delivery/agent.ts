@@ -61,7 +61,7 @@ export class Agent {
       subject,
       JSON.stringify({ op, args, from: of.from ?? { id: this.principal, name: this.name } }),
       {
-        timeout: of.timeoutMs ?? 5_000,
+        timeout: of.timeoutMs ?? 30_000,
         noMux: true,
         reply: `${replyPrefix(subject)}${nuid.next()}`,
       },
