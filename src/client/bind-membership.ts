@@ -126,7 +126,19 @@ export function bindMembership(services: MembershipServices) {
         };
       }),
 
-      closeDurable: ask(leave),
+      closeDurable: ask(async (known, signal) => {
+        const left = await leave(known, signal);
+        // Another process or a restore has changed the generation. The agent leaves the one that the daemon has.
+        return left.type === 'leave.refused' && known.generation > 0
+          ? leave({ ...known, generation: 0 }, signal)
+          : left;
+      }),
+
+      renewAccess: ask(async ({ channel }) => {
+        const subject = chatOfChannel(space, channel);
+        await link.renewFor('sub', subject);
+        return { type: link.allows('sub', subject) ? 'access.allowed' : 'access.denied' };
+      }),
 
       followPlane: listen((tell, input) =>
         services.open ? { stop: async () => {} } : watch.follow({ ...input, tell }),

@@ -19,18 +19,21 @@
  * broker acknowledged it. No answer never counts as a refusal or as "none".
  */
 
+import { type ActorRefFrom, createActor, toPromise } from 'xstate';
 import { type Grant, readGrant } from '../domain/client/agent-identity.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { logCatalogue, operatorLine } from '../domain/log-events/catalogue.ts';
 import { type Member, memberKey, parseChannel, principalOf } from '../domain/names.ts';
 import type { DataOf, DeliveryOp } from '../domain/wire/rail.ts';
 import { chatOfChannel, chatSubject } from '../domain/wire/subjects.ts';
+import { clientMachine } from '../machines/client/client.machine.ts';
+import { ask, listen } from '../services/bind-effects.ts';
 import { askRail } from '../services/nats/rails/rail-client.ts';
 import { PlaneRows } from '../services/nats/rows/plane-rows.ts';
 import type { Journal } from '../services/ports.ts';
 import { Tally } from '../services/tally.ts';
 import { OwnCopies } from './copies.ts';
-import { Inbox, type ReadOptions } from './inbox.ts';
+import { type Batch, Inbox, type ReadOptions, type TakeOptions } from './inbox.ts';
 import { Link } from './link.ts';
 import { LiveQueue } from './live-queue.ts';
 import { type Left, Memberships, type Standing } from './memberships.ts';
@@ -38,20 +41,21 @@ import { type AgentOptions, whoIs } from './options.ts';
 import { PlaneWatch } from './plane-watch.ts';
 import { type Posted, type PostRequest, post } from './posting.ts';
 import { Presence } from './presence.ts';
+import type { Reading } from './read-loop.ts';
 import { Receiver, type Surfaced } from './receiver.ts';
 import { RouteWatch } from './route-watch.ts';
-import { type Batch, type TakeOptions, take } from './take.ts';
 import { Tiers } from './tiers.ts';
 
 export { Plane3Error } from '../domain/errors/catalogue.ts';
 export { type Message, type Part, textOf } from '../domain/wire/message.ts';
 export { type JournalOptions, openJournal } from '../services/log.ts';
+export type { Confirmed } from './copies.ts';
 export type { ReadOptions } from './inbox.ts';
 export type { Left, Standing } from './memberships.ts';
 export type { AgentOptions } from './options.ts';
 export type { WatchIntervals } from './plane-watch.ts';
 export type { Posted, PostRequest } from './posting.ts';
-export type { Confirmed, Source, Surfaced } from './receiver.ts';
+export type { Source, Surfaced } from './receiver.ts';
 export type { DeliveryTier } from './tiers.ts';
 export type { Batch, Grant, Journal, TakeOptions };
 
@@ -117,13 +121,12 @@ export class Agent {
   readonly #journal: Journal;
   readonly #rows: PlaneRows;
   readonly #tiers: Tiers;
-  readonly #watch: PlaneWatch;
   /** Undefined in open mode. */
   readonly #copies: OwnCopies | undefined;
   readonly #receiver: Receiver;
   readonly #inbox: Inbox;
   readonly #memberships: Memberships;
-  readonly #routes: RouteWatch;
+  readonly #actor: ActorRefFrom<typeof clientMachine>;
   readonly #presence: Presence;
 
   /** @internal Use `connectAgent`. */
@@ -138,7 +141,7 @@ export class Agent {
     this.#journal = journal;
     this.#rows = new PlaneRows(link.broker, space);
     this.#tiers = new Tiers(this.#rows);
-    this.#watch = new PlaneWatch(this.#rows, of.watch ?? { urgentMs: 1_000, calmMs: 10_000 });
+    const watch = new PlaneWatch(this.#rows, of.watch ?? { urgentMs: 1_000, calmMs: 10_000 });
     const shared = { broker: link.broker, space, member, journal, tally: this.tally };
     this.#copies = this.open ? undefined : new OwnCopies(shared);
     const queue = new LiveQueue({
@@ -151,19 +154,20 @@ export class Agent {
     this.#receiver = new Receiver({
       remembered: of.remembered ?? REMEMBERED,
       live: queue,
-      announced: () => this.#inbox.ring(),
+      announced: () => this.#inbox.wake(),
       isJoined: (channel) => this.#memberships.isJoined(channel),
-      isWanted: (copy) => this.#memberships.isSurfaceable(copy),
+      isLeaving: (copy) => this.#memberships.isLeaving(copy),
     });
     this.#memberships = new Memberships({
       ...shared,
       link,
       rows: this.#rows,
-      watch: this.#watch,
+      watch,
       receiver: this.#receiver,
       queue,
       preferDurableMs,
       open: this.open,
+      withdrawn: () => this.#inbox.withdrawn(),
       ...(onStanding === undefined ? {} : { onStanding }),
     });
     this.#inbox = new Inbox({
@@ -171,32 +175,40 @@ export class Agent {
       copies: this.#copies,
       receiver: this.#receiver,
       member: this.principal,
+      space,
       live: queue,
+      closed: () => this.#actor.getSnapshot().context.closed,
     });
-    this.#routes = new RouteWatch({
+    const routes = new RouteWatch({
       link,
       space,
       member,
       queue,
       closed: (...left) => this.#memberships.closed(...left),
     });
-    if (!this.open) this.#routes.start();
     this.#presence = new Presence({ link, space, member, card: { name, kind: of.presence?.kind ?? 'agent' } });
-    if (of.presence !== undefined && !this.open) this.#presence.start();
-    link.hear({
-      lost: () => this.#memberships.lost(),
-      restored: () => {
-        this.#memberships.restored();
-        // This may be another broker. The next pull addresses the consumer there by name, so only readiness needs a
-        // check.
-        void this.#warnUnlessReady();
+    const machine = clientMachine.provide({
+      actors: {
+        connection: link.machine(() => this.#inbox.quiet()),
+        reading: this.#inbox.machine(),
+        membership: this.#memberships.machine(),
+        announcePresence: listen(() => {
+          if (of.presence !== undefined && !this.open) this.#presence.start();
+          return { stop: async () => this.#presence.stop() };
+        }),
+        watchRoutes: listen(() => (this.open ? { stop: async () => {} } : routes.start())),
+        disconnect: ask(() => link.close().then(() => ({ type: 'socket.closed' }))),
       },
-      closed: (reason) => {
-        journal.tell('client.closed', { member: memberKey(member), reason });
-        this.#routes.stop();
-        void this.#inbox.close({ reason, asked: false });
+      actions: {
+        tellClosed: (_, { reason }) => journal.tell('client.closed', { member: memberKey(member), reason }),
+        checkPlane: () => void this.#warnUnlessReady(),
       },
     });
+    const actor = createActor(machine, of.inspect === undefined ? {} : { inspect: of.inspect });
+    this.#actor = actor;
+    this.#memberships.attach(actor);
+    this.#inbox.attach(actor.getSnapshot().children.reading as Reading);
+    actor.start();
   }
 
   /** @internal Finds the durable consumer, and warns if no daemon is ready to deliver through it. */
@@ -318,7 +330,7 @@ export class Agent {
 
   /** The posts that are there now, or the first that come within `waitMs`. @throws as `read`. */
   take(options: TakeOptions = {}): Promise<Batch> {
-    return take(this.#inbox, options);
+    return this.#inbox.take(options);
   }
 
   /** Sets the status in the agent's presence, such as `available` or `busy`. */
@@ -348,7 +360,7 @@ export class Agent {
 
   /** @throws Plane3Error `client.closed` after `close()`, or if the connection was closed for good. */
   #mustBeOpen(): void {
-    const reason = this.#inbox.closedBecause;
+    const reason = this.#actor.getSnapshot().context.closed?.reason;
     if (reason !== undefined) throw new Plane3Error('client.closed', { member: this.principal, reason });
   }
 
@@ -357,13 +369,9 @@ export class Agent {
    * other requests and joins fail with `client.closed`.
    */
   async close(): Promise<void> {
-    this.#presence.stop();
-    await this.#inbox.close({ reason: 'it was closed', asked: true });
-    await this.#inbox.confirmLateCopies();
-    await this.#receiver.answered();
-    this.#routes.stop();
-    this.#memberships.stop();
-    this.#watch.stop();
-    await this.#link.close();
+    if (this.#actor.getSnapshot().status !== 'active') return;
+    const closed = toPromise(this.#actor);
+    this.#actor.send({ type: 'close.requested' });
+    await closed;
   }
 }

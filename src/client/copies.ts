@@ -17,10 +17,45 @@ import { headOf } from '../services/nats/streams/headers.ts';
 import { type Pull, type PullEnd, startPull } from '../services/nats/streams/pull.ts';
 import type { Journal } from '../services/ports.ts';
 import type { Tally } from '../services/tally.ts';
-import type { Confirmed, PulledCopy } from './receiver.ts';
+
+/** The outcome of a confirmation. */
+export type Confirmed =
+  /** The broker acknowledged it and will not redeliver the copy. */
+  | { kind: 'confirmed' }
+  /**
+   * There was no copy to confirm: the post arrived live or as backfill. A copy that arrives later is confirmed
+   * automatically.
+   */
+  | { kind: 'noted' }
+  /** The broker did not answer. The copy will be redelivered, and then confirmed without being surfaced again. */
+  | { kind: 'unanswered'; why: string };
+
+/** A durable copy that was pulled and not confirmed yet. */
+export interface PulledCopy {
+  readonly channel: string;
+  /** Sequence of the post in the stream CHAT. */
+  readonly seq: number;
+  readonly generation: number;
+  /**
+   * Sequence of the copy in the stream DLV. It stays the same when the copy is redelivered, but a broker that lost the
+   * end of its store may assign it to another copy.
+   */
+  readonly copySeq: number;
+  /** How often the broker has delivered it, including this time. */
+  readonly deliveries: number;
+  /** How many copies the broker had not delivered yet. */
+  readonly behind: number;
+  confirm(): Promise<Confirmed>;
+  /** Returns the copy to the broker, which redelivers it after `delayMs`. Resolves with its answer or a timeout. */
+  giveBack(delayMs: number): Promise<unknown>;
+  /** Starts the broker's ack wait anew. */
+  extend(): void;
+}
 
 const CONSUMER_NOT_FOUND = '10014';
-const infoSchema = z.looseObject({ config: z.looseObject({ ack_wait: z.number().positive() }) });
+const infoSchema = z.looseObject({
+  config: z.looseObject({ ack_wait: z.number().positive() }),
+});
 const MILLISECOND = 1_000_000;
 
 export interface OwnCopiesSetting {
@@ -58,24 +93,28 @@ export class OwnCopies {
       () => this.#missing(),
       (seen) => seen?.certain === false && !connection.isClosed(),
     );
-    if (reason !== undefined) this.#fail(reason.why);
+    if (reason === undefined) return;
+    throw new Plane3Error('client.no-durable', {
+      durable: this.durable,
+      space: this.#setting.space,
+      reason: reason.why,
+    });
   }
 
   /**
-   * Whether the broker says that the consumer is missing.
-   * @param mayReturn The caller waits for the consumer to be created again.
-   * @throws Plane3Error `client.no-durable` if it is missing, and the caller does not wait or the agent was retired.
+   * Why the broker says that the consumer is missing; undefined if it does not.
+   * @param mayReturn The caller waits for the consumer to be created again. Otherwise, or for a retired agent, it is final.
    */
-  async isMissing({ mayReturn }: { mayReturn: boolean }): Promise<boolean> {
+  async missing({ mayReturn }: { mayReturn: boolean }): Promise<{ why: string; isFinal: boolean } | undefined> {
     const { broker, space, member, journal } = this.#setting;
-    const reason = await this.#missing();
-    if (reason?.certain !== true) return false;
-    if (!mayReturn) this.#fail(reason.why);
+    const { certain, why = '' } = (await this.#missing()) ?? {};
+    if (certain !== true) return undefined;
+    if (!mayReturn) return { why, isFinal: true };
     const known = await askRail({ broker, space, principal: principalOf(member), op: 'pendingCount', args: {} });
-    if (known.kind === 'refused' && known.code === 'rail.no-lifecycle') this.#fail(reason.why);
-    if (!this.#isMissed) journal.tell('client.durable-missing', { durable: this.durable, reason: reason.why });
+    if (known.kind === 'refused' && known.code === 'rail.no-lifecycle') return { why, isFinal: true };
+    if (!this.#isMissed) journal.tell('client.durable-missing', { durable: this.durable, reason: why });
     this.#isMissed = true;
-    return true;
+    return { why, isFinal: false };
   }
 
   async #missing(): Promise<{ why: string; certain: boolean } | undefined> {
@@ -93,10 +132,6 @@ export class OwnCopies {
           ? { why: 'the broker has no consumer of this name', certain: true }
           : { why: found.message, certain: false };
     }
-  }
-
-  #fail(reason: string): never {
-    throw new Plane3Error('client.no-durable', { durable: this.durable, space: this.#setting.space, reason });
   }
 
   /** Pulls up to `batch` copies. With `waitMs` 0 it takes only what is there. */

@@ -1,17 +1,18 @@
 /**
- * Surfaces posts to the agent, one at a time. Copies are pulled only when the loop asks for a post, so the others stay at
- * the broker: in order, free for other readers, and within reach of a leave. When the loop ends (limit, break, error or
- * abort), unconfirmed copies go back to the broker, so the next reader gets them at once.
+ * Surfaces posts to the agent, as a loop or as a batch, and does the work of the machine `reading`. When a read ends
+ * (limit, break, error or abort), unconfirmed copies go back to the broker, so the next reader gets them at once.
  */
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { waitFor } from 'xstate';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import type { Message } from '../domain/wire/message.ts';
-import type { Pull, PullEnd } from '../services/nats/streams/pull.ts';
-import type { OwnCopies } from './copies.ts';
+import type { ClientContext } from '../machines/client/client.machine.ts';
+import { readingMachine } from '../machines/client/reading.machine.ts';
+import { ask, listen } from '../services/bind-effects.ts';
+import type { Confirmed, OwnCopies } from './copies.ts';
 import type { Link } from './link.ts';
 import type { LiveQueue } from './live-queue.ts';
-import { Pace } from './pace.ts';
-import type { PulledCopy, Receiver, Surfaced } from './receiver.ts';
+import { Puller } from './puller.ts';
+import { type Reading, ReadLoop } from './read-loop.ts';
+import type { Receiver, Surfaced } from './receiver.ts';
 
 export interface ReadOptions {
   /** The maximum number of posts. */
@@ -20,249 +21,183 @@ export interface ReadOptions {
   readonly idleMs?: number;
   /** Keeps waiting for new posts. */
   readonly follow?: boolean;
+  /** Pulls no copy: only posts that get none now surface. */
+  readonly liveOnly?: boolean;
   readonly signal?: AbortSignal;
 }
 
-/** A copy that has not surfaced this long after it arrived goes back: it may have been withdrawn since. */
-const AHEAD_MS = 500;
-/** Live posts and copies take turns at this interval, so that neither starves the other. */
-const TURN_MS = 250;
-/** How often a reader looks at the live posts that wait, and how much longer than a request they may delay its end. */
-const LOOK_MS = 50;
-const UNDECIDED_MS = 2_000;
-/** The longest time that a pull waits at the broker. */
-const LONGEST_WAIT_MS = 30_000;
-/** The pause after a lost pull. */
-const AFTER_LOSS_MS = 250;
+export interface TakeOptions {
+  /** The maximum number of posts. Default: 20. */
+  readonly limit?: number;
+  /** How long to wait for the first post, in milliseconds. Default: 0. */
+  readonly waitMs?: number;
+  /** Ends the wait; the batch is empty then. */
+  readonly signal?: AbortSignal;
+}
+
+/** Posts that are kept from other readers. Unless it is empty, call one of its functions before you read again. */
+export interface Batch {
+  readonly posts: readonly Surfaced[];
+  /** Confirms all of its posts. */
+  confirm(): Promise<Confirmed[]>;
+  /** Returns the posts that were not confirmed or put off one by one. */
+  giveBack(): Promise<void>;
+}
 
 export interface InboxSetting {
   readonly link: Link;
   /** Undefined in open mode, where only live posts surface. */
   readonly copies: OwnCopies | undefined;
   readonly receiver: Receiver;
+  readonly space: string;
   readonly member: string;
   readonly live: LiveQueue;
+  closed(): ClientContext['closed'];
 }
+
+const SETTLED = { type: 'copies.settled' } as const;
 
 export class Inbox {
   readonly #setting: InboxSetting;
-  #ring: () => void = () => {};
-  #reading: Promise<void> | undefined;
-  /**
-   * Set while the caller holds a post. The generator is suspended then and cannot clean up by itself, so `close` calls
-   * this.
-   */
-  #endAtPost: (() => Promise<void>) | undefined;
-  #closed: { reason: string; asked: boolean } | undefined;
-  /** Since when only live posts have surfaced, without a look at the copies. */
-  #liveSince: number | undefined;
+  readonly #puller: Puller | undefined;
+  readonly #turn: { liveSince: number | undefined } = { liveSince: undefined };
+  #reading!: Reading;
+  #loop: ReadLoop | undefined;
 
   constructor(setting: InboxSetting) {
+    const { link, copies, receiver } = setting;
     this.#setting = setting;
-  }
-
-  /** Why the inbox was closed; undefined while it is open. */
-  get closedBecause(): string | undefined {
-    return this.#closed?.reason;
-  }
-
-  /** Wakes the reader: there is a new post, or something else changed. */
-  ring(): void {
-    this.#ring();
-  }
-
-  /**
-   * Ends the reader: silently if this was asked for, otherwise with `client.closed`. Does not wait for a loop whose
-   * caller holds a post, because that caller may be the one who closes.
-   */
-  async close(closed: { reason: string; asked: boolean }): Promise<void> {
-    this.#closed ??= closed;
-    this.#ring();
-    await (this.#endAtPost?.() ?? this.#reading);
-  }
-
-  /**
-   * Confirms the copies of posts that were confirmed before their copies came, which the next client would surface
-   * again. Stops at the first new copy of another post: redeliveries keep their order only if all of them go back.
-   */
-  async confirmLateCopies(): Promise<void> {
-    const { link, copies, receiver } = this.#setting;
-    let isRedelivery = false;
-    const copy = (message: Message, pulled: PulledCopy): void => {
-      isRedelivery = pulled.deliveries > 1;
-      receiver.offerCopy(message, pulled);
+    const changed = (trouble?: 'pull.lost' | 'copies.shuffled'): void => {
+      if (trouble !== undefined && setting.closed() === null) this.#reading.send({ type: trouble });
+      this.wake();
     };
-    while (copies !== undefined && link.isUp() && (receiver.isAhead ? isRedelivery : receiver.awaitsCopies)) {
-      const how = await new Promise<PullEnd>((end) => {
-        copies.pull({ batch: 1, waitMs: TURN_MS, copy, end });
-      });
-      if (how !== 'full') break;
-    }
-    await receiver.giveBack('ahead');
+    this.#puller = copies && new Puller({ link, copies, receiver, changed });
+  }
+
+  machine(): typeof readingMachine {
+    const { copies, receiver } = this.#setting;
+    const puller = this.#puller;
+    const giveBack = (which: 'ahead' | 'all'): Promise<void> => puller?.giveBack(which) ?? receiver.giveBack(which);
+    return readingMachine.provide({
+      actors: {
+        extendCopies: listen(() => {
+          const timer = copies && setInterval(() => receiver.extend(), copies.extendEveryMs).unref();
+          return { stop: async () => clearInterval(timer) };
+        }),
+        returnAhead: ask(() => giveBack('ahead').then(() => SETTLED)),
+        returnAll: ask(() => giveBack('all').then(() => SETTLED)),
+        sortCopies: ask(async () => (await puller?.sort()) ?? SETTLED),
+        checkConsumer: ask(async ({ follow }) => {
+          const reason = await puller?.checkConsumer(follow);
+          return reason === undefined ? { type: 'consumer.checked' } : { type: 'consumer.gone', reason };
+        }),
+        settleCopies: ask(async () => {
+          await giveBack('all');
+          await puller?.confirmLateCopies();
+          await receiver.answered();
+          return SETTLED;
+        }),
+      },
+    });
+  }
+
+  /** @param reading The running actor of `machine()`. */
+  attach(reading: Reading): void {
+    this.#reading = reading;
+    const wake = (): void => this.wake();
+    reading.subscribe({ next: wake, error: wake });
+  }
+
+  /** There is a new post, or something else changed. */
+  wake(): void {
+    this.#loop?.wake();
+  }
+
+  /** The daemon has withdrawn copies, maybe some that were pulled already. What the broker still has comes again. */
+  withdrawn(): void {
+    this.#loop?.pause();
+  }
+
+  /** Resolves when no copy and no confirmation is on its way. */
+  async quiet(): Promise<void> {
+    await this.#puller?.giveBack('ahead');
+    await this.#setting.receiver.answered();
   }
 
   /**
    * Surfaces live, backfilled and durable posts, each once. The caller confirms each post after showing it.
-   * @param keep For a batch: `idleMs` counts only before the first post, and this is awaited before the posts go back.
    * @throws Plane3Error `client.reading` if there is a reader already, `client.closed`, `client.no-durable` if the
    *   consumer is gone (with `follow`: for good), `client.pull-lost`.
    */
-  async *read(
-    { limit = Number.POSITIVE_INFINITY, idleMs = 0, follow = false, signal }: ReadOptions = {},
-    keep?: () => Promise<void>,
-  ): AsyncGenerator<Surfaced, void, void> {
-    const { link, copies, receiver, live, member } = this.#setting;
-    if (this.#closed !== undefined) throw new Plane3Error('client.closed', { member, reason: this.#closed.reason });
-    if (this.#reading !== undefined) throw new Plane3Error('client.reading', { member });
-    let finished = () => {};
-    this.#reading = new Promise((resolve) => {
-      finished = resolve;
-    });
-    const ring = () => this.#ring();
-    signal?.addEventListener('abort', ring);
-    let pull: Pull | undefined;
-    let losses = 0;
-    let lastEnd: PullEnd | undefined;
-    /** Whether the broker had no copy when it was last asked. */
-    let isDry = false;
-    let taken = 0;
-    let quietSince = performance.now();
-    /** When the pull was sent, or when the next one may be. */
-    let pullAt = 0;
-    const pace = new Pace();
-    /** When the oldest copy arrived that has not surfaced. */
-    let aheadSince = 0;
-    let returning: Promise<void> | undefined;
-    let slow: NodeJS.Timeout | undefined;
-    const giveBack = (which: 'ahead' | 'all'): Promise<void> => {
-      clearTimeout(slow);
-      [isDry, lastEnd] = [false, undefined];
-      returning = Promise.allSettled([returning, pull?.cancel()]).then(() => receiver.giveBack(which));
-      return returning;
-    };
-    const stopHearing = link.hear({
-      // A pull does not survive a reconnect, and the broker does not report that.
-      restored: () => void giveBack('ahead').then(ring),
-    });
-    const extending = copies && setInterval(() => receiver.extend(), copies.extendEveryMs).unref();
-    const end = (): Promise<void> => {
-      clearInterval(extending);
-      return giveBack('all');
-    };
+  async *read(options: ReadOptions = {}): AsyncGenerator<Surfaced, void, void> {
+    const { limit = Number.POSITIVE_INFINITY, idleMs = 0, follow = false } = options;
+    const { loop, end } = this.#begin(options);
     try {
-      while (taken < limit && signal?.aborted !== true && this.#closed === undefined) {
-        if (returning !== undefined) {
-          const awaited: Promise<void> = returning;
-          await awaited;
-          if (returning === awaited) returning = undefined;
-          continue;
-        }
-        const now = performance.now();
-        if (receiver.isAhead && now - aheadSince > AHEAD_MS) {
-          void giveBack('ahead');
-          continue;
-        }
-        isDry ||= follow && pace.isCaughtUp && pull !== undefined && now - pullAt > TURN_MS;
-        const isCopiesTurn = now - (this.#liveSince ?? now) > TURN_MS && now - quietSince < TURN_MS;
-        // Without a connection nothing surfaces: the broker may have cut it because the grant was narrowed.
-        const mayTake = copies === undefined || link.isUp();
-        const post = mayTake ? receiver.take(isDry ? 'none' : isCopiesTurn ? 'next' : 'unknown') : undefined;
-        if (post !== undefined) {
-          taken++;
-          if (keep !== undefined) idleMs = 0;
-          if (!post.durable && copies !== undefined) this.#liveSince ??= now;
-          if (pull !== undefined || receiver.isAhead) slow = setTimeout(giveBack, AHEAD_MS, 'ahead');
-          this.#endAtPost = end;
-          yield post;
-          this.#endAtPost = undefined;
-          clearTimeout(slow);
-          // Timers and answers that are due come first, also if the caller never lets the event loop turn.
-          if (!post.durable) await nextTurn();
-          quietSince = performance.now();
-          pace.handled(quietSince - now);
-          if (quietSince - now > AHEAD_MS) void giveBack('ahead');
-          else if (pull === undefined && quietSince - pullAt > TURN_MS) [isDry, lastEnd] = [false, undefined];
-          continue;
-        }
-        if (copies !== undefined && (lastEnd === 'gone' || lastEnd === 'lost')) {
-          isDry = await copies.isMissing({ mayReturn: follow });
-          if (!follow && ++losses > 2) throw new Plane3Error('client.pull-lost', { durable: copies.durable });
-          lastEnd = undefined;
-          pullAt = performance.now() + AFTER_LOSS_MS;
-          continue;
-        }
-        const left = follow ? LONGEST_WAIT_MS : Math.min(LONGEST_WAIT_MS, idleMs - (now - quietSince));
-        // Only an empty pull proves that nothing is pending.
-        if (left <= 0 && (lastEnd === 'empty' || copies === undefined)) {
-          if (!live.isUndecided || -left > link.broker.timeoutMs + UNDECIDED_MS) {
-            this.#endAtPost = end;
-            if (keep !== undefined && taken > 0) await giveBack('ahead').then(keep);
-            return;
-          }
-        }
-        const bell = this.#bell();
-        let rest: number | undefined;
-        if (copies === undefined) {
-          rest = Math.max(1, left);
-        } else if (pull === undefined && link.isUp() && now >= pullAt) {
-          pullAt = now;
-          // If something may be there, or it matters whether anything is, first ask without waiting.
-          const mayWait = lastEnd === 'empty' || (follow && live.isEmpty && pace.isCaughtUp);
-          const batch = lastEnd === 'empty' ? 1 : Math.min(pace.batch, limit - taken);
-          let found = 0;
-          pull = copies.pull({
-            batch,
-            waitMs: batch > 1 || !mayWait ? 0 : left > 0 ? Math.ceil(left) : LOOK_MS,
-            copy: (message, copy) => {
-              found++;
-              if (!receiver.isAhead) aheadSince = performance.now();
-              pace.pulled(copy);
-              receiver.offerCopy(message, copy);
-              ring();
-            },
-            end: (how) => {
-              pull = undefined;
-              lastEnd = how === 'empty' && found > 0 ? 'full' : how;
-              isDry = lastEnd === 'empty';
-              if (how !== 'cancelled') this.#liveSince = undefined;
-              ring();
-            },
-          });
-        } else if (pull === undefined) {
-          if (!follow && !link.isUp()) throw new Plane3Error('client.pull-lost', { durable: copies.durable });
-          rest = AFTER_LOSS_MS;
-        }
-        await bell(live.isEmpty ? rest : LOOK_MS);
+      for (let taken = 0; taken < limit; taken++) {
+        const post = await loop.next(limit - taken, follow ? Number.POSITIVE_INFINITY : idleMs);
+        if (post === undefined) return;
+        yield post;
       }
-      const broken = this.#brokenBy();
-      if (broken !== undefined) throw new Plane3Error('client.closed', { member, reason: broken });
     } finally {
-      signal?.removeEventListener('abort', ring);
-      stopHearing();
-      this.#endAtPost = undefined;
       await end();
-      this.#ring = () => {};
-      this.#reading = undefined;
-      finished();
     }
   }
 
-  /** The reason if it was closed without being asked to. */
-  #brokenBy(): string | undefined {
-    return this.#closed?.asked === false ? this.#closed.reason : undefined;
+  /** Reads posts as a batch, for callers that cannot stay in a loop, such as the handler of a request. */
+  async take({ limit = 20, waitMs = 0, signal }: TakeOptions): Promise<Batch> {
+    const { loop, end } = this.#begin(signal === undefined ? {} : { signal });
+    const posts: Surfaced[] = [];
+    try {
+      while (posts.length < limit) {
+        const post = await loop.next(limit - posts.length, posts.length === 0 ? waitMs : 0);
+        if (post === undefined) break;
+        post.hold();
+        posts.push(post);
+      }
+    } catch (error) {
+      await end();
+      throw error;
+    }
+    if (posts.length < limit && (signal?.aborted === true || this.#setting.closed() !== null)) posts.length = 0;
+    if (posts.length === 0) await end();
+    else loop.pause();
+    return { posts, giveBack: end, confirm: () => Promise.all(posts.map((post) => post.confirm())).finally(end) };
   }
 
-  /** Prepares the wake-up before the caller waits, so that an event in between is not missed. */
-  #bell(): (restMs?: number) => Promise<void> {
-    const rung = new Promise<void>((resolve) => {
-      this.#ring = resolve;
+  /** `end` resolves when the copies have gone back; it may be called again. */
+  #begin({ follow = false, liveOnly = false, signal }: ReadOptions): { loop: ReadLoop; end(): Promise<void> } {
+    const { link, copies, receiver, live, space, member, closed } = this.#setting;
+    const reading = this.#reading;
+    const reason = closed()?.reason;
+    if (reason !== undefined) throw new Plane3Error('client.closed', { member, reason });
+    if (this.#loop !== undefined) throw new Plane3Error('client.reading', { member });
+    const loop = new ReadLoop({
+      reading,
+      receiver,
+      live,
+      puller: liveOnly ? undefined : this.#puller,
+      turn: this.#turn,
+      consumer: copies && { durable: copies.durable, space },
+      timeoutMs: link.broker.timeoutMs,
+      isOver: () => {
+        const end = closed();
+        if (end?.asked === false) throw new Plane3Error('client.closed', { member, reason: end.reason });
+        return end !== null || signal?.aborted === true;
+      },
     });
-    const ring = this.#ring;
-    return async (restMs) => {
-      if (restMs === undefined) return rung;
-      const timer = setTimeout(ring, restMs);
-      await rung;
-      clearTimeout(timer);
+    const wake = (): void => loop.wake();
+    const end = async (): Promise<void> => {
+      signal?.removeEventListener('abort', wake);
+      loop.end();
+      const isIdle = (): boolean => reading.getSnapshot().status !== 'active' || reading.getSnapshot().matches('Idle');
+      // It rejects if the actor is stopped, which is as good.
+      if (!isIdle()) await waitFor(reading, isIdle).catch(() => {});
+      this.#loop = undefined;
     };
+    this.#loop = loop;
+    signal?.addEventListener('abort', wake);
+    reading.send({ type: 'read.requested', follow });
+    let ending: Promise<void> | undefined;
+    return { loop, end: () => (ending ??= end()) };
   }
 }

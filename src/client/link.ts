@@ -5,6 +5,8 @@
 import type { NatsConnection } from '@nats-io/nats-core';
 import { allows, inboxPrefix } from '../domain/auth/permissions.ts';
 import { isCluster } from '../domain/servers.ts';
+import { connectionMachine, type SocketFact } from '../machines/client/connection.machine.ts';
+import { ask, listen } from '../services/bind-effects.ts';
 import type { Credential } from '../services/credential.ts';
 import { authenticatorOf, connectLasting } from '../services/nats/connection/connect.ts';
 import { watchOf } from '../services/nats/connection/connection-watch.ts';
@@ -22,15 +24,6 @@ export interface LinkOptions {
   readonly tls?: { readonly caFile?: string; readonly ca?: string };
   /** Timeout of a request, in milliseconds. */
   readonly timeoutMs: number;
-}
-
-export interface LinkListener {
-  /** The connection is down, and the client is reconnecting. */
-  lost?(): void;
-  /** The connection is back, possibly to another server, and that server has processed all subscriptions. */
-  restored?(): void;
-  /** The connection was closed for good. */
-  closed?(why: string): void;
 }
 
 const PING_INTERVAL_MS = 5_000;
@@ -51,10 +44,12 @@ export class Link {
   readonly secret: string;
   /** How long to repeat what is safe to repeat; 0 unless the agent was given several servers. */
   readonly patienceMs: number;
-  readonly #listeners = new Set<LinkListener>();
   readonly #credentials: Credentials | undefined;
   readonly #reread: LinkOptions['reread'];
-  #renewing: Promise<void> | undefined;
+  /** Sends a fact to the running actor of `machine()`. */
+  #tell: (fact: SocketFact) => void = () => {};
+  /** What calls wait for while the connection is renewed. */
+  #renewal: { readonly done: Promise<void>; end(): void } | undefined;
 
   private constructor(
     connection: NatsConnection,
@@ -73,16 +68,8 @@ export class Link {
       gate: () =>
         connection.isClosed() ? 'the connection is closed' : this.isUp() ? undefined : 'the connection is down',
     });
-    watchOf(connection).hear({
-      lost: () => {
-        for (const listener of this.#listeners) listener.lost?.();
-      },
-      error: () => void this.newestCredential(),
-      reconnected: () => void this.#prove(),
-      closed: (why) => {
-        for (const listener of this.#listeners) listener.closed?.(why);
-      },
-    });
+    // Starts to follow the connection, so that `isUp` misses nothing.
+    watchOf(connection);
   }
 
   /** @throws Plane3Error `broker.unreachable`, `credential.refused` or `tls.untrusted`, with the URL and the reason. */
@@ -111,52 +98,73 @@ export class Link {
     return credentials?.newest;
   }
 
-  /** Connects again if only a newer credential allows the subject. Undefined if there is nothing to wait for. */
-  renewFor(action: 'pub' | 'sub', subject: string): Promise<void> | undefined {
-    const isAllowed = (by?: Credential): boolean => allows(by?.claims.nats[action]?.allow ?? [], subject);
-    if (this.#reread === undefined || isAllowed(this.#credentials?.shown)) return this.#renewing;
-    return this.newestCredential().then((newest) => {
-      if (isAllowed(newest) && !isAllowed(this.#credentials?.shown)) this.#renewing ??= this.#reconnect();
-      return this.#renewing;
+  /** @param quiet Resolves when nothing is on its way that a reconnect would lose. */
+  machine(quiet: () => Promise<void>): typeof connectionMachine {
+    const { connection } = this;
+    return connectionMachine.provide({
+      actors: {
+        watchSocket: listen((tell) => {
+          this.#tell = tell;
+          const stopHearing = watchOf(connection).hear({
+            lost: () => tell({ type: 'socket.lost' }),
+            reconnected: () => tell({ type: 'socket.reconnected' }),
+            closed: (reason) => tell({ type: 'socket.closed', reason }),
+            error: () => void this.newestCredential(),
+          });
+          return {
+            stop: async () => {
+              stopHearing();
+              this.#renewal?.end();
+            },
+          };
+        }),
+        ping: ask(() => connection.flush().then(() => ({ type: 'ping.answered' }))),
+        dropSocket: ask(async (_, signal) => {
+          await quiet();
+          signal.throwIfAborted();
+          await connection.reconnect();
+          return { type: 'socket.dropped' };
+        }),
+      },
+      actions: { endRenewal: () => this.#renewal?.end() },
     });
   }
 
-  /** Resolves when the connection is back, or after the request timeout. */
-  #reconnect(): Promise<void> {
-    return new Promise((resolve) => {
-      const done = (): void => {
-        clearTimeout(late);
-        stopHearing();
-        this.#renewing = undefined;
-        resolve();
-      };
-      const late = setTimeout(done, this.broker.timeoutMs);
-      const stopHearing = this.hear({ restored: done, closed: done });
-      this.connection.reconnect().catch(done);
+  /** Whether the credential that the broker was last shown allows the subject. */
+  allows(action: 'pub' | 'sub', subject: string, by = this.#credentials?.shown): boolean {
+    return allows(by?.claims.nats[action]?.allow ?? [], subject);
+  }
+
+  /**
+   * Connects again if only a newer credential allows the subject. Resolves when the connection is back, or after the
+   * request timeout; undefined if there is nothing to wait for.
+   */
+  renewFor(action: 'pub' | 'sub', subject: string): Promise<void> | undefined {
+    if (this.#reread === undefined || this.allows(action, subject)) return this.#renewal?.done;
+    return this.newestCredential().then((newest) => {
+      if (this.allows(action, subject, newest) && !this.allows(action, subject)) this.#renew();
+      return this.#renewal?.done;
     });
+  }
+
+  #renew(): void {
+    if (this.#renewal !== undefined || this.connection.isClosed()) return;
+    let resolve = (): void => {};
+    const done = new Promise<void>((resolved) => {
+      resolve = resolved;
+    });
+    const end = (): void => {
+      clearTimeout(late);
+      this.#renewal = undefined;
+      resolve();
+    };
+    const late = setTimeout(end, this.broker.timeoutMs);
+    this.#renewal = { done, end };
+    this.#tell({ type: 'renewal.requested' });
   }
 
   isUp(): boolean {
     return watchOf(this.connection).isUp();
-  }
-
-  hear(listener: LinkListener): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
-  }
-
-  /**
-   * Waits until the broker has processed the subscriptions that the driver sends again after reconnecting. The broker
-   * refuses a subscription before it answers a later ping. If the connection is lost first, the ping is rejected, and
-   * the next reconnect checks again.
-   */
-  async #prove(): Promise<void> {
-    try {
-      await this.connection.flush();
-    } catch {
-      return;
-    }
-    for (const listener of this.#listeners) listener.restored?.();
   }
 
   /** Resolves when the broker has received everything that was sent, or after the request timeout. */
@@ -171,7 +179,6 @@ export class Link {
   }
 
   async close(): Promise<void> {
-    this.#listeners.clear();
     await this.flush();
     await this.connection.close();
   }

@@ -6,7 +6,7 @@
  *   Q3  A post that may get a copy waits until a later copy, or a second without any, shows that it does not.
  *   Q4  The queue is bounded. The oldest posts are dropped, because live delivery is at-most-once.
  */
-import { duplicateKey, type Message } from '../domain/wire/message.ts';
+import type { Message } from '../domain/wire/message.ts';
 
 /**
  * What is known about the copy of a post.
@@ -90,18 +90,18 @@ export class LiveQueue {
     this.#dropped();
   }
 
-  /** A copy replaces its post. Copies come in order, so older posts that were in doubt have none. */
-  copyArrived(message: Message, seq: number): void {
-    const channel = this.#channels.get(message.channel);
+  /**
+   * A copy replaces its post. Copies come in order, so older posts that were in doubt have none.
+   * @param copy `heardAt`: when its post came live, if it did. Live posts have no sequence, but they come in order too.
+   */
+  copyArrived(copy: { channel: string; key: string; seq: number; heardAt: number | undefined }): void {
+    const channel = this.#channels.get(copy.channel);
     if (channel === undefined) return;
     channel.lastCopyAt = performance.now();
-    const own = channel.posts.get(duplicateKey(message) ?? '');
     for (const post of channel.posts.values()) {
-      if (post === own) return this.#remove(post);
-      if (post.copy === 'expected') continue;
-      // A live post has no sequence. Unless both were queued, only the clocks of their senders can order them.
-      const isOlder = post.seq === null ? own?.seq === null || post.message.ts < message.ts : post.seq < seq;
-      if (isOlder) post.copy = 'precedes';
+      if (post.key === copy.key) return this.#remove(post);
+      const isOlder = post.seq === null ? post.queuedAt < (copy.heardAt ?? 0) : post.seq < copy.seq;
+      if (isOlder && post.copy !== 'expected') post.copy = 'precedes';
     }
   }
 

@@ -1,15 +1,17 @@
 /** The memberships of one agent: one actor for each channel, and the state of each. */
-import { type Actor, createActor } from 'xstate';
-import { isSurfaceable, openGeneration } from '../domain/client/backstop.ts';
+import type { ActorRefFrom } from 'xstate';
+import { openGeneration } from '../domain/client/backstop.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { mentionName, principalOf } from '../domain/names.ts';
 import { type Message, mentionsOf } from '../domain/wire/message.ts';
 import type { Shortfall } from '../domain/wire/rows.ts';
+import { type clientMachine, type MembershipRequest, membershipId } from '../machines/client/client.machine.ts';
 import type { durableMembershipMachine } from '../machines/client/durable-membership.machine.ts';
 import { bindMembership, type MembershipServices } from './bind-membership.ts';
+import type { PulledCopy } from './copies.ts';
 import type { LiveQueue } from './live-queue.ts';
 import { LIVE_CHANNEL } from './plane-watch.ts';
-import type { PulledCopy, Receiver } from './receiver.ts';
+import type { Receiver } from './receiver.ts';
 
 /**
  * The state of a membership.
@@ -44,7 +46,7 @@ export interface Left {
   readonly reason?: string;
 }
 
-type Membership = Actor<typeof durableMembershipMachine>;
+type Membership = ActorRefFrom<typeof durableMembershipMachine>;
 type Snapshot = ReturnType<Membership['getSnapshot']>;
 
 export interface MembershipsSetting extends Omit<MembershipServices, 'live'> {
@@ -52,22 +54,36 @@ export interface MembershipsSetting extends Omit<MembershipServices, 'live'> {
   readonly queue: LiveQueue;
   readonly preferDurableMs: number;
   readonly onStanding?: (standing: Standing) => void;
+  /** The daemon has closed a membership, and withdrawn its copies. */
+  withdrawn(): void;
 }
 
 export class Memberships {
   readonly #setting: MembershipsSetting;
-  readonly #machine: ReturnType<typeof bindMembership>;
+  #client!: ActorRefFrom<typeof clientMachine>;
+  /** They are kept when the client has closed, for their last state. */
   readonly #actors = new Map<string, Membership>();
 
   constructor(setting: MembershipsSetting) {
     this.#setting = setting;
-    this.#machine = bindMembership({ ...setting, live: (message, copied) => this.#live(message, copied) });
+  }
+
+  machine(): typeof durableMembershipMachine {
+    return bindMembership({ ...this.#setting, live: (message, copied) => this.#live(message, copied) });
+  }
+
+  /** @param client The parent of the memberships' actors. */
+  attach(client: ActorRefFrom<typeof clientMachine>): void {
+    this.#client = client;
+    client.subscribe(({ context, children }) => {
+      for (const channel of context.channels.slice(this.#actors.size)) {
+        this.#follow(channel, children[membershipId(channel)] as Membership);
+      }
+    });
   }
 
   async join(channel: string): Promise<Standing> {
-    const actor = this.#actorOf(channel);
-    actor.send({ type: 'join.requested' });
-    const outcome = await this.#settled(actor);
+    const outcome = await this.#ask({ type: 'join.requested', channel });
     if (outcome.hasTag('left') && outcome.context.why !== '') {
       const member = principalOf(this.#setting.member);
       throw new Plane3Error('join.refused', { member, channel, reason: outcome.context.why });
@@ -76,12 +92,11 @@ export class Memberships {
   }
 
   async leave(channel: string): Promise<Left> {
-    const actor = this.#actorOf(channel);
-    const before = actor.getSnapshot();
-    actor.send({ type: 'leave.requested' });
-    const { context, ...outcome } = await this.#settled(actor);
+    const before = this.#actors.get(channel)?.getSnapshot();
+    const { context, ...outcome } = await this.#ask({ type: 'leave.requested', channel });
     const left = outcome.value === 'Left' && context.why === '';
-    const already = left && before.hasTag('left') && context.backstop.closed === before.context.backstop.closed;
+    const wasLeft = before?.hasTag('left') ?? true;
+    const already = left && wasLeft && context.backstop.closed === (before?.context.backstop.closed ?? 0);
     return {
       channel,
       left,
@@ -92,9 +107,13 @@ export class Memberships {
   }
 
   /** @throws Plane3Error `client.closed` if the client was closed before there was an outcome. */
-  async #settled(actor: Membership): Promise<Snapshot> {
-    const outcome = await settled(actor);
-    if (outcome.status === 'active') return outcome;
+  async #ask(request: MembershipRequest): Promise<Snapshot> {
+    this.#client.send(request);
+    // An event that was sent from within a subscriber is processed only after all subscribers have been notified.
+    await undefined;
+    const actor = this.#actors.get(request.channel);
+    const outcome = actor && (await settled(actor));
+    if (outcome?.status === 'active') return outcome;
     throw new Plane3Error('client.closed', { member: principalOf(this.#setting.member), reason: 'it was closed' });
   }
 
@@ -102,11 +121,12 @@ export class Memberships {
     return [...this.#actors.values()].map((actor) => standingOf(actor.getSnapshot()));
   }
 
-  /** False for a copy of a membership that was closed or is being left. */
-  isSurfaceable({ channel, generation }: PulledCopy): boolean {
+  /** Whether a leave that the daemon has not answered yet will withdraw the copy. Generation 0 is a mention. */
+  isLeaving({ channel, generation }: PulledCopy): boolean {
     const snapshot = this.#actors.get(channel)?.getSnapshot();
-    if (snapshot === undefined) return true;
-    return isSurfaceable(snapshot.context.backstop, generation, isLeft(snapshot));
+    if (snapshot === undefined || generation === 0) return false;
+    const { owedLeave } = snapshot.context.backstop;
+    return snapshot.matches('Closing') || (owedLeave !== null && generation <= owedLeave);
   }
 
   isJoined(channel: string): boolean {
@@ -118,38 +138,24 @@ export class Memberships {
   closed(channel: string, generation: number): void {
     const actor = this.#actors.get(channel);
     const open = actor === undefined ? 0 : openGeneration(actor.getSnapshot().context.backstop);
-    if (open > 0 && generation >= open) actor?.send({ type: 'membership.closed', generation });
+    if (open > 0 && generation >= open && actor?.getSnapshot().status === 'active') {
+      actor.send({ type: 'membership.closed', generation });
+    }
   }
 
-  /** The connection is down. */
-  lost(): void {
-    for (const actor of this.#actors.values()) actor.send({ type: 'connection.lost' });
-  }
-
-  /** The connection is back, and the broker has processed all subscriptions. */
-  restored(): void {
-    for (const actor of this.#actors.values()) actor.send({ type: 'connection.restored' });
-  }
-
-  stop(): void {
-    for (const actor of this.#actors.values()) actor.stop();
-  }
-
-  #actorOf(channel: string): Membership {
-    const known = this.#actors.get(channel);
-    if (known !== undefined) return known;
-    const actor = createActor(this.#machine, { input: { channel } });
+  #follow(channel: string, actor: Membership): void {
     this.#actors.set(channel, actor);
-    let told = lasting(standingOf(actor.getSnapshot()));
-    actor.subscribe((snapshot) => {
+    let told = lasting({ channel, state: 'left' });
+    const changed = (snapshot: Snapshot): void => {
       if (isLeft(snapshot)) this.#setting.queue.drop(channel);
+      if (snapshot.matches('Left')) this.#setting.withdrawn();
       const standing = standingOf(snapshot);
       if (!snapshot.hasTag('settled') || lasting(standing) === told) return;
       told = lasting(standing);
       this.#tell(standing);
-    });
-    actor.start();
-    return actor;
+    };
+    // A failure reaches the parent, which closes the client.
+    actor.subscribe({ next: changed, error: () => {} });
   }
 
   #tell(standing: Standing): void {
@@ -162,14 +168,13 @@ export class Memberships {
   }
 
   /**
-   * Queues a live post with what is known about its copy. Without an id, a post cannot be matched with its copy, so only
-   * the copy surfaces if there will be one. A post that is too large for a copy still waits for those before it.
+   * Queues a live post with what is known about its copy. A post that is too large for a copy still waits for those before it.
    */
   #live(message: Message, copied: boolean): void {
     const { receiver, preferDurableMs, open, member } = this.#setting;
     const snapshot = this.#actors.get(message.channel)?.getSnapshot();
     if (copied && snapshot?.hasTag('durable') === true) {
-      if (message.id !== '') receiver.offerUncopied({ message, seq: null, copy: 'expected' }, preferDurableMs);
+      receiver.offerUncopied({ message, seq: null, copy: 'expected' }, preferDurableMs);
       return;
     }
     const isMentioned = message.id !== '' && mentionsOf(message).includes(mentionName(member.actor));
@@ -188,8 +193,6 @@ function lasting({ unestablishedMs: _age, ...rest }: Standing): string {
 
 /** Resolves when the actor has reached an outcome, or was stopped. */
 async function settled(actor: Membership): Promise<Snapshot> {
-  // An event that was sent from within a subscriber is processed only after all subscribers have been notified.
-  await undefined;
   const now = actor.getSnapshot();
   if (now.status !== 'active' || now.hasTag('settled')) return now;
   return new Promise((resolve) => {
@@ -200,6 +203,7 @@ async function settled(actor: Membership): Promise<Snapshot> {
         resolve(snapshot);
       },
       complete: () => resolve(actor.getSnapshot()),
+      error: () => resolve(actor.getSnapshot()),
     });
   });
 }

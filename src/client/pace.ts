@@ -2,7 +2,7 @@
  * Decides how many copies a reader pulls at a time: one, unless it has shown that it works through a backlog quickly.
  * Its time includes the wait for each confirmation, which a busy broker makes longer: single pulls would add to that.
  */
-import type { PulledCopy } from './receiver.ts';
+import type { PulledCopy } from './copies.ts';
 
 /** A reader is fast after so many posts in a row, none of which took longer than this. */
 const FAST_POSTS = 16;
@@ -29,6 +29,12 @@ export class Pace {
   /** Redeliveries are pulled one by one: a copy that went back a second time would queue behind the others. */
   pulled({ deliveries, behind }: PulledCopy): void {
     this.#behind = deliveries === 1 ? behind : undefined;
+  }
+
+  /** Copies went back, so some may be pending. After the end of a read, the next one starts slowly. */
+  gaveBack(which: 'ahead' | 'all'): void {
+    this.#behind = undefined;
+    if (which === 'all') this.#posts = 0;
   }
 
   handled(ms: number): void {

@@ -81,11 +81,6 @@ export class PlaneWatch {
     this.#round = undefined;
     this.#arm();
   }
-
-  stop(): void {
-    this.#followers.clear();
-    this.#arm();
-  }
 }
 
 function tellLease(follower: Follower, sight: LeaseSight): void {

@@ -1,57 +1,17 @@
 /**
  * Merges live posts, backfill and durable copies, and keeps track of what the caller does with each post.
  *
- *   V1  A post is identified by (from.id, channel, id) and surfaces once, however it arrives. An empty id identifies
- *       nothing.
+ *   V1  A post surfaces once, however it arrives. `receipts.ts` says what counts as the same post.
  *   V2  A redelivered copy surfaces again, unless the caller has confirmed the post or still holds it.
  *   V3  A copy is confirmed only after the caller has said that the post was surfaced. Later copies of the same post
  *       are then confirmed without surfacing.
- *   V4  The number of remembered posts is bounded. A forgotten post surfaces again: delivery is at-least-once.
+ *   V4  No copy is skipped: it surfaces, belongs to a post that has surfaced, or goes back to the broker.
  */
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { duplicateKey, type Message } from '../domain/wire/message.ts';
+import type { Message } from '../domain/wire/message.ts';
+import type { Confirmed, PulledCopy } from './copies.ts';
 import type { LiveQueue, Uncopied } from './live-queue.ts';
-
-/** The outcome of a confirmation. */
-export type Confirmed =
-  /** The broker acknowledged it and will not redeliver the copy. */
-  | { kind: 'confirmed' }
-  /**
-   * There was no copy to confirm: the post arrived live or as backfill. A copy that arrives later is confirmed
-   * automatically.
-   */
-  | { kind: 'noted' }
-  /** The broker did not answer. The copy will be redelivered, and then confirmed without being surfaced again. */
-  | { kind: 'unanswered'; why: string };
-
-/**
- * Identifies a copy of a post without an id. The copy's sequence alone is not enough: a broker that lost the end of its
- * store assigns the same sequences again.
- */
-const namelessKey = ({ ts }: Message, { copySeq, channel, seq, generation }: PulledCopy): string =>
-  JSON.stringify(['copy', copySeq, channel, seq, generation, ts]);
-
-/** A durable copy that was pulled and not confirmed yet. */
-export interface PulledCopy {
-  readonly channel: string;
-  /** Sequence of the post in the stream CHAT. */
-  readonly seq: number;
-  readonly generation: number;
-  /**
-   * Sequence of the copy in the stream DLV. It stays the same when the copy is redelivered, but a broker that lost the
-   * end of its store may assign it to another copy.
-   */
-  readonly copySeq: number;
-  /** How often the broker has delivered it, including this time. */
-  readonly deliveries: number;
-  /** How many copies the broker had not delivered yet. */
-  readonly behind: number;
-  confirm(): Promise<Confirmed>;
-  /** Returns the copy to the broker, which redelivers it after `delayMs`. Resolves with its answer or a timeout. */
-  giveBack(delayMs: number): Promise<unknown>;
-  /** Starts the broker's ack wait anew. */
-  extend(): void;
-}
+import { type Receipt, Receipts } from './receipts.ts';
 
 export type Source = 'live' | 'backfill' | 'durable';
 
@@ -87,29 +47,6 @@ export interface Surfaced {
   hold(): void;
 }
 
-interface Receipt {
-  readonly key: string;
-  /**
-   *   new         it has not surfaced, or went back
-   *   current     it is the post that the loop is at
-   *   held        the caller works on it beside the loop
-   *   passed      the loop went on without confirming it
-   *   confirmed   the caller is done with it
-   */
-  state: 'new' | 'current' | 'held' | 'passed' | 'confirmed';
-  /** Unconfirmed copies of the post, by their sequence. */
-  readonly copies: Map<number, PulledCopy>;
-  attempt: number;
-  /** Deliveries that went back without surfacing; they are no attempts. */
-  unseen: number;
-  /** Until when it was put off. */
-  notBefore: number;
-  /** It surfaced without a copy, and one may still come. */
-  awaitsCopy: boolean;
-  /** The last answered confirmation. */
-  settled: Confirmed;
-}
-
 export interface ReceiverSetting {
   /** How many posts are remembered. */
   readonly remembered: number;
@@ -118,16 +55,18 @@ export interface ReceiverSetting {
   announced(): void;
   /** Whether posts of this channel may still be queued. */
   isJoined(channel: string): boolean;
-  /** False for a copy of a membership that the agent has left. It is skipped, neither confirmed nor returned. */
-  isWanted(copy: PulledCopy): boolean;
+  /** Whether the copy is of a membership whose leave the daemon has not answered yet. */
+  isLeaving(copy: PulledCopy): boolean;
 }
 
 const LONGEST_DELAY_MS = 30 * 24 * 3_600_000;
+/** The leave withdraws such a copy. If it is never carried out, the copy is still there for the next client. */
+const LEAVING_MS = 10_000;
 const backOffMs = (attempt: number): number => Math.min(1_000 * 2 ** (attempt - 1), 300_000);
 
 export class Receiver {
   readonly #setting: ReceiverSetting;
-  readonly #receipts = new Map<string, Receipt>();
+  readonly #receipts: Receipts;
   /** Copies that were pulled and have not surfaced, in order. */
   readonly #ahead = new Map<Receipt, { message: Message; copy: PulledCopy }>();
   /** Posts that have surfaced and were neither confirmed nor returned, in order. */
@@ -138,6 +77,11 @@ export class Receiver {
 
   constructor(setting: ReceiverSetting) {
     this.#setting = setting;
+    this.#receipts = new Receipts({
+      remembered: setting.remembered,
+      isNeeded: (receipt) => this.#ahead.has(receipt) || (this.#open.has(receipt) && receipt.copies.size > 0),
+      forgotten: (receipt) => void this.#open.delete(receipt),
+    });
   }
 
   /** Whether a copy was pulled and has not surfaced. */
@@ -147,11 +91,16 @@ export class Receiver {
 
   /** Whether the broker may have a copy of a post that the caller confirmed without it. */
   get awaitsCopies(): boolean {
-    return [...this.#receipts.values()].some(({ state, awaitsCopy }) => state === 'confirmed' && awaitsCopy);
+    return this.#receipts.awaitsCopies;
   }
 
+  /** A live post without an id cannot be matched with its copy, so only the copy surfaces if there will be one. */
   offerUncopied(post: Uncopied, delayMs = 0): void {
-    const key = duplicateKey(post.message) ?? `nameless ${++this.#nameless}`;
+    const { message, seq, copy } = post;
+    const arrival = this.#receipts.arrived(message);
+    const isNameless = message.id === '' && seq === null;
+    if (isNameless ? copy === 'expected' : seq === null && arrival.isRetry) return;
+    const key = isNameless ? `nameless ${++this.#nameless}` : this.#receipts.keyAt(arrival.key, seq);
     const known = this.#receipts.get(key);
     const isNew = known === undefined || (known.state === 'new' && known.notBefore === 0 && !this.#ahead.has(known));
     if (isNew) this.#queue(key, post, delayMs);
@@ -165,12 +114,13 @@ export class Receiver {
   }
 
   offerCopy(message: Message, copy: PulledCopy): void {
-    this.#setting.live.copyArrived(message, copy.seq);
-    const receipt = this.#receiptOf(duplicateKey(message) ?? namelessKey(message, copy));
+    const { channel, seq } = copy;
+    const arrival = this.#receipts.arrived(message);
+    const receipt = this.#receipts.open(this.#receipts.keyAt(arrival.key, seq), { seq, awaitsCopy: false });
+    this.#setting.live.copyArrived({ channel, seq, key: receipt.key, heardAt: arrival.firstAt });
     // A stream that was created anew assigns its sequences again. Confirming the older post must not settle this one.
     for (const other of this.#open) other.copies.delete(copy.copySeq);
     receipt.copies.set(copy.copySeq, copy);
-    receipt.awaitsCopy = false;
     const { state, notBefore } = receipt;
     const isFirst = copy.deliveries === 1;
     const delayMs = notBefore - performance.now();
@@ -179,28 +129,34 @@ export class Receiver {
     else if (state === 'new' || (state === 'passed' && !isFirst)) this.#ahead.set(receipt, { message, copy });
   }
 
+  /** Puts the copies that have not surfaced into the order in which they were handed off. */
+  sortAhead(): void {
+    const sorted = [...this.#ahead].sort(([, a], [, b]) => a.copy.copySeq - b.copy.copySeq);
+    this.#ahead.clear();
+    for (const [receipt, pulled] of sorted) this.#ahead.set(receipt, pulled);
+  }
+
   /**
    * The next post to surface, or undefined.
    * @param copies What is known about the copies at the broker; see `LiveQueue.take`.
    */
   take(copies: 'next' | 'unknown' | 'none'): Surfaced | undefined {
-    const { live, isWanted } = this.#setting;
+    const { live, isLeaving } = this.#setting;
     if (this.#current?.state === 'current') this.#current.state = 'passed';
     const uncopied = live.take(this.isAhead ? 'next' : copies);
     if (uncopied !== undefined) {
-      const receipt = this.#receiptOf(uncopied.key);
+      const { key, message, seq, copy } = uncopied;
+      const receipt = this.#receipts.open(key, { seq, awaitsCopy: copy === 'expected' || copy === 'possible' });
       if (receipt.state === 'confirmed') return this.take(copies);
-      receipt.awaitsCopy = uncopied.copy === 'expected' || uncopied.copy === 'possible';
       receipt.attempt++;
-      const { message, seq } = uncopied;
       const source = seq === null ? 'live' : 'backfill';
       return this.#surface(receipt, { message, channel: message.channel, seq, source, redelivered: false }, uncopied);
     }
     for (const [receipt, { message, copy }] of this.#ahead) {
       this.#ahead.delete(receipt);
-      if (!isWanted(copy)) {
-        this.#open.delete(receipt);
-        this.#receipts.delete(receipt.key);
+      if (isLeaving(copy)) {
+        receipt.unseen++;
+        void this.#return(receipt, LEAVING_MS);
         continue;
       }
       const { channel, seq } = copy;
@@ -264,7 +220,7 @@ export class Receiver {
     // The post may have been forgotten, and have arrived again since.
     const receipt = this.#receipts.get(own.key) ?? own;
     this.#close(receipt, 'confirmed');
-    this.#remember(receipt);
+    this.#receipts.remember(receipt);
     return this.#confirmCopies(receipt);
   }
 
@@ -295,33 +251,5 @@ export class Receiver {
   /** Resolves when no confirmation or return is in progress. Each one ends with an answer or a timeout. */
   async answered(): Promise<void> {
     while (this.#requests.size > 0) await Promise.allSettled(this.#requests);
-  }
-
-  #receiptOf(key: string): Receipt {
-    const receipt: Receipt = this.#receipts.get(key) ?? {
-      key,
-      state: 'new',
-      copies: new Map(),
-      attempt: 0,
-      unseen: 0,
-      notBefore: 0,
-      awaitsCopy: false,
-      settled: { kind: 'noted' },
-    };
-    this.#remember(receipt);
-    return receipt;
-  }
-
-  /** Makes this the newest post, and forgets the oldest ones, except those with a copy that still has to go back. */
-  #remember(receipt: Receipt): void {
-    this.#receipts.delete(receipt.key);
-    this.#receipts.set(receipt.key, receipt);
-    if (this.#receipts.size <= this.#setting.remembered) return;
-    for (const old of this.#receipts.values()) {
-      if (old === receipt || this.#receipts.size <= this.#setting.remembered) return;
-      if (this.#ahead.has(old) || (this.#open.has(old) && old.copies.size > 0)) continue;
-      this.#receipts.delete(old.key);
-      this.#open.delete(old);
-    }
   }
 }

@@ -4,6 +4,7 @@
  */
 import { type Member, principalOf } from '../domain/names.ts';
 import { askRail } from '../services/nats/rails/rail-client.ts';
+import type { Stoppable } from '../services/ports.ts';
 import type { Link } from './link.ts';
 import type { LiveQueue } from './live-queue.ts';
 
@@ -22,14 +23,13 @@ export interface RouteWatchSetting {
 export class RouteWatch {
   readonly #setting: RouteWatchSetting;
   readonly #asking = new Set<string>();
-  #timer: NodeJS.Timeout | undefined;
 
   constructor(setting: RouteWatchSetting) {
     this.#setting = setting;
   }
 
-  start(): void {
-    this.#timer = setInterval(() => {
+  start(): Stoppable {
+    const timer = setInterval(() => {
       const before = performance.now() - EVERY_MS;
       for (const channel of this.#setting.queue.channelsWaiting(before)) {
         if (this.#asking.has(channel)) continue;
@@ -39,10 +39,7 @@ export class RouteWatch {
         this.#ask(channel, before).then(done, done);
       }
     }, EVERY_MS).unref();
-  }
-
-  stop(): void {
-    clearInterval(this.#timer);
+    return { stop: async () => clearInterval(timer) };
   }
 
   async #ask(channel: string, before: number): Promise<void> {

@@ -1,5 +1,8 @@
 import type { AnyStateMachine } from 'xstate';
+import { clientMachine } from './client/client.machine.ts';
+import { connectionMachine } from './client/connection.machine.ts';
 import { durableMembershipMachine } from './client/durable-membership.machine.ts';
+import { readingMachine } from './client/reading.machine.ts';
 import { brokerWatchMachine } from './daemon/broker-watch.machine.ts';
 import { credentialMachine } from './daemon/credential.machine.ts';
 import { daemonMachine } from './daemon/daemon.machine.ts';
@@ -51,7 +54,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
   reader: [readerMachine, laneMachine, inventoryMachine],
   registry: [registryMachine, membershipMachine],
   timers: [timerWriterMachine],
-  client: [durableMembershipMachine],
+  client: [clientMachine, connectionMachine, readingMachine, durableMembershipMachine],
   manager: [
     managerMachine,
     attachMachine,

@@ -134,10 +134,14 @@ export const supervision: readonly Root[] = [
   },
   { name: 'repair-run', runsIn: 'cotal repair', restart: 'never', about: 'one step of a repair' },
   {
-    name: 'durable-membership',
+    name: 'client',
     runsIn: 'an agent',
-    restart: 'per-item',
-    per: 'channel',
-    about: 'live first, durable when possible',
+    restart: 'never',
+    about: 'opens and closes, in order',
+    children: [
+      { name: 'connection', restart: 'never', about: 'says when the broker can be relied on' },
+      { name: 'reading', restart: 'never', about: 'when copies are pulled and go back' },
+      { name: 'durable-membership', restart: 'per-item', per: 'channel', about: 'live first, durable when possible' },
+    ],
   },
 ];

@@ -1,6 +1,8 @@
 /** Posts, copies that count what is done with them, and a receiver for both. */
+
+import type { Confirmed, PulledCopy } from '../../src/client/copies.ts';
 import { LiveQueue, type Uncopied } from '../../src/client/live-queue.ts';
-import { type Confirmed, type PulledCopy, Receiver, type ReceiverSetting } from '../../src/client/receiver.ts';
+import { Receiver, type ReceiverSetting } from '../../src/client/receiver.ts';
 import type { Message } from '../../src/domain/wire/message.ts';
 
 export const post = (id: string, { from = 'local.alice', channel = 'team' } = {}): Message => ({
@@ -51,7 +53,7 @@ export function receiverOf({ waitingLive = 100, ...more }: Partial<ReceiverSetti
     live,
     announced: () => {},
     isJoined: () => true,
-    isWanted: () => true,
+    isLeaving: () => false,
     ...more,
   });
   const takeAll = () => {

@@ -1,7 +1,4 @@
-/**
- * What an agent knows about the durable backstop of one of its memberships. Generations and cursors only move forward;
- * older answers change nothing.
- */
+/** What an agent knows about the durable backstop of one of its memberships. The daemon's answers replace it. */
 import type { Shortfall } from '../wire/rows.ts';
 
 /** What the registry granted: the generation, and the post after which its copies begin. */
@@ -37,18 +34,13 @@ export const noBackstop: Backstop = {
   since: 0,
 };
 
-/** Whether a grant is new or a repetition, not one of a closed or older generation or with an older cursor. */
-export const isForward = (known: Backstop, { generation, joinCursor }: Grant): boolean =>
-  generation > known.closed &&
-  (generation > known.generation || (generation === known.generation && joinCursor >= known.joinCursor));
-
 /** The generation that is open as far as we know; 0 if there is none. */
 export const openGeneration = ({ generation, closed }: Backstop): number => (generation > closed ? generation : 0);
 
 export const established = (known: Backstop, { generation, joinCursor, shortfall }: Grant): Backstop => ({
   generation,
   joinCursor,
-  closed: known.closed,
+  closed: Math.min(known.closed, generation - 1),
   owedLeave: null,
   shortfall: shortfall ?? null,
   reason: '',
@@ -64,7 +56,8 @@ export const unestablished = (known: Backstop, { reason, at }: { reason: string;
 
 export const closedAt = (known: Backstop, { generation }: { generation: number }): Backstop => ({
   ...known,
-  closed: Math.max(known.closed, generation),
+  generation: Math.min(known.generation, generation),
+  closed: generation,
   owedLeave: null,
   reason: '',
   since: 0,
@@ -82,10 +75,3 @@ export const rejoining = (known: Backstop): Backstop => ({
 
 /** The registry had nothing to leave, or refused, so no leave is owed any more. */
 export const leaveSettled = (known: Backstop): Backstop => ({ ...known, owedLeave: null });
-
-/**
- * Whether a copy of this generation may still be surfaced. `leaving`: the member left or is leaving, so nothing that
- * was granted to it may. Generation 0 is a mention, which belongs to no membership.
- */
-export const isSurfaceable = (known: Backstop, generation: number, leaving: boolean): boolean =>
-  generation === 0 || generation > (leaving ? Math.max(known.closed, known.generation) : known.closed);

@@ -128,6 +128,8 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   backstop: 'name',
   shortfall: 'name',
   closed: 'name',
+  channels: 'name',
+  follow: 'name',
 
   // Launcher and stop.
   name: 'name',

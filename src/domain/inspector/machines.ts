@@ -125,6 +125,9 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   },
 
   // Client and provider plane.
+  client: { shown: ['channels', 'closed'] },
+  connection: { shown: [] },
+  reading: { shown: ['connected', 'follow', 'failures', 'why'] },
   'durable-membership': { shown: ['channel', 'backstop', 'failures', 'why', 'dropped'] },
   'provider-link': {
     shown: ['failures', 'unauthorized', 'end', 'failure', 'guidanceMs', 'waitMs'],

@@ -6,7 +6,7 @@
  *       agent can see the cause and since when
  *   A3  a membership that is not established is requested again with back-off, and at once after news: the daemon
  *       became ready, the channel became durable, the connection came back (M8)
- *   A4  generations and cursors only move forward; a late, repeated or older answer changes nothing (M6)
+ *   A4  the daemon's answer replaces what is known, also after a restore has set its rows back; a late one changes nothing
  *   A5  a leave first ends the live subscription and names the generation that it closes. It is repeated until it is
  *       answered. A new join carries out an unanswered leave first, so that a late leave never ends what was granted
  *       since
@@ -14,6 +14,7 @@
  *   A7  while the connection is down, nothing is live and nothing is requested. After a reconnect the channel is live
  *       again only once the broker has answered after it received the subscriptions. A durable membership stays durable
  *       meanwhile
+ *   A8  a subscription that the broker takes back is made again once a credential allows it
  *
  * The state is read through tags: `live` (subscribed), `durable`, `left`, and `settled` if an outcome is known.
  */
@@ -23,7 +24,6 @@ import {
   closedAt,
   established,
   type Grant,
-  isForward,
   leaveSettled,
   noBackstop,
   openGeneration,
@@ -65,12 +65,14 @@ export type CloseFact =
   | { type: 'leave.absent' }
   | { type: 'leave.refused'; reason: string }
   | { type: 'leave.unanswered'; reason: string };
+export type AccessFact = { type: 'access.allowed' } | { type: 'access.denied' };
 export type PlaneFact = { type: 'plane.ready' } | { type: 'class.durable' } | ({ type: 'class.live' } & Cause);
 
 export type DurableMembershipEvent =
   | LiveFact
   | AskFact
   | CloseFact
+  | AccessFact
   | PlaneFact
   | EffectFailed
   | { type: 'join.requested' }
@@ -109,6 +111,7 @@ const membership = setup({
     subscribeLive: callbackEffect<LiveFact, Channel>('subscribeLive'),
     askDurable: promiseEffect<AskFact, Open>('askDurable'),
     closeDurable: promiseEffect<CloseFact, Known>('closeDurable'),
+    renewAccess: promiseEffect<AccessFact, Channel>('renewAccess'),
     followPlane: callbackEffect<PlaneFact, Channel & { urgent: boolean }>('followPlane'),
   },
   actions: {
@@ -124,10 +127,10 @@ const membership = setup({
     keepDropped: assign((_, { dropped }: { dropped: number }) => ({ dropped })),
     keepWhy: assign((_, { reason }: { reason: string }) => ({ why: reason })),
   },
-  guards: { isForward: ({ context }, grant: Grant) => isForward(context.backstop, grant) },
   delays: {
     askAgain: ({ context }) => backOff(context.failures, 1_000, 30_000),
     subscribeAgain: ({ context }) => backOff(context.failures, 1_000, 30_000),
+    renewAgain: ({ context }) => backOff(context.failures, 1_000, 5_000),
     verifyEvery: 300_000,
   },
 });
@@ -200,6 +203,7 @@ export const durableMembershipMachine = membership.createMachine({
                 params: ({ event }) => ({ reason: 'the daemon has not answered yet', at: event.at }),
               },
             },
+            'live.refused': { target: '#durable-membership.Left', actions: whyOf },
           },
         },
 
@@ -237,26 +241,10 @@ export const durableMembershipMachine = membership.createMachine({
                 },
               },
               on: {
-                'durable.granted': [
-                  {
-                    guard: { type: 'isForward', params: fact },
-                    target: '#durable-membership.Subscribed.JoinedDurable',
-                    actions: { type: 'keepGrant', params: fact },
-                  },
-                  {
-                    target: 'Resting',
-                    actions: [
-                      {
-                        type: 'keepCause',
-                        params: ({ context }) => ({
-                          reason: 'the daemon granted an older generation than is known',
-                          at: context.backstop.since,
-                        }),
-                      },
-                      'countFailure',
-                    ],
-                  },
-                ],
+                'durable.granted': {
+                  target: '#durable-membership.Subscribed.JoinedDurable',
+                  actions: { type: 'keepGrant', params: fact },
+                },
                 'durable.withheld': { target: 'Resting', actions: [causeOf, 'countFailure'] },
                 'durable.unanswered': { target: 'Resting', actions: [causeOf, 'countFailure'] },
                 'effect.failed': { target: 'Resting', actions: [surprised, 'countFailure'] },
@@ -310,14 +298,7 @@ export const durableMembershipMachine = membership.createMachine({
                 'Stays durable while it is verified: the registry’s row is stored, and silence does not change it.',
               invoke: { id: 'askDurable', src: 'askDurable', input: open, ...raiseOutcome },
               on: {
-                'durable.granted': [
-                  {
-                    guard: { type: 'isForward', params: fact },
-                    target: 'Standing',
-                    actions: { type: 'keepGrant', params: fact },
-                  },
-                  { target: 'Standing' },
-                ],
+                'durable.granted': { target: 'Standing', actions: { type: 'keepGrant', params: fact } },
                 'durable.withheld': {
                   target: '#durable-membership.Subscribed.JoinedLive.Resting',
                   actions: [causeOf, 'countFailure'],
@@ -349,9 +330,30 @@ export const durableMembershipMachine = membership.createMachine({
         },
       },
       on: {
-        'live.refused': { target: 'Left', actions: whyOf },
+        'live.refused': { target: 'Denied', actions: ['begin', whyOf] },
         'live.lost': { target: 'SubscribingAgain', actions: [whyOf, 'countFailure'] },
         'membership.closed': closes,
+        'leave.requested': { target: 'Closing', actions: 'begin' },
+      },
+    },
+
+    Denied: {
+      description: 'The grant was narrowed. The daemon keeps the membership, and copies again once it is widened.',
+      tags: ['left', 'settled'],
+      initial: 'Resting',
+      states: {
+        Resting: { after: { renewAgain: 'Renewing' }, on: { 'connection.restored': 'Renewing' } },
+        Renewing: {
+          invoke: { id: 'renewAccess', src: 'renewAccess', input: channelOf, ...raiseOutcome },
+          on: {
+            'access.allowed': { target: '#durable-membership.Subscribed', actions: 'begin' },
+            'access.denied': { target: 'Resting', actions: 'countFailure' },
+            'effect.failed': { target: 'Resting', actions: 'countFailure' },
+          },
+        },
+      },
+      on: {
+        'join.requested': { target: 'Subscribed', actions: 'begin' },
         'leave.requested': { target: 'Closing', actions: 'begin' },
       },
     },

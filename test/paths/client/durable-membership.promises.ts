@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { ContextFrom } from 'xstate';
-import { isForward, openGeneration } from '../../../src/domain/client/backstop.ts';
+import { openGeneration } from '../../../src/domain/client/backstop.ts';
 import type { durableMembershipMachine } from '../../../src/machines/client/durable-membership.machine.ts';
 import type { PathPromise } from '../../support/paths/samples.ts';
 import type { Step } from '../../support/paths/seen.ts';
@@ -24,8 +24,6 @@ const isCutOff = (at: MembershipStep['before']) => at.is('Subscribed.LiveCutOff'
 
 const isNews = (step: MembershipStep) =>
   step.heard('plane.ready', 'class.durable', 'connection.restored', 'join.requested');
-const forward = ({ before, fact }: MembershipStep) =>
-  isForward(before.context.backstop, { generation: fact.generation, joinCursor: fact.joinCursor });
 const failing = (step: MembershipStep, child: string) => step.heard('effect.failed') && step.from === child;
 /** Whether the pause of this very state is over. */
 const elapsedIn = (step: MembershipStep, state: string) =>
@@ -39,7 +37,7 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'A1',
     says: 'a join subscribes at once, without asking the daemon first',
-    when: (step) => step.heard('join.requested') && (step.before.is('Left') || step.before.is('Closing')),
+    when: (step) => step.heard('join.requested') && (step.before.tagged('left') || step.before.is('Closing')),
     holds: (step) =>
       (step.started('subscribeLive')?.channel === 'team.general' &&
         step.after.is('Subscribed.JoiningLive') &&
@@ -50,7 +48,8 @@ export const promises: readonly PathPromise<Context>[] = [
     clause: 'A1',
     says: 'a join or leave starts without the failures and reasons of earlier ones',
     when: (step) =>
-      (step.heard('join.requested') && (step.before.is('Left') || step.before.is('Closing'))) ||
+      (step.heard('join.requested') && (step.before.tagged('left') || step.before.is('Closing'))) ||
+      step.heard('access.allowed') ||
       (step.heard('leave.requested') && !step.before.is('Closing')),
     holds: ({ after: { context } }) =>
       (context.failures === 0 && context.why === '' && context.dropped === 0) || 'something old is told',
@@ -82,9 +81,36 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A1',
-    says: 'if the broker refuses the subscription, the channel is left, with the reason',
+    says: 'if the broker refuses the subscription, the channel counts as left, with the reason; for good if it was not live yet',
     when: (step) => step.heard('live.refused') && step.before.is('Subscribed'),
-    holds: ({ after, fact }) => (after.is('Left') && after.context.why === fact.reason) || 'it is joined all the same',
+    holds: ({ before, after, fact }) =>
+      (after.is(before.is('Subscribed.JoiningLive') ? 'Left' : 'Denied.Resting') &&
+        after.tagged('left') &&
+        after.tagged('settled') &&
+        after.context.why === fact.reason) ||
+      'it is joined all the same',
+  },
+  {
+    clause: 'A8',
+    says: 'after a narrowed grant the credential is looked at again and again, with a pause that starts short and grows',
+    when: (step) => step.after.is('Denied.Resting') && !step.ignored,
+    holds: (step) =>
+      (step.armed('renewAgain') && (step.heard('live.refused') ? step.after.context.failures === 0 : counted(step))) ||
+      'it stays away, or spins',
+  },
+  {
+    clause: 'A8',
+    says: 'the pause ends with a look at the credential, and a reconnect ends it at once',
+    when: (step) =>
+      step.before.is('Denied.Resting') && (step.elapsed === 'renewAgain' || step.heard('connection.restored')),
+    holds: (step) => step.started('renewAccess')?.channel === 'team.general' || 'nobody looks',
+  },
+  {
+    clause: 'A8',
+    says: 'it subscribes again if the credential allows that, and otherwise waits',
+    when: (step) => step.from === 'renewAccess',
+    holds: (step) =>
+      step.after.is(step.heard('access.allowed') ? 'Subscribed.JoiningLive' : 'Denied.Resting') || 'it does the other',
   },
   {
     clause: 'A1',
@@ -104,18 +130,17 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A2',
-    says: 'durable is reported only after a grant that is not older than what is known',
+    says: 'durable is reported only after a grant',
     when: ({ before, after }) => after.tagged('durable') && !before.tagged('durable'),
-    holds: (step) =>
-      (step.from === 'askDurable' && step.heard('durable.granted') && forward(step)) || `said on ${step.fact.type}`,
+    holds: (step) => (step.from === 'askDurable' && step.heard('durable.granted')) || `said on ${step.fact.type}`,
   },
   {
     clause: 'A2',
-    says: 'every such grant makes the membership durable',
-    when: (step) => step.heard('durable.granted') && forward(step),
+    says: 'every grant makes the membership durable, whatever was known before',
+    when: (step) => step.heard('durable.granted'),
     holds: (step) =>
       (step.after.is(standing) &&
-        backstopOf(step).generation === step.fact.generation &&
+        openGeneration(backstopOf(step)) === step.fact.generation &&
         backstopOf(step).joinCursor === step.fact.joinCursor) ||
       'the grant is not kept',
   },
@@ -277,36 +302,9 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A4',
-    says: 'generation, cursor and closed generation never decrease',
-    when: ({ before }) => before.begun,
-    holds: ({ before, after }) => {
-      const was = before.context.backstop;
-      const is = after.context.backstop;
-      const backwards =
-        is.generation < was.generation ||
-        is.closed < was.closed ||
-        (is.generation === was.generation && is.joinCursor < was.joinCursor);
-      return !backwards || 'it moved back';
-    },
-  },
-  {
-    clause: 'A4',
     says: 'late answers change nothing',
     when: ({ late }) => late !== undefined,
     holds: (step) => step.ignored || 'a late answer counts',
-  },
-  {
-    clause: 'A4',
-    says: 'an older grant changes neither generation nor cursor, and does not make the membership durable',
-    when: (step) => step.heard('durable.granted') && !forward(step),
-    holds: (step) => {
-      const [was, is] = [step.before.context.backstop, backstopOf(step)];
-      const same = was.generation === is.generation && was.joinCursor === is.joinCursor;
-      if (step.before.is(verifying)) return (same && step.after.is(standing)) || 'it undoes what is known';
-      return (
-        (same && step.after.is(resting) && is.reason.includes('older') && counted(step)) || 'it counts as an answer'
-      );
-    },
   },
   {
     clause: 'A5',
@@ -356,7 +354,8 @@ export const promises: readonly PathPromise<Context>[] = [
       }
       return (
         (context.dropped === step.fact.dropped &&
-          context.backstop.closed >= step.fact.generation &&
+          context.backstop.closed === step.fact.generation &&
+          openGeneration(context.backstop) === 0 &&
           context.backstop.reason === '') ||
         'what was withdrawn is not told'
       );
@@ -390,7 +389,7 @@ export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'A5',
     says: 'a grant settles the owed leave',
-    when: (step) => step.heard('durable.granted') && forward(step),
+    when: (step) => step.heard('durable.granted'),
     holds: (step) => backstopOf(step).owedLeave === null || 'it would be left at the next question',
   },
   {

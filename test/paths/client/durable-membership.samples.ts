@@ -20,11 +20,11 @@ export const samples = samplesOf(durableMembershipMachine, {
     askDurable: [
       { type: 'durable.granted', generation: 1, joinCursor: 10 },
       { type: 'durable.granted', generation: 2, joinCursor: 20 },
-      { type: 'durable.granted', generation: 2, joinCursor: 15 },
       { type: 'durable.withheld', reason: 'the ACL does not cover it', at: 3_000 },
       { type: 'durable.unanswered', reason: 'no responders', at: 4_000 },
       { type: 'membership.closed', generation: 2 },
     ],
+    renewAccess: [{ type: 'access.allowed' }, { type: 'access.denied' }],
     closeDurable: [
       { type: 'leave.closed', generation: 2, dropped: 3 },
       { type: 'leave.absent' },

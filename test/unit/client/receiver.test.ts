@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Receiver } from '../../../src/client/receiver.ts';
 import { copyOf, post, receiverOf, uncopied } from '../../support/receiver.ts';
 
@@ -7,7 +7,7 @@ describe('the receiver', () => {
   it('surfaces a post once, whether it comes live, as history and as a copy, in any order', async () => {
     const ways = {
       live: (receiver: Receiver) => receiver.offerUncopied(uncopied(post('a'))),
-      backfill: (receiver: Receiver) => receiver.offerUncopied(uncopied(post('a'), 7)),
+      backfill: (receiver: Receiver) => receiver.offerUncopied(uncopied(post('a'), 101)),
       durable: (receiver: Receiver) => receiver.offerCopy(post('a'), copyOf(1)),
     };
     for (const order of [
@@ -99,6 +99,71 @@ describe('the receiver', () => {
     expect([takeAll().map(({ seq }) => seq), other.confirmed]).toEqual([[8], 0]);
   });
 
+  it.each([
+    ['text', { parts: [{ kind: 'text' as const, text: 'RED' }] }],
+    ['time', { ts: 2 }],
+    ['sequence only', {}],
+  ])('surfaces a post that was stored under an earlier id with another %s, once', async (_, change) => {
+    const { receiver, takeAll } = receiverOf();
+    receiver.offerCopy(post('a'), copyOf(1));
+    await receiver.take('none')?.confirm();
+    const later = { ...post('a'), ...change };
+    const copy = copyOf(2);
+    receiver.offerCopy(later, copy);
+    const surfaced = takeAll();
+    expect([surfaced.map(({ message }) => message), copy.confirmed]).toEqual([[later], 0]);
+    await surfaced[0]?.confirm();
+    receiver.offerCopy(later, copyOf(2, { redelivered: true }));
+    receiver.offerCopy(post('a'), copyOf(1, { redelivered: true }));
+    expect(takeAll()).toEqual([]);
+  });
+
+  it('takes a live post with the same id and text for a retry, for two hours', () => {
+    const now = vi.spyOn(performance, 'now').mockReturnValue(1);
+    onTestFinished(() => now.mockRestore());
+    const { receiver, takeAll } = receiverOf();
+    const hear = (ts: number): number[] => {
+      receiver.offerUncopied(uncopied({ ...post('a'), ts }));
+      return takeAll().map(({ message }) => message.ts);
+    };
+    expect([hear(1), hear(2)]).toEqual([[1], []]);
+    now.mockReturnValue(3 * 3_600_000);
+    expect([hear(3), hear(4)]).toEqual([[3], []]);
+  });
+
+  it('repeats only the live posts beyond its memory when their copies come', async () => {
+    const { receiver, live, takeAll } = receiverOf({ remembered: 10_000 });
+    const ids = Array.from({ length: 10_100 }, (_, n) => String(n));
+    for (const id of ids) {
+      receiver.offerUncopied({ message: post(id), seq: null, copy: 'possible' });
+      live.routed('team', 'unserved', Number.POSITIVE_INFINITY);
+      expect(await receiver.take('none')?.confirm()).toEqual({ kind: 'noted' });
+    }
+    const repeated: string[] = [];
+    for (const [n, id] of ids.entries()) {
+      receiver.offerCopy(post(id), copyOf(n));
+      for (const again of takeAll()) {
+        repeated.push(again.message.id);
+        await again.confirm();
+      }
+    }
+    expect(repeated).toEqual(ids.slice(0, 100));
+  });
+
+  it.each([-20_000, 20_000])('orders a live post and a copy by arrival, with a sender’s clock off by %i ms', (off) => {
+    const { receiver, live, takeAll } = receiverOf();
+    const from = (id: string, ts: number) => ({ ...post(id, { from: `local.${id}` }), ts });
+    const [pending, doubted, copied] = [from('pending', 30_000), from('doubted', 30_001 + off), from('copied', 30_002)];
+    receiver.offerUncopied({ message: doubted, seq: null, copy: 'possible' });
+    receiver.offerUncopied({ message: copied, seq: null, copy: 'expected' });
+    live.routed('team', 'copies', Number.POSITIVE_INFINITY);
+    const surfaced = [pending, copied].flatMap((message, n) => {
+      receiver.offerCopy(message, copyOf(n));
+      return takeAll();
+    });
+    expect(surfaced.map(({ message }) => message.id)).toEqual(['pending', 'doubted', 'copied']);
+  });
+
   it('takes the same id of another sender, or on another channel, for another post', () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerUncopied(uncopied(post('a')));
@@ -123,14 +188,17 @@ describe('the receiver', () => {
     expect(takeAll().map(({ message }) => message.id)).toEqual(['c']);
   });
 
-  it('passes over a copy that is not wanted, neither confirming it nor giving it back', () => {
-    const { receiver } = receiverOf({ isWanted: ({ generation }) => generation > 1 });
-    const unwanted = copyOf(1, { generation: 1 });
-    receiver.offerCopy(post('a'), unwanted);
+  it('gives a copy back whose membership is being left, and surfaces it if it comes again afterwards', () => {
+    let isLeaving = true;
+    const { receiver, takeAll } = receiverOf({ isLeaving: ({ generation }) => isLeaving && generation === 1 });
+    const left = copyOf(1, { generation: 1 });
+    receiver.offerCopy(post('a'), left);
     receiver.offerCopy(post('b'), copyOf(2, { generation: 2 }));
-    expect(receiver.take('none')?.message.id).toBe('b');
-    void receiver.giveBack('all');
-    expect([unwanted.confirmed, unwanted.givenBack]).toEqual([0, 0]);
+    expect(takeAll().map(({ message }) => message.id)).toEqual(['b']);
+    expect([left.confirmed, left.givenBack]).toEqual([0, 1]);
+    isLeaving = false;
+    receiver.offerCopy(post('a'), copyOf(1, { redelivered: true }));
+    expect(takeAll()).toMatchObject([{ message: { id: 'a' }, attempt: 1 }]);
   });
 
   it('forgets what of one channel waits without a copy, and nothing else', () => {

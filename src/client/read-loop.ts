@@ -1,0 +1,153 @@
+/**
+ * One read of the inbox. Copies are pulled only when the caller asks for a post, so the others stay at the broker: in
+ * order, free for other readers, and within reach of a leave. The machine `reading` says what may be done at each moment.
+ */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { ActorRefFrom } from 'xstate';
+import { Plane3Error } from '../domain/errors/catalogue.ts';
+import type { readingMachine } from '../machines/client/reading.machine.ts';
+import type { LiveQueue } from './live-queue.ts';
+import { AHEAD_MS, type Puller } from './puller.ts';
+import type { Receiver, Surfaced } from './receiver.ts';
+
+/** Live posts and copies take turns at this interval, so that neither starves the other. */
+const TURN_MS = 250;
+/** How often a reader looks at the live posts that wait, and how much longer than a request they may delay its end. */
+const LOOK_MS = 50;
+const UNDECIDED_MS = 2_000;
+/** The longest time that a pull waits at the broker. */
+const LONGEST_WAIT_MS = 30_000;
+
+export type Reading = ActorRefFrom<typeof readingMachine>;
+
+export interface ReadLoopSetting {
+  readonly reading: Reading;
+  /** Undefined if only live posts surface. */
+  readonly puller: Puller | undefined;
+  readonly receiver: Receiver;
+  readonly live: LiveQueue;
+  /** Since when only live posts have surfaced, without a pull. It outlasts a read, which may be for a single post. */
+  readonly turn: { liveSince: number | undefined };
+  /** Undefined in open mode, where nothing depends on the connection. */
+  readonly consumer: { readonly durable: string; readonly space: string } | undefined;
+  /** Timeout of a request. */
+  readonly timeoutMs: number;
+  /** Whether the read is to end now. @throws Plane3Error `client.closed` if the client broke down. */
+  isOver(): boolean;
+}
+
+export class ReadLoop {
+  readonly #setting: ReadLoopSetting;
+  /** The post that the caller has. `slow` fires when the copies behind it have waited too long. */
+  #current:
+    | { readonly since: number; readonly durable: boolean; readonly slow: NodeJS.Timeout | undefined }
+    | undefined;
+  #wake: (() => void) | undefined;
+
+  constructor(setting: ReadLoopSetting) {
+    this.#setting = setting;
+  }
+
+  /** There is a new post, or something else changed. */
+  wake(): void {
+    this.#wake?.();
+  }
+
+  /**
+   * The next post; undefined if none came within `idleMs` and none is pending, or if the read is over.
+   * @param wanted How many more posts the caller takes at most.
+   */
+  async next(wanted: number, idleMs: number): Promise<Surfaced | undefined> {
+    const { reading, puller, consumer, isOver } = this.#setting;
+    // Timers and answers that are due come first, also if the caller never lets the event loop turn.
+    if (this.#current?.durable === false) await nextTurn();
+    this.#handled();
+    const since = performance.now();
+    while (!isOver()) {
+      if (puller?.isStale === true) this.#send('copies.stale');
+      const state = reading.getSnapshot();
+      if (consumer !== undefined && state.hasTag('failed')) throw failureOf(consumer, state.context.why);
+      const mayTake = consumer === undefined || state.hasTag('surfacing');
+      const post = mayTake ? this.#take(since) : undefined;
+      if (post !== undefined) return post;
+      const leftMs = since + idleMs - performance.now();
+      if (mayTake && leftMs <= 0 && this.#isDrained(-leftMs)) break;
+      if (state.hasTag('pulling')) this.#pull(wanted, leftMs);
+      await this.#changed(leftMs);
+    }
+    return undefined;
+  }
+
+  /** Returns the copies that have not surfaced, because the caller keeps its posts for a while. */
+  pause(): void {
+    const { puller } = this.#setting;
+    puller?.expire();
+    if (puller?.isStale === true) this.#send('copies.stale');
+  }
+
+  end(): void {
+    clearTimeout(this.#current?.slow);
+    this.#send('read.ended');
+  }
+
+  #take(askedAt: number): Surfaced | undefined {
+    const { puller, receiver, turn } = this.#setting;
+    const now = performance.now();
+    const isCopiesTurn = now - (turn.liveSince ?? now) > TURN_MS && now - askedAt < TURN_MS;
+    const post = receiver.take(puller === undefined || puller.isDry ? 'none' : isCopiesTurn ? 'next' : 'unknown');
+    if (post === undefined) return undefined;
+    if (!post.durable) turn.liveSince ??= now;
+    const slow = puller?.isAhead === true ? setTimeout(() => this.pause(), AHEAD_MS).unref() : undefined;
+    this.#current = { since: now, durable: post.durable, slow };
+    return post;
+  }
+
+  #handled(): void {
+    if (this.#current === undefined) return;
+    const { puller } = this.#setting;
+    const ms = performance.now() - this.#current.since;
+    clearTimeout(this.#current.slow);
+    this.#current = undefined;
+    puller?.pace.handled(ms);
+    // A handler that blocks the event loop also delays the timer, and copies that wait in the socket.
+    if (ms > AHEAD_MS) puller?.expire();
+  }
+
+  /** Whether nothing more is to come now: the broker has no copy, and no live post is about to surface. */
+  #isDrained(overdueMs: number): boolean {
+    const { puller, live, timeoutMs } = this.#setting;
+    return (puller?.isEmpty ?? true) && (!live.isUndecided || overdueMs > timeoutMs + UNDECIDED_MS);
+  }
+
+  /** If something may be there, or it matters whether anything is, it first asks without waiting. */
+  #pull(wanted: number, leftMs: number): void {
+    const { puller, live, turn } = this.#setting;
+    if (puller === undefined || puller.isPulling) return;
+    const mayWait = puller.isEmpty || (leftMs === Number.POSITIVE_INFINITY && live.isEmpty && puller.pace.isCaughtUp);
+    const waitMs = leftMs > 0 ? Math.ceil(Math.min(leftMs, LONGEST_WAIT_MS)) : LOOK_MS;
+    puller.pull(wanted, mayWait ? waitMs : 0, () => {
+      turn.liveSince = undefined;
+    });
+  }
+
+  /** Resolves at the next change, or when it is time to look again. A pull ends by itself. */
+  async #changed(leftMs: number): Promise<void> {
+    const { puller, live } = this.#setting;
+    const restMs = !live.isEmpty ? LOOK_MS : puller === undefined ? Math.min(leftMs, LONGEST_WAIT_MS) : undefined;
+    const timer = restMs === undefined ? undefined : setTimeout(() => this.wake(), restMs > 0 ? restMs : LOOK_MS);
+    await new Promise<void>((resolve) => {
+      this.#wake = resolve;
+    });
+    clearTimeout(timer);
+  }
+
+  #send(type: 'copies.stale' | 'read.ended'): void {
+    const { reading } = this.#setting;
+    if (reading.getSnapshot().status === 'active') reading.send({ type });
+  }
+}
+
+const failureOf = (consumer: { durable: string; space: string }, reason: string): Error =>
+  reason === ''
+    ? new Plane3Error('client.pull-lost', { durable: consumer.durable })
+    : new Plane3Error('client.no-durable', { ...consumer, reason });

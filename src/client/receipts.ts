@@ -1,0 +1,136 @@
+/**
+ * What the client remembers of posts, to recognize them when they come again.
+ *
+ *   T1  Two copies are one post if sequence and body agree. A live post is that of a copy if id and body agree.
+ *   T2  A live post is a retry if one with its id and content came in the last two hours: the broker passes on what it
+ *       does not store. An empty id matches nothing.
+ *   T3  The memory is bounded; a forgotten post surfaces again. Posts that still await their copies have a bound of
+ *       their own, so that those copies do not push them out.
+ */
+import { createHash } from 'node:crypto';
+import type { Message } from '../domain/wire/message.ts';
+import type { Confirmed, PulledCopy } from './copies.ts';
+
+const RETRY_WINDOW_MS = 2 * 3_600_000;
+
+export interface Receipt {
+  readonly key: string;
+  /** Sequence of the post in the stream CHAT; null while it is only known live. */
+  seq: number | null;
+  /**
+   *   new         it has not surfaced, or went back
+   *   current     it is the post that the loop is at
+   *   held        the caller works on it beside the loop
+   *   passed      the loop went on without confirming it
+   *   confirmed   the caller is done with it
+   */
+  state: 'new' | 'current' | 'held' | 'passed' | 'confirmed';
+  /** Unconfirmed copies of the post, by their sequence. */
+  readonly copies: Map<number, PulledCopy>;
+  attempt: number;
+  /** Deliveries that went back without surfacing; they are no attempts. */
+  unseen: number;
+  /** Until when it was put off. */
+  notBefore: number;
+  /** It surfaced without a copy, and one may still come. */
+  awaitsCopy: boolean;
+  /** The last answered confirmation. */
+  settled: Confirmed;
+}
+
+/** A post as it arrives. */
+export interface Arrival {
+  /** The same for the live post and its copy. */
+  readonly key: string;
+  /** When a post with this id and content first arrived; undefined if this is the first. */
+  readonly firstAt: number | undefined;
+  /** It was sent anew, after one with this id and content. */
+  readonly isRetry: boolean;
+}
+
+export interface ReceiptsSetting {
+  /** How many posts are remembered. */
+  readonly remembered: number;
+  /** Whether the post has a copy that still has to surface or go back. It is not forgotten then. */
+  isNeeded(receipt: Receipt): boolean;
+  forgotten(receipt: Receipt): void;
+}
+
+export class Receipts {
+  readonly #setting: ReceiptsSetting;
+  /** Both are in the order of their last use. */
+  readonly #awaiting = new Map<string, Receipt>();
+  readonly #others = new Map<string, Receipt>();
+  /** The first arrival of each content. `ts` is its sender's, `at` by our monotonic clock. */
+  readonly #arrivals = new Map<string, { readonly ts: number; readonly at: number }>();
+
+  constructor(setting: ReceiptsSetting) {
+    this.#setting = setting;
+  }
+
+  /** Whether the broker may have a copy of a post that the caller confirmed without it. */
+  get awaitsCopies(): boolean {
+    return [...this.#awaiting.values()].some(({ state }) => state === 'confirmed');
+  }
+
+  arrived({ from, channel, id, ts, parts, mentions, replyTo, contextId }: Message): Arrival {
+    const fields = JSON.stringify([from.id, channel, id, parts, mentions, replyTo, contextId]);
+    const content = createHash('sha256').update(fields).digest('base64');
+    const [key, at] = [`${content} ${ts}`, performance.now()];
+    const first = this.#arrivals.get(content);
+    if (first !== undefined && at - first.at < RETRY_WINDOW_MS) {
+      return { key, firstAt: first.at, isRetry: id !== '' && first.ts !== ts };
+    }
+    this.#arrivals.delete(content);
+    this.#arrivals.set(content, { ts, at });
+    if (this.#arrivals.size > this.#setting.remembered) this.#arrivals.delete(this.#arrivals.keys().next().value ?? '');
+    return { key, firstAt: undefined, isRetry: false };
+  }
+
+  /** The key of the post with this sequence. The same bytes may have been stored twice. */
+  keyAt(key: string, seq: number | null): string {
+    const own = `${key} ${seq}`;
+    if (seq === null) return key;
+    if (this.get(own) !== undefined) return own;
+    return (this.get(key)?.seq ?? seq) === seq ? key : own;
+  }
+
+  get(key: string): Receipt | undefined {
+    return this.#others.get(key) ?? this.#awaiting.get(key);
+  }
+
+  /** The receipt of a post, which is made if there is none. */
+  open(key: string, { seq, awaitsCopy }: Pick<Receipt, 'seq' | 'awaitsCopy'>): Receipt {
+    const receipt: Receipt = this.get(key) ?? {
+      key,
+      seq,
+      state: 'new',
+      copies: new Map(),
+      attempt: 0,
+      unseen: 0,
+      notBefore: 0,
+      awaitsCopy,
+      settled: { kind: 'noted' },
+    };
+    receipt.seq ??= seq;
+    receipt.awaitsCopy &&= awaitsCopy;
+    this.remember(receipt);
+    return receipt;
+  }
+
+  /** Makes this the newest post, and forgets the oldest ones. */
+  remember(receipt: Receipt): void {
+    const { remembered, isNeeded, forgotten } = this.#setting;
+    const receipts = receipt.awaitsCopy ? this.#awaiting : this.#others;
+    this.#awaiting.delete(receipt.key);
+    this.#others.delete(receipt.key);
+    receipts.set(receipt.key, receipt);
+    if (receipts.size <= remembered) return;
+    for (const old of receipts.values()) {
+      if (old === receipt || receipts.size <= remembered) return;
+      if (isNeeded(old)) continue;
+      receipts.delete(old.key);
+      forgotten(old);
+    }
+  }
+}

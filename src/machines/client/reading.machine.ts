@@ -1,0 +1,184 @@
+/**
+ * reading: whether an agent's loop may pull copies and surface posts now. A loop that keeps up stays in `Pulling`, so a
+ * post costs no transition. The posts themselves are in `src/client/receiver.ts`.
+ *
+ *   I1  however a read ends, its unconfirmed copies go back to the broker before the next one begins
+ *   I2  copies that waited in the client, or through a reconnect, go back without surfacing: they may have been withdrawn
+ *   I3  without a connection nothing surfaces: the broker may have cut it because the grant was narrowed
+ *   I4  nothing surfaces while copies are out of order
+ *   I5  after a lost pull the consumer is checked. A following loop tries for ever, any other three times
+ *   I6  only its loop or a close ends a read. A failure waits for the loop to ask, so a post that is being handled is kept
+ */
+import { assign, type EventObject, not, raise, setup } from 'xstate';
+import {
+  answerOf,
+  callbackEffect,
+  type EffectFailed,
+  fact,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  reasonOf,
+  toEffectFailed,
+} from '../effects.ts';
+
+/** The copies are where they belong: at the broker, or in order in the client. */
+export type CopiesFact = { type: 'copies.settled' };
+export type ConsumerFact = { type: 'consumer.checked' } | { type: 'consumer.gone'; reason: string };
+
+export type ReadingEvent =
+  | CopiesFact
+  | ConsumerFact
+  | EffectFailed
+  | { type: 'read.requested'; follow: boolean }
+  | { type: 'read.ended' }
+  | { type: 'close.requested' }
+  | { type: 'connection.lost' }
+  | { type: 'connection.restored' }
+  | { type: 'pull.lost' }
+  | { type: 'copies.stale' }
+  /** The broker has moved a returned copy behind the others, as it does when it ends a waiting pull. */
+  | { type: 'copies.shuffled' };
+
+export interface ReadingContext {
+  readonly connected: boolean;
+  readonly follow: boolean;
+  /** Pulls of this read that were lost. */
+  readonly failures: number;
+  /** Why the consumer cannot be used; empty unless the broker has said so. */
+  readonly why: string;
+}
+
+const MOST_LOSSES = 3;
+
+const reading = setup({
+  types: {
+    context: {} as ReadingContext,
+    events: {} as ReadingEvent,
+    tags: {} as 'serving' | 'surfacing' | 'pulling' | 'failed',
+  },
+  actors: {
+    extendCopies: callbackEffect<EventObject, undefined>('extendCopies'),
+    returnAhead: promiseEffect<CopiesFact, undefined>('returnAhead'),
+    returnAll: promiseEffect<CopiesFact, undefined>('returnAll'),
+    sortCopies: promiseEffect<CopiesFact, undefined>('sortCopies'),
+    checkConsumer: promiseEffect<ConsumerFact, { follow: boolean }>('checkConsumer'),
+    settleCopies: promiseEffect<CopiesFact, undefined>('settleCopies'),
+  },
+  actions: {
+    told: raise(answerOf<ReadingEvent>()),
+    faulted: raise(toEffectFailed),
+    begin: assign((_, { follow }: { follow: boolean }) => ({ follow, failures: 0, why: '' })),
+    keepConnected: assign({ connected: true }),
+    keepDisconnected: assign({ connected: false }),
+    keepWhy: assign((_, { reason }: { reason: string }) => ({ why: reason })),
+    countFailure: assign(({ context }) => ({ failures: context.failures + 1 })),
+  },
+  guards: {
+    isConnected: ({ context }) => context.connected,
+    isFollowing: ({ context }) => context.follow,
+    mayPullAgain: ({ context }) => context.follow || context.failures < MOST_LOSSES,
+  },
+  /** `reconnectWait` is as long as a waiting pull may miss its heartbeats. */
+  delays: { pullAgain: 250, reconnectWait: 9_000 },
+});
+
+const lostPull = { target: 'Checking', actions: 'countFailure' } as const;
+const checked = [{ guard: 'mayPullAgain', target: 'Pausing' }, { target: '#reading.Reading.Failed' }] as const;
+
+export const readingMachine = reading.createMachine({
+  id: 'reading',
+  context: { connected: true, follow: false, failures: 0, why: '' },
+  initial: 'Idle',
+  on: {
+    ...ignoreLateErrors,
+    'connection.lost': { actions: 'keepDisconnected' },
+    'connection.restored': { actions: 'keepConnected' },
+  },
+  states: {
+    Idle: {
+      tags: 'serving',
+      on: {
+        'read.requested': [
+          { guard: 'isConnected', target: 'Reading', actions: { type: 'begin', params: fact } },
+          { target: 'Reading.Offline', actions: { type: 'begin', params: fact } },
+        ],
+        'close.requested': 'Closing',
+      },
+    },
+
+    Reading: {
+      invoke: {
+        id: 'extendCopies',
+        src: 'extendCopies',
+        onError: {
+          target: '.Failed',
+          actions: { type: 'keepWhy', params: ({ event }) => ({ reason: reasonOf({ event }) }) },
+        },
+      },
+      initial: 'Online',
+      states: {
+        Online: {
+          initial: 'Pulling',
+          states: {
+            Pulling: {
+              description: 'The loop pulls copies when it is asked for a post.',
+              tags: ['surfacing', 'pulling'],
+              on: {
+                'copies.stale': 'Returning',
+                'copies.shuffled': 'Sorting',
+                'pull.lost': lostPull,
+              },
+            },
+            Returning: {
+              invoke: { id: 'returnAhead', src: 'returnAhead', ...raiseOutcome },
+              on: { 'copies.settled': 'Pulling', 'effect.failed': lostPull },
+            },
+            Sorting: {
+              invoke: { id: 'sortCopies', src: 'sortCopies', ...raiseOutcome },
+              on: { 'copies.settled': 'Pulling', 'effect.failed': lostPull },
+            },
+            Checking: {
+              invoke: {
+                id: 'checkConsumer',
+                src: 'checkConsumer',
+                input: ({ context }) => ({ follow: context.follow }),
+                ...raiseOutcome,
+              },
+              on: {
+                'consumer.checked': checked,
+                'effect.failed': checked,
+                'consumer.gone': { target: '#reading.Reading.Failed', actions: { type: 'keepWhy', params: fact } },
+              },
+            },
+            Pausing: { description: 'Only live posts surface.', tags: 'surfacing', after: { pullAgain: 'Pulling' } },
+          },
+          on: { 'connection.lost': { target: 'Offline', actions: 'keepDisconnected' } },
+        },
+        Offline: {
+          description: 'A pull does not survive a reconnect, and the broker does not report that.',
+          initial: 'Waiting',
+          states: {
+            Waiting: { after: { reconnectWait: { guard: not('isFollowing'), target: 'Overdue' } } },
+            Overdue: { tags: 'failed' },
+          },
+          on: { 'connection.restored': { target: 'Online.Returning', actions: 'keepConnected' } },
+        },
+        Failed: { tags: 'failed' },
+      },
+      on: { 'read.ended': 'Ending', 'close.requested': 'Closing' },
+    },
+
+    Ending: {
+      invoke: { id: 'returnAll', src: 'returnAll', ...raiseOutcome },
+      on: { 'copies.settled': 'Idle', 'effect.failed': 'Idle', 'close.requested': 'Closing' },
+    },
+
+    Closing: {
+      description: 'Unconfirmed copies go back, and late copies of confirmed posts are confirmed.',
+      invoke: { id: 'settleCopies', src: 'settleCopies', ...raiseOutcome },
+      on: { 'copies.settled': 'Closed', 'effect.failed': 'Closed' },
+    },
+    Closed: { type: 'final' },
+  },
+});

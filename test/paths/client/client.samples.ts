@@ -1,0 +1,112 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { ContextFrom } from 'xstate';
+import { clientMachine, membershipId } from '../../../src/machines/client/client.machine.ts';
+import { samplesOf } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/seen.ts';
+
+type ClientStep = Step<ContextFrom<typeof clientMachine>>;
+
+const open = 'Running.Open';
+const sent = ({ effects }: ClientStep): string[] =>
+  effects.flatMap((effect) => (effect.kind === 'send' ? [`${effect.event.type} to ${effect.to}`] : []));
+const acted = ({ effects }: ClientStep, action: string): unknown[] =>
+  effects.flatMap((effect) => (effect.kind === 'act' && effect.action === action ? [effect.params] : []));
+const memberships = ({ after }: ClientStep): string[] => after.context.channels.map(membershipId);
+
+export const samples = samplesOf(clientMachine, {
+  inputs: { only: undefined },
+  events: [
+    { type: 'join.requested', channel: 'a' },
+    { type: 'leave.requested', channel: 'a' },
+    { type: 'join.requested', channel: 'team.b' },
+    { type: 'connection.lost' },
+    { type: 'connection.restored' },
+    { type: 'connection.closed', reason: 'authorization violation' },
+    { type: 'close.requested' },
+  ],
+  answers: { reading: [undefined], disconnect: [{ type: 'socket.closed' }] },
+  spawned: ['membership.a', 'membership.team.b'],
+  clamp: ({ channels, closed }) => ({ channels: [...channels].sort(), asked: closed?.asked }),
+  happy: [open, 'close.requested → Running.EndingRead', 'Disconnecting', 'Closed'],
+  promises: [
+    {
+      clause: 'C1',
+      says: 'it starts open, with its connection, its reading, its presence and its watch of routes',
+      when: ({ before }) => !before.begun,
+      holds: ({ after }) =>
+        (after.is(open) && ['connection', 'reading', 'announcePresence', 'watchRoutes'].every(after.running)) ||
+        'a part is missing',
+    },
+    {
+      clause: 'C1',
+      says: 'a join or leave goes to the actor of its channel, which is started for the first',
+      when: (step) => step.before.is(open) && step.heard('join.requested', 'leave.requested'),
+      holds: (step) => {
+        const { type, channel } = step.fact;
+        const id = membershipId(channel);
+        return (
+          (step.started(id)?.channel === (step.before.running(id) ? undefined : channel) &&
+            isDeepStrictEqual(sent(step), [`${type} to ${id}`])) ||
+          'two actors, or none'
+        );
+      },
+    },
+    {
+      clause: 'C2',
+      says: 'news of the connection reaches every membership and the reading; after a reconnect the plane is checked',
+      when: (step) => step.before.is(open) && step.heard('connection.lost', 'connection.restored'),
+      holds: (step) => {
+        const wanted = [...memberships(step), 'reading'].map((id) => `${step.fact.type} to ${id}`);
+        const checks = step.heard('connection.restored') ? 1 : 0;
+        return (isDeepStrictEqual(sent(step), wanted) && acted(step, 'checkPlane').length === checks) || 'it is lost';
+      },
+    },
+    {
+      clause: 'C3',
+      says: 'a close first ends the reading, while the connection and the memberships go on',
+      when: (step) =>
+        step.before.is(open) &&
+        step.heard('close.requested', 'connection.closed', 'effect.failed') &&
+        step.from !== 'reading',
+      holds: (step) =>
+        (step.after.is('Running.EndingRead') && isDeepStrictEqual(sent(step), ['close.requested to reading'])) ||
+        'copies are left behind',
+    },
+    {
+      clause: 'C3',
+      says: 'it disconnects exactly when the reading has ended, and no membership goes on then',
+      when: ({ before }) => before.is('Running'),
+      holds: (step) =>
+        (step.from === 'reading'
+          ? step.started('disconnect') !== undefined && !memberships(step).some(step.after.running)
+          : step.after.is('Running')) || 'the order is another',
+    },
+    {
+      clause: 'C3',
+      says: 'it ends exactly when the connection has ended',
+      when: ({ before }) => before.status === 'active',
+      holds: (step) => (step.after.status === 'done') === (step.from === 'disconnect') || 'it is too early, or never',
+    },
+    {
+      clause: 'C4',
+      says: 'it keeps why it closes, and logs that unless it was asked to',
+      when: (step) => step.before.is(open) && step.heard('close.requested', 'connection.closed', 'effect.failed'),
+      holds: (step) => {
+        const { reason = '', asked } = step.after.context.closed ?? {};
+        const logged = acted(step, 'tellClosed').map((facts) => (facts as { reason: string }).reason);
+        return (
+          (asked === step.heard('close.requested') &&
+            reason.includes(step.fact.reason ?? step.fact.message ?? 'closed') &&
+            isDeepStrictEqual(logged, asked ? [] : [reason])) ||
+          'nobody learns why'
+        );
+      },
+    },
+    {
+      clause: 'C4',
+      says: 'the first reason stays',
+      when: ({ before }) => before.begun && !before.is(open),
+      holds: ({ before, after }) => isDeepStrictEqual(before.context.closed, after.context.closed) || 'it is replaced',
+    },
+  ],
+});

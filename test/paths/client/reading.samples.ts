@@ -1,0 +1,174 @@
+import type { ContextFrom } from 'xstate';
+import { readingMachine } from '../../../src/machines/client/reading.machine.ts';
+import { samplesOf } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/seen.ts';
+
+type ReadingStep = Step<ContextFrom<typeof readingMachine>>;
+
+const online = 'Reading.Online';
+const pulling = 'Reading.Online.Pulling';
+const settled = [{ type: 'copies.settled' }];
+const isAfterOrdering = ({ from }: ReadingStep): boolean => from === 'returnAhead' || from === 'sortCopies';
+
+export const samples = samplesOf(readingMachine, {
+  inputs: { only: undefined },
+  events: [
+    { type: 'read.requested', follow: true },
+    { type: 'read.requested', follow: false },
+    { type: 'read.ended' },
+    { type: 'close.requested' },
+    { type: 'connection.lost' },
+    { type: 'connection.restored' },
+    { type: 'pull.lost' },
+    { type: 'copies.stale' },
+    { type: 'copies.shuffled' },
+  ],
+  answers: {
+    returnAhead: settled,
+    returnAll: settled,
+    sortCopies: settled,
+    settleCopies: settled,
+    checkConsumer: [{ type: 'consumer.checked' }, { type: 'consumer.gone', reason: 'the broker has no such consumer' }],
+  },
+  clamp: ({ connected, follow, failures, why }) => ({
+    connected,
+    follow,
+    failures: Math.min(failures, 3),
+    gone: why !== '',
+  }),
+  bounded: {
+    Idle: 'the agent, who reads when it wants to',
+    'Reading.Failed': 'the loop, which throws when it asks next',
+  },
+  happy: ['Idle', pulling, 'Ending', 'Idle'],
+  promises: [
+    {
+      clause: 'I1',
+      says: 'it starts without a read',
+      when: ({ before }) => !before.begun,
+      holds: ({ after }) => after.is('Idle') || 'it reads by itself',
+    },
+    {
+      clause: 'I1',
+      says: 'a read begins without the failures of earlier ones, and pulls at once if there is a connection',
+      when: (step) => step.before.is('Idle') && step.heard('read.requested'),
+      holds: ({ before, after, fact }) =>
+        (after.is(before.context.connected ? pulling : 'Reading.Offline.Waiting') &&
+          after.context.follow === fact.follow &&
+          after.context.failures === 0 &&
+          after.context.why === '') ||
+        'it begins otherwise',
+    },
+    {
+      clause: 'I1',
+      says: 'when a read ends, its copies go back',
+      when: (step) => step.before.is('Reading') && step.heard('read.ended'),
+      holds: (step) => step.started('returnAll') !== undefined || 'they wait for the ack wait',
+    },
+    {
+      clause: 'I1',
+      says: 'the next read may begin exactly when that is over',
+      when: ({ before }) => before.begun && !before.is('Idle'),
+      holds: (step) => step.after.is('Idle') === (step.from === 'returnAll') || 'it is too early, or never',
+    },
+    {
+      clause: 'I1',
+      says: 'a close settles the copies, in every state',
+      when: (step) => step.heard('close.requested') && step.before.status === 'active' && !step.before.is('Closing'),
+      holds: (step) => step.started('settleCopies') !== undefined || 'they wait for the ack wait',
+    },
+    {
+      clause: 'I1',
+      says: 'it ends exactly when that is over',
+      when: ({ before }) => before.status === 'active',
+      holds: (step) => (step.after.status === 'done') === (step.from === 'settleCopies') || 'it is too early, or never',
+    },
+    {
+      clause: 'I2',
+      says: 'stale copies go back, and so do those from before a reconnect',
+      when: (step) =>
+        (step.before.is(pulling) && step.heard('copies.stale')) ||
+        (step.before.is('Reading.Offline') && step.heard('connection.restored')),
+      holds: (step) => step.started('returnAhead') !== undefined || 'they surface',
+    },
+    {
+      clause: 'I3',
+      says: 'it knows whether there is a connection, also between reads',
+      when: (step) => step.heard('connection.lost', 'connection.restored') && step.before.status === 'active',
+      holds: (step) => step.after.context.connected === step.heard('connection.restored') || 'it missed the news',
+    },
+    {
+      clause: 'I3',
+      says: 'a read that has not failed is offline exactly while there is no connection',
+      when: ({ after }) => after.is('Reading') && !after.is('Reading.Failed'),
+      holds: ({ after }) => after.is(online) === after.context.connected || 'it goes by the wrong connection',
+    },
+    {
+      clause: 'I3',
+      says: 'only a following read waits for the connection for ever',
+      when: (step) => step.elapsed === 'reconnectWait',
+      holds: ({ after }) => after.tagged('failed') !== after.context.follow || 'it hangs, or gives up',
+    },
+    {
+      clause: 'I4',
+      says: 'shuffled copies are sorted',
+      when: (step) => step.before.is(pulling) && step.heard('copies.shuffled'),
+      holds: (step) => step.started('sortCopies') !== undefined || 'they surface out of order',
+    },
+    {
+      clause: 'I4',
+      says: 'posts surface only while it is online and no copies are moved; it pulls then, except in a pause',
+      when: () => true,
+      holds: ({ after }) => {
+        const isFree = after.is(online) && !['returnAhead', 'sortCopies', 'checkConsumer'].some(after.running);
+        const mayPull = isFree && !after.is(`${online}.Pausing`);
+        return (after.tagged('surfacing') === isFree && after.tagged('pulling') === mayPull) || 'a tag is wrong';
+      },
+    },
+    {
+      clause: 'I4',
+      says: 'it pulls again once the copies are returned or sorted, and after a pause',
+      when: (step) => (isAfterOrdering(step) && step.heard('copies.settled')) || step.elapsed === 'pullAgain',
+      holds: ({ after }) => after.is(pulling) || 'it is stuck',
+    },
+    {
+      clause: 'I5',
+      says: 'a lost pull is counted, and the consumer is checked',
+      when: (step) =>
+        (step.before.is(pulling) && step.heard('pull.lost')) || (isAfterOrdering(step) && step.heard('effect.failed')),
+      holds: ({ before, after, started }) =>
+        (started('checkConsumer')?.follow === before.context.follow &&
+          after.context.failures === before.context.failures + 1) ||
+        'it pulls blindly',
+    },
+    {
+      clause: 'I5',
+      says: 'after the check it pauses, unless the consumer is gone or a read that does not follow has lost three pulls',
+      when: (step) => step.from === 'checkConsumer',
+      holds: (step) => {
+        const { follow, failures, why } = step.after.context;
+        const isFailure = step.heard('consumer.gone') || (!follow && failures >= 3);
+        return (
+          ((isFailure ? step.after.is('Reading.Failed') : step.armed('pullAgain')) &&
+            step.after.tagged('failed') === isFailure &&
+            why === (step.fact.reason ?? '')) ||
+          'it spins, gives up, or has no reason'
+        );
+      },
+    },
+    {
+      clause: 'I6',
+      says: 'a read goes on until its loop ends or the client closes, and keeps its posts from other readers',
+      when: (step) => step.before.is('Reading') && !step.heard('read.ended', 'close.requested'),
+      holds: (step) =>
+        (step.after.is('Reading') && (step.after.running('extendCopies') || step.after.tagged('failed'))) ||
+        'a post that is being handled goes back',
+    },
+    {
+      clause: 'I6',
+      says: 'if it cannot keep them, the read fails with the reason',
+      when: (step) => step.from === 'extendCopies',
+      holds: ({ after, fact }) => (after.is('Reading.Failed') && after.context.why === fact.message) || 'nobody learns',
+    },
+  ],
+});
