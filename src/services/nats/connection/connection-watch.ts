@@ -1,5 +1,6 @@
 /** Follows the events of a connection, once for all who need them: whether it is up, and which publishes were denied. */
-import { type NatsConnection, PermissionViolationError } from '@nats-io/nats-core';
+import type { NatsConnection } from '@nats-io/nats-core';
+import { parseDriverError } from './driver-errors.ts';
 
 export interface ConnectionListener {
   /** The connection is down, and the client is reconnecting. */
@@ -62,8 +63,8 @@ export class ConnectionWatch {
         tell(({ lost, reconnected }) => (this.#isLost ? lost : reconnected)?.());
       } else if (status.type === 'error') {
         const { error } = status;
-        if (error instanceof PermissionViolationError && error.operation === 'publish')
-          this.#denied.push(error.subject);
+        const failure = parseDriverError(error);
+        if (failure.kind === 'denied' && failure.operation === 'publish') this.#denied.push(failure.subject);
         if (this.#denied.length > DENIALS_KEPT) this.#denied.shift();
         tell((listener) => listener.error?.(error));
       }

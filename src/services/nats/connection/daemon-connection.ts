@@ -4,12 +4,13 @@
  * credential of its key. It never presents an expired one (C1); instead it reports `credential.expired` and closes for
  * good.
  */
-import { type Authenticator, type NatsConnection, UserAuthenticationExpiredError } from '@nats-io/nats-core';
+import type { Authenticator, NatsConnection } from '@nats-io/nats-core';
 import { inboxPrefix } from '../../../domain/auth/permissions.ts';
 import type { Credential } from '../../credential.ts';
 import type { Clock } from '../../ports.ts';
 import { authenticatorOf, connectLasting, type Dial } from './connect.ts';
 import { watchOf } from './connection-watch.ts';
+import { parseDriverError } from './driver-errors.ts';
 
 export type ConnectionNews =
   | { type: 'broker.disconnected'; connection: number; at: number }
@@ -111,7 +112,7 @@ export class DaemonConnection {
       closed: () => this.#tellNow('broker.closed'),
       reconnected: () => this.#tell({ type: 'broker.reconnected', connection: this.number }),
       error: (error) => {
-        if (!(error instanceof UserAuthenticationExpiredError)) return;
+        if (parseDriverError(error).kind !== 'expired') return;
         if (this.#presented !== undefined) this.#presenter?.expired(this.#presented);
         this.#tellNow('credential.expired');
       },

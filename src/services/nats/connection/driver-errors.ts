@@ -1,18 +1,7 @@
 /**
  * Translates errors of the NATS client into `DriverFailure`, so that no other module depends on the client's classes.
+ * Errors are known by their names: a project may have installed the client twice, and then there are two of each class.
  */
-import { JetStreamApiError, JetStreamError } from '@nats-io/jetstream';
-import {
-  AuthorizationError,
-  ClosedConnectionError,
-  ConnectionError,
-  DrainingConnectionError,
-  NoRespondersError,
-  PermissionViolationError,
-  RequestError,
-  TimeoutError,
-  UserAuthenticationExpiredError,
-} from '@nats-io/nats-core';
 import { messageOf } from '../../../domain/errors/catalogue.ts';
 
 export type DriverFailure =
@@ -48,7 +37,7 @@ const WORDS: Readonly<Record<string, string>> = {
 
 /** Tells a person why a connection or a request failed. */
 export const whyOf = (error: unknown): string =>
-  error instanceof ConnectionError ? error.message : wordsOfFailure(parseDriverError(error));
+  error instanceof Error && error.name === 'ConnectionError' ? error.message : wordsOfFailure(parseDriverError(error));
 interface Said {
   readonly message?: string;
   /** The reason of a `silent` or `unanswered` outcome. */
@@ -80,28 +69,43 @@ const CONNECTION_CLOSED = 'connection closed';
 
 /** Translates an error of the client; errors that only wrap another one are unwrapped. */
 export function parseDriverError(error: unknown): DriverFailure {
-  if (error instanceof PermissionViolationError) {
-    return { kind: 'denied', subject: error.subject, operation: error.operation };
+  if (!(error instanceof Error)) return { kind: 'unexpected', message: messageOf(error) };
+  const { name, message, cause, subject = '', operation = 'publish', code } = error as Error & DriverFields;
+  switch (name) {
+    case 'PermissionViolationError':
+      return { kind: 'denied', subject, operation };
+    case 'NoResponders':
+      return { kind: 'no-responders', subject };
+    case 'JetStreamError':
+    case 'JetStreamStatusError':
+    case 'JetStreamApiError':
+    case 'ConsumerNotFoundError':
+    case 'StreamNotFoundError':
+      return { kind: 'refused', code: typeof code === 'number' ? code : 0, message };
+    case 'TimeoutError':
+      return { kind: 'timeout' };
+    case 'UserAuthenticationExpiredError':
+      return { kind: 'expired' };
+    case 'AuthorizationError':
+      // After an authentication timeout, the broker has not even seen the credential.
+      return { kind: /authentication timeout/i.test(message) ? 'timeout' : 'unauthorized' };
+    case 'ClosedConnectionError':
+    case 'DrainingConnectionError':
+    case 'ConnectionError':
+      return { kind: 'disconnected' };
+    case 'RequestError':
+    case 'JetStreamNotEnabled':
+      if (message === CONNECTION_CLOSED) return { kind: 'disconnected' };
+      if (cause !== undefined) return parseDriverError(cause);
   }
-  if (error instanceof NoRespondersError) return { kind: 'no-responders', subject: error.subject };
-  if (error instanceof JetStreamApiError) return { kind: 'refused', code: error.code, message: error.message };
-  if (error instanceof JetStreamError) return { kind: 'refused', code: statusOf(error), message: error.message };
-  if (error instanceof TimeoutError) return { kind: 'timeout' };
-  if (error instanceof UserAuthenticationExpiredError) return { kind: 'expired' };
-  if (error instanceof AuthorizationError) {
-    // After an authentication timeout, the broker has not even seen the credential.
-    return { kind: /authentication timeout/i.test(error.message) ? 'timeout' : 'unauthorized' };
-  }
-  if (
-    error instanceof ClosedConnectionError ||
-    error instanceof DrainingConnectionError ||
-    error instanceof ConnectionError
-  ) {
-    return { kind: 'disconnected' };
-  }
-  if (error instanceof RequestError && error.message === CONNECTION_CLOSED) return { kind: 'disconnected' };
-  if (isWrapper(error) && error.cause !== undefined) return parseDriverError(error.cause);
   return { kind: 'unexpected', message: messageOf(error) };
+}
+
+/** What some errors of the client have. `code`: that of JetStream's API, or a status (404, 408, 503 …). */
+interface DriverFields {
+  readonly subject?: string;
+  readonly operation?: 'publish' | 'subscription';
+  readonly code?: unknown;
 }
 
 /** The host name that could not be resolved, and the resolver's error code. Undefined for any other error. */
@@ -111,13 +115,3 @@ export function unresolvedName(error: unknown): { host: string; reason: string }
   const [host, reason] = ['hostname' in error ? error.hostname : '', 'code' in error ? error.code : ''];
   return { host: String(host), reason: String(reason) };
 }
-
-/**
- * Errors that only wrap another one. When JetStream has no responders, the client throws `JetStreamNotEnabled`, a class
- * that it does not export.
- */
-const isWrapper = (error: unknown): error is Error =>
-  error instanceof RequestError || (error instanceof Error && error.name === 'JetStreamNotEnabled');
-
-/** The status code of the error (404, 408, 503 …). The client does not export the class that has it. */
-const statusOf = (error: Error): number => ('code' in error && typeof error.code === 'number' ? error.code : 0);
