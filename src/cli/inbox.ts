@@ -5,12 +5,14 @@
 import { fstatSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Agent, Surfaced } from '../client/client.ts';
+import { heldNotice, isAllHeld, WINDOW } from '../client/held-notice.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { JoinedChannels } from '../services/local/joined-channels.ts';
 import { asAgent, warningsOf } from './as-agent.ts';
 import { duration, whole } from './flags.ts';
 import { type Call, type Define, examples } from './frame.ts';
-import { lineOf, textOf } from './message-text.ts';
+import { look, whyNoLook } from './inbox-look.ts';
+import { lineOf, type ShownPost, textOf } from './message-text.ts';
 import { establish, followJoined } from './rejoin.ts';
 import { counted } from './table.ts';
 
@@ -25,8 +27,6 @@ interface Options {
 /** How long to wait until the daemon has handed off the pending posts, and how often to ask. */
 const PATIENCE_MS = 2_000;
 const ASK_EVERY_MS = 100;
-/** The number of copies that the daemon hands off to a member at a time. */
-const WINDOW = 256;
 /** How many confirmations may be in progress at a time. */
 const CONFIRMING = 64;
 /**
@@ -45,7 +45,7 @@ export const define: Define = (command, frame) => {
     .requiredOption('--as <name>', 'the agent that reads')
     .option('--follow', 'keep running and print posts as they arrive, including live ones')
     .option('--limit <n>', 'stop after this many posts', whole('--limit', 1))
-    .option('--no-confirm', 'print without confirming; the posts stay pending')
+    .option('--no-confirm', 'only look, also at posts that are held or put off; they stay pending')
     .option(
       '--wait <duration>',
       'if nothing is pending, wait this long for a post: 30s, 5m, or milliseconds',
@@ -66,12 +66,8 @@ export const define: Define = (command, frame) => {
             const { refusals, recorded } = await establish(agent, joined, follow);
             for (const refusal of refusals) tell(refusal);
             const reader = new Reader(call, agent, options, stop);
-            if (!follow) {
-              await reader.drain();
-              return reader.end();
-            }
-            const stopFollowing = followJoined(agent, joined, recorded, tell);
-            await reader.follow().finally(stopFollowing);
+            const stopFollowing = follow ? followJoined(agent, joined, recorded, tell) : undefined;
+            await reader.run().finally(stopFollowing);
             return reader.end();
           },
           more,
@@ -117,12 +113,31 @@ class Reader {
     return this.#left <= 0 || this.#stop.aborted || this.#lost;
   }
 
-  async follow(): Promise<void> {
-    await this.#read({ follow: true });
+  async run(): Promise<void> {
+    if (!this.#options.confirm && !this.#agent.open && (await this.#look())) return;
+    await (this.#options.follow ? this.#read({ follow: true }) : this.#drain());
+  }
+
+  /** Prints the posts as the daemon shows them. False if it cannot. */
+  async #look(): Promise<boolean> {
+    const { follow = false, wait: waitMs = 0 } = this.#options;
+    const remark = (line: string): void => this.#call.out.remark(line);
+    try {
+      for await (const post of look({ agent: this.#agent, follow, waitMs, stop: this.#stop, remark })) {
+        await this.#print(post);
+        if (this.#over) break;
+      }
+      return true;
+    } catch (error) {
+      const why = whyNoLook(error);
+      if (why === undefined || this.#printed > 0) throw error;
+      remark(`! ${why}, so the posts are pulled and returned: that counts as an attempt, and may change their order`);
+      return false;
+    }
   }
 
   /** Prints until nothing is pending, as far as the daemon knows. If nothing was printed, waits for `--wait`. */
-  async drain(): Promise<void> {
+  async #drain(): Promise<void> {
     do {
       await this.#handedOff();
       const before = this.#printed;
@@ -143,17 +158,20 @@ class Reader {
     for await (const post of this.#agent.read({ ...options, limit, signal: this.#stop })) {
       await this.#print(post);
       if (this.#lost) return;
+      if (this.#options.confirm) await this.#confirm(post);
     }
   }
 
-  async #print(post: Surfaced): Promise<void> {
+  async #print(post: ShownPost): Promise<void> {
     const { out } = this.#call;
     if (!(await out.delivered(lineOf(post), textOf(out, post)))) {
       this.#lost = true;
       return;
     }
     this.#printed++;
-    if (!this.#options.confirm) return;
+  }
+
+  async #confirm(post: Surfaced): Promise<void> {
     const confirming = post.confirm().then((outcome) => {
       this.#confirming.delete(confirming);
       if (outcome.kind !== 'unanswered') return;
@@ -208,6 +226,11 @@ class Reader {
     if (this.#options.follow === true || this.#over) return 0;
     if (this.#printed > 0 && !this.#options.confirm) return 0;
     const left = await this.#remainder();
+    if (typeof left === 'string') {
+      if (this.#printed === 0) out.text('no new posts');
+      out.remark(`• ${left}`);
+      return 0;
+    }
     if (this.#printed > 0) {
       if (left !== undefined) out.remark(`! there may be more: ${left.message}`);
       return 0;
@@ -217,9 +240,11 @@ class Reader {
     return 0;
   }
 
-  /** Why there may still be pending posts; undefined if there are none. */
-  async #remainder(): Promise<Error | undefined> {
+  /** Why there may still be posts to read; a notice if the pending ones are all held; undefined if there are none. */
+  async #remainder(): Promise<Error | string | undefined> {
     const owed = this.#unknown === undefined ? await this.#owed() : undefined;
-    return owed === undefined ? this.#unknown : new Plane3Error('client.on-the-way', owed);
+    if (owed === undefined) return this.#unknown;
+    const counts = { pending: owed.pending, held: (await this.#agent.deliveredCount()) ?? 0 };
+    return isAllHeld(counts) ? heldNotice(counts) : new Plane3Error('client.on-the-way', owed);
   }
 }

@@ -1,7 +1,7 @@
 /** Restores the memberships that an agent joined from this workspace, for commands that read posts. */
 import { type Agent, Plane3Error } from '../client/client.ts';
 import { messageOf } from '../domain/errors/catalogue.ts';
-import type { JoinedChannels } from '../services/local/joined-channels.ts';
+import type { Join, JoinedChannels } from '../services/local/joined-channels.ts';
 
 export interface Established {
   readonly refusals: readonly string[];
@@ -24,9 +24,9 @@ export async function establish(agent: Agent, joined: JoinedChannels, all: boole
   if (rows === undefined && !all) return nothing;
   const known = new Map((rows ?? []).map((row) => [row.channel, row]));
   const channels = new Set(all ? [...known.keys()].filter((channel) => known.get(channel)?.state !== 'left') : []);
-  for (const [channel, joinedAt] of recorded) {
+  for (const [channel, join] of recorded) {
     const row = known.get(channel);
-    if (row?.state === 'left' && row.updatedAt > joinedAt) await joined.remove(channel, joinedAt);
+    if (row?.state === 'left' && isLeftSince(join, row)) await joined.remove(channel, join.joinedAt);
     else if (all || row === undefined || row.state === 'left') channels.add(channel);
   }
   // If one channel may not be joined any more, still read the others. The daemon withdraws what was pending there.
@@ -42,6 +42,16 @@ export async function establish(agent: Agent, joined: JoinedChannels, all: boole
     ),
   );
   return { ...nothing, refusals: refusals.flat() };
+}
+
+/**
+ * Whether a membership was left after this join: its generation is closed, or the leave is younger. Each age is by the
+ * clock of its own machine, unless the daemon is of an earlier version and gives none.
+ */
+function isLeftSince(join: Join, row: { generation: number; updatedAt: number; ageMs?: number | undefined }): boolean {
+  const now = Date.now();
+  const isClosed = join.generation !== undefined && row.generation >= join.generation;
+  return isClosed || (row.ageMs ?? now - row.updatedAt) < now - join.joinedAt;
 }
 
 const LOOK_EVERY_MS = 1_000;

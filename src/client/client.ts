@@ -24,7 +24,7 @@ import { type Grant, readGrant } from '../domain/client/agent-identity.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { logCatalogue, operatorLine } from '../domain/log-events/catalogue.ts';
 import { type Member, memberKey, parseChannel, principalOf } from '../domain/names.ts';
-import type { DataOf, DeliveryOp } from '../domain/wire/rail.ts';
+import type { ArgsOf, DataOf, DeliveryOp } from '../domain/wire/rail.ts';
 import { chatOfChannel, chatSubject } from '../domain/wire/subjects.ts';
 import { clientMachine } from '../machines/client/client.machine.ts';
 import { ask, listen } from '../services/bind-effects.ts';
@@ -319,6 +319,26 @@ export class Agent {
   }
 
   /**
+   * How many pending posts a reader has had and not confirmed. After a read that found nothing, these are put off or
+   * held by another reader. Undefined if the broker does not say.
+   * @throws Plane3Error `client.closed`.
+   */
+  async deliveredCount(): Promise<number | undefined> {
+    this.#mustBeOpen();
+    return this.#copies === undefined ? 0 : this.#copies.unconfirmed();
+  }
+
+  /**
+   * A page of the pending posts, oldest first, including those that are held or put off. It changes neither their order
+   * nor their attempts.
+   * @param page `after`: as the last page answered. `limit`: default 100, at most 200.
+   * @throws Plane3Error `rail.silent` without a daemon, `rail.refused` by one of an earlier version, `client.closed`.
+   */
+  peek(page: ArgsOf<'peekPending'> = {}): Promise<DataOf<'peekPending'>> {
+    return this.#ask('peekPending', page);
+  }
+
+  /**
    * Surfaces each post once: durable copies in order, backfill, and the live posts of joined channels that get no copy
    * now. Call `confirm` on each post after handling it, or `retryLater`. When the loop ends, for whatever reason, the
    * other copies that it surfaced go back to the broker.
@@ -338,7 +358,7 @@ export class Agent {
     this.#presence.say(status);
   }
 
-  async #ask<O extends DeliveryOp>(op: O, args: Parameters<typeof askRail<O>>[0]['args']): Promise<DataOf<O>> {
+  async #ask<O extends DeliveryOp>(op: O, args: ArgsOf<O>): Promise<DataOf<O>> {
     this.#mustBeOpen();
     const { broker } = this.#link;
     const answer = await askRail({ broker, space: this.space, principal: this.principal, op, args });

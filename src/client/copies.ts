@@ -55,6 +55,7 @@ export interface PulledCopy {
 const CONSUMER_NOT_FOUND = '10014';
 const infoSchema = z.looseObject({
   config: z.looseObject({ ack_wait: z.number().positive() }),
+  num_ack_pending: z.int(),
 });
 const MILLISECOND = 1_000_000;
 
@@ -117,8 +118,18 @@ export class OwnCopies {
     return { why, isFinal: false };
   }
 
+  /** How many copies were delivered and not confirmed; undefined if the broker does not say. */
+  async unconfirmed(): Promise<number | undefined> {
+    const found = await this.#info();
+    return found.kind === 'reply' ? found.value.num_ack_pending : undefined;
+  }
+
+  #info() {
+    return this.#setting.broker.api(`CONSUMER.INFO.${this.stream}.${this.durable}`, {}, infoSchema);
+  }
+
   async #missing(): Promise<{ why: string; certain: boolean } | undefined> {
-    const found = await this.#setting.broker.api(`CONSUMER.INFO.${this.stream}.${this.durable}`, {}, infoSchema);
+    const found = await this.#info();
     switch (found.kind) {
       case 'reply':
         this.extendEveryMs = found.value.config.ack_wait / MILLISECOND / 4;

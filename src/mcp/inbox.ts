@@ -6,8 +6,9 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { RequestId } from '@modelcontextprotocol/server';
 import { z } from 'zod';
 import { type Agent, Plane3Error } from '../client/client.ts';
+import { heldNotice, isAllHeld } from '../client/held-notice.ts';
 import { keepLongPost } from './long-posts.ts';
-import { fitting, pageOf, type Shown, shownSchema, shownTo } from './shown.ts';
+import { fitting, mostThatFit, pageOf, type Shown, shownSchema, shownTo } from './shown.ts';
 import type { WatchedStdio } from './transport.ts';
 
 const MOST_POSTS = 20;
@@ -15,8 +16,10 @@ const MOST_POSTS = 20;
 const HAND_OFF_MS = 2_000;
 /** How long to wait for a cancellation that has crossed the answer. */
 const CROSSING_MS = 100;
-const ELSEWHERE =
-  'Posts are pending, but on their way or held by another process of yours. If that one has crashed, they come within a minute.';
+const ON_THE_WAY = 'Posts are pending, but still on their way.';
+const HELD = 'If that reader has crashed, they come within a minute.';
+/** How many pending posts are looked at, to know how many fit into an answer. */
+const LOOKED_AT = 3 * MOST_POSTS;
 
 export const inboxTool = {
   description:
@@ -99,26 +102,57 @@ export class McpInbox {
   }
 }
 
+/** How many posts to pull, so that none has to go back. Undefined if the daemon does not show them. */
+async function fittingCount(agent: Agent): Promise<number | undefined> {
+  const page = await agent.peek({ limit: LOOKED_AT }).catch(() => undefined);
+  if (page === undefined) return undefined;
+  const posts = (delivered: boolean): Shown[] =>
+    page.items.filter((item) => item.delivered === delivered).map(({ msg, seq }) => pageOf(shownTo(agent, msg, seq)));
+  return Math.max(1, mostThatFit({ someOf: posts(true), next: posts(false) }));
+}
+
 async function deliver(
   agent: Agent,
   { limit, until, signal }: { limit: number; until: number; signal: AbortSignal },
   send: (answer: Answer) => Promise<boolean>,
 ): Promise<void> {
   if (agent.open) throw new Plane3Error('mesh.open', { space: agent.space });
-  const waitMs = Math.max((await pendingOf(agent)) ? HAND_OFF_MS : 0, until - performance.now());
-  // Whatever the limit: posts that went back keep their order only if the next call takes them all.
-  const batch = await agent.take({ limit: MOST_POSTS, waitMs, signal });
+  const [known, delivered = 0, count] = await Promise.all([
+    pendingOf(agent),
+    agent.deliveredCount(),
+    fittingCount(agent),
+  ]);
+  const isComing = known !== null && known > 0 && !isAllHeld({ pending: known, held: delivered });
+  const waitMs = Math.max(isComing ? HAND_OFF_MS : 0, until - performance.now());
+  // Without a look it takes all: posts that went back keep their order only if the next call takes them all.
+  const wanted = count === undefined ? MOST_POSTS : Math.min(count, limit);
+  const batch = await agent.take({ limit: wanted, waitMs, signal });
   try {
     const whole = batch.posts.slice(0, limit).map(({ message, seq }) => shownTo(agent, message, seq));
     const posts = fitting(whole.map((post) => pageOf(post)));
     for (const [at, post] of whole.entries()) if (posts[at]?.truncated) keepLongPost(agent.member, post);
     // "No posts" must be known, so then a silent daemon is an error.
     const pending = posts.length === 0 ? (await agent.pendingCount()).pending : await pendingOf(agent);
-    const more = batch.posts.length > posts.length || (pending === null ? null : pending > posts.length);
-    if (await send({ you: agent.principal, posts, more, ...(more && posts.length === 0 && { note: ELSEWHERE }) })) {
+    const rest =
+      batch.posts.length > posts.length
+        ? { more: true }
+        : await restOf(agent, { pending, taken: posts.length, wanted });
+    if (await send({ you: agent.principal, posts, ...rest })) {
       await Promise.all(batch.posts.slice(0, posts.length).map((post) => post.confirm()));
     }
   } finally {
     await batch.giveBack();
   }
+}
+
+/** What is pending besides the posts that were taken. If it took fewer than it wanted, no returned post was waiting. */
+async function restOf(
+  agent: Agent,
+  { pending, taken, wanted }: { pending: number | null; taken: number; wanted: number },
+): Promise<Pick<Answer, 'more' | 'note'>> {
+  if (pending === null) return { more: null };
+  if (pending <= taken || taken === wanted) return { more: pending > taken };
+  const counts = { pending: pending - taken, held: ((await agent.deliveredCount()) ?? 0) - taken };
+  if (isAllHeld(counts)) return { more: false, note: `${heldNotice(counts)}. ${HELD}` };
+  return { more: true, ...(taken === 0 && { note: ON_THE_WAY }) };
 }

@@ -45,6 +45,18 @@ export function fitting<T>(items: readonly T[], share = 1): T[] {
   });
 }
 
+/** How many items fit into an answer, whichever of `someOf` come before those of `next`. */
+export function mostThatFit<T>({ someOf, next }: { someOf: readonly T[]; next: readonly T[] }): number {
+  const largest = [...someOf].sort((a, b) => sizeOf(b) - sizeOf(a));
+  let most = someOf.length + next.length;
+  for (let some = 0; some <= Math.min(most, largest.length); some++) {
+    const items = [...largest.slice(0, some), ...next.slice(0, most)];
+    const count = fitting(items).length;
+    if (count < items.length) most = Math.min(most, count);
+  }
+  return most;
+}
+
 /** The post with as much of its text from `offset` on as fits into this share of an answer. */
 export function pageOf(post: Shown, offset = 0, share = 1): Shown {
   const rest = post.text.slice(offset);

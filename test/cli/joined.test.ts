@@ -37,10 +37,10 @@ it('commands that join side by side as one agent drop nothing of each other', as
 
 it('what was joined again meanwhile is not taken out by who goes by an older reading', async () => {
   const joined = new JoinedChannels({ root, space: 'main' }, bob);
-  await joined.add('team.a', 1);
-  await joined.add('team.a', 2);
+  await joined.add('team.a', { joinedAt: 1 });
+  await joined.add('team.a', { joinedAt: 2 });
   await joined.remove('team.a', 1);
-  expect([...joined.read()]).toEqual([['team.a', 2]]);
+  expect([...joined.read()]).toEqual([['team.a', { joinedAt: 2 }]]);
   await joined.remove('team.a', 2);
   expect([...joined.read()]).toEqual([]);
 });

@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline';
 import { Client } from '@modelcontextprotocol/client';
 import { StdioClientTransport } from '@modelcontextprotocol/client/stdio';
 import { expect, it, onTestFinished } from 'vitest';
-import type { Agent } from '../../src/client/client.ts';
+import { type Agent, textOf } from '../../src/client/client.ts';
 import { grantAgent } from '../../src/manager/embed.ts';
 import type { Shown } from '../../src/mcp/shown.ts';
 import { untilHandedOff } from '../support/agents.ts';
@@ -91,6 +91,29 @@ it('confirms only what fits into an answer, in order, and a long post outlasts t
   while (read.length < 24) read.push(...(await Promise.all([call('inbox'), call('inbox')])).flatMap(texts));
   expect(read).toEqual(later);
   await untilConfirmed(reader);
+});
+
+it('pulls only what it shows, so posts that were looked at come in order and at their first attempt', async () => {
+  const channel = 'team.look';
+  const [reader, writer] = [await mesh.member('looker', channel), await mesh.member('poster')];
+  const posted = Array.from({ length: 25 }, (_, n) => `${n + 1} ${'x'.repeat(1_200)}`);
+  for (const text of posted) await writer.post({ channel, text });
+  await untilHandedOff(reader, 25);
+  expect((await mesh.ws.run(['inbox', '--as', 'looker', '--no-confirm'])).stdout.split('\n')).toHaveLength(26);
+  const { call } = await application('looker');
+  const read: string[] = [];
+  while (read.length < 20) read.push(...texts(await call('inbox')));
+  await until(async () => (await reader.pendingCount()).pending === 5, 'the answers are not confirmed');
+  const { posts } = await reader.take();
+  expect([...read, ...posts.map(({ message }) => textOf(message))]).toEqual(posted);
+  expect(posts.map(({ attempt }) => attempt)).toEqual([1, 1, 1, 1, 1]);
+
+  for (const post of posts) await post.retryLater({ delayMs: 600_000 });
+  const note = expect.stringContaining('5 posts are put off or held by another reader');
+  expect(await call('inbox')).toMatchObject({ posts: [], more: false, note });
+  await writer.post({ channel, text: 'later' });
+  await untilHandedOff(reader, 6);
+  expect(await call('inbox')).toMatchObject({ posts: [{ text: 'later' }], more: false, note });
 });
 
 it('loses nothing to a cancellation that comes after the answer, or to an answer that cannot be written', async () => {

@@ -123,8 +123,8 @@ describe('with a daemon', () => {
     expect(textsOf(await read('--as', 'bob', '--no-confirm'))).toEqual(['1', '2', '3']);
     expect(textsOf(await read('--as', 'bob', '--limit', '1'))).toEqual(['1']);
     const [next] = await read('--as', 'bob', '--limit', '1', '--no-confirm');
-    expect(next).toMatchObject({ redelivered: true });
-    expect(textsOf(await read('--as', 'bob')).sort()).toEqual(['2', '3']);
+    expect(next).toMatchObject({ parts: [{ text: '2' }] });
+    expect(textsOf(await read('--as', 'bob'))).toEqual(['2', '3']);
     await until(async () => (await pending()).pending === 0, pending);
   });
 

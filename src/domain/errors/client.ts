@@ -81,7 +81,7 @@ export const clientErrors = defineErrors({
   'client.on-the-way': {
     kind: 'retry',
     template: 'no posts arrived, although {pending} are pending ({handedOff} of them handed off)',
-    help: 'They are still on their way, were just confirmed, or another process of this agent is reading them. Try again, or wait for them with --wait.',
+    help: 'They are still on their way, or were just confirmed. Try again, or wait for them with --wait.',
   },
   'rail.silent': {
     kind: 'retry',

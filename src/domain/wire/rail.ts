@@ -26,6 +26,8 @@ export type RailReply = { ok: true; data: unknown } | { ok: false; error: { code
 
 export const HISTORY_DEFAULT = 100;
 export const HISTORY_MAX = 200;
+/** Bytes reserved for a reply around its items. */
+export const REPLY_FRAME = 1_024;
 const EVICTION_MAX = 256;
 export const OWED_MAX = 256;
 
@@ -59,8 +61,14 @@ export const deliveryOps = {
   },
   listMemberships: {
     args: z.strictObject({ lifecycleUid: uidSchema }),
-    /** `unreadable`: channels of which it is not known whether the agent is a member. */
-    data: z.object({ memberships: z.array(memberRowSchema), unreadable: z.array(channelSchema).optional() }),
+    /**
+     * `unreadable`: channels of which it is not known whether the agent is a member. `ageMs`: time since `updatedAt`, by
+     * the daemon's clock; a daemon of an earlier version does not say.
+     */
+    data: z.object({
+      memberships: z.array(memberRowSchema.extend({ ageMs: z.number().optional() })),
+      unreadable: z.array(channelSchema).optional(),
+    }),
   },
   readHistory: {
     args: z.strictObject({ channel: channelSchema, limit: z.int().min(1).max(HISTORY_MAX).optional() }),
@@ -84,6 +92,19 @@ export const deliveryOps = {
   pendingCount: {
     args: z.strictObject({}),
     data: owedSchema,
+  },
+  /** A page of the caller's pending posts, oldest first. Nothing is delivered. */
+  peekPending: {
+    args: z.strictObject({ after: sequenceSchema.optional(), limit: z.int().min(1).max(HISTORY_MAX).optional() }),
+    data: z.object({
+      /** `delivered`: a reader has had the post, and holds it, has put it off, or has returned it. */
+      items: z.array(z.object({ seq: sequenceSchema, msg: messageSchema, delivered: z.boolean() })),
+      /** Where the next page begins. A page may be empty although there are `more`. */
+      after: sequenceSchema,
+      more: z.boolean(),
+      /** A post that fits into no reply. */
+      omitted: z.array(z.object({ seq: sequenceSchema, bytes: z.int() })).optional(),
+    }),
   },
 } as const;
 

@@ -13,12 +13,14 @@ import {
   type DeliveryOp,
   HISTORY_DEFAULT,
   OWED_MAX,
+  REPLY_FRAME,
   readRequest,
 } from '../../domain/wire/rail.ts';
 import { type AclState, mayRead } from '../../domain/wire/rows.ts';
 import { memberRowKey } from '../../domain/wire/subjects.ts';
 import type { Posts, RailRequest, StoredPost } from '../ports.ts';
 import { type OwedPorts, owedTo, owedToAll } from '../reader/owed-answers.ts';
+import { peekPending } from '../reader/peek.ts';
 
 /**
  * Carries out the joins and leaves of each principal in the order in which it asked for them, separately for each
@@ -136,7 +138,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       const key = memberKey(memberOf(principal, lifecycleUid));
       const memberships = [...index.memberships()]
         .filter(({ member }) => memberKey(member) === key)
-        .map(({ row }) => row);
+        .map(({ row }) => ({ ...row, ageMs: ports.clock.now().wallMs - row.updatedAt }));
       return { memberships, unreadable: index.unreadableOf(key) };
     },
 
@@ -179,6 +181,12 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       return owedTo(ports, lifecycle.member);
     },
 
+    peekPending: async ({ principal, args: { after = 0, limit = HISTORY_DEFAULT } }) => {
+      const lifecycle = await lifecycleOf(principal);
+      if (lifecycle === 'silent') return 'silent';
+      return peekPending(ports, lifecycle.member, { after, limit, maxPayload: ports.maxPayload() });
+    },
+
     channelSeen: async ({ args: { channel, revision } }) => {
       await ports.channelSeen(channel, revision);
       return { seen: true, class: index.classOf(channel) };
@@ -217,22 +225,19 @@ function memberOf(principal: string, uid: string): Member {
   return { owner, actor, uid };
 }
 
-/** Bytes reserved for the reply around its items. */
-const FRAME = 1_024;
-
 /**
  * The newest posts that fit into one reply, oldest first. For a post that fits into no reply, only its size is given.
  */
 function fitted(space: string, posts: readonly StoredPost[], limit: number): DataOf<'readHistory'> {
   const items: DataOf<'readHistory'>['items'] = [];
   const omitted: { seq: number; bytes: number }[] = [];
-  let room = limit - FRAME;
+  let room = limit - REPLY_FRAME;
   let complete = true;
   for (const post of [...posts].reverse()) {
     const read = readPost(space, post.subject, post.data);
     if (read.kind === 'poison') continue;
     const bytes = Buffer.byteLength(JSON.stringify({ seq: post.seq, msg: read.message })) + 1;
-    if (bytes > limit - FRAME) {
+    if (bytes > limit - REPLY_FRAME) {
       omitted.push({ seq: post.seq, bytes });
       continue;
     }

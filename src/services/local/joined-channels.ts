@@ -5,9 +5,13 @@ import { withFileLock } from './file-lock.ts';
 import { readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';
 import { agentCredsPath } from './mint.ts';
 
+/** `joinedAt`: by this machine's wall clock, in milliseconds. `generation`: of the membership, if the join was durable. */
+const joinSchema = z.object({ joinedAt: z.number(), generation: z.int().min(1).optional() });
+export type Join = z.infer<typeof joinSchema>;
+
 const joinedSchema = z.object({
   version: z.literal(1),
-  channels: z.record(channelSchema, z.object({ joinedAt: z.number() })),
+  channels: z.record(channelSchema, joinSchema),
 });
 
 /**
@@ -26,16 +30,17 @@ export class JoinedChannels {
     this.#path = agentCredsPath(place, memberKey(member)).replace(/creds$/, 'channels.json');
   }
 
-  /** The joined channels, each with the time of the join (wall clock, in milliseconds). */
-  read(): Map<string, number> {
-    const channels = readJsonFile(this.#path, joinedSchema)?.channels ?? {};
-    return new Map(Object.entries(channels).map(([channel, { joinedAt }]) => [channel, joinedAt]));
+  read(): Map<string, Join> {
+    return new Map(Object.entries(readJsonFile(this.#path, joinedSchema)?.channels ?? {}));
   }
 
   /** @throws Plane3Error `file.locked` if another process keeps the file locked. */
-  add(channel: string, joinedAt = Date.now()): Promise<void> {
+  add(
+    channel: string,
+    { joinedAt = Date.now(), generation }: { joinedAt?: number; generation?: number | undefined } = {},
+  ): Promise<void> {
     return this.#change((channels) => {
-      channels.set(channel, joinedAt);
+      channels.set(channel, { joinedAt, generation });
       return true;
     });
   }
@@ -46,12 +51,13 @@ export class JoinedChannels {
    */
   remove(channel: string, joinedAt?: number): Promise<void> {
     return this.#change(
-      (channels) => (joinedAt === undefined || channels.get(channel) === joinedAt) && channels.delete(channel),
+      (channels) =>
+        (joinedAt === undefined || channels.get(channel)?.joinedAt === joinedAt) && channels.delete(channel),
     );
   }
 
   /** Reads, changes and writes the file under its lock, so that no concurrent change is lost. */
-  #change(change: (channels: Map<string, number>) => boolean): Promise<void> {
+  #change(change: (channels: Map<string, Join>) => boolean): Promise<void> {
     return withFileLock({
       path: this.#path,
       work: async () => {
@@ -61,8 +67,8 @@ export class JoinedChannels {
     });
   }
 
-  #write(channels: Map<string, number>): void {
-    const rows = Object.fromEntries([...channels].map(([channel, joinedAt]) => [channel, { joinedAt }]));
+  #write(channels: Map<string, Join>): void {
+    const rows = Object.fromEntries(channels);
     writeAtomic(this.#path, `${JSON.stringify({ version: 1, channels: rows })}\n`, SECRET_FILE, SECRET_FOLDER);
   }
 }

@@ -1,0 +1,70 @@
+/**
+ * Shows a member its pending posts. The broker counts every delivery and moves a returned copy, so a look cannot be a
+ * pull. It reads the entries, and judges them as a hand-off would (R3).
+ */
+import { type Member, memberKey } from '../../domain/names.ts';
+import { planLane } from '../../domain/reader/lane-plan.ts';
+import { messageSchema, readJson, shaped } from '../../domain/wire/message.ts';
+import { type DataOf, REPLY_FRAME } from '../../domain/wire/rail.ts';
+import type { HeldEntry } from '../ports.ts';
+import { openJudge } from './authorize.ts';
+import type { OwedPorts } from './owed-answers.ts';
+
+type Page = DataOf<'peekPending'>;
+
+/** The pending posts among `limit` entries above the sequence `after`, as far as they fit into `maxPayload` bytes. */
+export async function peekPending(
+  ports: OwedPorts,
+  member: Member,
+  { after, limit, maxPayload }: { after: number; limit: number; maxPayload: number },
+): Promise<Page | 'silent'> {
+  const read = await ports.entries.page({ member, after, limit });
+  if (read.kind === 'silent') return 'silent';
+  const page: Page = { items: [], after, more: read.more };
+  if (read.entries.length === 0) return page;
+  const pending = await stillPending(ports, member, read.entries);
+  if (pending === 'silent') return 'silent';
+  const judge = await openJudge(
+    ports.rows,
+    member,
+    read.entries.flatMap(({ entry }) => entry ?? []),
+  );
+  if (judge.kind === 'silent') return 'silent';
+  let room = maxPayload - REPLY_FRAME;
+  for (const { seq, entry, post } of read.entries.map(judge.placed)) {
+    const isShown = entry !== undefined && pending.has(seq) && judge.disposition(entry).kind === 'release';
+    const msg = isShown ? shaped(messageSchema, readJson(post)) : undefined;
+    if (entry !== undefined && msg !== undefined) {
+      const item = { seq: entry.seq, msg, delivered: pending.get(seq) === true };
+      const bytes = Buffer.byteLength(JSON.stringify(item)) + 1;
+      if (bytes > room && page.items.length > 0) return { ...page, more: true };
+      if (bytes > room) return { ...page, after: seq, more: true, omitted: [{ seq: entry.seq, bytes }] };
+      page.items.push(item);
+      room -= bytes;
+    }
+    page.after = seq;
+  }
+  return page;
+}
+
+/** The entries that are not confirmed, by sequence, and whether a reader has had each. Confirmed ones stay for a while. */
+async function stillPending(
+  { rows, copies, laneStates }: OwedPorts,
+  member: Member,
+  entries: readonly HeldEntry[],
+): Promise<Map<number, boolean> | 'silent'> {
+  // The mark first: an entry at or below it had its copy by then.
+  const marked = await rows.mark({ member });
+  const [held, place] = await Promise.all([copies.held({ member }), copies.place({ member })]);
+  if (marked.kind === 'silent' || held.kind === 'silent' || place.kind === 'silent') return 'silent';
+  const { awaiting, waiting } = planLane(
+    entries.map(({ seq, storedAt, entry }) => ({ seq, storedAt, channel: entry?.channel })),
+    new Set(held.copies.map(({ entrySeq }) => entrySeq)),
+    { ...marked.mark, storedAt: marked.storedAt, ...(held.damaged && { handedTo: 0 }) },
+  );
+  // The consumer delivers copies in order, so those that it has out are the first.
+  const out = held.copies.slice(0, place.kind === 'read' ? place.unconfirmed : 0);
+  const delivered = new Set(out.map(({ entrySeq }) => entrySeq));
+  const settled = laneStates.settledOf(memberKey(member));
+  return new Map([...awaiting, ...waiting].filter((seq) => !settled.has(seq)).map((seq) => [seq, delivered.has(seq)]));
+}

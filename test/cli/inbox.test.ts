@@ -1,0 +1,96 @@
+/** `cotal inbox`: a look, posts that others hold, and a machine whose clock is off. */
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import type { Agent } from '../../src/client/client.ts';
+import { readAll, textOf, untilHandedOff } from '../support/agents.ts';
+import { RunningMesh } from '../support/running-mesh.ts';
+import { until } from '../support/until.ts';
+import type { Ran } from '../support/workstation.ts';
+
+const mesh = new RunningMesh();
+const { ws } = mesh;
+const numbers = (from: number, to: number): string[] => Array.from({ length: to - from + 1 }, (_, n) => `${from + n}`);
+const printed = (stdout: string): string[] => [...stdout.matchAll(/: (\w+)$/gm)].map(([, text]) => text ?? '');
+const look = (name: string, ...more: string[]): Promise<Ran> =>
+  ws.run(['inbox', '--as', name, '--no-confirm', ...more]);
+
+/** A member of `team.<name>` with so many pending posts. */
+async function member(name: string, posts: number): Promise<{ agent: Agent; post(text: string): Promise<unknown> }> {
+  const channel = `team.${name}`;
+  const [agent, sender] = [await mesh.member(name, channel), await mesh.member(`to_${name}`)];
+  const post = (text: string): Promise<unknown> => sender.post({ channel, text });
+  for (const text of numbers(1, posts)) await post(text);
+  await until(async () => (await agent.pendingCount()).pending === posts, 'the posts are not pending');
+  await untilHandedOff(agent, Math.min(posts, 256));
+  return { agent, post };
+}
+
+it('a look shows held and put-off posts and those beyond the window, and changes neither order nor attempts', async () => {
+  const { agent } = await member('ann', 300);
+  const { posts, giveBack } = await agent.take({ limit: 3 });
+  await posts[0]?.retryLater({ delayMs: 600_000 });
+  await posts[2]?.confirm();
+  expect(printed((await look('ann')).stdout)).toEqual(['1', '2', ...numbers(4, 300)]);
+  const lines = (await look('ann', '--limit', '3', '--json')).stdout.trim().split('\n');
+  expect(lines.map((line) => JSON.parse(line).redelivered)).toEqual([true, true, undefined]);
+  await posts[1]?.confirm();
+  await giveBack();
+  const read = await readAll(agent, { limit: 297, idleMs: 60_000 });
+  expect(read.map((post) => `${textOf(post)}/${post.attempt}`)).toEqual(numbers(4, 300).map((text) => `${text}/1`));
+
+  const { code, stdout, stderr } = await ws.run(['inbox', '--as', 'ann']);
+  expect([code, stdout, stderr]).toEqual([0, 'no new posts\n', '• 1 post is put off or held by another reader\n']);
+});
+
+it('a look that follows prints durable and live posts once each, and pulls none', async () => {
+  const { agent, post } = await member('bea', 1);
+  await ws.run(['channel', 'set', 'team.chat', '--class', 'live']);
+  await ws.run(['join', 'team.chat', '--as', 'bea']);
+  const looking = ws.start(['inbox', '--as', 'bea', '--no-confirm', '--follow', '--limit', 5]);
+  onTestFinished(() => looking.kill('SIGKILL'));
+  const sees = (text: string) => until(() => printed(looking.stdout()).includes(text), looking.stderr, 60_000);
+  await sees('1');
+  await post('2');
+  await sees('2');
+  const talker = await mesh.member('talker');
+  await talker.post({ channel: 'team.chat', text: 'mention', mentions: ['bea'] });
+  await talker.post({ channel: 'team.chat', text: 'live' });
+  await sees('live');
+  await post('3');
+  expect((await looking.ended).code).toBe(0);
+  expect(printed(looking.stdout()).sort()).toEqual(['1', '2', '3', 'live', 'mention']);
+  expect(await agent.deliveredCount()).toBe(0);
+});
+
+it.each([20_000, -20_000])(
+  'an agent whose clock is off by %i ms keeps a leave that was made elsewhere',
+  async (off) => {
+    const name = off > 0 ? 'fast' : 'slow';
+    const agent = await mesh.member(name);
+    const file = join(ws.folder, `${name}.creds`);
+    await ws.run(['agent', 'export', name, '--out', file]);
+    const clock = `const now = Date.now; Date.now = () => now() + ${off};`;
+    const env = { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(clock)}` };
+    const away = (...words: string[]): Promise<Ran> => ws.run([...words, '--as', file], { env, cwd: ws.folder });
+    expect((await away('join', 'team.clock')).stdout).toContain('(durable)');
+    await agent.leave('team.clock');
+    expect(await away('inbox')).toMatchObject({ code: 0 });
+    expect(await agent.memberships()).toMatchObject([{ state: 'left' }]);
+  },
+);
+
+it('without a daemon a look pulls and says so, and a join by a slow clock counts after an earlier leave', async () => {
+  const { agent } = await member('cid', 2);
+  await agent.join('team.again');
+  await agent.leave('team.again');
+  await ws.run(['down', 'delivery']);
+  const { stdout, stderr } = await look('cid');
+  expect([printed(stdout), stderr]).toEqual([['1', '2'], expect.stringContaining('pulled and returned')]);
+
+  const clock = 'const now = Date.now; Date.now = () => now() - 600_000;';
+  const env = { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(clock)}` };
+  await ws.run(['join', 'team.again', '--as', 'cid'], { env });
+  await ws.run(['up', '--detach']);
+  expect(printed((await ws.run(['inbox', '--as', 'cid'], { env })).stdout)).toEqual(['1', '2']);
+  expect(await agent.memberships()).toContainEqual(expect.objectContaining({ channel: 'team.again', state: 'active' }));
+});
