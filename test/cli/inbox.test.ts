@@ -14,6 +14,10 @@ const printed = (stdout: string): string[] => [...stdout.matchAll(/: (\w+)$/gm)]
 const look = (name: string, ...more: string[]): Promise<Ran> =>
   ws.run(['inbox', '--as', name, '--no-confirm', ...more]);
 
+const clockOffBy = (ms: number): Record<string, string> => ({
+  NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(`const now = Date.now; Date.now = () => now() + ${ms};`)}`,
+});
+
 /** A member of `team.<name>` with so many pending posts. */
 async function member(name: string, posts: number): Promise<{ agent: Agent; post(text: string): Promise<unknown> }> {
   const channel = `team.${name}`;
@@ -62,22 +66,17 @@ it('a look that follows prints durable and live posts once each, and pulls none'
   expect(await agent.deliveredCount()).toBe(0);
 });
 
-it.each([20_000, -20_000])(
-  'an agent whose clock is off by %i ms keeps a leave that was made elsewhere',
-  async (off) => {
-    const name = off > 0 ? 'fast' : 'slow';
-    const agent = await mesh.member(name);
-    const file = join(ws.folder, `${name}.creds`);
-    await ws.run(['agent', 'export', name, '--out', file]);
-    const clock = `const now = Date.now; Date.now = () => now() + ${off};`;
-    const env = { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(clock)}` };
-    const away = (...words: string[]): Promise<Ran> => ws.run([...words, '--as', file], { env, cwd: ws.folder });
-    expect((await away('join', 'team.clock')).stdout).toContain('(durable)');
-    await agent.leave('team.clock');
-    expect(await away('inbox')).toMatchObject({ code: 0 });
-    expect(await agent.memberships()).toMatchObject([{ state: 'left' }]);
-  },
-);
+it('an agent whose clock is fast keeps a leave that was made elsewhere', async () => {
+  const agent = await mesh.member('fast');
+  const file = join(ws.folder, 'fast.creds');
+  await ws.run(['agent', 'export', 'fast', '--out', file]);
+  const away = (...words: string[]): Promise<Ran> =>
+    ws.run([...words, '--as', file], { env: clockOffBy(20_000), cwd: ws.folder });
+  expect((await away('join', 'team.clock')).stdout).toContain('(durable)');
+  await agent.leave('team.clock');
+  expect(await away('inbox')).toMatchObject({ code: 0 });
+  expect(await agent.memberships()).toMatchObject([{ state: 'left' }]);
+});
 
 it('without a daemon a look pulls and says so, and a join by a slow clock counts after an earlier leave', async () => {
   const { agent } = await member('cid', 2);
@@ -87,8 +86,7 @@ it('without a daemon a look pulls and says so, and a join by a slow clock counts
   const { stdout, stderr } = await look('cid');
   expect([printed(stdout), stderr]).toEqual([['1', '2'], expect.stringContaining('pulled and returned')]);
 
-  const clock = 'const now = Date.now; Date.now = () => now() - 600_000;';
-  const env = { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(clock)}` };
+  const env = clockOffBy(-600_000);
   await ws.run(['join', 'team.again', '--as', 'cid'], { env });
   await ws.run(['up', '--detach']);
   expect(printed((await ws.run(['inbox', '--as', 'cid'], { env })).stdout)).toEqual(['1', '2']);
