@@ -134,13 +134,13 @@ export class Memberships {
     return snapshot !== undefined && !isLeft(snapshot);
   }
 
-  /** The daemon says that this generation was left, by whichever process. */
+  /** The daemon says that this generation was left, by whichever process. A join that is under way overrules that. */
   closed(channel: string, generation: number): void {
     const actor = this.#actors.get(channel);
-    const open = actor === undefined ? 0 : openGeneration(actor.getSnapshot().context.backstop);
-    if (open > 0 && generation >= open && actor?.getSnapshot().status === 'active') {
-      actor.send({ type: 'membership.closed', generation });
-    }
+    const snapshot = actor?.getSnapshot();
+    if (snapshot?.status !== 'active' || snapshot.context.asked) return;
+    const open = openGeneration(snapshot.context.backstop);
+    if (open > 0 && generation >= open) actor?.send({ type: 'membership.closed', generation });
   }
 
   #follow(channel: string, actor: Membership): void {

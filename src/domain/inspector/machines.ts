@@ -128,7 +128,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   client: { shown: ['channels', 'closed'] },
   connection: { shown: [] },
   reading: { shown: ['connected', 'follow', 'failures', 'why'] },
-  'durable-membership': { shown: ['channel', 'backstop', 'failures', 'why', 'dropped'] },
+  'durable-membership': { shown: ['channel', 'backstop', 'asked', 'failures', 'why', 'dropped'] },
   'provider-link': {
     shown: ['failures', 'unauthorized', 'end', 'failure', 'guidanceMs', 'waitMs'],
     hidden: { tokenRereads: 'only a limit, but no field with "token" in its name is shown' },

@@ -10,7 +10,7 @@
  *   A5  a leave first ends the live subscription and names the generation that it closes. It is repeated until it is
  *       answered. A new join carries out an unanswered leave first, so that a late leave never ends what was granted
  *       since
- *   A6  a generation that somebody else closed counts as left and is not opened again
+ *   A6  a generation that somebody else closed counts as left, and only a new join opens the next one
  *   A7  while the connection is down, nothing is live and nothing is requested. After a reconnect the channel is live
  *       again only once the broker has answered after it received the subscriptions. A durable membership stays durable
  *       meanwhile
@@ -87,6 +87,8 @@ export interface DurableMembershipInput {
 
 export interface DurableMembershipContext extends DurableMembershipInput {
   readonly backstop: Backstop;
+  /** The agent has asked to join since the last grant, which overrules an earlier leave by somebody else. */
+  readonly asked: boolean;
   /** Consecutive answers that did not establish the membership. */
   readonly failures: number;
   /** Why the channel was left without a request, or why a leave is not answered yet. */
@@ -118,7 +120,12 @@ const membership = setup({
     told: raise(answerOf<DurableMembershipEvent>()),
     faulted: raise(toEffectFailed),
     begin: assign({ failures: 0, why: '', dropped: 0 }),
-    keepGrant: assign(({ context }, grant: Grant) => ({ backstop: established(context.backstop, grant), failures: 0 })),
+    keepAsked: assign({ asked: true }),
+    keepGrant: assign(({ context }, grant: Grant) => ({
+      backstop: established(context.backstop, grant),
+      asked: false,
+      failures: 0,
+    })),
     keepCause: assign(({ context }, cause: Cause) => ({ backstop: unestablished(context.backstop, cause) })),
     countFailure: assign(({ context }) => ({ failures: context.failures + 1 })),
     keepClosed: assign(({ context }, of: { generation: number }) => ({ backstop: closedAt(context.backstop, of) })),
@@ -139,7 +146,7 @@ const channelOf = ({ context }: { context: DurableMembershipContext }): Channel 
 /** For requests: the generation that is believed to be open. If there is none, a join opens one, and a leave looks. */
 const open = ({ context }: { context: DurableMembershipContext }): Open => ({
   channel: context.channel,
-  generation: openGeneration(context.backstop),
+  generation: context.asked ? 0 : openGeneration(context.backstop),
   owedLeave: context.backstop.owedLeave,
 });
 const known = ({ context }: { context: DurableMembershipContext }): Known => ({
@@ -172,14 +179,14 @@ const CONNECTION_DOWN = 'the connection is down';
 
 export const durableMembershipMachine = membership.createMachine({
   id: 'durable-membership',
-  context: ({ input }) => ({ ...input, backstop: noBackstop, failures: 0, why: '', dropped: 0 }),
+  context: ({ input }) => ({ ...input, backstop: noBackstop, asked: false, failures: 0, why: '', dropped: 0 }),
   initial: 'Left',
   on: { ...ignoreLateErrors },
   states: {
     Left: {
       tags: ['left', 'settled'],
       on: {
-        'join.requested': { target: 'Subscribed', actions: 'begin' },
+        'join.requested': { target: 'Subscribed', actions: ['begin', 'keepAsked'] },
         /** The registry knows the generation, so this also closes a membership that an earlier process opened. */
         'leave.requested': { target: 'Closing', actions: 'begin' },
       },
@@ -228,7 +235,6 @@ export const durableMembershipMachine = membership.createMachine({
                     'plane.ready': 'Again',
                     'class.durable': 'Again',
                     'connection.restored': 'Again',
-                    'join.requested': 'Again',
                   },
                 },
                 Again: {
@@ -257,11 +263,11 @@ export const durableMembershipMachine = membership.createMachine({
                 'plane.ready': 'Asking',
                 'class.durable': 'Asking',
                 'connection.restored': 'Asking',
-                'join.requested': 'Asking',
               },
             },
           },
           on: {
+            'join.requested': { target: '.Asking', actions: 'keepAsked' },
             'connection.lost': {
               target: 'LiveCutOff',
               actions: { type: 'keepWhy', params: { reason: CONNECTION_DOWN } },
@@ -291,7 +297,7 @@ export const durableMembershipMachine = membership.createMachine({
               description: 'The registry has granted the membership.',
               tags: 'settled',
               after: { verifyEvery: 'Verifying' },
-              on: { 'connection.restored': 'Verifying', 'join.requested': 'Verifying' },
+              on: { 'connection.restored': 'Verifying' },
             },
             Verifying: {
               description:
@@ -311,7 +317,7 @@ export const durableMembershipMachine = membership.createMachine({
               description: 'The registry did not answer; it is asked again.',
               tags: 'settled',
               after: { askAgain: 'Verifying' },
-              on: { 'plane.ready': 'Verifying', 'connection.restored': 'Verifying', 'join.requested': 'Verifying' },
+              on: { 'plane.ready': 'Verifying', 'connection.restored': 'Verifying' },
             },
           },
           on: {
@@ -319,6 +325,7 @@ export const durableMembershipMachine = membership.createMachine({
               target: '#durable-membership.Subscribed.JoinedLive.Resting',
               actions: [causeOf, 'countFailure'],
             },
+            'join.requested': { target: '.Verifying', actions: 'keepAsked' },
             'connection.lost': 'DurableCutOff',
           },
         },
@@ -333,6 +340,7 @@ export const durableMembershipMachine = membership.createMachine({
         'live.refused': { target: 'Denied', actions: ['begin', whyOf] },
         'live.lost': { target: 'SubscribingAgain', actions: [whyOf, 'countFailure'] },
         'membership.closed': closes,
+        'join.requested': { actions: 'keepAsked' },
         'leave.requested': { target: 'Closing', actions: 'begin' },
       },
     },
@@ -353,7 +361,7 @@ export const durableMembershipMachine = membership.createMachine({
         },
       },
       on: {
-        'join.requested': { target: 'Subscribed', actions: 'begin' },
+        'join.requested': { target: 'Subscribed', actions: ['begin', 'keepAsked'] },
         'leave.requested': { target: 'Closing', actions: 'begin' },
       },
     },
@@ -364,7 +372,7 @@ export const durableMembershipMachine = membership.createMachine({
       after: { subscribeAgain: 'Subscribed' },
       on: {
         'connection.restored': 'Subscribed',
-        'join.requested': 'Subscribed',
+        'join.requested': { target: 'Subscribed', actions: 'keepAsked' },
         'leave.requested': { target: 'Closing', actions: 'begin' },
       },
     },
@@ -407,7 +415,7 @@ export const durableMembershipMachine = membership.createMachine({
           on: { 'plane.ready': 'Asking', 'connection.restored': 'Asking', 'leave.requested': 'Asking' },
         },
       },
-      on: { 'join.requested': { target: 'Subscribed', actions: ['begin', 'keepLeaveOwed'] } },
+      on: { 'join.requested': { target: 'Subscribed', actions: ['begin', 'keepAsked', 'keepLeaveOwed'] } },
     },
   },
 });

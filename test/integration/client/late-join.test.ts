@@ -100,9 +100,11 @@ describe('a leave', () => {
   it('is not undone by a join that was still to be sent', async () => {
     const { daemon, agent } = await start();
     await agent.join(CHANNEL);
+    await ground.setClass(CHANNEL, 'live');
+    await until(() => agent.standings()[0]?.state === 'live', 'the class is not noticed');
     const listing = Promise.withResolvers<void>();
     daemon.held = listing.promise;
-    const again = agent.join(CHANNEL);
+    await ground.setClass(CHANNEL, 'durable');
     await hasAsked(daemon, 'listMemberships');
     expect(await agent.leave(CHANNEL)).toEqual({ channel: CHANNEL, left: true, dropped: 0 });
     daemon.held = undefined;
@@ -110,7 +112,7 @@ describe('a leave', () => {
     // The join would reach the daemon before the last of these.
     for (let turn = 0; turn < 3; turn++) await agent.pendingCount();
     expect(daemon.row).toMatchObject({ state: 'left', generation: 1 });
-    expect(await again).toEqual({ channel: CHANNEL, state: 'left' });
+    expect(agent.standings()).toEqual([{ channel: CHANNEL, state: 'left' }]);
   });
 
   it('closes what a join opened whose answer was lost, also after an earlier membership', async () => {

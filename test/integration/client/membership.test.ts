@@ -240,6 +240,19 @@ describe('a membership', () => {
     await until(async () => (await resident.memberships())[0]?.state === 'left', 'it was opened again');
   });
 
+  it('is joined and left on request, although another process has left or joined meanwhile', async () => {
+    await ground.serve();
+    const bob = await ground.add('bob');
+    const [resident, passing] = [await ground.connect(bob), await ground.connect(bob)];
+    await resident.join(CHANNEL);
+    await passing.leave(CHANNEL);
+    expect(await resident.join(CHANNEL)).toMatchObject({ state: 'durable', generation: 2 });
+    await passing.leave(CHANNEL);
+    await passing.join(CHANNEL);
+    expect(await resident.leave(CHANNEL)).toEqual({ channel: CHANNEL, left: true, dropped: 0 });
+    expect(await resident.memberships()).toMatchObject([{ state: 'left', generation: 3 }]);
+  });
+
   it('follows the class of its channel: live with the reason, and durable by itself again (M8)', async () => {
     await ground.serve();
     const agent = await ground.connect(await ground.add('bob'));

@@ -22,8 +22,7 @@ const standing = 'Subscribed.JoinedDurable.Standing';
 
 const isCutOff = (at: MembershipStep['before']) => at.is('Subscribed.LiveCutOff') || at.is('Subscribed.DurableCutOff');
 
-const isNews = (step: MembershipStep) =>
-  step.heard('plane.ready', 'class.durable', 'connection.restored', 'join.requested');
+const isNews = (step: MembershipStep) => step.heard('plane.ready', 'class.durable', 'connection.restored');
 const failing = (step: MembershipStep, child: string) => step.heard('effect.failed') && step.from === child;
 /** Whether the pause of this very state is over. */
 const elapsedIn = (step: MembershipStep, state: string) =>
@@ -282,9 +281,7 @@ export const promises: readonly PathPromise<Context>[] = [
     when: (step) =>
       step.before.is(standing) &&
       (step.elapsed === 'verifyEvery' || step.heard('connection.restored', 'join.requested')),
-    holds: (step) =>
-      (asks(step, 'askDurable')?.generation === step.before.context.backstop.generation && step.after.is(verifying)) ||
-      'it is taken for granted',
+    holds: (step) => (asks(step, 'askDurable') !== undefined && step.after.is(verifying)) || 'it is taken for granted',
   },
   {
     clause: 'A3',
@@ -346,8 +343,8 @@ export const promises: readonly PathPromise<Context>[] = [
     holds: (step) => {
       const { context } = step.after;
       if (!step.after.is('Left')) return 'it goes on';
-      if (step.heard('leave.refused')) return context.why === step.fact.reason || 'the refusal is not told';
       if (context.backstop.owedLeave !== null) return 'a leave is owed still';
+      if (step.heard('leave.refused')) return context.why === step.fact.reason || 'the refusal is not told';
       if (step.heard('leave.absent')) {
         const { backstop } = step.before.context;
         return isDeepStrictEqual(context.backstop, { ...backstop, owedLeave: null }) || 'something changed';
@@ -413,10 +410,34 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A6',
-    says: 'a request names the generation that is believed to be open, so that the registry can say that it was closed',
+    says: 'a request names the generation that is believed to be open, so that the registry can say that it was closed; after a join none',
     when: (step) => asks(step, 'askDurable') !== undefined,
     holds: (step) =>
-      asks(step, 'askDurable')?.generation === openGeneration(backstopOf(step)) || 'it names another generation',
+      asks(step, 'askDurable')?.generation === (step.after.context.asked ? 0 : openGeneration(backstopOf(step))) ||
+      'it names another generation',
+  },
+  {
+    clause: 'A6',
+    says: 'a join is remembered until the next grant, in every state',
+    when: ({ before }) => before.begun,
+    holds: (step) =>
+      step.after.context.asked ===
+        (step.heard('join.requested') || (step.before.context.asked && !step.heard('durable.granted'))) ||
+      'an earlier leave wins, or a later one does not',
+  },
+  {
+    clause: 'A6',
+    says: 'a join of a live membership asks anew at once, and stays subscribed',
+    when: (step) => step.heard('join.requested') && step.before.tagged('live'),
+    holds: (step) =>
+      (asks(step, 'askDurable') !== undefined && step.after.tagged('durable') === step.before.tagged('durable')) ||
+      'it goes by an older answer',
+  },
+  {
+    clause: 'A1',
+    says: 'an accepted subscription is live',
+    when: (step) => step.heard('live.bound') && step.before.is('Subscribed.JoiningLive'),
+    holds: ({ after }) => after.is(joinedLive) || 'it is not',
   },
   {
     clause: 'A7',

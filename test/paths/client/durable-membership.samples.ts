@@ -32,7 +32,8 @@ export const samples = samplesOf(durableMembershipMachine, {
       { type: 'leave.unanswered', reason: 'no responders' },
     ],
   },
-  clamp: ({ backstop: { generation, joinCursor, closed, owedLeave } }) => ({
+  clamp: ({ backstop: { generation, joinCursor, closed, owedLeave }, asked }) => ({
+    asked,
     generation,
     joinCursor,
     closed,

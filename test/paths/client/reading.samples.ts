@@ -105,6 +105,12 @@ export const samples = samplesOf(readingMachine, {
     },
     {
       clause: 'I3',
+      says: 'a lost connection is waited for',
+      when: (step) => step.before.is(online) && step.heard('connection.lost'),
+      holds: (step) => step.armed('reconnectWait') || 'the read fails at once',
+    },
+    {
+      clause: 'I3',
       says: 'only a following read waits for the connection for ever',
       when: (step) => step.elapsed === 'reconnectWait',
       holds: ({ after }) => after.tagged('failed') !== after.context.follow || 'it hangs, or gives up',
