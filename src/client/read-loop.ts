@@ -51,6 +51,7 @@ export class ReadLoop {
   /** There is a new post, or something else changed. */
   wake(): void {
     this.#wake?.();
+    this.#wake = undefined;
   }
 
   /**
@@ -131,14 +132,16 @@ export class ReadLoop {
   }
 
   /** Resolves at the next change, or when it is time to look again. A pull ends by itself. */
-  async #changed(leftMs: number): Promise<void> {
+  #changed(leftMs: number): Promise<void> {
     const { puller, live } = this.#setting;
     const restMs = !live.isEmpty ? LOOK_MS : puller === undefined ? Math.min(leftMs, LONGEST_WAIT_MS) : undefined;
-    const timer = restMs === undefined ? undefined : setTimeout(() => this.wake(), restMs > 0 ? restMs : LOOK_MS);
-    await new Promise<void>((resolve) => {
-      this.#wake = resolve;
+    return new Promise((resolve) => {
+      const timer = restMs === undefined ? undefined : setTimeout(resolve, restMs > 0 ? restMs : LOOK_MS);
+      this.#wake = () => {
+        clearTimeout(timer);
+        resolve();
+      };
     });
-    clearTimeout(timer);
   }
 
   #send(type: 'copies.stale' | 'read.ended'): void {

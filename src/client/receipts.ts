@@ -7,7 +7,7 @@
  *   T3  The memory is bounded; a forgotten post surfaces again. Posts that still await their copies have a bound of
  *       their own, so that those copies do not push them out.
  */
-import { createHash } from 'node:crypto';
+import { digestOf } from '../domain/client/digest.ts';
 import type { Message } from '../domain/wire/message.ts';
 import type { Confirmed, PulledCopy } from './copies.ts';
 
@@ -73,15 +73,15 @@ export class Receipts {
     return [...this.#awaiting.values()].some(({ state }) => state === 'confirmed');
   }
 
-  arrived({ from, channel, id, ts, parts, mentions, replyTo, contextId }: Message): Arrival {
-    const fields = JSON.stringify([from.id, channel, id, parts, mentions, replyTo, contextId]);
-    const content = createHash('sha256').update(fields).digest('base64');
+  arrived(message: Message): Arrival {
+    const { from, channel, id, ts } = message;
+    const content = `${from.id} ${channel} ${digestOf(message)}`;
     const [key, at] = [`${content} ${ts}`, performance.now()];
     const first = this.#arrivals.get(content);
     if (first !== undefined && at - first.at < RETRY_WINDOW_MS) {
       return { key, firstAt: first.at, isRetry: id !== '' && first.ts !== ts };
     }
-    this.#arrivals.delete(content);
+    if (first !== undefined) this.#arrivals.delete(content);
     this.#arrivals.set(content, { ts, at });
     if (this.#arrivals.size > this.#setting.remembered) this.#arrivals.delete(this.#arrivals.keys().next().value ?? '');
     return { key, firstAt: undefined, isRetry: false };
@@ -89,10 +89,7 @@ export class Receipts {
 
   /** The key of the post with this sequence. The same bytes may have been stored twice. */
   keyAt(key: string, seq: number | null): string {
-    const own = `${key} ${seq}`;
-    if (seq === null) return key;
-    if (this.get(own) !== undefined) return own;
-    return (this.get(key)?.seq ?? seq) === seq ? key : own;
+    return seq === null || (this.get(key)?.seq ?? seq) === seq ? key : `${key} ${seq}`;
   }
 
   get(key: string): Receipt | undefined {

@@ -230,22 +230,26 @@ export class Receiver {
     this.#ahead.delete(receipt);
   }
 
-  async #confirmCopies(receipt: Receipt): Promise<Confirmed> {
-    const outcomes = await Promise.all(
-      [...receipt.copies.values()].map(async (copy) => {
-        const outcome = await this.#track(copy.confirm());
+  /** A post has one copy, unless the daemon handed it off again after a crash. */
+  #confirmCopies(receipt: Receipt): Promise<Confirmed> {
+    let all: Promise<Confirmed> | undefined;
+    for (const copy of receipt.copies.values()) {
+      const own = this.#track(copy.confirm()).then((outcome) => {
         if (outcome.kind !== 'confirmed') return outcome;
         if (receipt.copies.get(copy.copySeq) === copy) receipt.copies.delete(copy.copySeq);
         receipt.settled = outcome;
         return outcome;
-      }),
-    );
-    return outcomes.find(({ kind }) => kind === 'unanswered') ?? receipt.settled;
+      });
+      all = all?.then(async (first) => (first.kind === 'unanswered' ? first : own)) ?? own;
+    }
+    return all ?? Promise.resolve(receipt.settled);
   }
 
   #track<T>(request: Promise<T>): Promise<T> {
+    const done = (): void => void this.#requests.delete(request);
     this.#requests.add(request);
-    return request.finally(() => this.#requests.delete(request));
+    request.then(done, done);
+    return request;
   }
 
   /** Resolves when no confirmation or return is in progress. Each one ends with an answer or a timeout. */

@@ -1,0 +1,17 @@
+import { expect, it } from 'vitest';
+import { digestOf } from '../../../src/domain/client/digest.ts';
+import type { Message } from '../../../src/domain/wire/message.ts';
+import { post } from '../../support/receiver.ts';
+
+const texts = (...all: string[]): Partial<Message> => ({ parts: all.map((text) => ({ kind: 'text', text })) });
+
+it('a digest changes with every field of the content, and not with the time', () => {
+  const changes: Partial<Message>[] = [
+    ...[{}, { id: 'b' }, { replyTo: 'x' }, { contextId: 'x' }, { mentions: ['x'] }],
+    ...[texts('a', 'x'), texts('ax'), texts('a', '')],
+    ...[1, 2].map((data): Partial<Message> => ({ parts: [{ kind: 'data', data }] })),
+    ...Array.from({ length: 100_000 }, (_, n) => texts(`build ${n} is green`)),
+  ];
+  expect(new Set(changes.map((change) => digestOf({ ...post('a'), ...change }))).size).toBe(changes.length);
+  expect(digestOf({ ...post('a'), ts: 2 })).toBe(digestOf(post('a')));
+});
