@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { buckets, memberRowKey } from '../../../src/domain/wire/subjects.ts';
 import { writeRow } from '../../../src/services/nats/rows/rows.ts';
-import { groundOfEachTest, joinDurably, readAll, textOf } from '../../support/agents.ts';
+import { groundOfEachTest, joinDurably, readAll, textOf, untilHandedOff } from '../../support/agents.ts';
 
 const ground = groundOfEachTest();
 const CHANNEL = 'team.general';
@@ -22,6 +22,25 @@ describe('a leave', () => {
     await alice.post({ channel: 'team.other', text: 'after' });
     expect((await readAll(bob, { limit: 1, idleMs: 60_000 })).map(textOf)).toEqual(['after']);
   });
+
+  it.each(['answered', 'unanswered'])(
+    'that is %s surfaces nothing that a fast reader has fetched ahead',
+    async (how) => {
+      await ground.serve();
+      const [alice, added] = [await ground.connect(await ground.add('alice')), await ground.add('bob')];
+      await joinDurably(await ground.connect(added), CHANNEL);
+      await Promise.all(Array.from({ length: 40 }, () => alice.post({ channel: CHANNEL, text: 'post' })));
+      const bob = await ground.connect(added);
+      await untilHandedOff(bob, 40);
+      if (how === 'unanswered') await ground.unserve();
+      let seen = 0;
+      for await (const post of bob.read()) {
+        await post.confirm();
+        if (++seen === 20) expect(await bob.leave(CHANNEL)).toMatchObject({ left: how === 'answered' });
+      }
+      expect(seen).toBe(20);
+    },
+  );
 
   it('is not taken for settled while nobody knows whether there is a membership', async () => {
     await ground.serve();

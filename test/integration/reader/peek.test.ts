@@ -1,0 +1,48 @@
+import { expect, it } from 'vitest';
+import { type Agent, textOf } from '../../../src/client/client.ts';
+import { memberKey } from '../../../src/domain/names.ts';
+import { buckets } from '../../../src/domain/wire/subjects.ts';
+import { writeRow } from '../../../src/services/nats/rows/rows.ts';
+import { groundOfEachTest, joinDurably } from '../../support/agents.ts';
+import { until } from '../../support/until.ts';
+
+const ground = groundOfEachTest();
+
+/** The first word of each pending post, page by page. */
+async function pagesOf(agent: Agent): Promise<string[][]> {
+  const pages: string[][] = [];
+  for (let after = 0, more = true; more; ) {
+    const page = await agent.peek({ after });
+    pages.push(page.items.map(({ msg }) => textOf(msg).split(' ')[0] ?? ''));
+    ({ after, more } = page);
+  }
+  return pages;
+}
+
+it('a look comes in pages that fit a reply, and shows only what a hand-off would allow now', async () => {
+  await ground.serve();
+  const alice = await ground.connect(await ground.add('alice'));
+  const bob = await ground.connect(await ground.add('bob'));
+  for (const channel of ['team.a', 'team.b']) await joinDurably(bob, channel);
+  for (const name of ['A', 'B', 'C']) await alice.post({ channel: 'team.a', text: `${name} ${'x'.repeat(400_000)}` });
+  // The rest of the window. The entry behind it is judged by nobody until there is room.
+  await Promise.all(Array.from({ length: 253 }, () => alice.post({ channel: 'team.a', text: 'small' })));
+  await alice.post({ channel: 'team.b', text: 'secret' });
+  await until(async () => (await bob.pendingCount()).pending === 257, 'the posts are not pending');
+  const pages = await pagesOf(bob);
+  expect(pages[0]).toEqual(['A', 'B']);
+  expect(pages.flat()).toEqual(['A', 'B', 'C', ...Array(253).fill('small'), 'secret']);
+
+  const value = {
+    name: 'bob',
+    allowSubscribe: ['team.a'],
+    issuedAllowSubscribe: ['team.>'],
+    revision: 2,
+    updatedAt: 1,
+  };
+  const connection = await ground.mesh.connect('manager');
+  await writeRow({ connection, bucket: buckets('main').acl, key: memberKey(bob.member), value });
+  expect((await pagesOf(bob)).flat()).toEqual(pages.flat().slice(0, -1));
+  expect(await alice.peek()).toEqual({ items: [], after: 0, more: false });
+  await expect(bob.peek({ limit: 201 })).rejects.toThrow('limit');
+});
