@@ -40,8 +40,7 @@ export const define: Define = (command, frame) => {
             return { ...posted, warnings: await postWarnings(agent, channel, posted) };
           });
           const isDoubtful = warnings.length > 0;
-          const again = posted.duplicate ? ' (it was already stored)' : '';
-          const what = posted.seq === null ? 'post' : `post ${posted.seq}`;
+          const what = `${posted.seq === null ? 'post' : `post ${posted.seq}`} on ${channel}`;
           const meaning =
             posted.seq === null
               ? 'sent to the agents that are connected now; an open mesh stores nothing'
@@ -50,9 +49,11 @@ export const define: Define = (command, frame) => {
                 : MEANING[posted.delivery];
           out.answer(
             { channel, ...posted, ...(isDoubtful && { warnings }) },
-            `${out.paint('green', '✓')} ${what} on ${channel}${again}: ${meaning}`,
+            posted.duplicate
+              ? `${out.paint('yellow', '!')} ${what} was already stored with this id, so this text was not stored`
+              : `${out.paint('green', '✓')} ${what}: ${meaning}`,
           );
-          for (const warning of warnings) out.remark(`! ${warning}`);
+          for (const warning of posted.duplicate ? [] : warnings) out.remark(`! ${warning}`);
           return 0;
         },
       ),

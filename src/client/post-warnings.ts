@@ -1,4 +1,4 @@
-/** Tells whoever typed a post that it misses somebody, which is mostly a misspelled name. */
+/** Tells whoever typed a post that it was not stored, or misses somebody, which is mostly a misspelled name. */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Agent, Posted } from './client.ts';
 
@@ -6,7 +6,15 @@ import type { Agent, Posted } from './client.ts';
 const PATIENCE_MS = 4_000;
 
 /** Only a running daemon knows the recipients. Without its answer nobody is known to be missed. */
-export async function postWarnings(agent: Agent, channel: string, { seq, delivery }: Posted): Promise<string[]> {
+export async function postWarnings(
+  agent: Agent,
+  channel: string,
+  { seq, delivery, duplicate }: Posted,
+): Promise<string[]> {
+  if (duplicate)
+    return [
+      `this text was not stored: post ${seq} has the same id, which counts for two hours; another post needs another id`,
+    ];
   if (seq === null || delivery === 'queued') return [];
   const asked = agent.recipients(channel, seq).catch(() => undefined);
   const recipients = await Promise.race([asked, pause(PATIENCE_MS, undefined, { ref: false })]);

@@ -46,7 +46,10 @@ export interface Posted {
    * nothing.
    */
   readonly seq: number | null;
-  /** The post was already stored. */
+  /**
+   * A post with this id was stored within the last two hours, so this one was not, whatever its text. `seq` and
+   * `delivery` then say nothing about this text.
+   */
   readonly duplicate: boolean;
   readonly delivery: DeliveryTier;
 }
@@ -77,7 +80,9 @@ export async function post(setting: PostingSetting, request: PostRequest): Promi
   if (patienceMs === 0 || open || message.id === '') return publish(setting, message);
   const isUnanswered = (error: unknown): boolean =>
     error instanceof Plane3Error && error.is('post.unanswered') && !broker.connection.isClosed();
-  return patiently(patienceMs, () => publish(setting, message), isUnanswered);
+  const posted = await patiently(patienceMs, () => publish(setting, message), isUnanswered);
+  // Only an earlier attempt of this call can have had a random id.
+  return request.id === undefined ? { ...posted, duplicate: false } : posted;
 }
 
 async function publish(setting: PostingSetting, message: Message): Promise<Posted> {
