@@ -9,19 +9,26 @@ import { CLI_PRINCIPAL } from './open-mesh.ts';
 
 const TIMEOUT_MS = 10_000;
 
-export function askAdmin<O extends AdminOp>(
-  of: { connection: NatsConnection; credential: Credential; space: string },
-  op: O,
-  args: ArgsOf<O>,
-): Promise<RailAnswer<O>> {
-  const { connection, credential, space } = of;
-  const broker = new GatedBroker({
+export const gated = ({
+  connection,
+  credential,
+}: {
+  connection: NatsConnection;
+  credential: Credential;
+}): GatedBroker =>
+  new GatedBroker({
     connection,
     inboxPrefix: inboxPrefix(credential.publicKey),
     timeoutMs: TIMEOUT_MS,
     gate: () => (connection.isClosed() ? 'the connection is closed' : undefined),
   });
-  return askRail({ broker, space, principal: CLI_PRINCIPAL, op, args });
+
+export function askAdmin<O extends AdminOp>(
+  of: { connection: NatsConnection; credential: Credential; space: string },
+  op: O,
+  args: ArgsOf<O>,
+): Promise<RailAnswer<O>> {
+  return askRail({ broker: gated(of), space: of.space, principal: CLI_PRINCIPAL, op, args });
 }
 
 /** Describes why there is no answer. */

@@ -1,12 +1,14 @@
-/** `cotal channel set`: changes a channel's class, and waits until the delivery daemon uses it. */
+/** `cotal channel set`: changes a channel's class for later posts, and waits until the delivery daemon knows it. */
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { typedChannel } from '../domain/names.ts';
 import { readJson, shaped } from '../domain/wire/message.ts';
 import { CHANNEL_DEFAULTS, channelRowSchema, type DeliveryClass } from '../domain/wire/rows.ts';
-import { buckets } from '../domain/wire/subjects.ts';
+import { buckets, streams } from '../domain/wire/subjects.ts';
+import { withClass } from '../domain/writer/classes.ts';
 import { wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
 import { readRow, writeRow } from '../services/nats/rows/rows.ts';
-import { askAdmin, whyNot } from './admin-rail.ts';
+import { StreamStore } from '../services/nats/streams/stream-store.ts';
+import { askAdmin, gated, whyNot } from './admin-rail.ts';
 import { oneOf } from './flags.ts';
 import { type Define, examples } from './frame.ts';
 import { type Opened, withRights } from './open-mesh.ts';
@@ -37,13 +39,13 @@ export const define: Define = (command, frame) => {
         const { out } = call;
         const place = call.place();
         const { space } = place;
-        const revision = await withRights(place, 'provisioner', (opened) => setRow(opened, space, channel, options));
-        const answer = await withRights(place, 'manager', (opened) =>
-          out.waiting(
-            'waiting for the delivery daemon',
-            askAdmin({ ...opened, space }, 'channelSeen', { channel, revision }),
-          ),
-        );
+        const { revision, answer } = await withRights(place, 'manager', async (manager) => {
+          const revision = await withRights(place, 'provisioner', (provisioner) =>
+            setRow({ manager, provisioner }, space, channel, options),
+          );
+          const asked = askAdmin({ ...manager, space }, 'channelSeen', { channel, revision });
+          return { revision, answer: await out.waiting('waiting for the delivery daemon', asked) };
+        });
         const seen = answer.kind === 'answered';
         const reason = seen ? {} : { reason: whyNot(answer) };
         const name = channel === CHANNEL_DEFAULTS ? 'channels that were not set themselves are' : `${channel} is`;
@@ -51,7 +53,7 @@ export const define: Define = (command, frame) => {
           { channel, class: options.class, revision, seen, ...reason },
           seen
             ? `${out.paint('green', '✓')} ${name} now ${options.class}`
-            : `${out.paint('yellow', '!')} ${name} now ${options.class}, but the change has no effect yet: ${reason.reason}`,
+            : `${out.paint('yellow', '!')} ${name} now ${options.class} for later posts, but the change was not seen yet: ${reason.reason}`,
         );
         return 0;
       }),
@@ -64,7 +66,13 @@ export const define: Define = (command, frame) => {
 };
 
 /** Changes the class in the channel's row and keeps its other fields. Returns the row's revision. */
-async function setRow({ connection }: Opened, space: string, channel: string, options: Options): Promise<number> {
+async function setRow(
+  as: { manager: Opened; provisioner: Opened },
+  space: string,
+  channel: string,
+  options: Options,
+): Promise<number> {
+  const { connection } = as.provisioner;
   const bucket = buckets(space).channels;
   const fail = (reason: { kind: string }): never => {
     throw new Plane3Error('channel.set', { channel, reason: wordsOfFailure(reason) });
@@ -75,7 +83,12 @@ async function setRow({ connection }: Opened, space: string, channel: string, op
     const before = read.kind === 'found' ? shaped(channelRowSchema, readJson(read.data)) : {};
     if (before === undefined) return fail({ kind: 'its current settings are invalid' });
     const { class: deliveryClass, description } = options;
-    const value = { ...before, deliveryClass, ...(description === undefined ? {} : { description }) };
+    const chat = await new StreamStore(gated(as.manager), streams(space).chat).info();
+    if (chat.kind !== 'reply') return fail(chat);
+    const value = {
+      ...withClass(before, deliveryClass, chat.value.state.last_seq),
+      ...(description === undefined ? {} : { description }),
+    };
     const written = await writeRow({ connection, bucket, key: channel, value, expect: read.revision });
     if (written.kind === 'stored') return written.revision;
     if (written.kind !== 'conflict' || attempt === ATTEMPTS) return fail(written);

@@ -6,7 +6,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
-import { firstIssue } from '../domain/wire/rail.ts';
+import { firstIssue } from '../domain/wire/message.ts';
 import { decodeText } from '../services/local/files.ts';
 import { findNatsServer } from '../services/local/nats-binary.ts';
 import type { Charge } from '../torture/checker/finding.ts';

@@ -8,8 +8,14 @@ import { plainJson } from '../domain/client/plain-json.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { parseChannel } from '../domain/names.ts';
 import { carriedSize } from '../domain/wire/entry.ts';
-import { duplicateKey, errorOfPart, type Message, messageSchema, type Part } from '../domain/wire/message.ts';
-import { firstIssue } from '../domain/wire/rail.ts';
+import {
+  duplicateKey,
+  errorOfPart,
+  firstIssue,
+  type Message,
+  messageSchema,
+  type Part,
+} from '../domain/wire/message.ts';
 import { chatSubject, streams } from '../domain/wire/subjects.ts';
 import { whyOf } from '../services/nats/connection/driver-errors.ts';
 import { patiently } from '../services/nats/connection/elections.ts';

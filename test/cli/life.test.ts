@@ -115,6 +115,7 @@ describe('a mesh over time', () => {
       'delivery.shortfall',
       'delivery.discarded',
       'delivery.blocked',
+      'delivery.invalid',
       'store.writes',
       'store.space',
       'store.layout',

@@ -1,7 +1,5 @@
 /** Turns a program's values into the JSON of a post. What `JSON.stringify` would silently change is refused. */
-
-/** Receivers check a post by recursion, and must have the stack for it. */
-const DEEPEST = 1_000;
+import { DEEPEST } from '../wire/message.ts';
 
 /**
  * A copy with `toJSON` applied, as of a Date, and without properties that are undefined.

@@ -72,8 +72,9 @@ export const deliveryEvents = defineEvents({
   },
   'post.poison': {
     level: 'warn',
-    line: '! delivery: ignored message {seq}, which is not a valid post ({why}); further ones are only counted',
-    meaning: 'A message on a channel subject is not a valid post.',
+    line: '! delivery: message {seq} of {sender} is not a valid post and reaches nobody ({reason}); repeats are only counted',
+    meaning:
+      'A message on a channel subject is not a valid post. `cotal doctor` counts them for each sender and mistake.',
   },
   'post.oversize': {
     level: 'warn',

@@ -2,7 +2,8 @@
 import { z } from 'zod';
 import { Plane3Error } from '../errors/catalogue.ts';
 import { patternSchema, principalSchema, tokenSchema } from '../names.ts';
-import { firstIssue, requestSchema } from '../wire/rail.ts';
+import { firstIssue } from '../wire/message.ts';
+import { requestSchema } from '../wire/rail.ts';
 
 const session = z.string().regex(/^[A-Za-z0-9_]{1,48}$/, 'not 1 to 48 of A-Z a-z 0-9 _');
 

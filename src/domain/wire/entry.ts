@@ -90,17 +90,21 @@ export function joined(parts: readonly Uint8Array[]): Uint8Array {
   return whole;
 }
 
-/** Identity of an entry; its SHA-256 is the `Nats-Msg-Id`. Undefined for the empty id, which is never a duplicate. */
+/**
+ * Identity of an entry; its SHA-256 is the `Nats-Msg-Id`. Undefined for the empty id, which is never a duplicate.
+ * `digest`: of the post's bytes, because CHAT stores an id again after two hours, and both posts may be copied together.
+ */
 export const entryIdentity = (of: {
   sender: string;
   channel: string;
   id: string;
+  digest: string;
   member: Member;
   generation: number;
 }): string | undefined =>
   of.id === ''
     ? undefined
-    : `${of.sender}\n${of.channel}\n${of.member.owner}.${of.member.actor}\n${of.member.uid}\n${of.generation}\n${of.id}`;
+    : `${of.sender}\n${of.channel}\n${of.member.owner}.${of.member.actor}\n${of.member.uid}\n${of.generation}\n${of.digest}\n${of.id}`;
 
 /** Upper limit for the envelope and headers of an entry or copy, without post and channel. */
 const ENVELOPE_ALLOWANCE = 1_536;

@@ -1,59 +1,110 @@
 import { z } from 'zod';
 import { channelSchema, mentionName } from '../names.ts';
+import { normalized } from './normalize.ts';
 import { readChatSubject } from './subjects.ts';
 
 /**
  * A post: a UTF-8 JSON object on the sender's own chat subject. Receivers ignore unknown fields; the writer keeps them.
  */
 
-const json: z.ZodType<unknown> = z.json();
+/** Levels of nesting within a part. Readers parse and print a post by recursion, and must have the stack for it. */
+export const DEEPEST = 1_000;
+
+const json: z.ZodType<unknown> = z.unknown().refine((value) => value !== undefined, 'it is missing');
 /** Its type excludes the other kinds, so that comparing `kind` narrows a part. */
 const extensionKind = z
   .string()
   .regex(/^[a-z0-9-]+(\.[a-z0-9-]+)+$/, 'not a reverse-DNS extension kind') as z.ZodType<`${string}.${string}`>;
-const partSchema = z.union([
-  z.looseObject({ kind: z.literal('text'), text: z.string() }),
-  z.looseObject({ kind: z.literal('data'), data: json }),
-  z.looseObject({
+const partSchemas = {
+  text: z.looseObject({ kind: z.literal('text'), text: z.string() }),
+  data: z.looseObject({ kind: z.literal('data'), data: json }),
+  artifact: z.looseObject({
     kind: z.literal('artifact'),
     name: z.string(),
     mediaType: z.string(),
     digest: z.string().regex(/^sha256:[0-9a-f]{64}$/),
     size: z.int().min(0),
   }),
-  z.looseObject({ kind: extensionKind }),
-]);
+};
+const extensionSchema = z.looseObject({ kind: extensionKind });
+export type Part = z.infer<(typeof partSchemas)[keyof typeof partSchemas] | typeof extensionSchema>;
 
-export const messageSchema = z.looseObject({
+/** Why a part is invalid, by the rules of its own kind. */
+export function errorOfPart(part: unknown): z.ZodError | undefined {
+  const { kind } = Object(part);
+  const isOwn = typeof kind === 'string' && Object.hasOwn(partSchemas, kind);
+  return (isOwn ? partSchemas[kind as keyof typeof partSchemas] : extensionSchema).safeParse(part).error;
+}
+
+/** Stops at the first invalid item. `z.array` describes them all, which takes seconds and gigabytes for one post. */
+const listOf = <T>(errorOf: (item: unknown) => z.ZodError | undefined): z.ZodType<T[]> =>
+  z.custom<T[]>(Array.isArray, 'Invalid input: expected array').superRefine((items, context) => {
+    const at = items.findIndex((item) => errorOf(item) !== undefined);
+    const issue = at < 0 ? undefined : errorOf(items[at])?.issues[0];
+    if (issue !== undefined) context.addIssue({ code: 'custom', message: issue.message, path: [at, ...issue.path] });
+  });
+const text = z.string();
+
+const fieldsSchema = z.looseObject({
   id: z.string(),
   ts: z.number().min(0),
   space: z.string(),
   from: z.object({ id: z.string(), name: z.string() }),
   channel: channelSchema,
-  mentions: z.array(z.string()).optional(),
-  parts: z.array(partSchema),
+  mentions: listOf<string>((name) => text.safeParse(name).error).optional(),
+  parts: listOf<Part>(errorOfPart),
   replyTo: z.string().optional(),
   contextId: z.string().optional(),
 });
+
+/** Why a value of JSON would not come out of a reader as it went in. */
+function beyondLimits(value: unknown, levels: number): string | undefined {
+  if (levels < 0) return `it is nested more than ${DEEPEST} levels deep`;
+  if (typeof value === 'number' && !Number.isFinite(value)) return 'it has a number beyond the range of a double';
+  if (typeof value !== 'object' || value === null) return undefined;
+  for (const item of Object.values(value)) {
+    const why = beyondLimits(item, levels - 1);
+    if (why !== undefined) return why;
+  }
+  return undefined;
+}
+
+/** The first field or part that is beyond the limits. The name of an unknown field is content, and not given away. */
+function firstBeyondLimits(body: unknown): { path: (string | number)[]; message: string } | undefined {
+  if (typeof body !== 'object' || body === null || Array.isArray(body)) return undefined;
+  for (const [name, value] of Object.entries(body)) {
+    const isParts = name === 'parts' && Array.isArray(value);
+    for (const [at, item] of (isParts ? value : [value]).entries()) {
+      const message = beyondLimits(item, DEEPEST);
+      if (message === undefined) continue;
+      return {
+        message,
+        path: isParts ? [name, at] : [Object.hasOwn(fieldsSchema.shape, name) ? name : 'an unknown field'],
+      };
+    }
+  }
+  return undefined;
+}
+
+export const messageSchema = z
+  .unknown()
+  .superRefine((body, context) => {
+    const issue = firstBeyondLimits(body);
+    if (issue !== undefined) context.addIssue({ code: 'custom', ...issue });
+  })
+  .pipe(fieldsSchema);
 export type Message = z.infer<typeof messageSchema>;
-export type Part = z.infer<typeof partSchema>;
 
 /** The text parts of a post, each on a line of its own; empty if it has none. */
 export const textOf = ({ parts }: Message): string =>
   parts.flatMap((part) => (part.kind === 'text' ? [part.text] : [])).join('\n');
-
-/** Why a part is invalid, by the rules of its own kind. */
-export function errorOfPart(part: unknown): z.ZodError | undefined {
-  const own = partSchema.options.find(({ shape }) => shape.kind.safeParse(Object(part).kind).success);
-  return (own ?? partSchema).safeParse(part).error;
-}
 
 /** Names that a post mentions: trimmed, lower-case, without duplicates or empty names. */
 export const mentionsOf = (message: Message): string[] => [
   ...new Set((message.mentions ?? []).map(mentionName).filter((name) => name !== '')),
 ];
 
-/** Why a stored message is not a post. Counted and logged once per kind; never surfaced or retried. */
+/** Why a stored message is not a post. It is counted and reported, and never surfaced or retried. */
 export type PoisonKind =
   | 'foreign-subject'
   | 'not-json'
@@ -62,9 +113,18 @@ export type PoisonKind =
   | 'foreign-channel'
   | 'foreign-space';
 
+/** `sender`: by the subject. `reason`: the field and what is wrong with it; it has nothing of the content. */
+export interface Poison {
+  readonly kind: 'poison';
+  readonly why: PoisonKind;
+  readonly sender: string;
+  readonly reason: string;
+}
+
+/** `data`: the bytes that entries and copies carry. They are the sender's own, unless the post had to be normalized. */
 export type ReadPost =
-  | { kind: 'post'; principal: string; channel: string; message: Message }
-  | { kind: 'poison'; why: PoisonKind };
+  | { kind: 'post'; principal: string; channel: string; message: Message; data: Uint8Array }
+  | Poison;
 
 /** Keeps a byte order mark, which makes the text invalid JSON: bodies are passed on byte by byte. */
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
@@ -89,21 +149,33 @@ export function shaped<T>(schema: z.ZodType<T>, value: unknown): T | undefined {
   }
 }
 
+/** The first problem that zod found, and where. */
+export function firstIssue(error: z.ZodError): string {
+  const issue = error.issues[0];
+  if (issue === undefined) return 'not valid';
+  const place = issue.path.join('.');
+  return place === '' ? issue.message : `${place}: ${issue.message}`;
+}
+
 /**
  * Reads a message stored on CHAT. The subject says who sent it. A body that names another sender, channel or space is
  * poison, and so is anything that a steered JetStream reply may have stored there.
  */
-export function readPost(space: string, subject: string, data: Uint8Array): ReadPost {
+export function readPost(space: string, subject: string, sent: Uint8Array): ReadPost {
+  const poison = (why: PoisonKind, reason: string): Poison => {
+    return { kind: 'poison', why, sender: subject.split('.').slice(3, 5).join('.'), reason };
+  };
   const place = readChatSubject(space, subject);
-  if (place === undefined) return { kind: 'poison', why: 'foreign-subject' };
-  const body = readJson(data);
-  if (body === undefined) return { kind: 'poison', why: 'not-json' };
-  const message = shaped(messageSchema, body);
-  if (message === undefined) return { kind: 'poison', why: 'not-a-message' };
-  if (message.from.id !== place.principal) return { kind: 'poison', why: 'foreign-sender' };
-  if (message.channel !== place.channel) return { kind: 'poison', why: 'foreign-channel' };
-  if (message.space !== space) return { kind: 'poison', why: 'foreign-space' };
-  return { kind: 'post', ...place, message };
+  if (place === undefined) return poison('foreign-subject', 'subject: it does not end in the name of a channel');
+  const given = readJson(sent);
+  if (given === undefined) return poison('not-json', 'body: it is not JSON in UTF-8');
+  const data = normalized(sent, given) ?? sent;
+  const { data: message, error } = messageSchema.safeParse(data === sent ? given : readJson(data));
+  if (message === undefined) return poison('not-a-message', firstIssue(error));
+  if (message.from.id !== place.principal) return poison('foreign-sender', 'from.id: it is not that of the subject');
+  if (message.channel !== place.channel) return poison('foreign-channel', 'channel: it is not that of the subject');
+  if (message.space !== space) return poison('foreign-space', 'space: it is not that of the subject');
+  return { kind: 'post', ...place, message, data };
 }
 
 /** Key for deduplication by receivers; undefined for the empty id, which is never a duplicate. */

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { describeError, Plane3Error } from '../errors/catalogue.ts';
 import { storeIdentitySchema } from '../manager/store-proof.ts';
 import { channelSchema, principalSchema, sequenceSchema, uidSchema } from '../names.ts';
-import { messageSchema } from './message.ts';
+import { firstIssue, messageSchema } from './message.ts';
 import { floorRowSchema, memberRowSchema, shortfallSchema } from './rows.ts';
 import type { RailName } from './subjects.ts';
 
@@ -167,6 +167,8 @@ export const adminOps = {
       more: z.boolean(),
       /** Posts of the whole space that retention removed before they were copied. */
       discarded: floorRowSchema.shape.discarded,
+      /** Messages of the whole space that were no valid posts. A daemon of an earlier version does not say. */
+      invalid: floorRowSchema.shape.invalid,
     }),
   },
 } as const;
@@ -209,14 +211,6 @@ const refused = <C extends 'rail.bad-args' | 'rail.unknown-op'>(
   code: C,
   facts: ConstructorParameters<typeof Plane3Error<C>>[1],
 ): ParsedRequest => ({ kind: 'refused', error: new Plane3Error(code, facts) as unknown as Plane3Error });
-
-/** The first problem that zod found, and where. */
-export function firstIssue(error: z.ZodError): string {
-  const issue = error.issues[0];
-  if (issue === undefined) return 'not valid';
-  const place = issue.path.join('.');
-  return place === '' ? issue.message : `${place}: ${issue.message}`;
-}
 
 const encoder = new TextEncoder();
 

@@ -7,8 +7,11 @@ import type { StoredMessage } from './stored.ts';
 /** Rows of the space's buckets. Unknown fields are preserved, so that an older build loses nothing. */
 
 export type DeliveryClass = 'durable' | 'live';
+const classSchema = z.enum(['durable', 'live']).optional();
 export const channelRowSchema = z.looseObject({
-  deliveryClass: z.enum(['durable', 'live']).optional(),
+  deliveryClass: classSchema,
+  /** The classes before this one, oldest first, each with the last sequence of CHAT that it applies to. */
+  earlier: z.array(z.object({ deliveryClass: classSchema, upTo: sequenceSchema })).optional(),
   description: z.string().optional(),
 });
 export type ChannelRow = z.infer<typeof channelRowSchema>;
@@ -27,13 +30,26 @@ export const shortfallSchema = z.object({
 });
 export type Shortfall = z.infer<typeof shortfallSchema>;
 
+/** How often a sender has made one mistake, and the sequence and time of the last such message. */
+const invalidPostSchema = z.object({
+  sender: z.string(),
+  reason: z.string(),
+  count: z.int().min(1),
+  lastSeq: sequenceSchema,
+  last: z.number(),
+});
+export type InvalidPost = z.infer<typeof invalidPostSchema>;
+/** How long after an invalid post its mistake counts as present. */
+export const INVALID_NEWS_MS = 3_600_000;
+
 /**
  * Where the writer's consumer would have to start again, and which posts retention removed before they were copied
- * (F7): how many, since when, and between which sequences.
+ * (F7): how many, since when, and between which sequences. `invalid`: the messages that were no valid posts.
  */
 export const floorRowSchema = z.looseObject({
   floor: z.int().min(0),
   discarded: shortfallSchema.extend({ last: z.number() }).optional(),
+  invalid: z.array(invalidPostSchema).optional(),
 });
 export type FloorRow = z.infer<typeof floorRowSchema>;
 export type Discarded = NonNullable<FloorRow['discarded']>;

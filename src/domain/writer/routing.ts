@@ -13,10 +13,10 @@ import {
   CHANNEL_DEFAULTS,
   type ChannelRow,
   type DeliveryClass,
-  effectiveClass,
   type MemberRow,
   mayRead,
 } from '../wire/rows.ts';
+import { classAt } from './classes.ts';
 
 export interface Target {
   readonly member: Member;
@@ -98,8 +98,9 @@ export class RoutingIndex {
     this.#byName.set(name, holders.add(key));
   }
 
-  classOf(channel: string): DeliveryClass {
-    return effectiveClass(this.#channels.get(channel)?.row, this.#channels.get(CHANNEL_DEFAULTS)?.row);
+  /** The class now, or for the post with this sequence. */
+  classOf(channel: string, seq: number = Number.POSITIVE_INFINITY): DeliveryClass {
+    return classAt(this.#channels.get(channel)?.row, this.#channels.get(CHANNEL_DEFAULTS)?.row, seq);
   }
 
   /** Revision of the channel row that is used for routing; 0 if there is none. */
@@ -131,7 +132,7 @@ export class RoutingIndex {
 
   /** Finds the recipients of a post: by interval on durable channels, by unambiguous mentions on live ones. */
   route(message: Message, sender: string, seq: number): Route {
-    const deliveryClass = this.classOf(message.channel);
+    const deliveryClass = this.classOf(message.channel, seq);
     return deliveryClass === 'durable'
       ? { class: deliveryClass, isByName: false, targets: this.#byInterval(message.channel, sender, seq), misses: [] }
       : { class: deliveryClass, ...this.#byMention(message, sender) };

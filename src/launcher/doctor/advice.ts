@@ -83,6 +83,10 @@ const adviceAt = ({ root, space }: FactOptions): readonly Advice[] => {
       say: 'these members get no later post until they confirm what they have read: repair their handlers, or print and confirm the posts with "cotal inbox --as NAME"',
     },
     {
+      about: /^delivery\.invalid$/,
+      say: 'correct these fields in the senders (docs/protocol.md has their types), and post again; this check fails for an hour after the last invalid post',
+    },
+    {
       about: /^delivery\.discarded$/,
       say: 'these posts are lost to members that were offline, because no daemon was running for too long; to keep more posts, create a new mesh with a larger --history',
     },

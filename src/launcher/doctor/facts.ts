@@ -196,6 +196,7 @@ const PLANE_FACTS = [
   'delivery.shortfall',
   'delivery.discarded',
   'delivery.blocked',
+  'delivery.invalid',
 ] as const;
 const MANAGER_FACTS = ['manager.lease', 'manager.rail'] as const;
 const unasked = (names: readonly string[]): Fact[] =>

@@ -9,7 +9,7 @@ import { inboxPrefix } from '../../domain/auth/permissions.ts';
 import { describeError } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
 import { describeDifference } from '../../domain/wire/differences.ts';
-import type { Discarded } from '../../domain/wire/rows.ts';
+import { type Discarded, INVALID_NEWS_MS, type InvalidPost } from '../../domain/wire/rows.ts';
 import { streams } from '../../domain/wire/subjects.ts';
 import { brokerFolder } from '../../services/local/workspace.ts';
 import { GatedBroker } from '../../services/nats/connection/gated-broker.ts';
@@ -103,8 +103,8 @@ export async function layoutFact(of: {
 const DISCARD_NEWS_MS = 24 * 3_600_000;
 
 /**
- * Asks the daemon for posts that were not copied, because a member's quota was reached or the stream discarded them
- * first.
+ * Asks the daemon for posts that were not copied, because a member's quota was reached, the stream discarded them
+ * first, or they were invalid.
  */
 export async function shortfallFacts(of: {
   connection: NatsConnection;
@@ -113,12 +113,13 @@ export async function shortfallFacts(of: {
   principal: string;
   timeoutMs: number;
 }): Promise<Fact[]> {
-  const names = ['delivery.shortfall', 'delivery.discarded', 'delivery.blocked'] as const;
+  const names = ['delivery.shortfall', 'delivery.discarded', 'delivery.blocked', 'delivery.invalid'] as const;
   const { connection, publicKey, space, principal, timeoutMs } = of;
   const broker = new GatedBroker({ connection, inboxPrefix: inboxPrefix(publicKey), gate: () => undefined, timeoutMs });
   const short: { member: string; count: number }[] = [];
   const stuck: string[] = [];
   let discarded: Discarded | undefined;
+  let invalid: readonly InvalidPost[] | undefined;
   for (let after = ''; ; ) {
     const answer = await askRail({ broker, space, principal, op: 'owed', args: after === '' ? {} : { after } });
     if (answer.kind !== 'answered') {
@@ -131,7 +132,7 @@ export async function shortfallFacts(of: {
       return names.map((name) => fact(name, null, null, `unknown: ${why}`));
     }
     const { members, more } = answer.data;
-    discarded = answer.data.discarded;
+    ({ discarded, invalid } = answer.data);
     for (const { member, shortfall, blocked } of members) {
       if (blocked) stuck.push(member);
       if (shortfall !== undefined) short.push({ member, count: shortfall.count });
@@ -158,7 +159,18 @@ export async function shortfallFacts(of: {
         ? 'no member is blocked by unconfirmed posts'
         : `blocked by posts that were read and not confirmed: ${stuck.join(', ')}`,
     ),
+    ...(invalid === undefined ? [] : [invalidFact(names[3], invalid)]),
   ];
+}
+
+function invalidFact(name: string, invalid: readonly InvalidPost[]): Fact {
+  if (invalid.length === 0) return fact(name, true, [], 'no invalid post was sent');
+  const lines = invalid.map(
+    ({ sender, reason, count, lastSeq, last }) =>
+      `\n    ${count} of ${sender} (${reason}), the last one #${lastSeq} at ${new Date(last).toISOString()}`,
+  );
+  const isPast = invalid.every(({ last }) => Date.now() - last > INVALID_NEWS_MS);
+  return fact(name, isPast, invalid, `invalid posts reached nobody:${lines.join('')}`);
 }
 
 function discardedFact(name: string, discarded: Discarded | undefined): Fact {

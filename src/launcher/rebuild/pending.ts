@@ -8,13 +8,15 @@ import { isMention } from '../../domain/reader/disposition.ts';
 import { BATCH_BYTES } from '../../domain/wire/batches.ts';
 import { postOfCopy, readCopy } from '../../domain/wire/copy.ts';
 import { ANY_GENERATION, carriedSize, readEntry } from '../../domain/wire/entry.ts';
-import { readJson, readPost, shaped } from '../../domain/wire/message.ts';
-import { channelRowSchema, type MemberRow } from '../../domain/wire/rows.ts';
-import { FANOUT_CONSUMER, memberRowKey, streams } from '../../domain/wire/subjects.ts';
+import { readPost } from '../../domain/wire/message.ts';
+import type { MemberRow } from '../../domain/wire/rows.ts';
+import { buckets, FANOUT_CONSUMER, memberRowKey, streams } from '../../domain/wire/subjects.ts';
+import { endingAt } from '../../domain/writer/classes.ts';
 import { RoutingIndex } from '../../domain/writer/routing.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
+import { writeRow } from '../../services/nats/rows/rows.ts';
 import type { EntryToStore } from '../../services/ports.ts';
-import { toEntry } from '../../services/writer/route-post.ts';
+import { entriesOf } from '../../services/writer/route-post.ts';
 import { grantedMembers } from './agents.ts';
 import { must, PRINCIPAL, type Store } from './store.ts';
 
@@ -22,7 +24,7 @@ const BATCH = 256;
 
 /**
  * CHAT assigns sequences again. Moves the cursors back to the last post that is left, or later posts would count as
- * older than the join.
+ * older than the join, or than a change of class.
  * @param noticedAt Posts from this time on are new: agents may post as soon as the stream exists.
  */
 export async function lowerCursors(store: Store, noticedAt: number): Promise<void> {
@@ -38,6 +40,12 @@ export async function lowerCursors(store: Store, noticedAt: number): Promise<voi
       ...(row.leaveCursor === undefined ? {} : { leaveCursor: end }),
     };
     must(await store.rows.writeMembership({ ...place, row: lowered }), 'stored');
+  }
+  const { connection } = await store.provisioner();
+  for (const { key, row, revision } of await store.channels()) {
+    if (!row.earlier?.some(({ upTo }) => upTo > end)) continue;
+    const bucket = buckets(store.space).channels;
+    must(await writeRow({ connection, bucket, key, value: endingAt(row, end), expect: revision }), 'stored');
   }
   for (const { member, mark } of await store.marks()) {
     if ((mark.post ?? 0) > end) must(await store.rows.writeMark({ member, mark: { ...mark, post: end } }), 'stored');
@@ -159,26 +167,21 @@ async function* entriesOfCopies(store: Store): AsyncGenerator<EntryToStore> {
     const read = readCopy(store.space, subject, header, data);
     if (read.kind === 'foreign') continue;
     const { member, copy } = read;
-    const { channel, seq, generation, msg } = copy;
+    const { seq, generation, msg: message } = copy;
     const reason = isMention(copy) ? 'live-mention' : 'durable-channel';
-    const post = { seq, subject, data: postOfCopy(data, copy) };
-    yield toEntry(
-      post,
-      msg.from.id,
-      channel,
-      msg.id,
-      { member, key: memberKey(member), generation, reason },
-      new Map(),
-    );
+    yield entriesOf({ seq, message, data: postOfCopy(data, copy) })({
+      member,
+      key: memberKey(member),
+      generation,
+      reason,
+    });
   }
 }
 
 /** Routes the posts again that the writer has passed. */
 async function* entriesOfPosts(store: Store): AsyncGenerator<EntryToStore> {
   const index = new RoutingIndex();
-  await store.read('channels', (key, { data, seq }) =>
-    index.applyChannel(key, shaped(channelRowSchema, readJson(data)), seq),
-  );
+  for (const { key, row, revision } of await store.channels()) index.applyChannel(key, row, revision);
   for (const { member, acl } of await store.acls()) index.applyAcl(member, acl, 0);
   for (const { channel, member, row } of await store.memberships())
     if (row.state !== 'left') index.applyMember(channel, member, row, 0);
@@ -190,11 +193,11 @@ async function* entriesOfPosts(store: Store): AsyncGenerator<EntryToStore> {
   for await (const post of store.messages(streams(store.space).chat)) {
     if (post.seq > position) return;
     const read = readPost(store.space, post.subject, post.data);
-    if (read.kind === 'poison' || carriedSize(post.data, read.channel) > store.daemon.maxPayload) continue;
-    const { principal, channel, message } = read;
-    const bodies = new Map();
+    if (read.kind === 'poison' || carriedSize(read.data, read.channel) > store.daemon.maxPayload) continue;
+    const { principal, message, data } = read;
+    const entryFor = entriesOf({ seq: post.seq, message, data });
     for (const target of index.route(message, principal, post.seq).targets) {
-      if (post.seq > (handed.get(target.key) ?? 0)) yield toEntry(post, principal, channel, message.id, target, bodies);
+      if (post.seq > (handed.get(target.key) ?? 0)) yield entryFor(target);
     }
   }
 }

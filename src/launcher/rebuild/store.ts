@@ -8,6 +8,8 @@ import { readJson, shaped } from '../../domain/wire/message.ts';
 import {
   type AclState,
   aclIn,
+  type ChannelRow,
+  channelRowSchema,
   type LaneMark,
   laneMarkSchema,
   type MemberRow,
@@ -60,7 +62,8 @@ export async function withStore<T>(access: StoreAccess, work: (store: Store) => 
   };
   try {
     const daemon = await open({ profile: 'delivery', space });
-    return await work(new Store(access, daemon, await open({ profile: 'manager', space, principal: PRINCIPAL })));
+    const manager = await open({ profile: 'manager', space, principal: PRINCIPAL });
+    return await work(new Store(access, daemon, manager, () => open({ profile: 'provisioner', space })));
   } finally {
     await Promise.all(connections.map((connection) => connection.close()));
   }
@@ -72,12 +75,20 @@ export class Store {
   readonly keys: MeshKeys;
   readonly daemon: GatedBroker;
   readonly manager: GatedBroker;
+  /** Opens the connection that may write the rows of channels. */
+  readonly provisioner: () => Promise<GatedBroker>;
   readonly posts: Posts;
   readonly entries: Entries;
   readonly copies: Copies;
   readonly rows: Rows;
 
-  constructor({ root, keys }: StoreAccess, daemon: GatedBroker, manager: GatedBroker) {
+  constructor(
+    { root, keys }: StoreAccess,
+    daemon: GatedBroker,
+    manager: GatedBroker,
+    provisioner: () => Promise<GatedBroker>,
+  ) {
+    this.provisioner = provisioner;
     this.root = root;
     this.keys = keys;
     this.space = keys.space.space;
@@ -121,6 +132,13 @@ export class Store {
       if (row !== undefined) rows.push(row);
     }
     return rows;
+  }
+
+  channels(): Promise<{ key: string; row: ChannelRow; revision: number }[]> {
+    return this.read('channels', (key, { data, seq }) => {
+      const row = shaped(channelRowSchema, readJson(data));
+      return row && { key, row, revision: seq };
+    });
   }
 
   memberships(): Promise<{ channel: string; member: Member; row: MemberRow; revision: number }[]> {

@@ -22,6 +22,7 @@ import { MembershipWork } from '../registry/membership-work.ts';
 import type { Tally } from '../tally.ts';
 import { Copier } from '../writer/copier.ts';
 import { FanoutWork, type Unsettled } from '../writer/fanout-work.ts';
+import { InvalidPosts } from '../writer/invalid-posts.ts';
 import { OwedCounts } from '../writer/owed.ts';
 import { RevisionWaiters } from '../writer/revision-waiters.ts';
 import { Shortfalls } from '../writer/shortfalls.ts';
@@ -70,6 +71,7 @@ export class ServingPeriod {
   readonly #tell: (news: PeriodNews) => void;
   readonly #reviews = new Reviews();
   readonly #revisions = new RevisionWaiters((channel) => this.index.classRevision(channel));
+  readonly #invalid: InvalidPosts;
   #watch: FollowedRows | undefined;
   #isOver = false;
 
@@ -100,7 +102,11 @@ export class ServingPeriod {
     const isFull = (member: string) => this.laneStates.isFull(member, setting.window);
     const settled = (member: string) => this.laneStates.living(member)?.settled.length ?? 0;
     const grantsTold = async () => (await this.#watch?.caughtUp()) ?? NOT_FOLLOWED;
-    this.fanout = new FanoutWork({ ...shared, copier: this.copier, grantsTold, isFull, settled }, of.unsettled);
+    this.#invalid = new InvalidPosts(setting);
+    this.fanout = new FanoutWork(
+      { ...shared, invalid: this.#invalid, copier: this.copier, grantsTold, isFull, settled },
+      of.unsettled,
+    );
     const passedOver = (member: string) => void this.#review(member, { again: true });
     this.survey = new Survey({ ...shared, isLiving, passedOver });
     this.memberships = new MembershipWork({
@@ -159,6 +165,7 @@ export class ServingPeriod {
         window: this.#setting.window,
         laneStates: this.laneStates,
         uncopied: () => this.fanout.uncopied,
+        invalid: () => this.#invalid.records,
         ask: (key, ask) => this.#ask(key, ask),
         channelSeen: (channel, revision) => this.#revisions.wait(channel, revision),
         handOff: (member) => {

@@ -16,7 +16,7 @@ import {
   REPLY_FRAME,
   readRequest,
 } from '../../domain/wire/rail.ts';
-import { type AclState, mayRead } from '../../domain/wire/rows.ts';
+import { type AclState, type InvalidPost, mayRead } from '../../domain/wire/rows.ts';
 import { memberRowKey } from '../../domain/wire/subjects.ts';
 import type { Posts, RailRequest, StoredPost } from '../ports.ts';
 import { type OwedPorts, owedTo, owedToAll } from '../reader/owed-answers.ts';
@@ -64,6 +64,7 @@ export interface RailPorts extends OwedPorts {
   maxPayload(): number;
   /** Number of posts that the writer currently fails to copy; undefined if it cannot even see them. */
   uncopied(): number | undefined;
+  invalid(): InvalidPost[];
   /** Sends a request to the actor of this membership. Resolves with its answer, or never. */
   ask(key: string, ask: { kind: 'join' } | { kind: 'leave'; generation: number }): Promise<JoinAnswer | LeaveAnswer>;
   /** Resolves once posts are routed with this revision of the channel's row. */
@@ -197,7 +198,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       if (principal === undefined) {
         const [owed, kept] = await Promise.all([owedToAll(ports, { after, limit }), rows.floor()]);
         if (owed === 'silent' || kept.kind === 'silent') return 'silent';
-        return { ...owed, discarded: kept.row?.discarded };
+        return { ...owed, discarded: kept.row?.discarded, invalid: ports.invalid() };
       }
       const lifecycle = await lifecycleOf(principal);
       if (lifecycle === 'silent') return 'silent';

@@ -109,6 +109,7 @@ export class FanoutWork {
     if (counts.kind === 'silent') return counts;
     owed.restart(counts.counts);
     this.#losses.discarded = floor.row?.discarded;
+    this.#ports.invalid.resume(floor.row?.invalid);
     const opened = await posts.open({ floor: floor.row?.floor ?? this.#smallestJoin() });
     if (opened.kind !== 'opened') return opened;
     this.#position = Math.max(this.#position, opened.position);
@@ -208,7 +209,7 @@ export class FanoutWork {
   async route(): Promise<{ posts: number; entries: number } | undefined | Silent> {
     const call = ++this.#routes;
     const sinceLook = this.#ports.clock.now().monotonicMs - this.#lookedAt;
-    if (this.#losses.gaps.size > 0 || sinceLook >= LOOK_EVERY_MS) await this.look();
+    if (this.#losses.gaps.size > 0 || this.#ports.invalid.isUnsaved || sinceLook >= LOOK_EVERY_MS) await this.look();
     else await this.#ports.shortfalls.flush();
     if (this.#buffer.length > 0) this.#attempts++;
     this.#letPass();
@@ -245,7 +246,7 @@ export class FanoutWork {
       bytes += post.data.length * copies.entries.length;
       if (entries.length > 0 && (count > this.#ports.batchSize || bytes > BATCH_BYTES)) break;
       for (const copy of copies.entries) entries.push(copy);
-      remarks.push(...copies.remarks);
+      for (const remark of copies.remarks) remarks.push(remark);
       posts.push(post);
       if (entries.length >= this.#ports.batchSize) break;
     }

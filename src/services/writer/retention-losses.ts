@@ -1,6 +1,7 @@
 import type { Discarded, Shortfall } from '../../domain/wire/rows.ts';
 import type { Clock, Journal, Posts, Rows } from '../ports.ts';
 import type { Tally } from '../tally.ts';
+import type { InvalidPosts } from './invalid-posts.ts';
 import { together } from './shortfalls.ts';
 
 /** Sequences between two deliveries that did not arrive. */
@@ -15,6 +16,7 @@ interface RetentionPorts {
   readonly clock: Clock;
   readonly journal: Journal;
   readonly tally: Tally;
+  readonly invalid: InvalidPosts;
 }
 
 export class RetentionLosses {
@@ -37,11 +39,12 @@ export class RetentionLosses {
     if (lost !== undefined) await this.#tellLost(lost);
   }
 
-  /** Stores the consumer's floor, in case somebody deletes the consumer, with all that was discarded. */
+  /** Stores the consumer's floor, in case somebody deletes the consumer, with all that was discarded or invalid. */
   keep(floor: number): Promise<unknown> {
     return this.#ports.rows.writeFloor({
       floor,
       ...(this.discarded === undefined ? {} : { discarded: this.discarded }),
+      ...this.#ports.invalid.toSave(),
     });
   }
 

@@ -1,10 +1,11 @@
 /** Turns one post into the entries of those who are entitled to it. */
 import { createHash } from 'node:crypto';
 import { carriedSize, encodeEntry, entryIdentity } from '../../domain/wire/entry.ts';
-import { readPost } from '../../domain/wire/message.ts';
+import { type Message, readPost } from '../../domain/wire/message.ts';
 import type { RoutingIndex, Target } from '../../domain/writer/routing.ts';
 import type { EntryToStore, Journal, StoredPost } from '../ports.ts';
 import type { Tally } from '../tally.ts';
+import type { InvalidPosts } from './invalid-posts.ts';
 import type { OwedCounts } from './owed.ts';
 import type { Shortfalls } from './shortfalls.ts';
 
@@ -13,6 +14,7 @@ export interface RoutingPorts {
   readonly index: RoutingIndex;
   readonly owed: OwedCounts;
   readonly shortfalls: Shortfalls;
+  readonly invalid: InvalidPosts;
   readonly journal: Journal;
   readonly tally: Tally;
   readonly quota: number;
@@ -42,16 +44,16 @@ export function routePost(ports: RoutingPorts, post: StoredPost, namedTo: number
   const read = readPost(space, post.subject, post.data);
   if (read.kind === 'poison') {
     const say = () => {
-      if (tally.get('posts.poison', read.why) === 0) journal.tell('post.poison', { why: read.why, seq: post.seq });
+      ports.invalid.note(read, post.seq);
       tally.add('posts.poison', read.why);
     };
     return { entries: [], remarks: [{ say }] };
   }
-  const { principal: sender, channel, message } = read;
+  const { principal: sender, channel, message, data } = read;
   const route = index.route(message, sender, post.seq);
   if (route.isByName && post.seq > namedTo) return undefined;
   const remarks: Remark[] = route.misses.map(({ why }) => ({ say: () => tally.add('mentions.missed', why) }));
-  const size = carriedSize(post.data, channel);
+  const size = carriedSize(data, channel);
   const limit = ports.maxPayload();
   if (route.targets.length > 0 && size > limit) {
     const say = () => {
@@ -60,12 +62,12 @@ export function routePost(ports: RoutingPorts, post: StoredPost, namedTo: number
     };
     return { entries: [], remarks: [...remarks, { say }] };
   }
-  const bodies = new Map<string, Body>();
+  const entryFor = entriesOf({ seq: post.seq, data, message });
   const entries: EntryToStore[] = [];
   for (const target of route.targets) {
     const over = ports.owed.of(target.key) - ports.quota;
     if (over < 0 || over < ports.settled(target.key)) {
-      entries.push(toEntry(post, sender, channel, message.id, target, bodies));
+      entries.push(entryFor(target));
       continue;
     }
     const say = () => {
@@ -79,24 +81,32 @@ export function routePost(ports: RoutingPorts, post: StoredPost, namedTo: number
 
 type Body = Pick<EntryToStore, 'entry' | 'data' | 'post'>;
 
-/** @param bodies The entries of this post that are encoded already. */
-export function toEntry(
-  post: StoredPost,
-  sender: string,
-  channel: string,
-  id: string,
-  { member, key, generation, reason }: Target,
-  bodies: Map<string, Body>,
-): EntryToStore {
-  const form = `${generation}/${reason}`;
-  let body = bodies.get(form);
-  if (body === undefined) {
-    const entry = { channel, seq: post.seq, reason, generation };
-    // Lanes keep the post. Without a copy, they would keep the whole buffer that it was received in.
-    body = { entry, data: encodeEntry(post.data, entry), post: new Uint8Array(post.data) };
-    bodies.set(form, body);
-  }
-  const identity = entryIdentity({ sender, channel, id, member, generation });
-  const hashed = identity === undefined ? undefined : createHash('sha256').update(identity).digest('base64url');
-  return { member, key, channel, id: hashed, ...body };
+const sha256 = (data: string | Uint8Array): string => createHash('sha256').update(data).digest('base64url');
+
+/** Makes the entries of one post. They share what is the same for several members. */
+export function entriesOf({
+  seq,
+  data,
+  message,
+}: {
+  seq: number;
+  data: Uint8Array;
+  message: Message;
+}): (target: Target) => EntryToStore {
+  const { channel, id, from } = message;
+  const bodies = new Map<string, Body>();
+  let digest: string | undefined;
+  return ({ member, key, generation, reason }) => {
+    const form = `${generation}/${reason}`;
+    let body = bodies.get(form);
+    if (body === undefined) {
+      const entry = { channel, seq, reason, generation };
+      // Lanes keep the post. Without a copy, they would keep the whole buffer that it was received in.
+      body = { entry, data: encodeEntry(data, entry), post: new Uint8Array(data) };
+      bodies.set(form, body);
+    }
+    digest ??= sha256(data);
+    const identity = entryIdentity({ sender: from.id, channel, id, digest, member, generation });
+    return { member, key, channel, id: identity && sha256(identity), ...body };
+  };
 }

@@ -176,7 +176,7 @@ describe('trouble in the store and with members', () => {
     ]);
   });
 
-  it('poison is dropped, told of once for each kind, and holds nobody up', async () => {
+  it('poison is dropped, logged once for each mistake, and holds nobody up', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     const subject = `cotal.${suite.mesh.space}.chat.${alice.principal}.${CHANNEL}`;
@@ -211,7 +211,7 @@ describe('trouble in the store and with members', () => {
         'posts.poison{not-json}': 2,
       },
     );
-    expect(suite.running.journal.count('post.poison')).toBe(5);
+    expect(suite.running.journal.count('post.poison')).toBe(7);
   });
 
   it('after a broker restart everything goes on by itself, twice, and changed rows are honoured (RDR-09, REG-08, WDG-05)', async () => {

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
 import { InventorySlice } from '../../../src/services/reader/inventory-slice.ts';
 import { LaneStates } from '../../../src/services/reader/lane-states.ts';
-import { toEntry } from '../../../src/services/writer/route-post.ts';
+import { entriesOf } from '../../../src/services/writer/route-post.ts';
 import { collectGarbage } from '../../support/garbage.ts';
 import { memberNamed } from '../../support/period.ts';
 
@@ -16,7 +16,8 @@ it('a resting lane keeps a post without the buffer of the socket', () => {
   const member = memberNamed('ann');
   const target = { member, key: memberKey(member), generation: 1, reason: 'durable-channel' } as const;
   const data = Buffer.alloc(65_536, 'x').subarray(0, 100);
-  const { key, entry, post } = toEntry({ seq: 1, subject: '', data }, 'local.bob', 'ops', 'p1', target, new Map());
+  const message = { id: 'p1', ts: 1, space: 'main', from: { id: 'local.bob', name: 'bob' }, channel: 'ops', parts: [] };
+  const { key, entry, post } = entriesOf({ seq: 1, data, message })(target);
   const lanes = new LaneStates();
   lanes.offer(key, { seq: 1, storedAt: 0, post, entry }, 4);
   const offered = lanes.resume(key)?.upcoming.first(1);

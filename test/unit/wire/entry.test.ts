@@ -100,13 +100,14 @@ describe('an entry', () => {
   });
 
   it('has no identity for the empty id (FAN-01), and one of its own for each sender, channel, member and generation', () => {
-    const of = { sender: 'local.zoe', channel: 'ops', id: 'm', member: ann, generation: 1 };
+    const of = { sender: 'local.zoe', channel: 'ops', id: 'm', digest: 'a', member: ann, generation: 1 };
     expect(entryIdentity({ ...of, id: '' })).toBeUndefined();
     const others = [
       of,
       { ...of, sender: 'local.y' },
       { ...of, channel: 'dev' },
       { ...of, id: 'n' },
+      { ...of, digest: 'b' },
       { ...of, member: bob },
       { ...of, generation: 2 },
       { ...of, id: '1\nm' },

@@ -73,7 +73,7 @@ describe('a post', () => {
     ['foreign-channel', 'another channel', bytes(post({ channel: 'dev' }))],
     ['foreign-space', 'another space in the body', bytes(post({ space: 'other' }))],
   ])('is poison (%s): %s', (why, what, data) => {
-    expect(read(data, what === 'another space' ? 'cotal.other.chat.local.ann.ops' : subject)).toEqual({
+    expect(read(data, what === 'another space' ? 'cotal.other.chat.local.ann.ops' : subject)).toMatchObject({
       kind: 'poison',
       why,
     });
@@ -89,6 +89,63 @@ describe('a post', () => {
   it('of any bytes at all is a post or poison, never thrown over', () => {
     fc.assert(fc.property(fc.uint8Array({ maxLength: 300 }), (data) => ['post', 'poison'].includes(read(data).kind)));
     fc.assert(fc.property(fc.json(), (json) => ['post', 'poison'].includes(read(bytes(json)).kind)));
+  });
+});
+
+/** A post with a further member, which replaces one of the same name. */
+const withMember = (member: string): Uint8Array => bytes(`${JSON.stringify(post()).slice(0, -1)},${member}}`);
+
+describe('a post of another language', () => {
+  it.each([
+    ['2030-01-31T12:00:00Z', 0],
+    ['2030-01-31T12:00:00.123456+00:00', 123],
+    ['2030-01-31 12:00:00.5', 500],
+    ['2030-01-31T13:30+0130', 0],
+    ['2030-01-31T07:00:00,25-05', 250],
+  ])('may have the time %s', (ts, ms) => {
+    expect(read(bytes(post({ ts })))).toMatchObject({ message: { ts: Date.UTC(2030, 0, 31, 12) + ms } });
+  });
+
+  it('loses its null fields and nothing else, however it is written', () => {
+    const nulls = { mentions: null, replyTo: null, contextId: null };
+    const keepsTheRest = fc.property(fc.jsonValue(), fc.string(), fc.nat(2), (value, name, indent) => {
+      const more = { [`"\\,}${name}`]: value, inner: nulls };
+      const outcome = read(bytes(JSON.stringify({ ...nulls, ...post(more) }, undefined, indent)));
+      expect(outcome.kind === 'post' && readJson(outcome.data)).toEqual(JSON.parse(JSON.stringify(post(more))));
+    });
+    fc.assert(keepsTheRest, { seed: 1 });
+  });
+
+  it('keeps its bytes if there is nothing to change', () => {
+    const data = withMember(' "n" : 1.0 ');
+    expect(read(data)).toMatchObject({ data });
+  });
+
+  it.each([
+    ['ts', '"ts":"2030-02-30T12:00:00Z"'],
+    ['ts', '"ts":"2030-01-31T25:00:00Z"'],
+    ['ts', '"ts":null'],
+    ['from.name', '"from":{"id":"local.ann"}'],
+    ['from.id', '"from":{"id":"ann","name":"ann"}'],
+    ['mentions', '"mentions":"bob"'],
+    ['mentions.1', '"mentions":["bob",1]'],
+    ['parts.0.text', '"parts":[{"kind":"text","text":null}]'],
+    ['parts.0.data', '"parts":[{"kind":"data"}]'],
+    ['parts.0.kind', '"parts":[{"kind":"constructor"}]'],
+    ['parts.0', '"parts":[null]'],
+    ['parts.0', '"parts":[{"kind":"a.b","n":1e999}]'],
+    ['parts.0', `"parts":[{"kind":"data","data":${nested(1_001)}}]`],
+    ['from', `"from":{"id":"local.ann","name":"ann","more":${nested(1_001)}}`],
+    ['an unknown field', `"more":${nested(5_000)}`],
+    ['body', '"n":NaN'],
+  ])('is refused with its sender and the field %s (%#)', (field, member) => {
+    const reason = expect.stringMatching(`^${field}: `);
+    expect(read(withMember(member))).toMatchObject({ kind: 'poison', sender: 'local.ann', reason });
+  });
+
+  it('is checked only up to its first invalid part or mention', () => {
+    const many = Array(1_000).fill(1);
+    expect(messageSchema.safeParse(post({ parts: many, mentions: many })).error?.issues).toHaveLength(2);
   });
 });
 

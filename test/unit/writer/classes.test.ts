@@ -1,0 +1,35 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { type ChannelRow, type DeliveryClass, effectiveClass } from '../../../src/domain/wire/rows.ts';
+import { classAt, endingAt, KEPT_CHANGES, withClass } from '../../../src/domain/writer/classes.ts';
+
+const step = fc.oneof(
+  fc.constant({ kind: 'post' } as const),
+  fc.record({ kind: fc.constantFrom('own', 'defaults'), to: fc.constantFrom('durable', 'live') }),
+  fc.record({ kind: fc.constant('lose'), posts: fc.nat(3) }),
+);
+
+it('every post keeps the class of its time, also if CHAT loses its end', () => {
+  const keepsClasses = fc.property(fc.array(step, { size: 'medium' }), (steps) => {
+    const rows: Record<'own' | 'defaults', ChannelRow> = { own: {}, defaults: {} };
+    const posts: DeliveryClass[] = [];
+    for (const each of steps) {
+      if (each.kind === 'post') posts.push(effectiveClass(rows.own, rows.defaults));
+      else if (each.kind === 'lose') {
+        posts.length = Math.max(0, posts.length - each.posts);
+        for (const name of ['own', 'defaults'] as const) rows[name] = endingAt(rows[name], posts.length);
+      } else rows[each.kind] = withClass(rows[each.kind], each.to, posts.length);
+    }
+    expect(posts.map((_, at) => classAt(rows.own, rows.defaults, at + 1))).toEqual(posts);
+  });
+  fc.assert(keepsClasses, { seed: 1, numRuns: 300 });
+});
+
+it('a row stays small, and no post of a durable time becomes live', () => {
+  const posts = Array.from({ length: 10 * KEPT_CHANGES }, (_, at): DeliveryClass => (at % 2 ? 'durable' : 'live'));
+  const row = posts.reduce<ChannelRow>((before, to, end) => withClass(before, to, end), { description: 'kept' });
+  const classes = posts.map((_, at) => classAt(row, { deliveryClass: 'live' }, at + 1));
+  expect(row).toMatchObject({ description: 'kept', earlier: { length: KEPT_CHANGES + 1 } });
+  expect(classes.slice(-KEPT_CHANGES - 1)).toEqual(posts.slice(-KEPT_CHANGES - 1));
+  expect(new Set(classes.slice(0, -KEPT_CHANGES - 1))).toEqual(new Set(['durable']));
+});
