@@ -57,6 +57,7 @@ export const groups: readonly Group[] = [
       'integration/nats/{broker-protocol,damaged-store}',
       'integration/timers/timers',
       'integration/writer/{ids,watch-lost}',
+      'model/found',
       'torture/**/*',
       'worker/{bad-input,faults,hosted-send,interrupted,killed,model,usual-bounds}',
     ],
@@ -70,6 +71,7 @@ export const groups: readonly Group[] = [
   { name: 'paths', pure: true, files: ['paths/**/*'] },
   { name: 'integration', needs: [programs('openssl', 'prlimit')], files: ['integration/**/*'] },
   { name: 'cli', files: ['{cli,released}/**/*'] },
+  { name: 'model', files: ['model/**/*'] },
   { name: 'worker', files: ['worker/**/*'] },
 ];
 

@@ -1,0 +1,323 @@
+/**
+ * What agents and operators may do next. An operation loosens the model before it acts, and tightens it afterwards,
+ * because posts surface at any moment. None waits for a delivery, except `settle`. To add one, add it to `operations`.
+ */
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import fc from 'fast-check';
+import type { Agent } from '../../src/client/client.ts';
+import type { Mesh } from './mesh.ts';
+import { AgentModel, CHANNELS, type Channel, type Claim, type Model, NAMES, type Name } from './model.ts';
+import { HARD, SYNC } from './running-agent.ts';
+import { settle, untilJoined } from './settle.ts';
+
+export interface Operation<Args extends unknown[]> {
+  /** How often it is drawn, compared with the others. */
+  readonly weight: number;
+  readonly args: fc.Arbitrary<Args>;
+  /** It is passed over unless this holds. */
+  when?(model: Model, ...args: Args): boolean;
+  run(model: Model, mesh: Mesh, ...args: Args): Promise<void>;
+}
+const operation = <Args extends unknown[]>(definition: Operation<Args>): Operation<Args> => definition;
+
+// Faults need several operations on one membership, so one is drawn more often.
+const anyName = fc.constantFrom(...NAMES, 'slow', 'slow');
+const anyChannel = fc.constantFrom(...CHANNELS, 'a');
+const none = fc.tuple();
+const hasDaemon = (model: Model): boolean => !model.stopped.has('delivery');
+const runs = (model: Model, name: Name): boolean => model.agents[name].process !== undefined;
+const mayRead = (model: Model, name: Name, channel: Channel): boolean => model.agents[name].read.includes(channel);
+const on =
+  (channel: Channel) =>
+  (claim: Claim): boolean =>
+    claim.channel === channel;
+const isDurable = (agent: Agent, channel: Channel): boolean =>
+  agent.standings().some((each) => each.channel === channel && each.state === 'durable');
+const nextText = (model: Model, channel: Channel): string => `${channel}${model.posts.length + 1}`;
+const backupOf = (mesh: Mesh): string => join(mesh.ws.folder, 'main.backup');
+
+async function up(model: Model, mesh: Mesh): Promise<void> {
+  await mesh.up();
+  model.stopped.clear();
+}
+
+async function start(model: Model, mesh: Mesh, name: Name): Promise<void> {
+  model.agents[name].process = { joined: new Set(), heard: new Set(), hasOldCredential: false };
+  await mesh.start(name, model.agents[name]);
+}
+
+/** Adds an agent, and starts it. */
+export async function add(model: Model, mesh: Mesh, name: Name): Promise<void> {
+  model.agents[name] = new AgentModel();
+  await mesh.add(name);
+  await start(model, mesh, name);
+}
+
+/** The store forgets some of what was confirmed. */
+function rewind(model: Model): void {
+  for (const agent of model.all) {
+    agent.cut();
+    agent.change(['confirmed', 'closed'], 'allowed');
+  }
+}
+
+export const operations = {
+  /** The last but four of the posts is hard. */
+  post: operation({
+    weight: 12,
+    args: fc.tuple(anyChannel, fc.constantFrom(1, 3, 24)),
+    run: (model, mesh, channel, count) =>
+      mesh.as('sender', async (sender) => {
+        for (let left: number = count; left > 0; left--) {
+          const text = `${nextText(model, channel)}${left === 5 ? HARD : ''}`;
+          model.post(text, channel);
+          await sender.post({ channel, text });
+        }
+      }),
+  }),
+
+  mention: operation({
+    weight: 3,
+    args: fc.tuple(anyChannel, anyName),
+    async run(model, mesh, channel, name) {
+      const text = `${nextText(model, channel)}${HARD}`;
+      model.post(text, channel, name);
+      await mesh.as('sender', (sender) => sender.post({ channel, text, mentions: [name] }));
+    },
+  }),
+
+  postStock: operation({
+    weight: 3,
+    args: fc.tuple(anyChannel, fc.constantFrom('usedId', 'nulls')),
+    async run(model, mesh, channel, how) {
+      const text = nextText(model, channel);
+      const nulls = { id: text, ts: new Date().toISOString(), replyTo: null, mentions: null };
+      model.post(text, channel);
+      await mesh.postStock({
+        channel,
+        parts: [{ kind: 'text', text }],
+        ...(how === 'nulls' ? nulls : { id: 'nightly' }),
+      });
+    },
+  }),
+
+  join: operation({
+    weight: 5,
+    args: fc.tuple(anyName, anyChannel),
+    when: (model, name, channel) => runs(model, name) && mayRead(model, name, channel),
+    async run(model, mesh, name, channel) {
+      const agent = model.agents[name];
+      const isGranted = hasDaemon(model) && model.classOf(channel) === 'durable';
+      if (agent.process?.hasOldCredential) agent.cut();
+      agent.process?.joined.add(channel);
+      agent.process?.heard.add(channel);
+      if (agent.member[channel] === 'no') agent.member[channel] = 'maybe';
+      await mesh.agent(name).join(channel);
+      await untilJoined(mesh, mesh.agent(name), channel, isGranted ? 'durable' : 'live');
+      // A client that has not noticed yet that its connection is gone answers from memory.
+      if (isGranted && agent.isSteady) agent.member[channel] = 'yes';
+    },
+  }),
+
+  leave: operation({
+    weight: 3,
+    args: fc.tuple(anyName, anyChannel),
+    when: runs,
+    async run(model, mesh, name, channel) {
+      const agent = model.agents[name];
+      agent.change(['owed'], 'allowed', on(channel));
+      agent.process?.joined.delete(channel);
+      const { left, reason } = await mesh.agent(name).leave(channel);
+      if (!left && hasDaemon(model) && agent.isSteady) throw new Error(`${name} could not leave ${channel}: ${reason}`);
+      agent.process?.heard.delete(channel);
+      agent.member[channel] = left ? 'no' : 'maybe';
+      if (left)
+        agent.change(['allowed', 'barred'], 'closed', (claim) => on(channel)(claim) && claim.as !== 'mentioned');
+    },
+  }),
+
+  /** By another process of the agent. */
+  joinElsewhere: operation({
+    weight: 2,
+    args: fc.tuple(anyName, anyChannel),
+    when: (model, name, channel) =>
+      hasDaemon(model) && mayRead(model, name, channel) && model.classOf(channel) === 'durable',
+    async run(model, mesh, name, channel) {
+      const { member } = model.agents[name];
+      await mesh.as(name, (other) => other.join(channel).then(() => untilJoined(mesh, other, channel, 'durable')));
+      if (member[channel] === 'no') member[channel] = 'yes';
+    },
+  }),
+
+  leaveElsewhere: operation({
+    weight: 2,
+    args: fc.tuple(anyName, anyChannel),
+    when: (model, name, channel) => hasDaemon(model) && model.agents[name].member[channel] === 'yes',
+    async run(model, mesh, name, channel) {
+      const agent = model.agents[name];
+      agent.change(['owed'], 'allowed', on(channel));
+      // A join that the running process is still asking for may come after this leave.
+      const isAsking =
+        agent.process?.joined.delete(channel) === true && !(agent.isSteady && isDurable(mesh.agent(name), channel));
+      const { left, reason } = await mesh.as(name, (other) => other.leave(channel));
+      if (!left) throw new Error(`${name} could not leave ${channel}: ${reason}`);
+      agent.member[channel] = isAsking ? 'maybe' : 'no';
+    },
+  }),
+
+  grant: operation({
+    weight: 4,
+    args: fc.tuple(anyName, fc.constantFrom<Channel[]>(['a', 'b'], ['a'], ['b'])),
+    async run(model, mesh, name, read) {
+      const agent = model.agents[name];
+      // Who may connect after a restore is not modelled.
+      model.backup = undefined;
+      agent.cut();
+      agent.change(['barred'], 'allowed', ({ channel }) => read.includes(channel));
+      agent.change(['owed'], 'allowed', ({ channel }) => !read.includes(channel));
+      if (agent.process !== undefined) agent.process.hasOldCredential = true;
+      await mesh.cotal(
+        'agent',
+        'grant',
+        name,
+        '--read',
+        read.length === CHANNELS.length ? '>' : [...read, SYNC].join(),
+      );
+      agent.read = read;
+    },
+  }),
+
+  retireAndAdd: operation({
+    weight: 1,
+    args: fc.tuple(anyName),
+    when: hasDaemon,
+    async run(model, mesh, name) {
+      model.backup = undefined;
+      mesh.running.get(name)?.mayEnd();
+      await mesh.cotal('agent', 'retire', name);
+      await mesh.stop(name);
+      await add(model, mesh, name);
+    },
+  }),
+
+  setClass: operation({
+    weight: 4,
+    args: fc.tuple(fc.constantFrom(...CHANNELS, 'a', '=defaults'), fc.constantFrom('live', 'durable')),
+    async run(model, mesh, channel, deliveryClass) {
+      for (const agent of model.all) agent.change(['owed'], 'allowed', ({ as }) => as === 'listener');
+      await mesh.cotal('channel', 'set', channel, '--class', deliveryClass);
+      model.classes = { ...model.classes, [channel]: deliveryClass };
+    },
+  }),
+
+  look: operation({
+    weight: 2,
+    args: fc.tuple(anyName),
+    async run(model, mesh, name) {
+      // Without a daemon, a look has to pull.
+      if (!hasDaemon(model)) model.agents[name].cut();
+      const { code, stdout, stderr } = await mesh.ws.run(['inbox', '--no-confirm', '--as', name, '--json']);
+      // If it then finds nothing, it does not know whether anything is pending.
+      if (code !== 0 && (hasDaemon(model) || !stdout.includes('"rail.silent"')))
+        throw new Error(`a look of ${name} failed: ${stdout}${stderr}`);
+      for (const line of stdout.split('\n').filter((each) => each !== '')) {
+        const { channel, parts } = JSON.parse(line);
+        if (CHANNELS.includes(channel) && !model.agents[name].claims.has(parts[0].text))
+          throw new Error(`a look of ${name} shows ${parts[0].text}, which is not meant for it`);
+      }
+    },
+  }),
+
+  stopAgent: operation({
+    weight: 2,
+    args: fc.tuple(anyName),
+    when: runs,
+    async run(model, mesh, name) {
+      const agent = model.agents[name];
+      const { isSteady } = agent;
+      agent.cut();
+      await mesh.stop(name);
+      agent.change(['confirmed'], 'allowed');
+      agent.process = undefined;
+      // It has given back what it had, so later posts come in order.
+      agent.isSteady = isSteady;
+    },
+  }),
+
+  startAgent: operation({ weight: 5, args: fc.tuple(anyName), when: (model, name) => !runs(model, name), run: start }),
+
+  down: operation({
+    weight: 3,
+    args: fc.tuple(fc.constantFrom('delivery', 'delivery', 'manager')),
+    when: (model, part) => !model.stopped.has(part),
+    async run(model, mesh, part) {
+      model.stopped.add(part);
+      await mesh.cotal('down', part);
+    },
+  }),
+
+  up: operation({ weight: 3, args: none, when: (model) => model.stopped.size > 0, run: up }),
+
+  /** Hardly anything is possible without a broker, so it is started again at once. */
+  restart: operation({
+    weight: 2,
+    args: fc.tuple(fc.constantFrom('all', 'broker')),
+    async run(model, mesh, part) {
+      for (const agent of model.all) agent.cut();
+      await (part === 'all' ? mesh.cotal('down') : mesh.stopBroker());
+      await up(model, mesh);
+    },
+  }),
+
+  backup: operation({
+    weight: 3,
+    args: none,
+    when: (model) => model.backup === undefined,
+    async run(model, mesh) {
+      const members = new Map(model.all.map((agent) => [agent, { ...agent.member }]));
+      model.backup = { classes: model.classes, posts: new Set(model.posts), members };
+      await mesh.cotal('backup', backupOf(mesh));
+    },
+  }),
+
+  restore: operation({
+    weight: 5,
+    args: none,
+    when: (model) => model.backup !== undefined,
+    async run(model, mesh) {
+      const { classes = {}, posts, members } = model.backup ?? {};
+      rewind(model);
+      for (const agent of model.all) {
+        for (const channel of CHANNELS) {
+          if (agent.member[channel] !== members?.get(agent)?.[channel]) agent.member[channel] = 'maybe';
+        }
+        agent.change(
+          ['owed'],
+          'allowed',
+          ({ channel }, text) => !posts?.has(text) || agent.member[channel] === 'maybe',
+        );
+      }
+      model.classes = classes;
+      model.backup = undefined;
+      await mesh.cotal('down');
+      rmSync(join(mesh.ws.root, '.cotal'), { recursive: true });
+      await mesh.cotal('restore', backupOf(mesh));
+      await up(model, mesh);
+    },
+  }),
+
+  /** A stream is lost, and `cotal up` rebuilds it. */
+  rebuild: operation({
+    weight: 2,
+    args: fc.tuple(fc.constantFrom('INBOX_main', 'DLV_main', 'CHAT_main', 'KV_cotal_lanes_main')),
+    async run(model, mesh, stream) {
+      rewind(model);
+      if (stream === 'CHAT_main') for (const agent of model.all) agent.change(['owed'], 'allowed');
+      await mesh.atBroker(({ streams }) => streams.delete(stream));
+      await up(model, mesh);
+    },
+  }),
+
+  settle: operation({ weight: 6, args: none, run: settle }),
+};
