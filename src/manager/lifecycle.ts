@@ -89,6 +89,14 @@ export async function addAgent(asked: AgentRequest): Promise<AddedAgent> {
 
   const rows = patientRows(connection);
   const before = await nameIsFree({ rows, connection, bucket: bucket.auth, principal });
+  const api = await jetstreamManager(connection, { checkAPI: false });
+  const chat = await steps.done('reading the last sequence of the posts', () =>
+    patiently(
+      rows.limitMs,
+      () => api.streams.info(streams(space).chat),
+      () => !connection.isClosed(),
+    ),
+  );
   const write = (key: string, value: object, expect: number) =>
     rows.write({ connection, bucket: bucket.auth, key, value, expect });
 
@@ -119,6 +127,7 @@ export async function addAgent(asked: AgentRequest): Promise<AddedAgent> {
     name: mentionName(actor),
     allowSubscribe: read,
     issuedAllowSubscribe: read,
+    addedAfter: chat.state.last_seq,
     revision: 1,
     updatedAt: at,
   };
@@ -225,11 +234,11 @@ function stepsOf(principal: string) {
     fail,
     stored: (step: string, outcome: RowWrite): number =>
       outcome.kind === 'stored' ? outcome.revision : fail(step, outcome),
-    done: async (step: string, work: () => Promise<void>): Promise<void> => {
+    done: async <T>(step: string, work: () => Promise<T>): Promise<T> => {
       try {
-        await work();
+        return await work();
       } catch (error) {
-        fail(step, parseDriverError(error));
+        return fail(step, parseDriverError(error));
       }
     },
   };

@@ -73,6 +73,8 @@ const aclGrantSchema = z.looseObject({
   name: z.string(),
   allowSubscribe: z.array(patternSchema),
   issuedAllowSubscribe: z.array(patternSchema),
+  /** The last sequence of CHAT when the agent was added. Mentions up to it meant somebody else, or nobody. */
+  addedAfter: sequenceSchema.optional(),
   revision: z.int().min(0),
   updatedAt: z.number(),
   retired: z.literal(false).optional(),
@@ -87,6 +89,7 @@ export interface Grant {
   readonly name: string;
   readonly allow: readonly string[];
   readonly issued: readonly string[];
+  readonly addedAfter?: number;
   readonly revision: number;
 }
 
@@ -108,6 +111,7 @@ export function readAcl(data: Uint8Array | undefined): AclState {
     name: grant.name,
     allow: grant.allowSubscribe,
     issued: grant.issuedAllowSubscribe,
+    ...(grant.addedAfter === undefined ? {} : { addedAfter: grant.addedAfter }),
     revision: grant.revision,
   };
 }

@@ -135,7 +135,7 @@ export class RoutingIndex {
     const deliveryClass = this.classOf(message.channel, seq);
     return deliveryClass === 'durable'
       ? { class: deliveryClass, isByName: false, targets: this.#byInterval(message.channel, sender, seq), misses: [] }
-      : { class: deliveryClass, ...this.#byMention(message, sender) };
+      : { class: deliveryClass, ...this.#byMention(message, sender, seq) };
   }
 
   /** What the sender may know about the route. It is not told whether an agent of an unreached name exists. */
@@ -156,13 +156,15 @@ export class RoutingIndex {
     return targets;
   }
 
-  #byMention(message: Message, sender: string): Omit<Route, 'class'> {
+  #byMention(message: Message, sender: string, seq: number): Omit<Route, 'class'> {
     const targets: Target[] = [];
     const misses: { name: string; why: MentionMiss }[] = [];
     const names = mentionsOf(message);
     for (const name of names) {
-      const [holder, ...others] = this.#byName.get(name) ?? [];
-      const known = holder === undefined ? undefined : this.#acls.get(holder);
+      const holders = [...(this.#byName.get(name) ?? [])].map((key) => this.#acls.get(key));
+      const [known, ...others] = holders.filter(
+        (each) => each?.acl.kind === 'grant' && seq > (each.acl.addedAfter ?? 0),
+      );
       if (known === undefined) misses.push({ name, why: 'nobody' });
       else if (others.length > 0) misses.push({ name, why: 'ambiguous' });
       else if (!mayRead(known.acl, message.channel)) misses.push({ name, why: 'not-covered' });

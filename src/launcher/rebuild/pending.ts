@@ -8,8 +8,8 @@ import { isMention } from '../../domain/reader/disposition.ts';
 import { BATCH_BYTES } from '../../domain/wire/batches.ts';
 import { postOfCopy, readCopy } from '../../domain/wire/copy.ts';
 import { ANY_GENERATION, carriedSize, readEntry } from '../../domain/wire/entry.ts';
-import { readPost } from '../../domain/wire/message.ts';
-import type { MemberRow } from '../../domain/wire/rows.ts';
+import { readJson, readPost, shaped } from '../../domain/wire/message.ts';
+import { aclRowSchema, type MemberRow } from '../../domain/wire/rows.ts';
 import { buckets, FANOUT_CONSUMER, memberRowKey, streams } from '../../domain/wire/subjects.ts';
 import { endingAt } from '../../domain/writer/classes.ts';
 import { RoutingIndex } from '../../domain/writer/routing.ts';
@@ -24,7 +24,7 @@ const BATCH = 256;
 
 /**
  * CHAT assigns sequences again. Moves the cursors back to the last post that is left, or later posts would count as
- * older than the join, or than a change of class.
+ * older than the join, the agent, or a change of class.
  * @param noticedAt Posts from this time on are new: agents may post as soon as the stream exists.
  */
 export async function lowerCursors(store: Store, noticedAt: number): Promise<void> {
@@ -41,12 +41,18 @@ export async function lowerCursors(store: Store, noticedAt: number): Promise<voi
     };
     must(await store.rows.writeMembership({ ...place, row: lowered }), 'stored');
   }
-  const { connection } = await store.provisioner();
-  for (const { key, row, revision } of await store.channels()) {
+  const [bucket, provisioner] = [buckets(store.space), await store.provisioner()];
+  for (const { key, row, revision: expect } of await store.channels()) {
     if (!row.earlier?.some(({ upTo }) => upTo > end)) continue;
-    const bucket = buckets(store.space).channels;
-    must(await writeRow({ connection, bucket, key, value: endingAt(row, end), expect: revision }), 'stored');
+    const value = endingAt(row, end);
+    must(await writeRow({ connection: provisioner.connection, bucket: bucket.channels, key, value, expect }), 'stored');
   }
+  const grants = await store.read('acl', (key, { data, seq }) => {
+    const row = shaped(aclRowSchema, readJson(data));
+    return Number(row?.addedAfter) > end ? { key, value: { ...row, addedAfter: end }, expect: seq } : undefined;
+  });
+  for (const grant of grants)
+    must(await writeRow({ connection: store.manager.connection, bucket: bucket.acl, ...grant }), 'stored');
   for (const { member, mark } of await store.marks()) {
     if ((mark.post ?? 0) > end) must(await store.rows.writeMark({ member, mark: { ...mark, post: end } }), 'stored');
   }

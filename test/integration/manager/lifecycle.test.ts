@@ -65,7 +65,14 @@ describe('adding an agent', () => {
     });
     const connection = await mesh.connect('manager');
     const acl = readAcl(dataOf(await readRow({ connection, bucket: bucket.acl, key: memberKey(member) })));
-    expect(acl).toEqual({ kind: 'grant', name: 'alice', allow: ['team.>'], issued: ['team.>'], revision: 1 });
+    expect(acl).toEqual({
+      kind: 'grant',
+      name: 'alice',
+      addedAfter: 0,
+      allow: ['team.>'],
+      issued: ['team.>'],
+      revision: 1,
+    });
     const manager = await jetstreamManager(connection, { checkAPI: false });
     const { config } = await manager.consumers.info(streams('main').dlv, deliveryConsumer(member));
     expect(config).toMatchObject({ sample_freq: '100', ack_policy: 'explicit', ack_wait: 60_000_000_000 });
