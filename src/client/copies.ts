@@ -23,8 +23,8 @@ export type Confirmed =
   /** The broker acknowledged it and will not redeliver the copy. */
   | { kind: 'confirmed' }
   /**
-   * There was no copy to confirm: the post arrived live or as backfill. A copy that arrives later is confirmed
-   * automatically.
+   * There was no copy to confirm: the post arrived live or as backfill, or a rebuild has replaced its copy. A copy
+   * that arrives later is confirmed automatically.
    */
   | { kind: 'noted' }
   /** The broker did not answer. The copy will be redelivered, and then confirmed without being surfaced again. */
@@ -73,6 +73,8 @@ export class OwnCopies {
   /** How often to extend the ack wait of a copy, so that two extensions in a row may be lost. */
   extendEveryMs = 15_000;
   #isMissed = false;
+  /** The consumer as far as it is known. It numbers its deliveries, so a number that does not rise is of a new one. */
+  #consumer = { lastDelivery: 0 };
   readonly #setting: OwnCopiesSetting;
   readonly #ackHead: string;
 
@@ -173,13 +175,21 @@ export class OwnCopies {
     const { reply = '' } = message;
     // This is not a delivery of our consumer, so there is nothing to acknowledge.
     if (!reply.startsWith(this.#ackHead)) return this.#foreign('foreign-stream');
-    const [deliveries = 0, copySeq = 0, , , behind = 0] = reply.slice(this.#ackHead.length).split('.').map(Number);
+    const [deliveries = 0, copySeq = 0, delivery = 0, , behind = 0] = reply
+      .slice(this.#ackHead.length)
+      .split('.')
+      .map(Number);
+    if (delivery <= this.#consumer.lastDelivery) this.#consumer = { lastDelivery: 0 };
+    const consumer = Object.assign(this.#consumer, { lastDelivery: delivery });
     const read = readCopy(space, message.subject, headOf(message).header, message.data);
     if (read.kind === 'foreign') return this.#foreign(read.why, reply);
     if (!isSameMember(read.member, member)) return this.#foreign('foreign-member', reply);
     const { channel, seq, generation, msg } = read.copy;
     if (msg.space !== space) return this.#foreign('foreign-space', reply);
     const { broker } = this.#setting;
+    // After a rebuild or restore, the sequence of this copy may be that of another post's.
+    const acknowledge = (how: string): Promise<Confirmed> =>
+      consumer === this.#consumer ? this.#acknowledge(reply, how) : Promise.resolve({ kind: 'noted' });
     return {
       message: msg,
       copy: {
@@ -189,10 +199,10 @@ export class OwnCopies {
         copySeq,
         deliveries,
         behind,
-        confirm: () => this.#acknowledge(reply, '+ACK'),
+        confirm: () => acknowledge('+ACK'),
         giveBack: (delayMs) =>
-          this.#acknowledge(reply, delayMs === 0 ? '-NAK' : `-NAK {"delay":${Math.ceil(delayMs) * MILLISECOND}}`),
-        extend: () => void broker.publish(reply, '+WPI'),
+          acknowledge(delayMs === 0 ? '-NAK' : `-NAK {"delay":${Math.ceil(delayMs) * MILLISECOND}}`),
+        extend: () => void (consumer === this.#consumer && broker.publish(reply, '+WPI')),
       },
     };
   }

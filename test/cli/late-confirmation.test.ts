@@ -1,0 +1,37 @@
+/** A new DLV assigns its sequences again, and the broker knows the copy of a confirmation only by its sequence. */
+import { jetstreamManager } from '@nats-io/jetstream';
+import { expect, it, onTestFinished } from 'vitest';
+import { spaceKeys } from '../../src/services/local/auth-store.ts';
+import { readAll, textOf, untilHandedOff } from '../support/agents.ts';
+import { connectAsAnybody } from '../support/lease-history.ts';
+import { RunningMesh } from '../support/running-mesh.ts';
+import { until } from '../support/until.ts';
+
+const mesh = new RunningMesh();
+const channel = 'team.plan';
+
+it('a post that was read before and after a rebuild is confirmed without another one', async () => {
+  const [alice, bob] = [await mesh.member('alice'), await mesh.member('bob', channel)];
+  const keys = await spaceKeys({ root: mesh.ws.root, space: 'main', create: false });
+  const connection = await connectAsAnybody({ url: mesh.url, keys });
+  onTestFinished(() => connection.close());
+  const { streams, consumers } = await jetstreamManager(connection, { timeout: 30_000 });
+  for (const text of ['done', 'read twice']) await alice.post({ channel, text });
+  await readAll(bob, { limit: 1, idleMs: 60_000 });
+  for await (const post of bob.read({ limit: 1, idleMs: 60_000 })) expect(textOf(post)).toBe('read twice');
+  await until(async () => (await streams.info('INBOX_main')).state.messages === 1, 'the first entry is not removed');
+
+  await streams.delete('DLV_main');
+  expect((await mesh.ws.run(['up', '--detach'])).code).toBe(0);
+  // Its copy gets the sequence that the other post's had.
+  await alice.post({ channel, text: 'put off' });
+  await untilHandedOff(bob, 2);
+  const posts = [];
+  for await (const post of bob.read({ limit: 2, idleMs: 60_000 })) {
+    posts.push(post);
+    await post.retryLater({ delayMs: 3_600_000 });
+  }
+  expect(posts.map(textOf)).toEqual(['read twice', 'put off']);
+  expect(await posts[0]?.confirm()).toEqual({ kind: 'confirmed' });
+  expect(await consumers.info('DLV_main', `dlv_local-bob-${bob.member.uid}`)).toMatchObject({ num_ack_pending: 1 });
+});
