@@ -16,11 +16,3 @@ export function settled({ cursor, lowestActive, highWater }: Position): { cursor
   const end = Math.max(cursor, lowestActive === undefined ? highWater : lowestActive - 1);
   return { cursor: end, skipped: end - cursor };
 }
-
-export type AckVerdict = 'forward' | 'repeat' | 'beyond';
-
-/** @param highest the highest row that is marked delivered or was written on this connection, whichever is higher */
-export function judgeAck({ cursor, upTo, highest }: { cursor: number; upTo: number; highest: number }): AckVerdict {
-  if (upTo <= cursor) return 'repeat';
-  return upTo > highest ? 'beyond' : 'forward';
-}

@@ -5,8 +5,7 @@
  *
  * Cursor and rows change in one batch. Acks that were waiting together share it.
  */
-import { judgeAck } from '../../domain/provider/cursors.ts';
-import { listed, numberIn, type Row, type Statement, sql, textIn } from '../storage/port.ts';
+import { listed, type Row, type Statement, sql } from '../storage/port.ts';
 import { type Engine, type ProviderAt, seconds } from './engine.ts';
 
 export interface Ack {
@@ -23,8 +22,8 @@ export interface Ack {
 }
 
 export interface AckOutcome {
-  /** Id and new cursor of each agent whose cursor moved. */
-  readonly moved: readonly { readonly agent: string; readonly cursor: number }[];
+  /** Id and cursor of each acknowledged agent. */
+  readonly cursors: readonly { readonly agent: string; readonly cursor: number }[];
   readonly beyond: readonly { readonly agent: string; readonly upTo: number; readonly cursor: number }[];
   /** Names that belong to no agent of this provider. */
   readonly unknown: readonly string[];
@@ -36,51 +35,42 @@ const known = `SELECT a.id, a.name, a.delivery_ack_seq AS cursor, j.value ->> 'u
   FROM json_each(?) j CROSS JOIN agents a ON a.workspace_id = ? AND a.name = j.value ->> 'agent' AND a.released_at IS NULL
   WHERE +a.location_node_id = ? AND +a.provider_name = ?`;
 
-/** Builds three statements for the caller's batch. `acks` must name each agent at most once. */
+/** Builds three statements for the caller's batch. Of several acks for one agent, the highest valid one counts. */
 export function acknowledging(engine: Engine, at: ProviderAt, acks: readonly Ack[]): readonly Statement[] {
   const asked = [listed(acks), at.workspace, at.node, at.provider];
   return [
     sql(
       `WITH k AS MATERIALIZED (${known})
-       UPDATE agents SET delivery_ack_seq = k.up_to FROM k
-       WHERE agents.id = k.id AND agents.delivery_ack_seq < k.up_to AND (k.written >= k.up_to OR EXISTS (
-         SELECT 1 FROM deliveries d WHERE d.workspace_id = agents.workspace_id AND d.agent_id = k.id
-           AND d.seq >= k.up_to AND d.status IN ('delivered', 'acked') LIMIT 1))
-       RETURNING id, delivery_ack_seq`,
+       UPDATE agents SET delivery_ack_seq = valid.up_to FROM (
+         SELECT id, max(up_to) AS up_to FROM k WHERE cursor < up_to AND (written >= up_to OR EXISTS (
+           SELECT 1 FROM deliveries d WHERE d.workspace_id = ? AND d.agent_id = k.id
+             AND d.seq >= k.up_to AND d.status IN ('delivered', 'acked') LIMIT 1))
+         GROUP BY id) valid
+       WHERE agents.id = valid.id`,
       ...asked,
+      at.workspace,
     ),
     sql(
       `UPDATE deliveries SET status = 'acked', acked_at = ? WHERE id IN (
-         WITH k AS MATERIALIZED (${known})
-         SELECT d.id FROM k CROSS JOIN deliveries d ON d.agent_id = k.id AND d.seq <= k.up_to
-           AND d.status IN ('queued', 'delivered')
-         WHERE k.cursor >= k.up_to)`,
+         WITH k AS MATERIALIZED (SELECT DISTINCT id, cursor FROM (${known}))
+         SELECT d.id FROM k CROSS JOIN deliveries d ON d.agent_id = k.id AND d.seq <= k.cursor
+           AND d.status IN ('queued', 'delivered'))`,
       seconds(engine),
       ...asked,
     ),
-    sql(known, ...asked),
+    sql(`SELECT DISTINCT id, name, cursor FROM (${known})`, ...asked),
   ];
 }
 
 /** Reads the results of `acknowledging`. */
-export function ackOutcome(acks: readonly Ack[], [moved, , standing]: readonly (readonly Row[])[]): AckOutcome {
-  const agents = new Map(
-    standing?.map((row) => [
-      textIn(row, 'name'),
-      { cursor: numberIn(row, 'cursor') ?? 0, highest: numberIn(row, 'written') ?? 0 },
-    ]),
-  );
-  const beyond = acks.flatMap(({ agent, upTo }) => {
-    const stands = agents.get(agent);
-    if (stands === undefined || judgeAck({ ...stands, upTo }) !== 'beyond') return [];
-    return [{ agent, upTo, cursor: stands.cursor }];
-  });
+export function ackOutcome(acks: readonly Ack[], [, , rows = []]: readonly (readonly Row[])[]): AckOutcome {
+  const agents = new Map(rows.map((row) => [String(row.name), { agent: String(row.id), cursor: Number(row.cursor) }]));
   return {
-    moved: (moved ?? []).map((row) => ({
-      agent: textIn(row, 'id') ?? '',
-      cursor: numberIn(row, 'delivery_ack_seq') ?? 0,
-    })),
-    beyond,
-    unknown: acks.map((ack) => ack.agent).filter((name) => !agents.has(name)),
+    cursors: [...agents.values()],
+    beyond: acks.flatMap(({ agent, upTo }) => {
+      const cursor = agents.get(agent)?.cursor ?? upTo;
+      return upTo > cursor ? [{ agent, upTo, cursor }] : [];
+    }),
+    unknown: [...new Set(acks.map((ack) => ack.agent))].filter((name) => !agents.has(name)),
   };
 }

@@ -4,7 +4,6 @@
  */
 
 import { initialTransition, type SnapshotFrom, transition } from 'xstate';
-import type { ProviderLimits } from '../../domain/provider/limits.ts';
 import type { Projection } from '../../domain/provider/liveness.ts';
 import type { ProviderId } from '../../domain/provider/names.ts';
 import type { ReadinessMode } from '../../domain/provider/readiness.ts';
@@ -15,6 +14,7 @@ import {
   type SocketInput,
 } from '../../machines/provider/provider-socket.machine.ts';
 import type { Dialect } from '../dialect/dialect.ts';
+import { Inbound } from './inbound.ts';
 import type { Look, NodeSocket, SocketRecord } from './ports.ts';
 import { Window } from './window.ts';
 
@@ -23,6 +23,7 @@ type SocketSnapshot = SnapshotFrom<typeof providerSocketMachine>;
 export class Attached {
   readonly socket: NodeSocket;
   readonly window: Window;
+  readonly inbound = new Inbound();
   /** Ids of queued rows that were written here but not marked as delivered yet. The next page marks them. */
   unmarked: readonly string[] = [];
   /**
@@ -34,8 +35,6 @@ export class Attached {
   #lastSeen: number;
   #projection: Projection | null;
   #dialect: Dialect;
-  #queuedFrames = 0;
-  #queuedBytes = 0;
   #pagesToProbe = 0;
   readonly #look: Look | undefined;
 
@@ -149,21 +148,6 @@ export class Attached {
   project(projection: Projection | null): void {
     this.#projection = projection;
     this.#write();
-  }
-
-  /** Whether another frame of that size fits into the queue. */
-  admits(bytes: number, { queueFrames, queueBytes }: Pick<ProviderLimits, 'queueFrames' | 'queueBytes'>): boolean {
-    return this.#queuedFrames < queueFrames && this.#queuedBytes + bytes <= queueBytes;
-  }
-
-  queued(bytes: number): void {
-    this.#queuedFrames += 1;
-    this.#queuedBytes += bytes;
-  }
-
-  unqueued(bytes: number): void {
-    this.#queuedFrames -= 1;
-    this.#queuedBytes -= bytes;
   }
 
   /**

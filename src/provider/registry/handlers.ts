@@ -1,5 +1,5 @@
 /**
- * Handles the frames of bound connections (rules 5, 7, 8 and 11). Every handler runs in the node's queue, for a socket
+ * Handles the requests of bound connections (rules 5, 7, 8 and 11). Every handler runs in the node's queue, for a socket
  * that was open and current when its turn came. The answer is written only if that is still true.
  */
 
@@ -12,7 +12,6 @@ import { releasesTwice } from '../dialect/dialect.ts';
 import { type AgentOutcome, deregisterAgent, recoverAgent, registerAgent } from '../engine/agents.ts';
 import { type Certificate, certify } from '../engine/certify.ts';
 import { syncInventory } from '../engine/inventory.ts';
-import { settleInvocation } from '../engine/invocations.ts';
 import { projectHeartbeat } from '../engine/providers.ts';
 import type { Attached } from './attached.ts';
 import { forget, lateKey } from './departures.ts';
@@ -161,18 +160,3 @@ function declareReady({ node, attached }: Turn, certificates: readonly Certifica
 /** Whether the connection still has the provider that it had when the frame's turn began. */
 const holds = ({ attached, provider }: Turn): boolean =>
   attached.socket.isOpen && attached.provider?.name === provider.name;
-
-export async function actionResult(turn: Turn<FrameOf<'action.result'>>): Promise<void> {
-  const { node, attached, frame, id } = turn;
-  const isOutput = 'output' in frame;
-  const outcome = await node.bounded(
-    settleInvocation(node.engine, at(turn), {
-      invocation: frame.invocation_id,
-      end: isOutput ? 'output' : 'error',
-      value: isOutput ? frame.output : frame.error,
-    }),
-  );
-  if (outcome === 'unknown')
-    return refuse(turn, 'invocation_not_found', 'no open invocation of that id went to this provider');
-  node.reply(attached, id, { invocation_id: frame.invocation_id });
-}

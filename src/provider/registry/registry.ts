@@ -5,14 +5,13 @@
  */
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import { closeCodes, type SendResult } from '../../domain/provider/codes.ts';
-import type { AckFrame, ClientFrame } from '../../domain/provider/frames.ts';
+import type { AckFrame, ClientFrame, FrameOf } from '../../domain/provider/frames.ts';
 import { isProjectionDue } from '../../domain/provider/liveness.ts';
 import type { SendableFrame } from '../../domain/provider/server-frames.ts';
-import { takeAcks } from './acking.ts';
+import { takeAcks, takeResult } from './answers.ts';
 import { Attached } from './attached.ts';
 import { departMissing, leave, settleOwed } from './departures.ts';
 import {
-  actionResult,
   agentDeregister,
   agentRecover,
   agentRegister,
@@ -65,13 +64,21 @@ export class NodeRegistry {
     attached.seen(node.host.now());
     const { frame } = arrival;
     if (isQuiet(node, attached, frame)) return;
-    const bytes = (data as string).length;
-    if (!attached.admits(bytes, node.limits)) return this.#expel(attached, 'queue.overflowed', 'overloaded');
-    attached.queued(bytes);
+    const handled = attached.inbound.admit(frame, (data as string).length, node.limits);
+    if (handled === undefined) return this.#expel(attached, 'queue.overflowed', 'overloaded');
     if (frame.type === 'node.register') attached.step({ type: 'register.asked', at: node.host.now() });
-    if (frame.type === 'delivery.ack')
-      return node.queue.merge('delivery.ack', { attached, frame, bytes }, (waiting) => takeAcks(node, waiting));
-    await node.queue.push(() => handle(node, attached, frame)).finally(() => attached.unqueued(bytes));
+    const provider = node.policy.speaksFor(attached)?.name;
+    if (frame.type === 'delivery.ack') {
+      const ack = { attached, frame, provider, highest: attached.window.highest(frame.agent), handled };
+      return node.queue.merge('delivery.ack', ack, (waiting) => takeAcks(node, waiting));
+    }
+    await node.queue
+      .push(() =>
+        frame.type === 'action.result'
+          ? takeResult(node, { attached, frame, provider })
+          : handle(node, attached, frame),
+      )
+      .finally(handled);
   }
 
   /** Called when the socket closed or failed. */
@@ -149,8 +156,10 @@ function isQuiet(node: NodeState, attached: Attached, frame: ClientFrame): boole
   return !isProjectionDue(attached.projection, projectionOf(frame, node.host.now()), node.limits);
 }
 
-/** Handles one frame in its turn. It is dropped if its socket is no longer open and current (rule 2). */
-async function handle(node: NodeState, attached: Attached, frame: Exclude<ClientFrame, AckFrame>): Promise<void> {
+type Request = Exclude<ClientFrame, AckFrame | FrameOf<'action.result'>>;
+
+/** Handles one request in its turn. It is dropped if its socket is no longer open and current (rule 2). */
+async function handle(node: NodeState, attached: Attached, frame: Request): Promise<void> {
   if (attached.isGone || !attached.socket.isOpen) return;
   node.freshBudget();
   const id = frame.id ?? node.host.newId('srv');
@@ -175,8 +184,6 @@ async function handle(node: NodeState, attached: Attached, frame: Exclude<Client
         return await agentDeregister({ ...turn, frame });
       case 'inventory.sync':
         return await inventory({ ...turn, frame });
-      case 'action.result':
-        return await actionResult({ ...turn, frame });
     }
   } catch (error) {
     node.journal.tell('storage.failed', { ...node.names(attached), frame: frame.type, reason: messageOf(error) });

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { arbitrate } from '../../../src/domain/provider/arbitration.ts';
 import { judgeCapabilities } from '../../../src/domain/provider/capabilities.ts';
-import { judgeAck, settled } from '../../../src/domain/provider/cursors.ts';
+import { settled } from '../../../src/domain/provider/cursors.ts';
 import {
   certified,
   type Delivery,
@@ -166,12 +166,6 @@ describe('cursors', () => {
         },
       ),
     );
-  });
-
-  it('drops an ack above the highest delivered row whole', () => {
-    expect(judgeAck({ cursor: 3, upTo: 3, highest: 9 })).toBe('repeat');
-    expect(judgeAck({ cursor: 3, upTo: 9, highest: 9 })).toBe('forward');
-    expect(judgeAck({ cursor: 3, upTo: 10, highest: 9 })).toBe('beyond');
   });
 });
 

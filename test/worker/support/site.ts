@@ -171,6 +171,17 @@ export class Site {
     return Number(row?.delivery_ack_seq);
   }
 
+  /** Waits until every cursor of the workspace is at its last post. */
+  async caughtUp(timeoutMs?: number): Promise<void> {
+    const behind = () =>
+      this.rows(
+        `SELECT name, delivery_ack_seq, delivery_seq FROM agents
+         WHERE workspace_id = ? AND released_at IS NULL AND delivery_ack_seq <> delivery_seq LIMIT 5`,
+        this.workspace,
+      );
+    await until(async () => (await behind()).length === 0, behind, timeoutMs);
+  }
+
   /** Every row of the workspace and of the node's own tables, ordered by key, and the alarm: what a refusal must not change. */
   async dump(): Promise<string> {
     const tables = ['nodes', 'node_providers', 'agents', 'agent_node_bindings', 'channels', 'messages', 'deliveries']
