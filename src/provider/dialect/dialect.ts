@@ -3,6 +3,7 @@
  * cannot serve both: they differ in the type of times and in the names of payloads. Nothing stored depends on the dialect.
  */
 import type { RegisterFrame } from '../../domain/provider/frames.ts';
+import { strictJson } from '../../domain/provider/json.ts';
 import type { DeliverFrame } from '../../domain/provider/server-frames.ts';
 
 export type Dialect = 'native' | 'relay';
@@ -30,9 +31,9 @@ export const keyInHeader = (request: Request): string | undefined =>
 
 /** The text of a delivery. A relay broker acknowledges a payload of an unknown type without showing it. */
 export function deliveryText(dialect: Dialect, frame: DeliverFrame): string {
-  if (dialect === 'native' || frame.payload.type !== 'message') return JSON.stringify(frame);
+  if (dialect === 'native' || frame.payload.type !== 'message') return strictJson(frame);
   const { channel, from, text } = frame.payload.data as { channel?: string; from: string; text: string };
   const data = { id: frame.msg_id, agent_name: from, channel_name: channel, text };
   const type = channel === undefined ? 'dm.received' : 'message.created';
-  return JSON.stringify({ ...frame, payload: { type, data } });
+  return strictJson({ ...frame, payload: { type, data } });
 }

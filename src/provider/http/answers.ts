@@ -1,11 +1,15 @@
 /** The response format of the HTTP API: `{ok: true, data}` or `{ok: false, error: {code, message}}`. */
 import type { z } from 'zod';
+import { strictJson } from '../../domain/provider/json.ts';
 import { exceedsBytes } from '../../domain/provider/names.ts';
 
-export const ok = (data: unknown, status = 200): Response => Response.json({ ok: true, data }, { status });
+const json = (body: object, status: number): Response =>
+  new Response(strictJson(body), { status, headers: { 'content-type': 'application/json' } });
+
+export const ok = (data: unknown, status = 200): Response => json({ ok: true, data }, status);
 
 export const fault = (status: number, code: string, message: string): Response =>
-  Response.json({ ok: false, error: { code, message } }, { status });
+  json({ ok: false, error: { code, message } }, status);
 
 /** Thrown by a handler to refuse a request with this response. */
 export class Refused extends Error {

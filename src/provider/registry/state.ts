@@ -2,6 +2,7 @@
 import { initialTransition, type SnapshotFrom, transition } from 'xstate';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { FrameErrorCode } from '../../domain/provider/codes.ts';
+import { strictJson } from '../../domain/provider/json.ts';
 import type { ProviderLimits } from '../../domain/provider/limits.ts';
 import { errorFrame, replyFrame, type ServerFrame } from '../../domain/provider/server-frames.ts';
 import { type ReaperEvent, reaperMachine } from '../../machines/provider/reaper.machine.ts';
@@ -131,7 +132,7 @@ export class NodeState {
   }
 
   send(attached: Attached, frame: ServerFrame): boolean {
-    return attached.socket.send(JSON.stringify(frame));
+    return attached.socket.send(strictJson(frame));
   }
 
   reply(attached: Attached, id: string, data: object): boolean {
