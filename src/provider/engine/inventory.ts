@@ -11,6 +11,7 @@ import { type DeclarationFault, type DeclaredAgent, declarationFault } from '../
 import { listed, numberIn, type Row, sql, textIn } from '../storage/port.ts';
 import { type Certificate, certificates, certifying } from './certify.ts';
 import { type Engine, type ProviderAt, seconds } from './engine.ts';
+import { OPEN } from './invocations.ts';
 
 export interface InventoryOutcome {
   readonly certificates: readonly Certificate[];
@@ -101,7 +102,7 @@ function statements(engine: Engine, at: ProviderAt, members: readonly InventoryM
     ),
     sql(
       `SELECT count(*) AS n FROM action_invocations
-       WHERE workspace_id = ? AND node_id = ? AND dispatched_provider = ? AND status = 'dispatched'`,
+       WHERE workspace_id = ? AND node_id = ? AND dispatched_provider = ? AND ${OPEN} AND status = 'dispatched'`,
       ...place,
     ),
     ...certifying(engine, at, ids),

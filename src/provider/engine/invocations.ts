@@ -1,11 +1,15 @@
 /**
  * Invocations of actions (rule 11). Each attempt is one frame, always with the same invocation id. A result counts only
  * from the provider that the invocation was dispatched to. If that provider goes away, its open invocations become
- * pending again.
+ * pending again. An invocation for an agent is never sent once another agent could be taken for it.
  */
 import type { InvokeFrame } from '../../domain/provider/server-frames.ts';
-import { listed, type Row, sql, textIn } from '../storage/port.ts';
+import { listed, type Row, type Statement, sql, textIn } from '../storage/port.ts';
 import { type Engine, type ProviderAt, seconds } from './engine.ts';
+
+/** SQLite uses the partial index of open invocations only if a query repeats its condition. */
+export const OPEN = "status IN ('pending', 'dispatched')";
+const pending = `workspace_id = ? AND node_id = ? AND provider_name = ? AND ${OPEN} AND status = 'pending'`;
 
 /** Queues an invocation for the provider that serves the action on that node. Returns undefined if none does. */
 export async function invoke(
@@ -39,6 +43,22 @@ export async function invoke(
   return provider === undefined ? undefined : { id, provider };
 }
 
+/**
+ * Cancels the pending invocations of released agents. Only the release itself outlives its agent, to stop the worker.
+ * Providers find a worker by name, so it ends when the name has a new agent that is on this node or may come to it.
+ */
+const cancelling = (engine: Engine, at: ProviderAt): Statement =>
+  sql(
+    `UPDATE action_invocations AS i SET status = 'cancelled', completed_at = ?
+     WHERE ${pending} AND EXISTS (SELECT 1 FROM agents a WHERE a.id = i.agent_id AND a.released_at IS NOT NULL)
+       AND (action <> 'release' OR EXISTS (SELECT 1 FROM agents a WHERE a.workspace_id = i.workspace_id
+         AND a.name = i.agent_name AND a.released_at IS NULL AND coalesce(a.location_node_id, i.node_id) = i.node_id))`,
+    seconds(engine),
+    at.workspace,
+    at.node,
+    at.provider,
+  );
+
 /** Marks up to `limit` pending invocations as dispatched, in one write. The caller sends the returned frames. */
 export async function takePending(
   engine: Engine,
@@ -46,13 +66,12 @@ export async function takePending(
   limit: number,
   takenAt = seconds(engine),
 ): Promise<readonly InvokeFrame[]> {
-  const [rows] = await engine.storage.batch([
+  const [, rows] = await engine.storage.batch([
+    cancelling(engine, at),
     sql(
       `UPDATE action_invocations SET status = 'dispatched', dispatched_provider = provider_name,
          attempts = attempts + 1, dispatched_at = ?
-       WHERE id IN (SELECT id FROM action_invocations
-         WHERE workspace_id = ? AND node_id = ? AND provider_name = ? AND status = 'pending'
-         ORDER BY created_at, id LIMIT ?)
+       WHERE id IN (SELECT id FROM action_invocations WHERE ${pending} ORDER BY created_at, id LIMIT ?)
        RETURNING id, action, input, agent_id, agent_name`,
       takenAt,
       at.workspace,
@@ -64,9 +83,10 @@ export async function takePending(
   return (rows ?? []).map(invokeFrame);
 }
 
-/** Marks one invocation as dispatched. Returns undefined if somebody else took it first. */
+/** Marks one invocation as dispatched. Returns undefined if it was taken or cancelled. */
 export async function takeInvocation(engine: Engine, at: ProviderAt, id: string): Promise<InvokeFrame | undefined> {
-  const [rows] = await engine.storage.batch([
+  const [, rows] = await engine.storage.batch([
+    cancelling(engine, at),
     sql(
       `UPDATE action_invocations SET status = 'dispatched', dispatched_provider = provider_name,
          attempts = attempts + 1, dispatched_at = ?
@@ -96,13 +116,7 @@ const invokeFrame = (row: Row): InvokeFrame => {
 
 export async function hasPending(engine: Engine, at: ProviderAt): Promise<boolean> {
   const rows = await engine.storage.query(
-    sql(
-      `SELECT 1 FROM action_invocations
-       WHERE workspace_id = ? AND node_id = ? AND provider_name = ? AND status = 'pending' LIMIT 1`,
-      at.workspace,
-      at.node,
-      at.provider,
-    ),
+    sql(`SELECT 1 FROM action_invocations WHERE ${pending} LIMIT 1`, at.workspace, at.node, at.provider),
   );
   return rows.length > 0;
 }
@@ -156,7 +170,7 @@ export async function reschedule(engine: Engine, at: ProviderAt): Promise<void> 
   await engine.storage.batch([
     sql(
       `UPDATE action_invocations SET status = 'pending', dispatched_provider = NULL
-       WHERE workspace_id = ? AND node_id = ? AND dispatched_provider = ? AND status = 'dispatched'`,
+       WHERE workspace_id = ? AND node_id = ? AND dispatched_provider = ? AND ${OPEN} AND status = 'dispatched'`,
       at.workspace,
       at.node,
       at.provider,

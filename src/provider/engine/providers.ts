@@ -8,6 +8,7 @@ import type { AdvertisedCapability } from '../../domain/provider/frames.ts';
 import type { Projection } from '../../domain/provider/liveness.ts';
 import { listed, numberIn, type Row, type Statement, sql, textIn } from '../storage/port.ts';
 import { type Engine, type ProviderAt, seconds } from './engine.ts';
+import { OPEN } from './invocations.ts';
 
 /** A provider row before a registration. It is restored if the registration fails. */
 export interface ProviderBefore {
@@ -224,7 +225,8 @@ export async function disconnectProvider(engine: Engine, at: Instanced): Promise
     ),
     sql(
       `UPDATE action_invocations SET status = 'pending', dispatched_provider = NULL
-       WHERE workspace_id = ? AND node_id = ? AND dispatched_provider = ? AND status = 'dispatched' AND ${gone}`,
+       WHERE workspace_id = ? AND node_id = ? AND dispatched_provider = ? AND ${OPEN} AND status = 'dispatched'
+         AND ${gone}`,
       at.workspace,
       at.node,
       at.provider,
