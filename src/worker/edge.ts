@@ -11,7 +11,7 @@ import { nodeCaller } from '../provider/http/callers.ts';
 import { Health } from '../provider/http/health.ts';
 import { answer, guarded, SOCKET_PATH } from '../provider/http/routes.ts';
 import { d1Storage } from './d1-storage.ts';
-import { CONNECT_URL, type Env, objectName, SEND_URL } from './env.ts';
+import { CONNECT_URL, type Env, objectName, REVOKE_URL, SEND_URL } from './env.ts';
 import { workerJournal } from './journal.ts';
 
 const health = new Health(workerJournal);
@@ -36,12 +36,15 @@ export async function serveEdge(request: Request, env: Env): Promise<Response> {
   });
 }
 
-const dispatcher = (env: Env): Dispatcher => ({
-  async send(body) {
+function dispatcher(env: Env): Dispatcher {
+  const post = async (url: string, body: { readonly workspace: string; readonly node: string }): Promise<unknown> => {
     const object = env.NODES.getByName(objectName(body.workspace, body.node));
-    const response = await object.fetch(SEND_URL, { method: 'POST', body: JSON.stringify(body) });
+    const response = await object.fetch(url, { method: 'POST', body: JSON.stringify(body) });
     if (!response.ok) throw new Error(`the object of the node answered ${response.status}`);
-    const { results } = (await response.json()) as { results: readonly SendResult[] };
-    return results;
-  },
-});
+    return response.json();
+  };
+  return {
+    send: async (body) => ((await post(SEND_URL, body)) as { results: readonly SendResult[] }).results,
+    revoke: async (body) => void (await post(REVOKE_URL, body)),
+  };
+}

@@ -11,3 +11,4 @@ export const objectName = (workspace: string, node: string): string => `${worksp
 /** Paths of the Durable Object, which only this worker can reach. */
 export const CONNECT_URL = 'https://node/connect';
 export const SEND_URL = 'https://node/send';
+export const REVOKE_URL = 'https://node/revoke';

@@ -77,6 +77,7 @@ export class NodeDO extends DurableObject<Env> {
     const { pathname, searchParams } = new URL(request.url);
     if (pathname === '/connect') return this.#connect(searchParams);
     if (pathname === '/send' && request.method === 'POST') return this.#send(request);
+    if (pathname === '/revoke' && request.method === 'POST') return this.#revoke();
     return Response.json({ error: 'not_found' }, { status: 404 });
   }
 
@@ -125,6 +126,11 @@ export class NodeDO extends DurableObject<Env> {
     const frames = ('frame' in parsed.data ? [parsed.data.frame] : parsed.data.frames) as SendableFrame[];
     const results = (await this.#registry?.send(provider, frames)) ?? frames.map(() => NO_PROVIDER);
     return Response.json(one ? results[0] : { results });
+  }
+
+  async #revoke(): Promise<Response> {
+    await this.#registry?.closeAll('revoked');
+    return Response.json({});
   }
 
   #isOurs(workspace: string, node: string): boolean {

@@ -2,12 +2,14 @@
 import { describe, expect, it } from 'vitest';
 import { roomy } from './support/bounds.ts';
 import { openInProcess } from './support/in-process-stage.ts';
-import { CURSOR, type Peer } from './support/peer.ts';
-import type { Site } from './support/site.ts';
+import { Linked } from './support/linked.ts';
+import { CURSOR, Peer } from './support/peer.ts';
+import { Site } from './support/site.ts';
 import { siteEach } from './support/site-each.ts';
 import { openWorkerd } from './support/workerd-stage.ts';
 
 const RELAY = { 'x-relaycast-origin-client': 'test' };
+const as = (token: unknown) => ({ authorization: `Bearer ${token}` });
 const bounds = { ...roomy, HOSTED_RETRY_MS: '200' };
 const texts = (peer: Peer): string[] =>
   peer.deliveries.map(({ payload }) => (payload as { data: { text: string } }).data.text);
@@ -68,5 +70,40 @@ describe.each([
       expect(next.frames.map(({ type }) => type)).toEqual(['reply', 'reply']);
       expect(await invocations()).toEqual([{ status: 'cancelled' }]);
     });
+  });
+
+  it('the workspace key replaces the token of a node, which ends the old one and its sockets', async () => {
+    const old = await site.bound();
+    const id = await site.agent(old, 'ann');
+    await site.post('waits');
+    const path = `/v1/nodes/${site.node}/rotate-token`;
+    expect((await site.api('POST', path, {}, as(site.token))).status).toBe(403);
+    expect((await (await Site.make(site.stage)).api('POST', path)).status).toBe(404);
+    const { data } = await site.api('POST', path);
+    expect(await old.gone()).toEqual({ code: 4003, reason: 'revoked' });
+    await expect(site.open()).rejects.toThrow('refused: 401');
+    const next = await Peer.open(site.stage.url, String(data.token));
+    await next.ask(site.registerFrame());
+    await site.inventory(next, [{ id, name: 'ann' }]);
+    await next.delivered('ann', [1]);
+    next.cut();
+  });
+
+  it('the workspace key removes a node, and a link without its token gets the waiting posts', async (test) => {
+    const old = await site.bound({ capabilities: [{ name: CURSOR }, { name: 'release' }] });
+    for (const name of ['ann', 'gone']) await site.agent(old, name);
+    await site.post('before');
+    await site.api('POST', '/v1/agents/release', { name: 'gone' });
+    const path = `/v1/nodes/${site.node}`;
+    expect((await site.api('DELETE', path, undefined, as(site.token))).status).toBe(403);
+    expect((await site.api('DELETE', path)).data).toEqual({ id: site.node, name: site.node });
+    expect([(await old.gone()).code, (await site.api('DELETE', path)).status]).toEqual([4003, 404]);
+    await site.post('after');
+    const store = { read: () => undefined, write: async ({ token }: { token: string }) => token };
+    const token = { kind: 'made', workspaceKey: site.key, store } as const;
+    const link = new Linked({ url: site.stage.url, node: site.node, token, agents: ['ann'] });
+    test.onTestFinished(() => link.leave());
+    await site.caughtUp();
+    expect(link.seqs('ann')).toEqual([1, 2]);
   });
 });

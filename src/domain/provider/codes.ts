@@ -35,4 +35,5 @@ export const closeCodes = {
   too_big: 1009,
   shutting_down: 1012,
   reaped: 4001,
+  revoked: 4003,
 } as const;

@@ -14,12 +14,12 @@ import { deliveredMark, deliverFrame, refusedMark } from './deliveries.ts';
 import { type Engine, type ProviderAt, seconds } from './engine.ts';
 import { invoke, returnPending, takeInvocation } from './invocations.ts';
 
-/**
- * Sends frames for one provider to the registry of its node. The results are in the order of the frames. Rejects if the
- * registry cannot be reached.
- */
+/** Reaches the registry of a node. Its methods reject if they cannot. */
 export interface Dispatcher {
+  /** Sends frames to one provider. The results are in the order of the frames. */
   send(request: ProviderAt & { readonly frames: readonly SendableFrame[] }): Promise<readonly SendResult[]>;
+  /** Closes every socket of the node, because its token has ended. */
+  revoke(node: Omit<ProviderAt, 'provider'>): Promise<void>;
 }
 
 /** The name of a channel, or of the agent that a direct message is for. */
@@ -74,7 +74,11 @@ const rowsOf = (message: string) =>
     message,
   );
 
-export async function postMessage(engine: Engine, dispatcher: Dispatcher, post: Post): Promise<PostOutcome> {
+export async function postMessage(
+  engine: Engine,
+  dispatcher: Pick<Dispatcher, 'send'>,
+  post: Post,
+): Promise<PostOutcome> {
   const audience = await audienceOf(engine, post);
   if (audience === undefined) return { outcome: 'no_address' };
   const known = await repeated(engine, post, audience);
@@ -182,7 +186,7 @@ const unreachable = { delivered: false, reason: 'node_unreachable' } as const;
 /** Offers the rows of a message to the registries of their nodes, and stores the results. */
 async function dispatch(
   engine: Engine,
-  dispatcher: Dispatcher,
+  dispatcher: Pick<Dispatcher, 'send'>,
   { workspace, data, rows }: { workspace: string; data: string; rows: readonly Row[] },
 ): Promise<readonly Recipient[]> {
   const results = new Map<Row, SendResult | { delivered: false; reason: string }>();

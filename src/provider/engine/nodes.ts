@@ -1,9 +1,10 @@
 /**
- * Creates nodes and binds agents to them. A node id belongs to one workspace; reusing it requires the node's token. If
+ * Creates and removes nodes, and binds agents. A node id belongs to one workspace; reusing it requires the node's token. If
  * the caller proposes a token for a new node, the node gets that one, so a creation whose answer was lost can be repeated.
  */
 import { DEFAULT_PROVIDER } from '../../domain/provider/names.ts';
 import { isConflict, type Row, sql, textIn } from '../storage/port.ts';
+import { eventOf } from './agents.ts';
 import { type Engine, seconds } from './engine.ts';
 import { callerOf, hashToken, isNodeToken, newToken } from './keys.ts';
 
@@ -63,7 +64,42 @@ async function existing(
   return { outcome: 'known', token: proof };
 }
 
-/** The public fields of a node that is known to exist; nodes are never removed. */
+/** Gives the node with this name a new token, and records that. Returns undefined if there is none. */
+export async function rotateNodeToken(
+  engine: Engine,
+  { workspace, name }: { readonly workspace: string; readonly name: string },
+): Promise<{ readonly id: string; readonly token: string } | undefined> {
+  const [row] = await engine.storage.query(
+    sql('SELECT id FROM nodes WHERE workspace_id = ? AND name = ?', workspace, name),
+  );
+  if (row === undefined) return undefined;
+  const id = String(row.id);
+  const token = newToken('nt_live');
+  await engine.storage.batch([
+    sql('UPDATE nodes SET token_hash = ? WHERE id = ?', await hashToken(token), id),
+    eventOf(engine, workspace, 'node.token_rotated', id),
+  ]);
+  return { id, token };
+}
+
+/** Removes a node. Its agents keep their cursors, channels and waiting posts, and can be bound to any node. */
+export async function removeNode(engine: Engine, workspace: string, id: string): Promise<void> {
+  await engine.storage.batch([
+    sql(
+      `UPDATE agents SET status = 'offline', location_type = 'self_connected', location_node_id = NULL, provider_name = ?
+       WHERE location_node_id = ?`,
+      DEFAULT_PROVIDER,
+      id,
+    ),
+    ...['agent_node_bindings', 'action_invocations', 'actions', 'node_providers'].map((table) =>
+      sql(`DELETE FROM ${table} WHERE workspace_id = ? AND node_id = ?`, workspace, id),
+    ),
+    sql('DELETE FROM nodes WHERE id = ?', id),
+    eventOf(engine, workspace, 'node.removed', id),
+  ]);
+}
+
+/** The public fields of a node. */
 export async function findNode(engine: Engine, id: string): Promise<Row> {
   const [row = {}] = await engine.storage.query(
     sql(

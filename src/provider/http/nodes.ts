@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { DEFAULT_PROVIDER, isName, name } from '../../domain/provider/names.ts';
 import { findWorkspace } from '../engine/directory.ts';
-import { bindAgent, createNode } from '../engine/nodes.ts';
+import { bindAgent, createNode, removeNode, rotateNodeToken } from '../engine/nodes.ts';
 import { bodyOf, ok, Refused } from './answers.ts';
 import { callerByHeader, workspaceCaller } from './callers.ts';
 import type { Exchange } from './exchange.ts';
@@ -17,7 +17,8 @@ const creation = z.strictObject({
 });
 
 const messages = {
-  node_token_proof_required: 'the node is there; show its token in X-Relaycast-Node-Token',
+  node_token_proof_required:
+    'the node is there; show its token in X-Relaycast-Node-Token, or replace it by POST /v1/nodes/NAME/rotate-token',
   node_id_conflict: 'the node id belongs to another workspace',
   node_name_conflict: 'another node of this workspace has that name',
 } as const;
@@ -36,6 +37,30 @@ export async function postNodes({ engine, views, request }: Exchange): Promise<R
   if (made.outcome === 'refused') throw new Refused(409, made.code, messages[made.code]);
   const { node_id: id, ...rest } = body;
   return ok(await views.node({ id, ...rest, token: made.token }), 201);
+}
+
+/** Ends a node's token, and the sockets that were opened with it. If that fails halfway, it can be repeated. */
+async function revoke(
+  { engine, dispatcher, name: node }: Exchange,
+  workspace: string,
+): Promise<{ readonly id: string; readonly token: string }> {
+  const rotated = await rotateNodeToken(engine, { workspace, name: node });
+  if (rotated === undefined) throw new Refused(404, 'node_not_found', 'there is no node with this name');
+  await dispatcher.revoke({ workspace, node: rotated.id });
+  return rotated;
+}
+
+export async function postNodeToken(exchange: Exchange): Promise<Response> {
+  const workspace = await workspaceCaller(exchange.engine, exchange.request);
+  await bodyOf(exchange.request, z.strictObject({}));
+  return ok({ ...(await revoke(exchange, workspace)), name: exchange.name });
+}
+
+export async function deleteNode(exchange: Exchange): Promise<Response> {
+  const workspace = await workspaceCaller(exchange.engine, exchange.request);
+  const { id } = await revoke(exchange, workspace);
+  await removeNode(exchange.engine, workspace, id);
+  return ok({ id, name: exchange.name });
 }
 
 /** An agent is on one node, so a `priority` among its nodes decides nothing. */

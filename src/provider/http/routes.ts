@@ -12,7 +12,7 @@ import { getChannels, getMembers, postChannels, postJoin, postMute } from './cha
 import type { Api, Exchange } from './exchange.ts';
 import type { Health } from './health.ts';
 import { postDirect, postMessages } from './messages.ts';
-import { getWorkspace, postNodeAgents, postNodes } from './nodes.ts';
+import { deleteNode, getWorkspace, postNodeAgents, postNodes, postNodeToken } from './nodes.ts';
 
 type Handler = (exchange: Exchange) => Promise<Response>;
 
@@ -26,6 +26,8 @@ const table: readonly (readonly [method: string, path: RegExp, handler: Handler]
   ['GET', /^\/v1\/agent$/, getSelf],
   ['POST', /^\/v1\/nodes$/, postNodes],
   ['POST', /^\/v1\/nodes\/([^/]+)\/agents$/, postNodeAgents],
+  ['POST', /^\/v1\/nodes\/([^/]+)\/rotate-token$/, postNodeToken],
+  ['DELETE', /^\/v1\/nodes\/([^/]+)$/, deleteNode],
   ['GET', /^\/v1\/channels$/, getChannels],
   ['POST', /^\/v1\/channels$/, postChannels],
   ['POST', /^\/v1\/channels\/([^/]+)\/join$/, postJoin],
@@ -47,7 +49,9 @@ export async function answer(api: Api, request: Request): Promise<Response> {
     return match === null ? [] : [{ method, handler, part: match[1] ?? '' }];
   });
   const route = matches.find(({ method }) => method === request.method);
-  if (matches.length === 0) return fault(404, 'not_found', 'there is nothing at this path');
+  // For any other request there is nothing at a path that only removes.
+  if (route === undefined && matches.every(({ method }) => method === 'DELETE'))
+    return fault(404, 'not_found', 'there is nothing at this path');
   if (route === undefined) return fault(405, 'method_not_allowed', `${request.method} is not served at this path`);
   const name = decoded(route.part);
   if (name === undefined) return fault(400, 'invalid_request', 'the path is not well encoded');

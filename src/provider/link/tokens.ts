@@ -4,7 +4,7 @@
  * server.
  *
  * We propose the token of a new node and store it first. So if the answer is lost, the token is not: without it, the
- * server would never accept that node id again. A server that chooses the token itself ignores the proposal.
+ * server would not accept that node id again. A server that chooses the token itself ignores the proposal.
  */
 import { z } from 'zod';
 import { newToken } from '../engine/keys.ts';
@@ -34,6 +34,9 @@ export const readTokens = (read: () => string | undefined): TokenSource => ({
 });
 
 const made = z.looseObject({ token: z.string().min(1) });
+
+const lost = (name: string): string =>
+  `; if its token is lost, POST /v1/nodes/${encodeURIComponent(name)}/rotate-token with the workspace key returns a new one`;
 
 export function madeTokens(of: {
   table: Pick<HttpTable, 'call'>;
@@ -71,8 +74,11 @@ export function madeTokens(of: {
       });
       if (answer.kind === 'unavailable')
         return { kind: 'unavailable', code: answer.code, message: 'no token could be had' };
-      if (answer.kind === 'refused')
-        return { kind: 'refused', code: answer.code, message: `the peer makes no token for this node: ${answer.code}` };
+      if (answer.kind === 'refused') {
+        const remedy = answer.code === 'node_token_proof_required' ? lost(node.nodeName) : '';
+        const message = `the peer makes no token for this node: ${answer.code}${remedy}`;
+        return { kind: 'refused', code: answer.code, message };
+      }
       const read = made.safeParse(answer.data).data;
       if (read === undefined) return { kind: 'unavailable', code: 'unreadable', message: 'the token cannot be read' };
       proposed = undefined;

@@ -108,11 +108,15 @@ export class NodeRegistry {
     return this.#node.queue.idle();
   }
 
-  /** Stops the registry: closes every socket with code 1012 and records the departures. */
-  async stop(): Promise<void> {
+  /** Closes every socket and records the departures. */
+  async closeAll(reason: 'revoked' | 'shutting_down'): Promise<void> {
     for (const attached of [...this.#node.sockets.values()])
-      if (!attached.isGone) this.#expel(attached, 'socket.closed', 'shutting_down');
+      if (!attached.isGone) this.#expel(attached, 'socket.closed', reason);
     await this.#node.queue.push(() => settleOwed(this.#node));
+  }
+
+  async stop(): Promise<void> {
+    await this.closeAll('shutting_down');
     this.#node.host.setAlarm(null);
   }
 

@@ -40,6 +40,8 @@ export class Registries implements Dispatcher {
   send: Dispatcher['send'] = ({ workspace, node, provider, frames }) =>
     this.of(workspace, node).registry.send(provider, frames);
 
+  revoke: Dispatcher['revoke'] = ({ workspace, node }) => this.of(workspace, node).registry.closeAll('revoked');
+
   async stop(): Promise<void> {
     await Promise.all([...this.#nodes.values()].map(({ registry }) => registry.stop()));
     await Promise.all([...this.#nodes.values()].map(({ registry }) => registry.idle()));

@@ -23,7 +23,8 @@ const journal: Journal = { tell: (event, ..._) => void logged.push(event) };
 async function call(path: string, body?: object): Promise<number> {
   const headers = { authorization: `Bearer ${workspace.key}` };
   const request = new Request(`http://hosted${path}`, body && { method: 'POST', headers, body: JSON.stringify(body) });
-  return (await answer({ engine, health, dispatcher: { send: async () => [] } }, request)).status;
+  return (await answer({ engine, health, dispatcher: { send: async () => [], revoke: async () => {} } }, request))
+    .status;
 }
 const post = (text: string) => call('/v1/channels/general/messages', { text });
 const column = (sql: string) => database.prepare(sql).all().flatMap(Object.values);
