@@ -61,9 +61,12 @@ export function bridgeVerdict(grant: Grant, channel: string, node: string): 'sto
   return coveredByAny(grant.allow, channel) || !coverBridged(grant.allow, node) ? 'wait' : 'drop';
 }
 
-/** The channel of the space that an arriving message is for. */
-export const bridgedChannel = (payload: Arrived['payload'], node: string): string =>
-  `${HOSTED}.${segment(node)}.${segment(data.safeParse(payload.data).data?.channel ?? DIRECT)}`;
+/** The channel of the space that an arriving message is for. A channel with the name of direct messages gets a hash. */
+export function bridgedChannel(payload: Arrived['payload'], node: string): string {
+  const channel = data.safeParse(payload.data).data?.channel;
+  const last = channel === DIRECT ? `${DIRECT}_${mark(DIRECT)}` : segment(channel ?? DIRECT);
+  return `${HOSTED}.${segment(node)}.${last}`;
+}
 
 /** @param at when the message arrived here: wall clock, in milliseconds */
 export function bridgedPost(of: { arrived: Arrived; space: string; node: string; at: number }): BridgedPost {

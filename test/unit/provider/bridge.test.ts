@@ -1,7 +1,7 @@
 /** The bridge over a space and a disk of the test's own. Longer than 300 lines: one set-up of both serves all of it. */
 import { afterEach, describe, expect, it } from 'vitest';
 import type { Member } from '../../../src/domain/names.ts';
-import { bridgedPost, coverBridged, parseMap, segment } from '../../../src/domain/provider/bridge.ts';
+import { bridgedChannel, bridgedPost, coverBridged, parseMap, segment } from '../../../src/domain/provider/bridge.ts';
 import { Bridge, type HostedInbox } from '../../../src/provider/link/bridge.ts';
 import type { BridgeMarks } from '../../../src/provider/link/bridged-agent.ts';
 import type { Delivery } from '../../../src/provider/link/ports.ts';
@@ -402,4 +402,13 @@ describe('a bridged post', () => {
     for (const bad of [['A'], ['=local.a'], ['A=local.a', 'A=local.b']])
       expect(() => parseMap(bad)).toThrow(/not a valid mapping/);
   });
+});
+
+it('a channel named dm is told apart from direct messages', () => {
+  const channelOf = (data: object) => bridgedChannel({ type: 'message', data }, 'n1');
+  expect([{ to: 'ann' }, { channel: 'dm' }, { channel_name: 'dm' }].map(channelOf)).toEqual([
+    'hosted.n1.dm',
+    'hosted.n1.dm_rrzxh6',
+    'hosted.n1.dm_rrzxh6',
+  ]);
 });
