@@ -27,7 +27,7 @@ export async function serveEdge(request: Request, env: Env): Promise<Response> {
   const engine = engineOf(env);
   const isUpgrade = request.headers.get('upgrade')?.toLowerCase() === 'websocket';
   if (new URL(request.url).pathname !== SOCKET_PATH || !isUpgrade)
-    return answer({ engine, dispatcher: dispatcher(env), health }, request);
+    return answer({ engine, dispatcher: dispatcher(env), health, journal: workerJournal }, request);
   return guarded(health, async () => {
     const { workspace, node } = await nodeCaller(engine, request);
     // In the query, because a header loses the blanks around an id.

@@ -6,7 +6,7 @@ import { workerJournal } from './journal.ts';
 
 export { NodeDO } from './node-do.ts';
 
-/** With three statements each, these fit into the 50 queries that an invocation has on the free plan. */
+/** With two calls each, these fit into the 50 that an invocation has on the free plan. */
 const RETENTION_BATCHES = 16;
 
 export default {

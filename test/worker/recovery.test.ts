@@ -1,16 +1,19 @@
 /** What an outage leaves behind, and the ways out of it, on both servers. */
+import { RelayCast } from '@relaycast/sdk';
 import { describe, expect, it } from 'vitest';
+import { until } from '../support/until.ts';
 import { roomy } from './support/bounds.ts';
 import { openInProcess } from './support/in-process-stage.ts';
 import { Linked } from './support/linked.ts';
 import { CURSOR, Peer } from './support/peer.ts';
+import { plantRows, upTo } from './support/rows.ts';
 import { Site } from './support/site.ts';
 import { siteEach } from './support/site-each.ts';
 import { openWorkerd } from './support/workerd-stage.ts';
 
 const RELAY = { 'x-relaycast-origin-client': 'test' };
 const as = (token: unknown) => ({ authorization: `Bearer ${token}` });
-const bounds = { ...roomy, HOSTED_RETRY_MS: '200' };
+const bounds = { ...roomy, HOSTED_RETRY_MS: '200', HOSTED_STUCK_MS: '1' };
 const texts = (peer: Peer): string[] =>
   peer.deliveries.map(({ payload }) => (payload as { data: { text: string } }).data.text);
 
@@ -105,5 +108,98 @@ describe.each([
     test.onTestFinished(() => link.leave());
     await site.caughtUp();
     expect(link.seqs('ann')).toEqual([1, 2]);
+  });
+
+  it('an agent that leaves a channel gets no later post of it, but the earlier ones', async () => {
+    const id = await site.agent(await site.bound(), 'ann');
+    const peer = await site.bound();
+    await site.post('before');
+    for (const time of ['first', 'second'])
+      expect((await site.api('POST', '/v1/channels/general/leave', { agent_name: 'ann' })).status, time).toBe(200);
+    expect((await site.api('POST', '/v1/channels/none/leave', { agent_name: 'ann' })).status).toBe(404);
+    expect(await site.post('after')).toEqual([]);
+    await site.api('POST', '/v1/dm', { to: 'ann', text: 'last' });
+    await site.inventory(peer, [{ id, name: 'ann' }]);
+    await peer.delivered('ann', [2]);
+    expect(texts(peer)).toEqual(['before', 'last']);
+  });
+
+  it('an agent on no node gives up the posts of a channel that it leaves, and gets its others later', async (test) => {
+    const relay = new RelayCast({ apiKey: site.key, baseUrl: site.stage.url });
+    const { token } = await relay.agents.register({ name: 'ann' });
+    const post = (text: string) => site.api('POST', '/v1/channels/general/messages', { text, idempotency_key: text });
+    for (const text of ['one', 'two']) {
+      await site.api('POST', '/v1/dm', { to: 'ann', text });
+      await post(text);
+    }
+    await relay.as(token).channels.leave('general');
+    await relay.as(token).channels.leave('general');
+    expect((await post('one')).data.recipients).toMatchObject([{ state: 'dead_lettered', reason: 'left' }]);
+    await site.api('POST', '/v1/dm', { to: 'ann', text: 'three' });
+    const link = new Linked({ url: site.stage.url, node: site.node, token: site.token, agents: ['ann'] });
+    test.onTestFinished(() => link.leave());
+    await site.caughtUp();
+    expect(link.deliveries.map(({ seq, payload }) => [seq, payload.data])).toEqual(
+      ['one', 'two', 'three'].map((text, index) => [5 + index, { to: 'ann', from: 'workspace', text }]),
+    );
+  });
+
+  it('the relay SDK registers an agent with a persona, and changes it', async () => {
+    const { agents } = new RelayCast({ apiKey: site.key, baseUrl: site.stage.url });
+    const profile = { persona: 'reviews "tests"', skills: [{ name: 'review' }], capabilities: { files: true } };
+    await agents.register({ name: 'ann', ...profile });
+    expect(await agents.update('ann', { metadata: { a: 1 } })).toMatchObject(profile);
+    await agents.update('ann', { persona: null });
+    expect(await agents.get('ann')).toMatchObject({ ...profile, persona: null });
+    await expect(agents.register({ name: 'bob', persona: 'x'.repeat(20_000) })).rejects.toThrow('persona');
+  });
+
+  describe('a cursor that is stuck', () => {
+    const ann = async () => (await site.api('GET', '/v1/agents/ann')).data;
+    const skip = (body: object, headers = {}) => site.api('POST', '/v1/agents/ann/skip', body, headers);
+    const logged = (event: string, id: unknown): string[] =>
+      site.stage
+        .logs()
+        .split('\n')
+        .filter((line) => line.includes(event) && line.includes(String(id)));
+
+    it('shows in the status and once in the log, and moves again when the delivery is skipped', async (test) => {
+      const link = new Linked({ url: site.stage.url, ...site.at, token: site.token, agents: ['ann'], confirms: false });
+      test.onTestFinished(() => link.leave());
+      await link.certified('ann');
+      for (const text of ['never confirmed', 'two', 'three']) await site.post(text);
+      await link.surfaced('ann', [3]);
+      for (const delivery of link.deliveries.slice(1)) delivery.confirm();
+      expect(await until(async () => (await ann()).stuck, ann)).toEqual({ seq: 1, since: expect.any(Number) });
+      await site.stage.hibernate(site.at);
+      const { data } = await skip({ seq: 1, actor: 'ops', reason: 'it crashes ann' });
+      await site.caughtUp();
+      expect(await ann()).not.toHaveProperty('stuck');
+      expect(await site.statuses(String(data.agent_id))).toEqual(['dead_lettered', 'acked', 'acked']);
+      expect(await site.rows('SELECT type, detail FROM workspace_events WHERE id = ?', String(data.audit_id))).toEqual([
+        { type: 'delivery.skipped', detail: '{"seq":1,"through":1,"actor":"ops","reason":"it crashes ann"}' },
+      ]);
+      await until(() => logged('delivery.skipped', data.audit_id).length === 1, site.stage.logs);
+      expect(logged('cursor.stuck', data.agent_id).filter((line) => /seq\W+1,/.test(line))).toHaveLength(1);
+    });
+
+    it('is skipped only from the cursor on and only as far as was sent, which frees the window', async () => {
+      const peer = await site.bound();
+      const id = await site.agent(peer, 'ann');
+      await plantRows(site, id, 600);
+      await site.marked(id, [...Array(500).fill('delivered'), ...Array(100).fill('queued')]);
+      expect((await skip({ seq: 1 }, as(site.token))).status).toBe(403);
+      for (const [body, message] of [
+        [{ seq: 2 }, 'seq: the delivery after the cursor is 1'],
+        [{ seq: 2, through: 1 }, 'through: must not be below seq'],
+        [{ seq: 1, through: 501 }, 'through: has not been sent yet, and the agent is online'],
+        [{ seq: 1, through: 601 }, 'through: the last delivery is 600'],
+      ] as const)
+        expect((await skip(body)).error).toMatchObject({ message });
+      expect([await site.cursor(id), (await site.statuses(id))[0]]).toEqual([0, 'delivered']);
+      expect([(await skip({ seq: 1, through: 500 })).status, (await skip({ seq: 1 })).status]).toEqual([200, 409]);
+      await peer.delivered('ann', [600]);
+      expect(peer.seqs('ann')).toEqual(upTo(600));
+    });
   });
 });

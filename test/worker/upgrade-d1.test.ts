@@ -39,7 +39,7 @@ it('keeps every row, knows each key that was used, and takes it of another sende
 
   cpSync(MIGRATIONS, folder, { recursive: true });
   await stage.migrate();
-  expect(await rows()).toEqual(before);
+  expect(await rows()).toMatchObject(before);
   expect(await post('Ann', 'k1')).toEqual({ status: 200, id: ann.id });
   expect(await post('ops', 'k2')).toEqual({ status: 200, id: ops.id });
   expect(await post('Bob', 'k1')).toMatchObject({ status: 201 });

@@ -19,11 +19,16 @@ export const providerEvents = defineEvents({
     meaning: 'The provider could not be marked as offline yet. The alarm tries again.',
   },
   'ack.dropped': { level: 'warn', meaning: 'An acknowledgement beyond everything sent was ignored.' },
+  'cursor.stuck': {
+    level: 'warn',
+    meaning: 'An agent does not acknowledge this delivery. Once its window is full, it gets no more.',
+  },
+  'delivery.skipped': { level: 'warn', meaning: 'An operator moved the cursor of an agent past these deliveries.' },
   'replay.failed': { level: 'warn', meaning: 'Messages could not be read or recorded. The alarm tries again.' },
   'sweep.failed': { level: 'error', meaning: 'The clean-up of the node failed. The alarm tries again.' },
   'storage.failed': { level: 'error', meaning: 'The database failed or did not answer in time.' },
   'http.failed': { level: 'error', meaning: 'A request failed in an unexpected way and was answered with 500.' },
-  'messages.removed': { level: 'info', meaning: 'Retention removed old messages that everybody had acknowledged.' },
+  'messages.removed': { level: 'info', meaning: 'Retention removed old messages, events or invocations.' },
   'object.woke': { level: 'debug', meaning: 'The node came back from hibernation or from a reset.' },
   'hosted.listening': {
     level: 'info',

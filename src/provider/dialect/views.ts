@@ -2,7 +2,8 @@
  * The `data` of the HTTP answers that differ between the dialects. A relay client parses an answer by type: it ignores
  * extra keys, and fails on a missing one or on a time that is no ISO string.
  */
-import { type Agent, channelsOf } from '../engine/directory.ts';
+import { channelsOf } from '../engine/channels.ts';
+import type { Agent } from '../engine/directory.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { Post, Posted } from '../engine/messages.ts';
 import { type Bound, findNode } from '../engine/nodes.ts';
@@ -40,7 +41,9 @@ const joined = (row: Row): object => ({ ...row, role: 'member', joined_at: iso(r
 const relay = (engine: Engine): Views => ({
   workspace: dated,
   agent: async (agent, workspace) => ({
+    persona: null,
     ...dated(agent),
+    stuck: agent.stuck && { ...agent.stuck, since: iso(agent.stuck.since) },
     workspace_id: workspace,
     channels: (await channelsOf(engine, agent.id)).map(joined),
   }),

@@ -129,18 +129,24 @@ export async function agentsWithRows(engine: Engine, wanted: readonly Wanted[]):
   return new Set(rows.map((row) => textIn(row, 'agent') ?? ''));
 }
 
-/**
- * Finds out which of the agents still belong to this provider, and which of those have a queued row above their cursor.
- */
+export interface Standing {
+  readonly cursor: number;
+  /** Whether it has a row above its cursor, and whether it has a queued one. */
+  readonly isWaiting: boolean;
+  readonly hasQueued: boolean;
+}
+
+/** Reads those of the agents that still belong to this provider, by id. */
 export async function standingOf(
   engine: Engine,
   at: ProviderAt,
   agents: readonly string[],
-): Promise<{ readonly here: ReadonlySet<string>; readonly behind: readonly string[] }> {
+): Promise<ReadonlyMap<string, Standing>> {
   const rows = await engine.storage.query(
     sql(
-      `SELECT a.id, EXISTS (SELECT 1 FROM deliveries d WHERE d.agent_id = a.id AND d.seq > a.delivery_ack_seq
-           AND d.status IN ('queued', 'delivered') AND d.status = 'queued') AS behind
+      `SELECT a.id, a.delivery_ack_seq AS cursor, a.delivery_seq > a.delivery_ack_seq AS waiting,
+         a.delivery_seq > a.delivery_ack_seq AND EXISTS (SELECT 1 FROM deliveries d WHERE d.agent_id = a.id
+           AND d.seq > a.delivery_ack_seq AND d.status IN ('queued', 'delivered') AND d.status = 'queued') AS queued
        FROM json_each(?) j JOIN agents a ON a.id = j.value WHERE ${place}`,
       listed(agents),
       at.workspace,
@@ -148,8 +154,12 @@ export async function standingOf(
       at.provider,
     ),
   );
-  const ids = (of: readonly Row[]) => of.map((row) => textIn(row, 'id') ?? '');
-  return { here: new Set(ids(rows)), behind: ids(rows.filter((row) => row.behind === 1)) };
+  return new Map(
+    rows.map(({ id, cursor, waiting, queued }) => [
+      String(id),
+      { cursor: Number(cursor), isWaiting: waiting === 1, hasQueued: queued === 1 },
+    ]),
+  );
 }
 
 /** Marks a page as delivered in one write. Rows that are no longer queued do not change. */

@@ -1,19 +1,25 @@
-/** Reads and changes agents and channels for the HTTP API. */
+/** Reads and changes agents for the HTTP API. */
 import { isConflict, type Row, sql, textIn } from '../storage/port.ts';
 import { eventOf, joinsGeneral, releases } from './agents.ts';
 import { type Engine, seconds } from './engine.ts';
 import { hashToken, newToken } from './keys.ts';
 
 const columns = `id, name, type, metadata, status, location_type, location_node_id, provider_name, delivery_ack_seq,
-  delivery_seq, created_at`;
+  delivery_seq, created_at, profile, stuck_seq, stuck_since`;
 
 /** The public fields of an agent; never its token. */
-export type Agent = Readonly<Record<string, unknown>> & { readonly id: string };
+export type Agent = Readonly<Record<string, unknown>> & {
+  readonly id: string;
+  /** The delivery after its cursor, if that has been unacknowledged for too long, and since when. */
+  readonly stuck?: { readonly seq: number; readonly since: number };
+};
 
-const shown = (row: Row): Agent => ({
+const shown = ({ profile, stuck_seq: seq, stuck_since: since, ...row }: Row): Agent => ({
   ...row,
   id: String(row.id),
   metadata: JSON.parse(textIn(row, 'metadata') ?? '{}') as unknown,
+  ...(JSON.parse(String(profile)) as object),
+  ...(seq === Number(row.delivery_ack_seq) + 1 ? { stuck: { seq, since: Number(since) } } : {}),
 });
 
 export async function createAgent(
@@ -23,6 +29,7 @@ export async function createAgent(
     readonly name: string;
     readonly type: string;
     readonly metadata: object;
+    readonly profile?: object;
     readonly joinGeneral: boolean;
   },
 ): Promise<
@@ -33,12 +40,14 @@ export async function createAgent(
   try {
     await engine.storage.batch([
       sql(
-        `INSERT INTO agents (id, workspace_id, name, type, metadata, token_hash, created_at) VALUES (?, ?, ?, ?, ?, ?, ?)`,
+        `INSERT INTO agents (id, workspace_id, name, type, metadata, profile, token_hash, created_at)
+         VALUES (?, ?, ?, ?, ?, ?, ?, ?)`,
         id,
         request.workspace,
         request.name,
         request.type,
         JSON.stringify(request.metadata),
+        JSON.stringify(request.profile ?? {}),
         await hashToken(token),
         seconds(engine),
       ),
@@ -59,6 +68,14 @@ export async function findAgent(engine: Engine, { workspace, name }: { workspace
   return row && shown(row);
 }
 
+/** Returns undefined if no agent has this name. */
+export async function agentIdOf(engine: Engine, workspace: string, name: string): Promise<string | undefined> {
+  const [row] = await engine.storage.query(
+    sql('SELECT id FROM agents WHERE workspace_id = ? AND name = ? AND released_at IS NULL', workspace, name),
+  );
+  return textIn(row, 'id');
+}
+
 export async function changeAgent(
   engine: Engine,
   request: {
@@ -67,15 +84,19 @@ export async function changeAgent(
     type?: string | undefined;
     metadata?: object | undefined;
     status?: string | undefined;
+    /** Null removes it. */
+    persona?: string | null | undefined;
   },
 ) {
   const [rows] = await engine.storage.batch([
     sql(
-      `UPDATE agents SET type = coalesce(?, type), metadata = coalesce(?, metadata), status = coalesce(?, status)
+      `UPDATE agents SET type = coalesce(?, type), metadata = coalesce(?, metadata), status = coalesce(?, status),
+         profile = json_patch(profile, ?)
        WHERE workspace_id = ? AND name = ? AND released_at IS NULL RETURNING ${columns}`,
       request.type ?? null,
       request.metadata === undefined ? null : JSON.stringify(request.metadata),
       request.status ?? null,
+      JSON.stringify({ persona: request.persona }),
       request.workspace,
       request.name,
     ),
@@ -140,101 +161,6 @@ export async function releaseAgent(
   );
   if (before !== undefined) return { outcome: 'released_before', id: String(before.id) };
   return { outcome: live === undefined ? 'unknown' : 'other_token' };
-}
-
-/** The channels that the agent with this id has joined. */
-export const channelsOf = (engine: Engine, agent: string): Promise<readonly Row[]> =>
-  engine.storage.query(
-    sql(
-      `SELECT c.id, c.name, m.joined_at FROM channel_members m JOIN channels c ON c.id = m.channel_id
-       WHERE m.agent_id = ? ORDER BY c.name`,
-      agent,
-    ),
-  );
-
-export const listChannels = (engine: Engine, workspace: string) =>
-  engine.storage.query(
-    sql(
-      `SELECT c.id, c.name, c.topic, c.created_at,
-         (SELECT count(*) FROM channel_members m WHERE m.channel_id = c.id) AS members
-       FROM channels c WHERE c.workspace_id = ? ORDER BY c.name LIMIT 1000`,
-      workspace,
-    ),
-  );
-
-/** Returns the new channel, or undefined if the name is taken. */
-export async function createChannel(
-  engine: Engine,
-  { workspace, name, topic }: { workspace: string; name: string; topic?: string | null | undefined },
-): Promise<Row | undefined> {
-  const [rows] = await engine.storage.batch([
-    sql(
-      `INSERT INTO channels (id, workspace_id, name, topic, created_at) VALUES (?, ?, ?, ?, ?)
-       ON CONFLICT (workspace_id, name) DO NOTHING RETURNING id, name, topic, created_at`,
-      engine.newId('ch'),
-      workspace,
-      name,
-      topic ?? null,
-      seconds(engine),
-    ),
-  ]);
-  return rows?.[0];
-}
-
-export interface Membership {
-  readonly workspace: string;
-  readonly channel: string;
-  readonly agent: string;
-}
-
-const pair = `SELECT c.id AS channel_id, a.id AS agent_id FROM channels c JOIN agents a ON a.workspace_id = c.workspace_id
-  WHERE c.workspace_id = ? AND c.name = ? AND a.name = ? AND a.released_at IS NULL`;
-
-/** Returns false if the channel or the agent does not exist. Joining twice changes nothing. */
-export async function joinChannel(engine: Engine, { workspace, channel, agent }: Membership): Promise<boolean> {
-  const [, rows] = await engine.storage.batch([
-    sql(
-      `INSERT INTO channel_members (channel_id, agent_id, joined_at) SELECT channel_id, agent_id, ? FROM (${pair})
-       WHERE true ON CONFLICT (channel_id, agent_id) DO NOTHING`,
-      seconds(engine),
-      workspace,
-      channel,
-      agent,
-    ),
-    sql(pair, workspace, channel, agent),
-  ]);
-  return rows?.length === 1;
-}
-
-/** Returns false if the agent is not a member of the channel. A muted member gets no deliveries from it. */
-export async function muteChannel(
-  engine: Engine,
-  { workspace, channel, agent, muted }: Membership & { readonly muted: boolean },
-): Promise<boolean> {
-  const [rows] = await engine.storage.batch([
-    sql(
-      `UPDATE channel_members SET muted = ? WHERE (channel_id, agent_id) IN (${pair}) RETURNING agent_id`,
-      muted ? 1 : 0,
-      workspace,
-      channel,
-      agent,
-    ),
-  ]);
-  return rows?.length === 1;
-}
-
-/** Returns undefined if there is no such channel. */
-export async function channelMembers(engine: Engine, { workspace, channel }: { workspace: string; channel: string }) {
-  const [channels, members] = await engine.storage.batch([
-    sql('SELECT id FROM channels WHERE workspace_id = ? AND name = ?', workspace, channel),
-    sql(
-      `SELECT a.id, a.name, a.status, m.muted, m.joined_at FROM channel_members m JOIN agents a ON a.id = m.agent_id
-         JOIN channels c ON c.id = m.channel_id WHERE c.workspace_id = ? AND c.name = ? ORDER BY a.name`,
-      workspace,
-      channel,
-    ),
-  ]);
-  return channels?.length === 1 ? (members ?? []) : undefined;
 }
 
 export async function findWorkspace(engine: Engine, id: string): Promise<Row> {

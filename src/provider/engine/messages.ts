@@ -39,8 +39,8 @@ export interface Recipient {
   readonly agent: string;
   readonly agent_id: string;
   readonly seq: number;
-  readonly state: 'delivered' | 'queued';
-  /** Why it is still queued. */
+  readonly state: 'delivered' | 'queued' | 'dead_lettered';
+  /** Why it is not delivered. */
   readonly reason?: string;
 }
 
@@ -139,14 +139,16 @@ async function repeated(engine: Engine, post: Post, { channelId }: Audience): Pr
   if (row === undefined) return undefined;
   const id = String(row.id);
   const { text } = JSON.parse(String(row.data)) as { text: string };
-  const recipients = (await engine.storage.query(rowsOf(id))).map((each) => recipientOf(each, standing(each)));
+  const recipients = (await engine.storage.query(rowsOf(id))).map(recipientNow);
   return { outcome: 'repeated', id, text, createdAt: Number(row.created_at), recipients };
 }
 
-const standing = (row: Row): SendResult =>
-  textIn(row, 'status') === 'queued'
-    ? { delivered: false, reason: (textIn(row, 'last_dispatch_error') ?? 'not_ready') as 'not_ready' }
-    : { delivered: true };
+/** The state of a row of a post that is repeated. */
+function recipientNow(row: Row): Recipient {
+  if (row.status === 'delivered' || row.status === 'acked') return recipientOf(row, { delivered: true });
+  const recipient = recipientOf(row, { delivered: false, reason: textIn(row, 'last_dispatch_error') ?? 'not_ready' });
+  return row.status === 'queued' ? recipient : { ...recipient, state: 'dead_lettered' };
+}
 
 /** One batch: stores the message, assigns each recipient its next number, and adds and returns the delivery rows. */
 async function write(

@@ -1,18 +1,19 @@
 /**
- * Retention: removes messages that are older than `retainDays` and that every recipient has acknowledged, with their
- * deliveries. An acknowledgement is final and a message never gains recipients, so what was found may be removed later.
+ * Retention: removes what is older than `retainDays`: events, invocations that have ended, and messages that nobody
+ * waits for, with their deliveries. A message that has to stay is marked `held`, so that later runs do not read it
+ * again; a trigger clears the mark when one of its deliveries ends.
  */
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { Journal } from '../../services/ports.ts';
-import { listed, sql } from '../storage/port.ts';
+import { listed, type Statement, sql } from '../storage/port.ts';
 import { type Engine, seconds } from './engine.ts';
 
 const DAY_SECONDS = 86_400;
-const BATCH_MESSAGES = 500;
+const BATCH_ROWS = 500;
 
 /**
- * Removes the oldest messages first, in batches of three statements. Does nothing unless retention is set. A failure is
- * logged, and left to the next run.
+ * Removes the oldest rows first, in batches of two calls. Does nothing unless retention is set. A failure is logged,
+ * and left to the next run.
  * @param goesOn asked after each full batch, with the number of batches so far
  */
 export async function applyRetention(
@@ -23,31 +24,48 @@ export async function applyRetention(
   const { retainDays } = engine.limits;
   if (retainDays === 0) return;
   const before = seconds(engine) - retainDays * DAY_SECONDS;
-  let messages = 0;
+  const oldest = (table: string, time: string): Statement =>
+    sql(
+      `DELETE FROM ${table} WHERE rowid IN (SELECT rowid FROM ${table} WHERE ${time} < ? LIMIT ?) RETURNING id`,
+      before,
+      BATCH_ROWS,
+    );
+  const removed = { messages: 0, events: 0, invocations: 0 };
   try {
-    for (let batches = 1, from = 0; ; batches += 1) {
-      const rows = await engine.storage.query(
+    for (let batches = 1; ; batches += 1) {
+      const [old = [], events = [], invocations = []] = await engine.storage.batch([
         sql(
-          `SELECT m.id, m.created_at FROM messages m WHERE m.created_at >= ? AND m.created_at < ?
-             AND NOT EXISTS (SELECT 1 FROM deliveries d WHERE d.message_id = m.id AND d.status <> 'acked')
-           ORDER BY m.created_at LIMIT ?`,
-          from,
+          'SELECT id FROM messages WHERE held = 0 AND created_at < ? ORDER BY created_at LIMIT ?',
           before,
-          BATCH_MESSAGES,
+          BATCH_ROWS,
         ),
-      );
-      if (rows.length === 0) break;
-      const ids = listed(rows.map((row) => row.id));
-      await engine.storage.batch([
-        sql('DELETE FROM deliveries WHERE message_id IN (SELECT value FROM json_each(?))', ids),
-        sql('DELETE FROM messages WHERE id IN (SELECT value FROM json_each(?))', ids),
+        oldest('workspace_events', 'created_at'),
+        oldest('action_invocations', 'completed_at'),
       ]);
-      messages += rows.length;
-      from = Number(rows.at(-1)?.created_at);
-      if (rows.length < BATCH_MESSAGES || !(await goesOn(batches))) break;
+      removed.events += events.length;
+      removed.invocations += invocations.length;
+      if (old.length > 0) removed.messages += await removeOrHold(engine, listed(old.map((row) => row.id)));
+      const isFull = [old, events, invocations].some((rows) => rows.length === BATCH_ROWS);
+      if (!isFull || !(await goesOn(batches))) break;
     }
   } catch (error) {
     journal.tell('storage.failed', { during: 'retention', reason: messageOf(error) });
   }
-  if (messages > 0) journal.tell('messages.removed', { messages, retainDays });
+  if (Object.values(removed).some((count) => count > 0)) journal.tell('messages.removed', { ...removed, retainDays });
+}
+
+/** A message stays until each delivery was acknowledged, skipped or left. Returns how many were removed. */
+async function removeOrHold(engine: Engine, ids: string): Promise<number> {
+  const among = 'id IN (SELECT value FROM json_each(?))';
+  const [, , removed = []] = await engine.storage.batch([
+    sql(
+      `UPDATE messages SET held = 1 WHERE ${among} AND EXISTS (
+         SELECT 1 FROM deliveries d WHERE d.message_id = messages.id AND d.status <> 'acked'
+           AND coalesce(d.last_dispatch_error, '') NOT IN ('skipped', 'left'))`,
+      ids,
+    ),
+    sql(`DELETE FROM deliveries WHERE message_id IN (SELECT id FROM messages WHERE ${among} AND +held = 0)`, ids),
+    sql(`DELETE FROM messages WHERE ${among} AND +held = 0 RETURNING id`, ids),
+  ]);
+  return removed.length;
 }

@@ -6,24 +6,31 @@ import { dialectOfRelease, releasesTwice } from '../dialect/dialect.ts';
 import { viewsOf } from '../dialect/views.ts';
 import { type Agent, changeAgent, createAgent, findAgent, releaseAgent, rotateToken } from '../engine/directory.ts';
 import { dispatchInvocation } from '../engine/messages.ts';
+import { skipDeliveries } from '../engine/stuck.ts';
 import { bodyOf, ok, Refused } from './answers.ts';
 import { callerByHeader, workspaceCaller } from './callers.ts';
 import type { Exchange } from './exchange.ts';
 
 const METADATA_BYTES = 16 * 1024;
-const metadata = z
-  .record(z.string(), z.unknown())
-  .refine((value) => JSON.stringify(value).length <= METADATA_BYTES, `must be at most ${METADATA_BYTES} bytes`);
+const small = <T extends z.ZodType>(schema: T): T =>
+  schema.refine((value) => JSON.stringify(value).length <= METADATA_BYTES, `must be at most ${METADATA_BYTES} bytes`);
+const object = z.record(z.string(), z.unknown());
+const metadata = small(object);
+const persona = small(z.string());
 
 const creation = z.strictObject({
   name,
   type: name.default('agent'),
   metadata: metadata.optional(),
+  persona: persona.optional(),
+  skills: small(z.array(object)).optional(),
+  capabilities: metadata.optional(),
   auto_join_general: z.boolean().optional(),
 });
 const change = z.strictObject({
   type: name.optional(),
   metadata: metadata.optional(),
+  persona: persona.nullish(),
   status: z.enum(['online', 'offline']).optional(),
 });
 const remark = z.string().max(2_000).nullish();
@@ -34,6 +41,8 @@ const takeover = z.strictObject({
   session_ref: remark,
   node_id: remark,
 });
+const sequence = z.int().min(1);
+const skip = z.strictObject({ seq: sequence, through: sequence.optional(), actor: remark, reason: remark });
 const release = z.strictObject({
   name,
   reason: remark,
@@ -63,6 +72,7 @@ export async function postAgents({ engine, views, request }: Exchange): Promise<
     name: body.name,
     type: body.type,
     metadata: body.metadata ?? {},
+    profile: { persona: body.persona, skills: body.skills, capabilities: body.capabilities },
     joinGeneral: body.auto_join_general !== false,
   });
   if (made.outcome === 'taken') throw new Refused(409, 'agent_already_exists', 'the name is taken');
@@ -108,6 +118,18 @@ async function rotate(
   const rotated = await rotateToken(engine, { agent: id, detail });
   if (rotated === undefined) throw absent();
   return ok({ agent_id: id, name: agent, token: rotated.token, audit_id: rotated.event });
+}
+
+/** Moves an agent's cursor past its next delivery, or past all up to `through`. */
+export async function postSkip({ engine, journal, request, name: agent }: Exchange): Promise<Response> {
+  const workspace = await workspaceCaller(engine, request);
+  const { seq, through = seq, ...detail } = await bodyOf(request, skip);
+  if (through < seq) throw new Refused(400, 'invalid_request', 'through: must not be below seq');
+  const { id } = present(await findAgent(engine, { workspace, name: agent }));
+  const skipped = await skipDeliveries(engine, { agent: id, seq, through, detail });
+  if (skipped.outcome === 'refused') throw new Refused(409, 'delivery_not_skippable', skipped.why);
+  journal.tell('delivery.skipped', { workspace, agent, agentId: id, seq, through, auditId: skipped.event });
+  return ok({ agent_id: id, name: agent, delivery_ack_seq: through, audit_id: skipped.event });
 }
 
 /** Releases an agent. If the agent is on a node that serves the action `release`, that action is invoked too. */

@@ -1,7 +1,14 @@
 /** HTTP handlers for channels. */
 import { z } from 'zod';
 import { name } from '../../domain/provider/names.ts';
-import { channelMembers, createChannel, joinChannel, listChannels, muteChannel } from '../engine/directory.ts';
+import {
+  channelMembers,
+  createChannel,
+  joinChannel,
+  leaveChannel,
+  listChannels,
+  muteChannel,
+} from '../engine/channels.ts';
 import { bodyOf, ok, Refused } from './answers.ts';
 import { actingAgent, callerByHeader } from './callers.ts';
 import type { Exchange } from './exchange.ts';
@@ -21,11 +28,18 @@ export async function postChannels({ engine, views, request }: Exchange): Promis
   return ok(views.newChannel(made), 201);
 }
 
-export async function postJoin({ engine, request, name: channel }: Exchange): Promise<Response> {
+export const postJoin = (exchange: Exchange): Promise<Response> => changeMembership(exchange, joinChannel);
+
+export const postLeave = (exchange: Exchange): Promise<Response> => changeMembership(exchange, leaveChannel);
+
+async function changeMembership(
+  { engine, request, name: channel }: Exchange,
+  change: typeof joinChannel,
+): Promise<Response> {
   const caller = await callerByHeader(engine, request);
   const body = await bodyOf(request, z.strictObject({ agent_name: name.optional() }));
   const agent = actingAgent(caller, body.agent_name);
-  if (!(await joinChannel(engine, { workspace: caller.workspace, channel, agent })))
+  if (!(await change(engine, { workspace: caller.workspace, channel, agent })))
     throw new Refused(404, 'not_found', 'there is no such channel or agent');
   return ok({ channel, agent_name: agent });
 }

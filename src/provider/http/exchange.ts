@@ -1,4 +1,5 @@
 /** An HTTP request together with what its handler needs. */
+import type { Journal } from '../../services/ports.ts';
 import type { Views } from '../dialect/views.ts';
 import type { Engine } from '../engine/engine.ts';
 import type { Dispatcher } from '../engine/messages.ts';
@@ -9,6 +10,7 @@ export interface Api {
   readonly engine: Engine;
   readonly dispatcher: Dispatcher;
   readonly health: Health;
+  readonly journal: Journal;
 }
 
 export interface Exchange extends Api {

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { isName, name } from '../../domain/provider/names.ts';
 import { keyInHeader } from '../dialect/dialect.ts';
-import { findAgent } from '../engine/directory.ts';
+import { agentIdOf } from '../engine/directory.ts';
 import { type Address, type Post, postMessage } from '../engine/messages.ts';
 import { bodyOf, ok, Refused } from './answers.ts';
 import { actingAgent, callerByHeader } from './callers.ts';
@@ -40,7 +40,7 @@ async function send<Body extends z.infer<typeof message>>(
     throw new Refused(400, 'invalid_request', 'Idempotency-Key: must be 1 to 128 bytes without control characters');
   const { workspace } = caller;
   const from = caller.kind === 'agent' ? actingAgent(caller, body.from) : (body.from ?? 'workspace');
-  const id = caller.kind === 'agent' ? caller.agent : (await findAgent(engine, { workspace, name: from }))?.id;
+  const id = caller.kind === 'agent' ? caller.agent : await agentIdOf(engine, workspace, from);
   const sender = id === undefined ? { name: from } : { id, name: from };
   const post: Post = { ...addressOf(body), workspace, text: body.text, mode: body.mode, sender, idempotencyKey };
   const posted = await postMessage(engine, dispatcher, post);

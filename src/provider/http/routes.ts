@@ -6,9 +6,18 @@
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { dialectOfRequest } from '../dialect/dialect.ts';
 import { viewsOf } from '../dialect/views.ts';
-import { getAgent, getSelf, patchAgent, postAgents, postRelease, postRotateToken, postTakeover } from './agents.ts';
+import {
+  getAgent,
+  getSelf,
+  patchAgent,
+  postAgents,
+  postRelease,
+  postRotateToken,
+  postSkip,
+  postTakeover,
+} from './agents.ts';
 import { fault, ok, Refused } from './answers.ts';
-import { getChannels, getMembers, postChannels, postJoin, postMute } from './channels.ts';
+import { getChannels, getMembers, postChannels, postJoin, postLeave, postMute } from './channels.ts';
 import type { Api, Exchange } from './exchange.ts';
 import type { Health } from './health.ts';
 import { postDirect, postMessages } from './messages.ts';
@@ -23,6 +32,7 @@ const table: readonly (readonly [method: string, path: RegExp, handler: Handler]
   ['PATCH', /^\/v1\/agents\/([^/]+)$/, patchAgent],
   ['POST', /^\/v1\/agents\/([^/]+)\/takeover$/, postTakeover],
   ['POST', /^\/v1\/agents\/([^/]+)\/rotate-token$/, postRotateToken],
+  ['POST', /^\/v1\/agents\/([^/]+)\/skip$/, postSkip],
   ['GET', /^\/v1\/agent$/, getSelf],
   ['POST', /^\/v1\/nodes$/, postNodes],
   ['POST', /^\/v1\/nodes\/([^/]+)\/agents$/, postNodeAgents],
@@ -31,6 +41,7 @@ const table: readonly (readonly [method: string, path: RegExp, handler: Handler]
   ['GET', /^\/v1\/channels$/, getChannels],
   ['POST', /^\/v1\/channels$/, postChannels],
   ['POST', /^\/v1\/channels\/([^/]+)\/join$/, postJoin],
+  ['POST', /^\/v1\/channels\/([^/]+)\/leave$/, postLeave],
   ['POST', /^\/v1\/channels\/([^/]+)\/mute$/, postMute],
   ['GET', /^\/v1\/channels\/([^/]+)\/members$/, getMembers],
   ['POST', /^\/v1\/channels\/([^/]+)\/messages$/, postMessages],

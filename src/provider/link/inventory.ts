@@ -52,8 +52,9 @@ export async function syncInventory(
     const reply = readInventoryReply(answer.data);
     if (reply === undefined) return refused('unreadable_reply', 'the reply to inventory.sync has not its shape');
     for (const { agent_id: agentId, delivery_ack_seq: cursor } of reply.cursors) {
-      certify(services, session, agentId, cursor);
-      if (cursor < (said.get(agentId) ?? 0)) acknowledgeAgain(services, session, agentId);
+      // After a skip, what was confirmed behind the skipped delivery can be acknowledged.
+      const isSkipped = certify(services, session, agentId, cursor);
+      if (isSkipped || cursor < (said.get(agentId) ?? 0)) acknowledgeAgain(services, session, agentId);
     }
     for (const { agent_id: agentId, code } of reply.rejected_agents) {
       const name = roster.nameOf(agentId);
@@ -109,20 +110,22 @@ const register = (services: InventoryServices, session: Session, name: string): 
     return done;
   });
 
+/** Returns whether the peer's cursor was ahead of ours. */
 function certify(
   { roster, journal, tally, node }: InventoryServices,
   session: Session,
   agentId: string,
   cursor: number,
-): void {
+): boolean {
   const agent = roster.nameOf(agentId);
-  if (agent === undefined) return;
+  if (agent === undefined) return false;
   const seeded = session.ledger.seed(agentId, agent, cursor);
   if (seeded.kind === 'seeded') journal.tell('link.agent-certified', { node: node.nodeId, agentId, cursor });
-  if (seeded.kind !== 'skipped') return;
+  if (seeded.kind !== 'skipped') return false;
   const { from, to } = seeded;
   tally.add('skipped', '', to - from + 1);
   journal.tell('link.skipped', { node: node.nodeId, agentId, from, to });
+  return true;
 }
 
 function acknowledgeAgain({ roster, tally }: InventoryServices, session: Session, agentId: string): void {

@@ -1,13 +1,15 @@
 /**
  * The sweep of a node (rules 6, 8 and 10), run by its alarm. It reaps silent sockets, records missing connections as
- * departed, completes recorded departures, looks for queued rows of live identities, and continues replays. It does not
+ * departed, completes recorded departures, looks for queued rows and stuck cursors, and continues replays. It does not
  * count as a sign of life. Even if it fails, the alarm is set again while there is anything to watch, but never for the
  * current moment.
  */
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import { closeCodes } from '../../domain/provider/codes.ts';
 import { standingOf } from '../engine/deliveries.ts';
+import type { ProviderAt } from '../engine/engine.ts';
 import { hasPending } from '../engine/invocations.ts';
+import { markStuck } from '../engine/stuck.ts';
 import type { Attached } from './attached.ts';
 import { departMissing, forget, leave, settleOwed } from './departures.ts';
 import { sendInvocations } from './invoking.ts';
@@ -72,15 +74,26 @@ async function retry(node: NodeState): Promise<void> {
     if (provider === undefined) continue;
     const at = node.at(provider.name);
     const agents = node.ready.agents(attached.connection);
-    if (agents.length > 0) {
-      const { here, behind } = await node.bounded(standingOf(node.engine, at, agents));
-      // Released or moved to another provider: nobody will acknowledge what was sent to it.
-      for (const agent of agents) if (!here.has(agent)) forget(node, attached, agent);
-      node.ready.mark(attached.connection, behind);
-    }
+    if (agents.length > 0) await review(node, attached, at, agents);
     await readyUndeclared(node, attached, at, new Set(agents));
     if (attached.takesOver || (await node.bounded(hasPending(node.engine, at)))) await sendInvocations(node, attached);
   }
+}
+
+/** Compares ready agents with their rows, which the HTTP API changes without telling the node. */
+async function review(node: NodeState, attached: Attached, at: ProviderAt, agents: readonly string[]): Promise<void> {
+  const standings = await node.bounded(standingOf(node.engine, at, agents));
+  for (const agent of agents) {
+    const standing = standings.get(agent);
+    // Released or moved to another provider: nobody will acknowledge what was sent to it.
+    if (standing === undefined) forget(node, attached, agent);
+    else attached.window.acknowledged(agent, standing.cursor);
+    if (standing?.hasQueued) node.ready.mark(attached.connection, [agent]);
+  }
+  const waiting = agents.filter((agent) => standings.get(agent)?.isWaiting);
+  if (waiting.length === 0) return;
+  for (const stuck of await node.bounded(markStuck(node.engine, waiting)))
+    node.journal.tell('cursor.stuck', { ...node.names(attached), ...stuck });
 }
 
 /** When to look for queued rows and pending invocations next. */

@@ -31,7 +31,7 @@ export async function listen(
   registries: Registries,
   { host, port, journal }: { host: string; port: number; journal: Journal },
 ): Promise<Listening> {
-  const api: Api = { engine, dispatcher: registries, health: new Health(journal) };
+  const api: Api = { engine, dispatcher: registries, health: new Health(journal), journal };
   const sockets = new WebSocketServer({
     noServer: true,
     perMessageDeflate: false,

@@ -6,6 +6,7 @@ import { duePage } from '../../../src/provider/engine/deliveries.ts';
 import { type Engine, randomId } from '../../../src/provider/engine/engine.ts';
 import { addWorkspace } from '../../../src/provider/engine/keys.ts';
 import { applyRetention } from '../../../src/provider/engine/retention.ts';
+import { markStuck } from '../../../src/provider/engine/stuck.ts';
 import { Health } from '../../../src/provider/http/health.ts';
 import { answer } from '../../../src/provider/http/routes.ts';
 import { openSqlite, sqliteStorage } from '../../../src/provider/storage/sqlite.ts';
@@ -23,8 +24,9 @@ const journal: Journal = { tell: (event, ..._) => void logged.push(event) };
 async function call(path: string, body?: object): Promise<number> {
   const headers = { authorization: `Bearer ${workspace.key}` };
   const request = new Request(`http://hosted${path}`, body && { method: 'POST', headers, body: JSON.stringify(body) });
-  return (await answer({ engine, health, dispatcher: { send: async () => [], revoke: async () => {} } }, request))
-    .status;
+  return (
+    await answer({ engine, health, journal, dispatcher: { send: async () => [], revoke: async () => {} } }, request)
+  ).status;
 }
 const post = (text: string) => call('/v1/channels/general/messages', { text });
 const column = (sql: string) => database.prepare(sql).all().flatMap(Object.values);
@@ -83,6 +85,62 @@ it('retention is off unless set, and removes only old messages that everybody ha
   expect(logged).toEqual(['messages.removed']);
   await post('next');
   expect(column('SELECT DISTINCT seq FROM deliveries ORDER BY seq')).toEqual([1, 2, 3, 604, 605]);
+});
+
+const retained = (storage = engine.storage) =>
+  applyRetention({ ...engine, storage, limits: parseLimits({ HOSTED_RETAIN_DAYS: '7' }) }, journal, () => true);
+
+it('retention reads a message that has to stay once, and removes it when its reader has left or skipped it', async () => {
+  await call('/v1/agents', { name: 'a0' });
+  for (let n = 0; n < 1_100; n += 1) await post('unread');
+  await call('/v1/dm', { to: 'a0', text: 'direct' });
+  now += 8 * DAY_MS;
+  await retained();
+  const read: unknown[] = [];
+  await retained({
+    ...engine.storage,
+    async batch(statements) {
+      const results = await engine.storage.batch(statements);
+      read.push(...results.flat());
+      return results;
+    },
+  });
+  expect([read, column('SELECT count(*) FROM messages')]).toEqual([[], [1_101]]);
+  await call('/v1/channels/general/leave', { agent_name: 'a0' });
+  await retained();
+  expect(column("SELECT data ->> 'text' FROM messages")).toEqual(['direct']);
+  await call('/v1/agents/a0/skip', { seq: 1_102 });
+  await retained();
+  expect(column('SELECT id FROM messages UNION ALL SELECT id FROM deliveries')).toEqual([]);
+});
+
+it('retention removes old events and invocations that have ended, and no others', async () => {
+  await call('/v1/agents', { name: 'old' });
+  const invoked = database.prepare(
+    `INSERT INTO action_invocations (id, workspace_id, node_id, provider_name, action, created_at, completed_at)
+     VALUES (?, ?, 'n1', 'broker', 'release', 1, ?)`,
+  );
+  for (let n = 0; n < 600; n += 1) invoked.run(`old ${n}`, workspace.id, 1);
+  now += 8 * DAY_MS;
+  invoked.run('open', workspace.id, null);
+  invoked.run('young', workspace.id, now / 1000);
+  await call('/v1/agents/release', { name: 'old' });
+  await retained();
+  expect(column('SELECT id FROM action_invocations ORDER BY id')).toEqual(['open', 'young']);
+  expect(column('SELECT type FROM workspace_events')).toEqual(['agent.released']);
+});
+
+it('a cursor counts as stuck a minute after the later of its last move and the sending', async () => {
+  await addAgents(1);
+  for (const text of ['one', 'two']) await post(text);
+  database.exec(`UPDATE deliveries SET status = 'delivered', delivered_at = ${now / 1000}`);
+  const stuckAfter = async (ms: number) => {
+    now += ms;
+    return (await markStuck(engine, column('SELECT id FROM agents'))).map(({ seq, waiting }) => [seq, waiting]);
+  };
+  expect([await stuckAfter(60_000), await stuckAfter(1_000), await stuckAfter(1_000)]).toEqual([[], [[1, 2]], []]);
+  await call('/v1/agents/a0/skip', { seq: 1 });
+  expect([await stuckAfter(60_000), await stuckAfter(1_000)]).toEqual([[], [[2, 1]]]);
 });
 
 it.each([

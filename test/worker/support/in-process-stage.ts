@@ -17,7 +17,6 @@ import { Parking } from './parking.ts';
 import type { At, Stage, StageOptions } from './stage.ts';
 import { TroubledStorage } from './troubled-storage.ts';
 
-export const quiet: Journal = { tell: () => undefined };
 /** The nodes' own tables, each limited to one workspace. */
 const own = {
   bound: 'workspace = :workspace',
@@ -36,7 +35,12 @@ interface Life {
   stop(): Promise<void>;
 }
 
-async function live(db: string, port: number, { fault, bounds = divided }: StageOptions): Promise<Life> {
+async function live(
+  db: string,
+  port: number,
+  { fault, bounds = divided }: StageOptions,
+  journal: Journal,
+): Promise<Life> {
   const database = openSqlite(db);
   const parking = new Parking();
   const storage = new TroubledStorage(sqliteStorage(database));
@@ -46,11 +50,11 @@ async function live(db: string, port: number, { fault, bounds = divided }: Stage
   const registries = new Registries({
     engine,
     store: { exec: (text, ...params) => exec(text, ...params) },
-    journal: quiet,
+    journal,
     policy: faulty(fault),
     steps: parking,
   });
-  const listening = await listen(engine, registries, { host: '127.0.0.1', port, journal: quiet });
+  const listening = await listen(engine, registries, { host: '127.0.0.1', port, journal });
   return {
     listening,
     registries,
@@ -72,7 +76,9 @@ async function live(db: string, port: number, { fault, bounds = divided }: Stage
 export async function openInProcess(options: StageOptions = {}): Promise<Stage> {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-hosted-'));
   const db = join(folder, 'hosted.db');
-  let life = await live(db, 0, options);
+  const logged: string[] = [];
+  const journal: Journal = { tell: (event, ...[facts]) => void logged.push(JSON.stringify({ event, ...facts })) };
+  let life = await live(db, 0, options, journal);
   const probe = new DatabaseSync(db, { timeout: 5_000 });
   const storage = sqliteStorage(probe);
   return {
@@ -89,12 +95,13 @@ export async function openInProcess(options: StageOptions = {}): Promise<Stage> 
       ]);
       return { alarm: life.registries.of(workspace, node).alarmAt(), tables: Object.fromEntries(tables) };
     },
+    logs: () => logged.join('\n'),
     async hibernate() {},
     /** The process dies: every socket is cut, nothing is written down, and a new one starts on the same file. */
     async reset() {
       const { port } = new URL(life.listening.url);
       await life.crash();
-      life = await live(db, Number(port), options);
+      life = await live(db, Number(port), options, journal);
     },
     async park(_, step) {
       life.parking.park(step);

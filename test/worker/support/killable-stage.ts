@@ -74,6 +74,7 @@ export async function openKillable(): Promise<Stage> {
     ...doorsOf(new URL(url)),
     kind: 'workerd',
     url,
+    logs: () => said,
     async hibernate() {},
     async reset() {
       await kill(child);

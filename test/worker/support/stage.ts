@@ -40,5 +40,7 @@ export interface Stage {
   /** What is to be written to this connection finds that nothing was heard of it for longer than any bound, from now on. */
   silence(at: At, connection: string): Promise<void>;
   trouble(at: At, trouble: Trouble | null): Promise<void>;
+  /** What the server has logged so far. */
+  logs(): string;
   close(): Promise<void>;
 }

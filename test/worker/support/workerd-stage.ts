@@ -31,7 +31,6 @@ export interface WorkerdStage extends Stage {
   migrate(): Promise<void>;
   /** D1 as the worker reaches it. */
   readonly storage: Storage;
-  logs(): string;
 }
 
 /** @param migrations Another folder of migrations, absolute: for a database of before. */

@@ -1,0 +1,93 @@
+/** Stuck cursors (rule 7): finds them, and lets an operator skip what an agent does not acknowledge. */
+import { listed, sql } from '../storage/port.ts';
+import { type Engine, seconds } from './engine.ts';
+
+export interface Stuck {
+  readonly agent: string;
+  readonly agentId: string;
+  readonly seq: number;
+  /** Number of unacknowledged deliveries, including that one. */
+  readonly waiting: number;
+}
+
+/**
+ * Marks those of the ready agents whose next delivery has been unacknowledged for `stuckMs`, and returns the ones that
+ * are new. The time starts when it was sent, the agent became ready or its cursor moved, whichever was last.
+ */
+export async function markStuck(engine: Engine, agents: readonly string[]): Promise<readonly Stuck[]> {
+  const [rows = []] = await engine.storage.batch([
+    sql(
+      `UPDATE agents SET stuck_seq = next.seq, stuck_since = next.since FROM (
+         SELECT a.id, d.seq,
+           max(d.delivered_at, coalesce(a.last_seen_at, 0), coalesce(p.acked_at, p.dead_lettered_at, 0)) AS since
+         FROM json_each(?) j CROSS JOIN agents a ON a.id = j.value
+           CROSS JOIN deliveries d ON (d.workspace_id, d.agent_id, d.seq) = (a.workspace_id, a.id, a.delivery_ack_seq + 1)
+           LEFT JOIN deliveries p ON (p.workspace_id, p.agent_id, p.seq) = (a.workspace_id, a.id, a.delivery_ack_seq)
+         WHERE d.status = 'delivered' AND a.stuck_seq IS NOT d.seq) next
+       WHERE agents.id = next.id AND next.since < ?
+       RETURNING id, name, stuck_seq, delivery_seq - delivery_ack_seq AS waiting`,
+      listed(agents),
+      seconds(engine) - Math.floor(engine.limits.stuckMs / 1000),
+    ),
+  ]);
+  return rows.map((row) => ({
+    agent: String(row.name),
+    agentId: String(row.id),
+    seq: Number(row.stuck_seq),
+    waiting: Number(row.waiting),
+  }));
+}
+
+export type SkipOutcome =
+  | { readonly outcome: 'skipped'; readonly event: string }
+  | { readonly outcome: 'refused'; readonly why: string };
+
+/**
+ * Dead-letters an agent's deliveries from `seq` to `through`, moves its cursor there and records that, in one batch.
+ * They must begin right after the cursor, so that no gap is left and a repeated request skips nothing more. While the
+ * agent is online they must have been sent: its connection would miss them in the sequence.
+ */
+export async function skipDeliveries(
+  engine: Engine,
+  request: { readonly agent: string; readonly seq: number; readonly through: number; readonly detail: object },
+): Promise<SkipOutcome> {
+  const { agent, seq, through, detail } = request;
+  const event = engine.newId('ev');
+  const now = seconds(engine);
+  const isRecorded = 'EXISTS (SELECT 1 FROM workspace_events WHERE id = ?)';
+  const [recorded, , , [row] = []] = await engine.storage.batch([
+    sql(
+      `INSERT INTO workspace_events (id, workspace_id, type, subject, detail, created_at)
+       SELECT ?, a.workspace_id, 'delivery.skipped', a.id, ?, ?
+       FROM agents a JOIN deliveries d ON (d.workspace_id, d.agent_id, d.seq) = (a.workspace_id, a.id, ?)
+       WHERE a.id = ? AND a.delivery_ack_seq + 1 = ? AND (a.status = 'offline' OR d.status <> 'queued') RETURNING id`,
+      event,
+      JSON.stringify({ seq, through, ...detail }),
+      now,
+      through,
+      agent,
+      seq,
+    ),
+    sql(
+      `UPDATE deliveries SET status = 'dead_lettered', dead_lettered_at = ?, last_dispatch_error = 'skipped'
+       WHERE agent_id = ? AND seq <= ? AND status IN ('queued', 'delivered') AND ${isRecorded}`,
+      now,
+      agent,
+      through,
+      event,
+    ),
+    sql(
+      `UPDATE agents SET skipped_seqs = skipped_seqs + ?, delivery_ack_seq = ? WHERE id = ? AND ${isRecorded}`,
+      through - seq + 1,
+      through,
+      agent,
+      event,
+    ),
+    sql('SELECT delivery_ack_seq + 1 AS next, delivery_seq AS last FROM agents WHERE id = ?', agent),
+  ]);
+  if (recorded?.length === 1) return { outcome: 'skipped', event };
+  const field = through === seq ? 'seq' : 'through';
+  if (seq !== row?.next) return { outcome: 'refused', why: `seq: the delivery after the cursor is ${row?.next}` };
+  if (through > Number(row.last)) return { outcome: 'refused', why: `${field}: the last delivery is ${row.last}` };
+  return { outcome: 'refused', why: `${field}: has not been sent yet, and the agent is online` };
+}
