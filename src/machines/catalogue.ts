@@ -21,6 +21,7 @@ import { registrationMachine } from './manager/registration.machine.ts';
 import { renewalMachine } from './manager/renewal.machine.ts';
 import { retirementMachine } from './manager/retirement.machine.ts';
 import { storeProofMachine } from './manager/store-proof.machine.ts';
+import { providerAgentMachine } from './provider/provider-agent.machine.ts';
 import { providerLinkMachine } from './provider/provider-link.machine.ts';
 import { providerSocketMachine } from './provider/provider-socket.machine.ts';
 import { reaperMachine } from './provider/reaper.machine.ts';
@@ -65,7 +66,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
     storeProofMachine,
   ],
   launcher: [launcherMachine, childMachine, stopMachine],
-  provider: [providerLinkMachine, providerSocketMachine, reaperMachine, repairRunMachine],
+  provider: [providerLinkMachine, providerSocketMachine, providerAgentMachine, reaperMachine, repairRunMachine],
   inspector: [doorMachine],
 };
 
@@ -73,7 +74,11 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
  * Machines whose actors may be restored from a stored snapshot. XState does not arm timers again on a restore, so a
  * machine that uses `after` is never restored: it starts from the beginning and reads the facts from the broker.
  */
-const restorable: ReadonlySet<AnyStateMachine> = new Set<AnyStateMachine>([providerSocketMachine, reaperMachine]);
+const restorable: ReadonlySet<AnyStateMachine> = new Set<AnyStateMachine>([
+  providerSocketMachine,
+  providerAgentMachine,
+  reaperMachine,
+]);
 
 export interface CatalogueEntry {
   /** The machine's id, which also names its file, samples, test and diagrams. */

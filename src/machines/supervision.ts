@@ -115,6 +115,7 @@ export const supervision: readonly Root[] = [
     about: 'a hosted node',
     children: [
       { name: 'provider-socket', restart: 'per-item', per: 'socket', about: 'what a socket may do' },
+      { name: 'provider-agent', restart: 'per-item', per: 'ready agent', about: 'readiness and replay on a socket' },
       { name: 'reaper', restart: 'always', about: 'schedules the search for silent sockets' },
     ],
   },

@@ -209,6 +209,11 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   step: 'name',
   refusal: 'name',
 
+  // An agent on a socket of the provider plane.
+  base: 'name',
+  cursor: 'name',
+  skipped: 'name',
+
   // Provider link.
   unauthorized: 'name',
   failure: 'name',

@@ -133,6 +133,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   'provider-socket': {
     shown: ['connection', 'workspace', 'node', 'openedAt', 'bounds', 'unboundSince', 'registerAskedAt', 'provider'],
   },
+  'provider-agent': { shown: ['base', 'sent'] },
   reaper: { shown: ['leastMs', 'againMs', 'dueAt'] },
   'repair-run': { shown: ['step', 'end', 'rows', 'refusal', 'message'] },
 };

@@ -36,10 +36,10 @@ const settings = {
   /** Limits for what was written to one socket and is not acknowledged yet. */
   windowFrames: ['HOSTED_WINDOW_FRAMES', 1_000],
   windowBytes: ['HOSTED_WINDOW_BYTES', 8 * 1024 * 1024],
-  /** Rows and bytes per page, and pages per wake-up. */
+  /** Rows and bytes per page, and the pages that one frame or alarm sets off. */
   pageRows: ['HOSTED_PAGE_ROWS', 50],
   pageBytes: ['HOSTED_PAGE_BYTES', 2 * 1024 * 1024],
-  pagesPerWake: ['HOSTED_PAGES_PER_WAKE', 200],
+  pagesPerWake: ['HOSTED_PAGES_PER_WAKE', 30],
   /** Age in days at which acknowledged messages are removed. Unset, it is 0: they are kept. */
   retainDays: ['HOSTED_RETAIN_DAYS', 0],
 } as const;

@@ -116,17 +116,22 @@ export const deliverFrame = (row: {
   payload: { type: row.type, data: JSON.parse(row.data) },
 });
 
-/** Finds out in one query which of the wanted agents have a row at all. */
-export async function agentsWithRows(engine: Engine, wanted: readonly Wanted[]): Promise<ReadonlySet<string>> {
+/** For each wanted agent that has a due row: the sequence of the first one, and of its last row of all. One query. */
+export async function dueRanges(
+  engine: Engine,
+  wanted: readonly Wanted[],
+): Promise<ReadonlyMap<string, { readonly first: number; readonly last: number }>> {
   const rows = await engine.storage.query(
     sql(
-      `SELECT j.value ->> 'agent' AS agent FROM json_each(?) j WHERE EXISTS (
-         SELECT 1 FROM deliveries d WHERE d.agent_id = j.value ->> 'agent' AND d.seq > j.value ->> 'after'
-           AND d.status IN ('queued', 'delivered') AND (j.value ->> 'again' = 1 OR d.status = 'queued') LIMIT 1)`,
+      `SELECT a.id, a.delivery_seq AS last, (SELECT d.seq FROM deliveries d WHERE d.agent_id = a.id
+           AND d.seq > j.value ->> 'after' AND d.status IN ('queued', 'delivered')
+           AND (j.value ->> 'again' = 1 OR d.status = 'queued') ORDER BY d.seq LIMIT 1) AS first
+       FROM json_each(?) j CROSS JOIN agents a ON a.id = j.value ->> 'agent' WHERE a.delivery_seq > a.delivery_ack_seq`,
       listed(wanted),
     ),
   );
-  return new Set(rows.map((row) => textIn(row, 'agent') ?? ''));
+  const due = rows.filter(({ first }) => first !== null);
+  return new Map(due.map(({ id, first, last }) => [String(id), { first: Number(first), last: Number(last) }]));
 }
 
 export interface Standing {
@@ -168,12 +173,15 @@ export async function markDelivered(engine: Engine, ids: readonly string[]): Pro
 }
 
 export const deliveredMark = (engine: Engine, ids: readonly string[]): Statement =>
+  marking(engine, 'SELECT value FROM json_each(?)', ids);
+
+const marking = (engine: Engine, ids: string, list: readonly unknown[]): Statement =>
   sql(
     `UPDATE deliveries SET status = 'delivered', delivered_at = ?, dispatch_attempts = dispatch_attempts + 1,
        last_dispatch_error = NULL, next_attempt_at = NULL
-     WHERE id IN (SELECT value FROM json_each(?)) AND status = 'queued'`,
+     WHERE id IN (${ids}) AND status = 'queued'`,
     seconds(engine),
-    listed(ids),
+    listed(list),
   );
 
 /** Records why rows are still queued. */
@@ -195,13 +203,22 @@ export interface Unacknowledged {
   readonly bytes: number;
 }
 
-/** Rows that were written, up to the given sequence of each agent, and are not acknowledged yet. */
+/**
+ * Rows that were written, up to `upTo` of each agent, and are not acknowledged yet. Those up to `sent` are marked as
+ * delivered first, because the node may have lost its memory before it could.
+ */
 export async function unacknowledged(
   engine: Engine,
-  written: readonly { readonly agent: string; readonly upTo: number }[],
+  written: readonly { readonly agent: string; readonly sent: number; readonly upTo: number }[],
   limit: number,
 ): Promise<readonly Unacknowledged[]> {
-  const rows = await engine.storage.query(
+  const [, rows = []] = await engine.storage.batch([
+    marking(
+      engine,
+      `SELECT d.id FROM json_each(?) j CROSS JOIN deliveries d ON d.agent_id = j.value ->> 'agent'
+         AND d.seq <= j.value ->> 'sent' AND d.status IN ('queued', 'delivered')`,
+      written,
+    ),
     sql(
       `SELECT d.agent_id, d.seq, octet_length(m.data) + 300 AS bytes
        FROM json_each(?) j JOIN agents a ON a.id = j.value ->> 'agent'
@@ -212,7 +229,7 @@ export async function unacknowledged(
       listed(written),
       limit,
     ),
-  );
+  ]);
   return rows.map((row) => ({
     agent: textIn(row, 'agent_id') ?? '',
     seq: numberIn(row, 'seq') ?? 0,

@@ -10,7 +10,7 @@ import { deliveredMark } from '../engine/deliveries.ts';
 import { settleInvocation } from '../engine/invocations.ts';
 import type { Row } from '../storage/port.ts';
 import type { Attached } from './attached.ts';
-import { pageWith, pump } from './replay.ts';
+import { pageWith, remember, replay } from './replay.ts';
 import { type NodeState, storageCode } from './state.ts';
 import type { Highest } from './window.ts';
 
@@ -32,7 +32,7 @@ export interface WaitingAck extends Answer<AckFrame> {
 }
 
 const providerOf = (node: NodeState, { attached, provider }: Answer<unknown>): string | undefined =>
-  attached.isGone ? provider : node.policy.speaksFor(attached)?.name;
+  attached.isGone ? provider : node.policy.providerNameForConnection(attached);
 
 export async function takeAcks(node: NodeState, waiting: readonly WaitingAck[]): Promise<void> {
   node.freshBudget();
@@ -48,6 +48,7 @@ async function takeFrom(node: NodeState, waiting: readonly WaitingAck[]): Promis
   const { attached } = first;
   const all = merged(waiting);
   try {
+    if (!attached.window.isKnown) await remember(node, attached);
     for (let from = 0; from < all.length; from += BATCH_ACKS) {
       const acks = all.slice(from, from + BATCH_ACKS);
       const take = (results: readonly (readonly Row[])[]) => note(node, attached, waiting, ackOutcome(acks, results));
@@ -59,7 +60,7 @@ async function takeFrom(node: NodeState, waiting: readonly WaitingAck[]): Promis
         attached.unmarked = [];
       }
     }
-    pump(node, attached);
+    replay(node, attached);
   } catch (error) {
     failed(node, first, error);
   }

@@ -1,6 +1,6 @@
 /**
  * One socket of a node (rules 2, 6 and 8). It holds the socket's machine, which alone decides its lifecycle, its last
- * sign of life, the size of its queued frames, and its window of unacknowledged frames.
+ * sign of life, its ready agents, the size of its queued frames, and its window of unacknowledged frames.
  */
 
 import { initialTransition, type SnapshotFrom, transition } from 'xstate';
@@ -16,13 +16,21 @@ import {
 import type { Dialect } from '../dialect/dialect.ts';
 import { Inbound } from './inbound.ts';
 import type { Look, NodeSocket, SocketRecord } from './ports.ts';
+import { ReadySet } from './ready-set.ts';
+import type { NodeRecords } from './records.ts';
 import { Window } from './window.ts';
 
 type SocketSnapshot = SnapshotFrom<typeof providerSocketMachine>;
 
+interface Keepers {
+  readonly records: NodeRecords;
+  readonly look: Look | undefined;
+}
+
 export class Attached {
   readonly socket: NodeSocket;
   readonly window: Window;
+  readonly ready: ReadySet;
   readonly inbound = new Inbound();
   /** Ids of queued rows that were written here but not marked as delivered yet. The next page marks them. */
   unmarked: readonly string[] = [];
@@ -31,17 +39,20 @@ export class Attached {
    * are sent.
    */
   takesOver = false;
+  isPageQueued = false;
+  /** Pages to read before it is worth asking again which agents have rows at all. */
+  pagesToProbe = 0;
   #snapshot: SocketSnapshot;
   #lastSeen: number;
   #projection: Projection | null;
   #dialect: Dialect;
-  #pagesToProbe = 0;
   readonly #look: Look | undefined;
 
-  private constructor(socket: NodeSocket, record: SocketRecord, window: Window, look: Look | undefined) {
+  private constructor(socket: NodeSocket, record: SocketRecord, window: Window, { records, look }: Keepers) {
     this.socket = socket;
     this.#look = look;
     this.window = window;
+    this.ready = new ReadySet(record.context.connection, records, look);
     this.#snapshot = providerSocketMachine.resolveState({ value: record.value, context: record.context });
     this.#lastSeen = record.lastSeen;
     this.#projection = record.projection;
@@ -49,20 +60,20 @@ export class Attached {
   }
 
   /** Creates the state of a socket that was just accepted. */
-  static open(socket: NodeSocket, input: SocketInput, look?: Look): Attached {
+  static open(socket: NodeSocket, input: SocketInput, keepers: Keepers): Attached {
     const [snapshot] = initialTransition(providerSocketMachine, input);
     const { value, context } = snapshot;
     const record: SocketRecord = { v: 1, value, context, lastSeen: input.openedAt, projection: null };
     socket.writeRecord(record);
-    const attached = new Attached(socket, record, new Window(), look);
+    const attached = new Attached(socket, record, new Window(), keepers);
     attached.#tell({ type: 'xstate.init' });
     return attached;
   }
 
   /** Restores a socket that outlived its node's memory, from the socket's attachment. Its window must be read again. */
-  static restore(socket: NodeSocket, look?: Look): Attached | undefined {
+  static restore(socket: NodeSocket, keepers: Keepers): Attached | undefined {
     const record = socket.readRecord();
-    return record?.v === 1 ? new Attached(socket, record, Window.forgotten(), look) : undefined;
+    return record?.v === 1 ? new Attached(socket, record, Window.forgotten(), keepers) : undefined;
   }
 
   get #context(): SocketContext {
@@ -148,20 +159,6 @@ export class Attached {
   project(projection: Projection | null): void {
     this.#projection = projection;
     this.#write();
-  }
-
-  /**
-   * Whether to find out first which of the waiting identities have rows at all. This is done once before they are read
-   * page by page, so that a thousand identities without rows cost one query.
-   */
-  isProbeDue(wanting: number, pageRows: number): boolean {
-    if (wanting <= pageRows) return false;
-    if (this.#pagesToProbe > 0) {
-      this.#pagesToProbe -= 1;
-      return false;
-    }
-    this.#pagesToProbe = Math.ceil(wanting / pageRows);
-    return true;
   }
 
   #tell(event: SocketEvent | { type: 'xstate.init' }): void {

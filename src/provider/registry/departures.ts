@@ -6,17 +6,17 @@
  * nothing.
  */
 import { messageOf } from '../../domain/errors/catalogue.ts';
+import type { SocketEvent } from '../../machines/provider/provider-socket.machine.ts';
 import { disconnectProvider, restoreProvider } from '../engine/providers.ts';
 import type { Attached } from './attached.ts';
+import { setProviderDeliveryReadiness } from './readiness.ts';
 import type { Owed } from './records.ts';
 import type { NodeState } from './state.ts';
 
 /** Takes the provider from a connection, synchronously with the event that ended it. The database follows later. */
-export function leave(node: NodeState, attached: Attached, depart: (at: number) => void): void {
+export function leave(node: NodeState, attached: Attached, event: SocketEvent): void {
   const { provider } = attached;
-  depart(node.host.now());
-  node.ready.clear(attached.connection);
-  attached.window.clear();
+  setProviderDeliveryReadiness(attached, event);
   if (provider === undefined) return;
   node.records.owe({
     connection: attached.connection,
@@ -26,12 +26,6 @@ export function leave(node: NodeState, attached: Attached, depart: (at: number) 
   });
   node.records.unbind(attached.connection);
   node.watch(node.host.now() + node.limits.againMs);
-}
-
-/** Removes one identity from a connection, and its frames from the window. */
-export function forget(node: NodeState, attached: Attached, agent: string): void {
-  node.ready.forget(attached.connection, agent);
-  attached.window.forget(agent);
 }
 
 /** Carries out all recorded departures and rollbacks. Runs in the queue. */
@@ -48,7 +42,7 @@ export async function settle(node: NodeState, owed: Owed): Promise<void> {
   const holder = node.holder(owed.provider);
   const instance = holder?.provider?.instance ?? owed.before?.instance ?? owed.instance;
   // An older peer does not declare its agents, so its ready ones may be offline.
-  const agents = holder?.mode === 'agent_scoped' ? node.ready.agents(holder.connection) : [];
+  const agents = holder?.mode === 'agent_scoped' ? holder.ready.agents() : [];
   const bounded = (work: Promise<void>) => node.bounded(work, lateKey(owed));
   // A write that timed out may still take effect after this one. The record stays until that write has ended.
   const mayLand = node.late.has(lateKey(owed));
@@ -82,6 +76,7 @@ export function departMissing(node: NodeState): void {
     if (attached?.provider?.name === binding.provider) continue;
     node.records.owe({ ...binding, before: undefined });
     node.records.unbind(binding.connection);
-    node.ready.clear(binding.connection);
+    if (attached === undefined) node.records.clearReady(binding.connection);
+    else attached.ready.clear();
   }
 }

@@ -14,8 +14,9 @@ import { type Certificate, certify } from '../engine/certify.ts';
 import { syncInventory } from '../engine/inventory.ts';
 import { projectHeartbeat } from '../engine/providers.ts';
 import type { Attached } from './attached.ts';
-import { forget, lateKey } from './departures.ts';
-import { pump } from './replay.ts';
+import { lateKey } from './departures.ts';
+import { markProviderAgentsDeliveryReady, withdraw } from './readiness.ts';
+import { replay } from './replay.ts';
 import type { NodeState } from './state.ts';
 
 export interface Turn<F extends ClientFrame = ClientFrame> {
@@ -124,7 +125,7 @@ export async function agentDeregister(turn: Turn<FrameOf<'agent.deregister'>>): 
     }),
   );
   if (outcome.outcome === 'refused') return refuse(turn, outcome.code, `the agent was not released: ${outcome.code}`);
-  forget(node, attached, frame.agent_id);
+  withdraw(attached, frame.agent_id);
   node.reply(attached, id, { agent_id: frame.agent_id });
 }
 
@@ -146,15 +147,14 @@ export async function inventory(turn: Turn<FrameOf<'inventory.sync'>>): Promise<
 }
 
 /** An inventory is authoritative: identities that are not in it are no longer ready here. */
-function withdrawAbsent({ node, attached }: Turn, present: readonly Certificate[]): void {
+function withdrawAbsent({ attached }: Turn, present: readonly Certificate[]): void {
   const ids = new Set(present.map((each) => each.agent));
-  for (const agent of node.ready.agents(attached.connection)) if (!ids.has(agent)) forget(node, attached, agent);
+  for (const agent of attached.ready.agents()) if (!ids.has(agent)) withdraw(attached, agent);
 }
 
 function declareReady({ node, attached }: Turn, certificates: readonly Certificate[]): void {
-  for (const { agent, cursor } of certificates) attached.window.acknowledged(agent, cursor);
-  node.ready.certify(attached.connection, certificates);
-  pump(node, attached);
+  markProviderAgentsDeliveryReady(attached, certificates);
+  replay(node, attached);
 }
 
 /** Whether the connection still has the provider that it had when the frame's turn began. */

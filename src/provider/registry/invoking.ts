@@ -8,14 +8,14 @@ import type { NodeState } from './state.ts';
 
 export async function sendInvocations(node: NodeState, attached: Attached): Promise<void> {
   for (let pages = 0; pages < node.limits.pagesPerWake; pages += 1) {
-    const provider = node.policy.speaksFor(attached);
+    const provider = node.policy.providerNameForConnection(attached);
     if (provider === undefined || node.policy.gate(attached, node.host.now(), node.limits) !== undefined) return;
-    const at = node.at(provider.name);
+    const at = node.at(provider);
     try {
       if (attached.takesOver) await node.bounded(reschedule(node.engine, at));
       attached.takesOver = false;
       const frames = await take(node, at);
-      const holds = attached.provider?.name === provider.name;
+      const holds = attached.provider?.name === provider;
       const unsent = frames.filter((frame) => !holds || !node.send(attached, frame));
       if (unsent.length > 0)
         await node.bounded(

@@ -5,22 +5,19 @@
  */
 import { type Arrival, judgeArrival } from '../../domain/provider/arrival.ts';
 import type { SendReason } from '../../domain/provider/codes.ts';
-import type { Delivery } from '../../domain/provider/delivery.ts';
 import type { ProviderLimits } from '../../domain/provider/limits.ts';
 import { isStale } from '../../domain/provider/liveness.ts';
-import type { ProviderId } from '../../domain/provider/names.ts';
 import type { Attached } from './attached.ts';
-import type { ReadySets } from './ready-sets.ts';
 
 export interface Policy {
   /** Rule 1. */
   arrival(attached: Attached, data: unknown, limits: ProviderLimits): Arrival;
   /** The provider that a connection's frames speak for: the one it is bound as, or none. */
-  speaksFor(attached: Attached): ProviderId | undefined;
+  providerNameForConnection(attached: Attached): string | undefined;
   /** Time of the last sign of life, in milliseconds. An open socket does not count as one. */
   lastSign(attached: Attached, now: number): number;
   /** Rule 5. */
-  readiness(ready: ReadySets, attached: Attached, agent: string): Delivery;
+  isProviderAgentDeliveryReady(attached: Attached, agent: string): boolean;
   /** Why nothing may be written to this socket now, or undefined if it may be. */
   gate(attached: Attached, now: number, limits: ProviderLimits): SendReason | undefined;
 }
@@ -29,9 +26,9 @@ export const policy: Policy = {
   // After a failed register a connection still holds its provider but speaks for nobody. If its frames were accepted,
   // it would stay alive without receiving anything.
   arrival: (attached, data, { frameBytes }) => judgeArrival({ data, bound: attached.mode !== 'unknown', frameBytes }),
-  speaksFor: (attached) => (attached.mode === 'unknown' ? undefined : attached.provider),
+  providerNameForConnection: (attached) => (attached.mode === 'unknown' ? undefined : attached.provider?.name),
   lastSign: (attached) => attached.lastSeen,
-  readiness: (ready, attached, agent) => ready.of(attached.connection, agent),
+  isProviderAgentDeliveryReady: (attached, agent) => attached.ready.of(agent).hasTag('ready'),
   gate(attached, now, limits) {
     if (!attached.isBound) return 'unbound';
     if (isStale(attached.lastSeen, now, limits)) return 'stale';

@@ -6,7 +6,7 @@
  * - `ready`: the declared identities of a connection, with their delivery state.
  * - `retried`: when queued rows of live identities were last looked for.
  */
-import type { Delivery, DeliveryPhase } from '../../domain/provider/delivery.ts';
+import type { AgentContext } from '../../machines/provider/provider-agent.machine.ts';
 import type { ProviderBefore } from '../engine/providers.ts';
 import type { ObjectStore } from './ports.ts';
 
@@ -28,6 +28,11 @@ export interface Binding {
 
 export interface Owed extends Binding {
   readonly before: ProviderBefore | undefined;
+}
+
+export interface ReadyRow extends AgentContext {
+  readonly agent: string;
+  readonly isReplaying: boolean;
 }
 
 export class NodeRecords {
@@ -99,32 +104,37 @@ export class NodeRecords {
     this.#store.exec('DELETE FROM owed WHERE connection = ? AND provider = ?', connection, provider);
   }
 
-  deliveries(connection: string): Map<string, Delivery> {
-    const rows = this.#store.exec('SELECT agent_id, phase, base, sent FROM ready WHERE connection = ?', connection);
-    return new Map(
-      rows.map((row) => [
-        String(row.agent_id),
-        // Rows written since the last page are not known here, so check again before writing anything new.
-        { phase: row.phase as DeliveryPhase, base: Number(row.base), sent: Number(row.sent), dirty: true },
-      ]),
-    );
+  ready(connection: string): readonly ReadyRow[] {
+    return this.#store
+      .exec('SELECT agent_id, phase, base, sent FROM ready WHERE connection = ?', connection)
+      .map((row) => ({
+        agent: String(row.agent_id),
+        isReplaying: row.phase === 'Replaying',
+        base: Number(row.base),
+        sent: Number(row.sent),
+      }));
   }
 
-  keepDeliveries(connection: string, entries: readonly (readonly [agent: string, delivery: Delivery])[]): void {
-    if (entries.length === 0) return;
+  /** Writes only the rows that change: a Durable Object's written rows are counted too. */
+  keepReady(connection: string, rows: readonly ReadyRow[]): void {
+    if (rows.length === 0) return;
     this.#store.exec(
-      `INSERT OR REPLACE INTO ready (connection, agent_id, phase, base, sent)
-       SELECT ?, value ->> 0, value ->> 1, value ->> 2, value ->> 3 FROM json_each(?)`,
+      `INSERT INTO ready (connection, agent_id, phase, base, sent)
+       SELECT ?, value ->> 0, value ->> 1, value ->> 2, value ->> 3 FROM json_each(?) WHERE true
+       ON CONFLICT DO UPDATE SET phase = excluded.phase, base = excluded.base, sent = excluded.sent
+       WHERE (phase, base, sent) <> (excluded.phase, excluded.base, excluded.sent)`,
       connection,
-      JSON.stringify(entries.map(([agent, { phase, base, sent }]) => [agent, phase, base, sent])),
+      JSON.stringify(
+        rows.map(({ agent, isReplaying, base, sent }) => [agent, isReplaying ? 'Replaying' : 'Live', base, sent]),
+      ),
     );
   }
 
-  forgetDelivery(connection: string, agent: string): void {
+  forgetReady(connection: string, agent: string): void {
     this.#store.exec('DELETE FROM ready WHERE connection = ? AND agent_id = ?', connection, agent);
   }
 
-  forgetDeliveries(connection: string): void {
+  clearReady(connection: string): void {
     this.#store.exec('DELETE FROM ready WHERE connection = ?', connection);
   }
 

@@ -12,7 +12,7 @@ import { advertises, GUIDANCE_CAPABILITY, judgeCapabilities } from '../../domain
 import { closeCodes } from '../../domain/provider/codes.ts';
 import type { RegisterFrame } from '../../domain/provider/frames.ts';
 import type { ProviderId } from '../../domain/provider/names.ts';
-import { keepsReadiness, modeOf, providerOf } from '../../domain/provider/readiness.ts';
+import { modeOf, providerOf } from '../../domain/provider/readiness.ts';
 import { conflictFrame, type RegisterReply } from '../../domain/provider/server-frames.ts';
 import { dialectOfRegister } from '../dialect/dialect.ts';
 import { seconds } from '../engine/engine.ts';
@@ -28,8 +28,9 @@ import {
 import type { Attached } from './attached.ts';
 import { lateKey, leave, settle } from './departures.ts';
 import { sendInvocations } from './invoking.ts';
+import { readyUndeclared, setProviderDeliveryReadiness } from './readiness.ts';
 import type { Owed } from './records.ts';
-import { pump, readyUndeclared } from './replay.ts';
+import { replay, replayFailed } from './replay.ts';
 import { type NodeState, storageCode } from './state.ts';
 
 interface Request {
@@ -162,7 +163,6 @@ function bind(
   }
   const held = attached.provider;
   const mode = modeOf(frame);
-  const keeps = keepsReadiness(held && { provider: held, mode: attached.mode }, { provider, mode });
   // The connection changes its provider, so the old one departs as usual.
   if (held !== undefined && held.name !== provider.name)
     node.records.owe({
@@ -172,7 +172,7 @@ function bind(
       before: undefined,
     });
   const at = node.host.now();
-  attached.step({ type: 'register.accepted', at, provider, mode });
+  setProviderDeliveryReadiness(attached, { type: 'register.accepted', at, provider, mode });
   attached.project(null);
   attached.dialect = dialectOfRegister(frame);
   node.records.bind({ connection: attached.connection, provider: provider.name, instance: provider.instance });
@@ -184,10 +184,6 @@ function bind(
     // If another unfinished registration of this provider is rolled back, it must restore the row of this one.
     node.records.owe({ ...owed, before: written.row });
   }
-  if (!keeps) {
-    node.ready.clear(attached.connection);
-    attached.window.clear();
-  }
   // Waiting rows are looked for now, and then at intervals.
   node.records.retriedAt = at;
   node.watch(Math.min(attached.due, at + node.limits.retryMs));
@@ -197,8 +193,7 @@ function bind(
 
 function supersede(node: NodeState, incumbent: Attached): void {
   node.journal.tell('provider.superseded', node.names(incumbent));
-  incumbent.step({ type: 'challenger.accepted', at: node.host.now() });
-  node.ready.clear(incumbent.connection);
+  setProviderDeliveryReadiness(incumbent, { type: 'challenger.accepted', at: node.host.now() });
   node.records.unbind(incumbent.connection);
   incumbent.socket.close(closeCodes.superseded, 'superseded');
 }
@@ -211,11 +206,10 @@ async function resume(node: NodeState, { attached, provider }: Request, written:
     await readyUndeclared(node, attached, node.at(provider.name));
     await node.bounded(describeNode(node.engine, written.registration));
   } catch (error) {
-    node.journal.tell('replay.failed', { ...node.names(attached), reason: messageOf(error) });
-    node.watch(node.host.now() + node.limits.againMs);
+    replayFailed(node, attached, error);
   }
   await sendInvocations(node, attached);
-  pump(node, attached);
+  replay(node, attached);
 }
 
 function conflict(node: NodeState, request: Request, retryAfterMs: number): void {
@@ -227,9 +221,7 @@ function conflict(node: NodeState, request: Request, retryAfterMs: number): void
 
 /** After a failed registration nothing may be delivered on this connection (rule 4). */
 function fail(node: NodeState, { attached }: Request): void {
-  attached.step({ type: 'register.failed', at: node.host.now() });
-  node.ready.clear(attached.connection);
-  attached.window.clear();
+  setProviderDeliveryReadiness(attached, { type: 'register.failed', at: node.host.now() });
 }
 
 async function settleOwnedBy(node: NodeState, connection: string): Promise<void> {
@@ -238,7 +230,7 @@ async function settleOwnedBy(node: NodeState, connection: string): Promise<void>
 
 /** Handles `node.deregister`: the provider leaves the connection, which stays open and unbound. */
 export async function deregister(node: NodeState, attached: Attached, id: string): Promise<void> {
-  leave(node, attached, (at) => attached.step({ type: 'provider.deregistered', at }));
+  leave(node, attached, { type: 'provider.deregistered', at: node.host.now() });
   node.watch(attached.due);
   await settleOwnedBy(node, attached.connection);
   node.reply(attached, id, { id: node.host.node, status: 'offline' });

@@ -7,6 +7,7 @@ import { messageOf } from '../../domain/errors/catalogue.ts';
 import { closeCodes, type SendResult } from '../../domain/provider/codes.ts';
 import type { AckFrame, ClientFrame, FrameOf } from '../../domain/provider/frames.ts';
 import { isProjectionDue } from '../../domain/provider/liveness.ts';
+import type { ProviderId } from '../../domain/provider/names.ts';
 import type { SendableFrame } from '../../domain/provider/server-frames.ts';
 import { takeAcks, takeResult } from './answers.ts';
 import { Attached } from './attached.ts';
@@ -47,7 +48,7 @@ export class NodeRegistry {
       openedAt: node.host.now(),
       bounds: { reapMs, unboundMs, registerMs },
     };
-    const attached = Attached.open(socket, input, node.look);
+    const attached = Attached.open(socket, input, node);
     this.#keep(socket, attached);
     node.watch(attached.due);
     node.journal.tell('socket.opened', node.names(attached));
@@ -67,7 +68,7 @@ export class NodeRegistry {
     const handled = attached.inbound.admit(frame, (data as string).length, node.limits);
     if (handled === undefined) return this.#expel(attached, 'queue.overflowed', 'overloaded');
     if (frame.type === 'node.register') attached.step({ type: 'register.asked', at: node.host.now() });
-    const provider = node.policy.speaksFor(attached)?.name;
+    const provider = node.policy.providerNameForConnection(attached);
     if (frame.type === 'delivery.ack') {
       const ack = { attached, frame, provider, highest: attached.window.highest(frame.agent), handled };
       return node.queue.merge('delivery.ack', ack, (waiting) => takeAcks(node, waiting));
@@ -89,7 +90,7 @@ export class NodeRegistry {
     node.sockets.delete(attached.connection);
     if (attached.isGone) return;
     node.journal.tell('socket.closed', node.names(attached));
-    leave(node, attached, (at) => attached.step({ type: 'socket.closed', at }));
+    leave(node, attached, { type: 'socket.closed', at: node.host.now() });
     await node.queue.push(() => settleOwed(node));
   }
 
@@ -124,13 +125,13 @@ export class NodeRegistry {
   #expel(attached: Attached, type: 'socket.closed' | 'queue.overflowed', reason: keyof typeof closeCodes): void {
     const node = this.#node;
     if (type === 'queue.overflowed') node.journal.tell('socket.overloaded', node.names(attached));
-    leave(node, attached, (at) => attached.step({ type, at }));
+    leave(node, attached, { type, at: node.host.now() });
     attached.socket.close(closeCodes[reason], reason.replaceAll('_', ' '));
     node.host.background(node.queue.push(() => settleOwed(node)));
   }
 
   #restore(socket: NodeSocket): void {
-    const attached = Attached.restore(socket, this.#node.look);
+    const attached = Attached.restore(socket, this.#node);
     if (attached !== undefined) this.#keep(socket, attached);
   }
 
@@ -152,10 +153,15 @@ export class NodeRegistry {
   }
 }
 
+function speaksFor(node: NodeState, attached: Attached): ProviderId | undefined {
+  const name = node.policy.providerNameForConnection(attached);
+  return name === undefined ? undefined : { name, instance: attached.provider?.instance ?? attached.connection };
+}
+
 /** A heartbeat without news only counts as a sign of life. It is neither queued nor stored. */
 function isQuiet(node: NodeState, attached: Attached, frame: ClientFrame): boolean {
   if (frame.type !== 'node.heartbeat') return false;
-  const provider = node.policy.speaksFor(attached);
+  const provider = speaksFor(node, attached);
   if (provider === undefined || misnamed(node, provider, frame) !== undefined) return false;
   return !isProjectionDue(attached.projection, projectionOf(frame, node.host.now()), node.limits);
 }
@@ -168,7 +174,7 @@ async function handle(node: NodeState, attached: Attached, frame: Request): Prom
   node.freshBudget();
   const id = frame.id ?? node.host.newId('srv');
   if (frame.type === 'node.register') return register(node, attached, frame, id);
-  const provider = node.policy.speaksFor(attached);
+  const provider = speaksFor(node, attached);
   if (provider === undefined)
     return node.refuse(attached, id, 'provider_not_registered', 'node.register has not succeeded on this connection');
   const turn = { node, attached, id, provider };

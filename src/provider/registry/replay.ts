@@ -1,81 +1,45 @@
 /**
- * Replay (rule 6): sends stored rows to a connection, page by page. Each connection has at most one such job (its pump)
- * in the node's queue. The job sends one page and then lets others run.
+ * Replay (rule 6): reads pages for the agents whose machines ask for one, writes their frames, and tells the machines
+ * what happened. Each connection has at most one such job in the node's queue. It sends one page and lets others run.
  *
  * One round trip reads a page and marks the previous one as delivered. There is no await between the result and the
- * writing of its frames. A pump stops at the first frame that cannot be written, when no waiting identity has room in
- * the window, and after the maximum number of pages per wake-up. The alarm continues it.
+ * writing of its frames.
  */
 
 import { messageOf } from '../../domain/errors/catalogue.ts';
-import { type Delivery, passedEmpty, wrote } from '../../domain/provider/delivery.ts';
 import { byteLength } from '../../domain/provider/names.ts';
+import type { DeliverFrame } from '../../domain/provider/server-frames.ts';
 import { deliveryText } from '../dialect/dialect.ts';
-import { agentsOf, certify } from '../engine/certify.ts';
-import {
-  agentsWithRows,
-  type DueRow,
-  duePage,
-  markDelivered,
-  type Page,
-  unacknowledged,
-  type Wanted,
-} from '../engine/deliveries.ts';
-import type { ProviderAt } from '../engine/engine.ts';
+import { duePage, dueRanges, markDelivered, type Page, unacknowledged, type Wanted } from '../engine/deliveries.ts';
 import type { Row, Statement } from '../storage/port.ts';
 import type { Attached } from './attached.ts';
 import type { NodeState } from './state.ts';
 
-type Entry = readonly [agent: string, delivery: Delivery];
-
-/** Older peers do not declare identities: all agents of the provider are ready once it is. */
-export async function readyUndeclared(
-  node: NodeState,
-  attached: Attached,
-  at: ProviderAt,
-  known: ReadonlySet<string> = new Set(),
-): Promise<void> {
-  if (attached.mode !== 'immediate') return;
-  const agents = (await node.bounded(agentsOf(node.engine, at))).filter((agent) => !known.has(agent));
-  if (agents.length === 0) return;
-  const certificates = await node.bounded(certify(node.engine, at, agents));
-  if (attached.mode === 'immediate') node.ready.certify(attached.connection, certificates);
-}
-
-/** Queues the pump of a connection, unless it is queued already. */
-export function pump(node: NodeState, attached: Attached): void {
-  const { connection } = attached;
-  if (node.pumping.has(connection)) return;
-  if (sendable(node, attached).length === 0) {
+/** Queues the next page of a connection. After `pagesLeft` pages, an acknowledgement or the alarm goes on. */
+export function replay(node: NodeState, attached: Attached, pagesLeft = node.limits.pagesPerWake): void {
+  if (attached.isPageQueued) return;
+  if (reading(node, attached).length === 0) {
     if (attached.unmarked.length === 0) return;
     // Acknowledgements will come that can mark these rows too. If none comes, the alarm does.
-    if (node.ready.wanting(connection).length > 0) return node.watch(node.host.now() + node.limits.againMs);
+    if (attached.ready.behind().length > 0) return node.watch(node.host.now() + node.limits.againMs);
   }
-  if (node.pages >= node.limits.pagesPerWake) {
-    node.watch(node.host.now());
-    return;
-  }
-  node.pumping.add(connection);
+  if (pagesLeft === 0) return node.watch(node.host.now());
+  attached.isPageQueued = true;
   node.host.background(
     node.queue.push(async () => {
-      node.pumping.delete(connection);
+      attached.isPageQueued = false;
       node.freshBudget();
-      if ((await page(node, attached, sendable(node, attached))) === 'more') pump(node, attached);
+      if ((await page(node, attached, reading(node, attached))) === 'more') replay(node, attached, pagesLeft - 1);
     }),
   );
 }
 
-/** The identities with unfinished delivery that have room in the window. */
-const sendable = (node: NodeState, { connection, window }: Attached): readonly Entry[] =>
-  node.ready.wanting(connection).filter(([agent]) => !window.holdsBack(node.limits, agent));
-
-/** Sends what a live identity has missed, before a higher row of it is written. */
-export async function drain(node: NodeState, attached: Attached, agent: string): Promise<void> {
-  for (let pages = 0; pages < 4; pages += 1) {
-    const delivery = node.ready.of(attached.connection, agent);
-    if (delivery.phase !== 'Live' || !delivery.dirty || attached.window.holdsBack(node.limits, agent)) return;
-    if ((await page(node, attached, [[agent, delivery]])) === 'stopped') return;
-  }
+/** Those of the agents that want a page, including any whose window has room again. */
+export function reading(node: NodeState, { ready, window }: Attached, agents = ready.behind()): readonly string[] {
+  for (const agent of agents)
+    if (ready.of(agent).hasTag('full') && window.hasPage(node.limits, agent))
+      ready.step(agent, { type: 'window.freed' });
+  return agents.filter((agent) => ready.of(agent).hasTag('reading'));
 }
 
 /** Acknowledgements that are stored in the same batch as the next page. */
@@ -90,67 +54,68 @@ export interface Riding {
  * store them separately. Rejects if the batch failed: then nothing was acknowledged.
  */
 export async function pageWith(node: NodeState, attached: Attached, riding: Riding): Promise<boolean> {
-  const wanting = sendable(node, attached);
-  const isDue = wanting.length > 0 && wanting.length <= node.limits.pageRows && attached.window.isKnown;
+  const agents = reading(node, attached);
+  const isDue = agents.length > 0 && agents.length <= node.limits.pageRows && attached.window.isKnown;
   if (!isDue || attached.provider === undefined || !isDeliverable(node, attached)) return false;
-  await page(node, attached, wanting, riding);
+  await page(node, attached, agents, riding);
   return true;
 }
 
-/** Sends one page for some of the waiting identities. After `stopped`, an ack, a register or the alarm continues. */
-async function page(
+/** Sends one page for some of the agents. After `stopped`, an ack, a register or the alarm continues. */
+export async function page(
   node: NodeState,
   attached: Attached,
-  wanting: readonly Entry[],
+  agents: readonly string[],
   riding?: Riding,
 ): Promise<'more' | 'stopped'> {
   const provider = attached.provider;
   const isFenced = () => attached.provider?.name !== provider?.name || !isDeliverable(node, attached);
   if (provider === undefined || isFenced()) return 'stopped';
-  const at = node.at(provider.name);
-  node.pages += 1;
+  const { pageRows: rows } = node.limits;
   try {
-    if (wanting.length === 0) {
+    if (agents.length === 0) {
       await mark(node, attached);
       return 'stopped';
     }
     if (!attached.window.isKnown) await remember(node, attached);
-    if (attached.isProbeDue(wanting.length, node.limits.pageRows)) {
-      const withRows = await node.bounded(agentsWithRows(node.engine, wanting.map(wantedOf)));
-      if (isFenced()) return 'stopped';
-      passEmpty(
-        node,
-        attached,
-        wanting.filter(([agent]) => !withRows.has(agent)),
-      );
+    if (agents.length > rows && attached.pagesToProbe === 0) {
+      await probe(node, attached, agents);
       return 'more';
     }
-    const taken = wanting.slice(0, node.limits.pageRows);
+    attached.pagesToProbe = Math.max(0, attached.pagesToProbe - 1);
+    const taken = agents.slice(0, rows);
     const written = attached.unmarked;
-    const asked = {
-      wanted: taken.map(wantedOf),
-      rows: node.limits.pageRows,
-      written,
-      riding: riding?.statements ?? [],
-    };
-    const due = await node.bounded(duePage(node.engine, at, asked));
+    const asked = { wanted: wantedOf(attached, taken), rows, written, riding: riding?.statements ?? [] };
+    const due = await node.bounded(duePage(node.engine, node.at(provider.name), asked));
     attached.unmarked = [];
     riding?.take(due.riding);
     if (written.length > 0) await node.steps.at('replay.marked');
     await node.steps.at('replay.read');
     if (isFenced()) return 'stopped';
-    const { sent, ended } = write(node, attached, taken, due.pages);
-    attached.unmarked = sent;
+    const ended = writePage(node, attached, taken, due.pages);
     await node.steps.at('replay.sent');
     // The next acknowledgement or page marks these rows; the alarm does if neither comes.
     if (ended === 'stopped') node.watch(node.host.now() + node.limits.againMs);
     return ended;
   } catch (error) {
-    node.journal.tell('replay.failed', { ...node.names(attached), reason: messageOf(error) });
-    node.watch(node.host.now() + node.limits.againMs);
+    replayFailed(node, attached, error);
     if (riding !== undefined) throw error;
     return 'stopped';
   }
+}
+
+export function replayFailed(node: NodeState, attached: Attached, error: unknown): void {
+  node.journal.tell('replay.failed', { ...node.names(attached), reason: messageOf(error) });
+  node.watch(node.host.now() + node.limits.againMs);
+}
+
+/** Finds out which agents have rows at all, so that a thousand without any cost one query. */
+async function probe(node: NodeState, attached: Attached, agents: readonly string[]): Promise<void> {
+  const ranges = await node.bounded(dueRanges(node.engine, wantedOf(attached, agents)));
+  const empty = agents.filter((agent) => !ranges.has(agent));
+  for (const agent of empty) attached.ready.step(agent, { type: 'page.empty' });
+  attached.ready.store(empty);
+  attached.pagesToProbe = Math.ceil(ranges.size / node.limits.pageRows);
 }
 
 /** Marks the rows of the last page as delivered, if neither a page nor an acknowledgement has done it. */
@@ -161,79 +126,82 @@ export async function mark(node: NodeState, attached: Attached): Promise<void> {
   await node.steps.at('replay.marked');
 }
 
-const passEmpty = (node: NodeState, attached: Attached, empty: readonly Entry[]): void =>
-  node.ready.keep(
-    attached.connection,
-    empty.map(([agent]) => [agent, passedEmpty(node.ready.of(attached.connection, agent))]),
-  );
-
-const isDeliverable = (node: NodeState, attached: Attached): boolean =>
+export const isDeliverable = (node: NodeState, attached: Attached): boolean =>
   node.policy.gate(attached, node.host.now(), node.limits) === undefined;
 
 /**
- * A replaying identity wants every row above the last one sent. A live one wants queued rows only, including those that
+ * A replaying agent wants every row above the last one sent. A draining one wants queued rows only, including those that
  * were sent but not marked yet.
  */
-const wantedOf = ([agent, { phase, base, sent }]: Entry): Wanted =>
-  phase === 'Replaying' ? { agent, after: sent, again: true } : { agent, after: base, again: false };
+const wantedOf = ({ ready }: Attached, agents: readonly string[]): readonly Wanted[] =>
+  agents.map((agent) => {
+    const snapshot = ready.of(agent);
+    const again = snapshot.hasTag('replaying');
+    return { agent, after: again ? snapshot.context.sent : snapshot.context.base, again };
+  });
 
-/** Writes the frames of a page synchronously. Returns the queued rows to be marked as delivered. */
-function write(
+/** Writes the frames of a page synchronously, and leaves its queued rows to be marked as delivered. */
+function writePage(
   node: NodeState,
   attached: Attached,
-  taken: readonly Entry[],
+  agents: readonly string[],
   pages: readonly Page[],
-): { readonly sent: readonly string[]; readonly ended: 'more' | 'stopped' } {
-  const sent: string[] = [];
-  const kept: Entry[] = [];
+): 'more' | 'stopped' {
+  const { ready, window } = attached;
+  const unmarked: string[] = [];
   let isClosed = false;
   let isMoving = false;
-  for (const [index, [agent]] of taken.entries()) {
+  for (const [index, agent] of agents.entries()) {
     const rows = pages[index];
-    let delivery = node.ready.of(attached.connection, agent);
-    if (rows === undefined || delivery.phase === 'NotReady' || isClosed) continue;
+    if (rows === undefined || !ready.of(agent).hasTag('reading') || isClosed) continue;
+    if (rows.length === 0) ready.step(agent, { type: 'page.empty' });
+    const { sent } = ready.of(agent).context;
+    let seq: number | undefined;
     for (const row of rows) {
-      if (row.seq > delivery.sent) {
-        const given = give(node, attached, row);
-        isClosed = given === 'closed';
-        if (given !== 'written') break;
-        delivery = wrote(delivery, row.seq);
-      }
-      if (row.queued) sent.push(row.id);
-      isMoving = true;
+      const result = row.seq > sent ? writeFrame(node, attached, row.frame) : 'written';
+      isClosed = result === 'not_open';
+      if (result !== 'written') break;
+      if (row.queued) unmarked.push(row.id);
+      seq = row.seq;
     }
-    if (rows.length === 0) {
-      delivery = passedEmpty(delivery);
-      isMoving = true;
-    }
-    kept.push([agent, delivery]);
+    if (seq !== undefined) ready.step(agent, { type: 'frames.written', seq });
+    // An agent that has to wait is left out of the next page, which then holds the others' rows.
+    const isWaiting = ready.of(agent).hasTag('full') && !window.hasPage(node.limits, agent);
+    isMoving ||= rows.length === 0 || seq !== undefined || isWaiting;
   }
-  node.ready.keep(attached.connection, kept);
-  // An identity that filled the page and has no room is left out of the next one, which then holds the others' rows.
-  isMoving ||= pages.includes(undefined) && kept.some(([agent]) => attached.window.holdsBack(node.limits, agent));
-  return { sent, ended: isMoving && !isClosed ? 'more' : 'stopped' };
+  attached.unmarked = unmarked;
+  ready.store(agents);
+  return isMoving && !isClosed ? 'more' : 'stopped';
 }
 
 /** Writes one frame if the window has room for it. */
-function give(node: NodeState, attached: Attached, row: DueRow): 'written' | 'no_room' | 'closed' {
-  const text = deliveryText(attached.dialect, row.frame);
+export function writeFrame(
+  node: NodeState,
+  attached: Attached,
+  frame: DeliverFrame,
+): 'written' | 'window' | 'not_open' {
+  const text = deliveryText(attached.dialect, frame);
   const bytes = byteLength(text);
-  if (!attached.window.has(node.limits, row.agent, bytes)) return 'no_room';
-  if (!attached.socket.send(text)) return 'closed';
-  attached.window.wrote(row.frame, bytes);
+  if (!attached.window.isKnown || !attached.window.has(node.limits, frame.agent_id, bytes)) {
+    attached.ready.step(frame.agent_id, { type: 'window.filled' });
+    return 'window';
+  }
+  if (!attached.socket.send(text)) return 'not_open';
+  attached.window.wrote(frame, bytes);
   return 'written';
 }
 
 /**
- * Rebuilds the window after the node lost its memory, from rows that are delivered but not acknowledged. For a
- * replaying identity only those that were sent on this socket count.
+ * Rebuilds the window after the node lost its memory, from rows that were written but not acknowledged. For a replaying
+ * agent only those that were sent on this socket count.
  */
-async function remember(node: NodeState, attached: Attached): Promise<void> {
-  const written = node.ready.agents(attached.connection).map((agent) => {
-    const { phase, sent } = node.ready.of(attached.connection, agent);
-    return { agent, upTo: phase === 'Replaying' ? sent : Number.MAX_SAFE_INTEGER };
+export async function remember(node: NodeState, { ready, window }: Attached): Promise<void> {
+  const written = ready.agents().map((agent) => {
+    const snapshot = ready.of(agent);
+    const { sent } = snapshot.context;
+    return { agent, sent, upTo: snapshot.hasTag('replaying') ? sent : Number.MAX_SAFE_INTEGER };
   });
   const rows = await node.bounded(unacknowledged(node.engine, written, node.limits.windowFrames));
-  for (const { agent, seq, bytes } of rows) attached.window.outstanding(agent, seq, bytes);
-  attached.window.remembered();
+  for (const { agent, seq, bytes } of rows) window.outstanding(agent, seq, bytes);
+  window.remembered();
 }

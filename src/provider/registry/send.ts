@@ -1,17 +1,19 @@
 /**
  * Decides whether a frame can be sent now (rules 6 and 9). `delivered` means that it was written to the open, bound and
- * fresh socket that currently holds the provider. A `deliver` frame also requires that its identity is live there.
+ * fresh socket that currently holds the provider. A `deliver` frame also requires that its agent is live there.
  * Refused frames are not kept in the node.
  */
 
 import type { SendReason, SendResult } from '../../domain/provider/codes.ts';
-import { type Delivery, offered, wrote } from '../../domain/provider/delivery.ts';
-import { byteLength } from '../../domain/provider/names.ts';
 import type { DeliverFrame, SendableFrame } from '../../domain/provider/server-frames.ts';
-import { deliveryText } from '../dialect/dialect.ts';
+import { dueRanges } from '../engine/deliveries.ts';
 import type { Attached } from './attached.ts';
-import { drain, pump } from './replay.ts';
+import { markProviderAgentsDeliveryReady } from './readiness.ts';
+import { isDeliverable, page, reading, remember, replay, replayFailed, writeFrame } from './replay.ts';
 import type { NodeState } from './state.ts';
+
+/** Pages that a send waits for, however many frames it has. */
+const CATCH_UP_PAGES = 4;
 
 const refused = (reason: SendReason): SendResult => ({ delivered: false, reason });
 const DELIVERED: SendResult = { delivered: true };
@@ -21,70 +23,68 @@ export async function send(
   provider: string,
   frames: readonly SendableFrame[],
 ): Promise<readonly SendResult[]> {
-  const results: SendResult[] = [];
-  node.freshBudget();
-  for (const frame of frames) results.push(await sendOne(node, provider, frame));
-  return results;
-}
-
-async function sendOne(node: NodeState, provider: string, frame: SendableFrame): Promise<SendResult> {
   const attached = node.holder(provider);
-  if (attached === undefined) return refused(hasUnbound(node) ? 'unbound' : 'no_provider');
+  if (attached === undefined) return frames.map(() => refused(hasUnbound(node) ? 'unbound' : 'no_provider'));
+  node.freshBudget();
+  const posts = frames.filter((frame) => frame.type === 'deliver');
+  if (isDeliverable(node, attached))
+    await catchUp(node, attached, posts).catch((error: unknown) => replayFailed(node, attached, error));
   const reason = node.policy.gate(attached, node.host.now(), node.limits);
-  if (reason !== undefined) return refused(reason);
-  if (frame.type === 'action.invoke') return node.send(attached, frame) ? DELIVERED : refused('not_open');
-  return deliver(node, attached, frame);
+  if (reason !== undefined) return frames.map(() => refused(reason));
+  const results = frames.map((frame) => {
+    if (frame.type === 'deliver') return deliver(node, attached, frame);
+    return node.send(attached, frame) ? DELIVERED : refused('not_open');
+  });
+  replay(node, attached);
+  return results;
 }
 
 const hasUnbound = (node: NodeState): boolean =>
   [...node.sockets.values()].some((attached) => !attached.isGone && !attached.isBound && attached.socket.isOpen);
 
-async function deliver(node: NodeState, attached: Attached, frame: DeliverFrame): Promise<SendResult> {
-  const { connection } = attached;
-  const offer = offered(node.policy.readiness(node.ready, attached, frame.agent_id), frame.seq);
-  switch (offer) {
-    case 'written':
-      return DELIVERED;
-    case 'behind':
-      return refused('behind');
-    case 'not_ready':
-      if (attached.mode !== 'immediate') return refused('not_ready');
-      // Older peers do not declare identities. This agent was added after the register, so it becomes ready now.
-      node.ready.certify(connection, [{ agent: frame.agent_id, cursor: 0, skipped: 0 }]);
-      pump(node, attached);
-      return refused('replaying');
-    case 'replaying':
-      node.ready.mark(connection, [frame.agent_id]);
-      pump(node, attached);
-      return refused('replaying');
-    case 'drain':
-      node.ready.mark(connection, [frame.agent_id]);
-      await drain(node, attached, frame.agent_id);
-      return afterDrain(node, attached, frame);
-    case 'write':
-      return write(node, attached, frame);
-  }
+/**
+ * Sends what live agents may have missed before these frames. Mostly, as after hibernation, they have missed nothing,
+ * which one query shows for all of them.
+ */
+async function catchUp(node: NodeState, attached: Attached, frames: readonly DeliverFrame[]): Promise<void> {
+  const { ready, window } = attached;
+  const sent = (agent: string) => ready.of(agent).context.sent;
+  for (const { agent_id: agent, seq } of frames) if (seq > sent(agent) + 1) ready.step(agent, { type: 'rows.queued' });
+  const offered = new Map(frames.map(({ agent_id: agent, seq }) => [agent, seq]));
+  const draining = (): readonly string[] => {
+    const unsent = [...offered].filter(([agent, seq]) => ready.of(agent).hasTag('draining') && seq > sent(agent));
+    return reading(
+      node,
+      attached,
+      unsent.map(([agent]) => agent),
+    );
+  };
+  if (draining().length === 0) return;
+  if (!window.isKnown) await remember(node, attached);
+  const wanted = draining().map((agent) => ({ agent, after: sent(agent), again: false }));
+  for (const [agent, { first, last }] of await node.bounded(dueRanges(node.engine, wanted)))
+    if (first === last && first === offered.get(agent)) ready.step(agent, { type: 'row.alone', seq: first });
+  for (let pages = 0; pages < CATCH_UP_PAGES && draining().length > 0; pages += 1)
+    if ((await page(node, attached, draining())) === 'stopped') return;
 }
 
-/** The drained rows may have included this one. If not, the pump sends it later. */
-function afterDrain(node: NodeState, attached: Attached, frame: DeliverFrame): SendResult {
-  const delivery = node.policy.readiness(node.ready, attached, frame.agent_id);
-  if (delivery.phase === 'Live' && delivery.base < frame.seq && frame.seq <= delivery.sent) return DELIVERED;
-  if (attached.isBound) pump(node, attached);
-  return refused('behind');
-}
-
-function write(node: NodeState, attached: Attached, frame: DeliverFrame): SendResult {
-  const text = deliveryText(attached.dialect, frame);
-  const bytes = byteLength(text);
-  const { connection } = attached;
-  if (!attached.window.isKnown || !attached.window.has(node.limits, frame.agent_id, bytes)) {
-    node.ready.mark(connection, [frame.agent_id]);
-    return refused('window');
+function deliver(node: NodeState, attached: Attached, frame: DeliverFrame): SendResult {
+  const { agent_id: agent, seq } = frame;
+  if (!node.policy.isProviderAgentDeliveryReady(attached, agent)) {
+    if (attached.mode !== 'immediate') return refused('not_ready');
+    // Older peers do not declare identities. This agent was added after the register, so it becomes ready now.
+    markProviderAgentsDeliveryReady(attached, [{ agent, cursor: 0, skipped: 0 }]);
   }
-  if (!attached.socket.send(text)) return refused('not_open');
-  attached.window.wrote(frame, bytes);
-  const delivery: Delivery = node.policy.readiness(node.ready, attached, frame.agent_id);
-  node.ready.wrote(connection, frame.agent_id, wrote(delivery, frame.seq));
+  const snapshot = attached.ready.of(agent);
+  const { base, sent } = snapshot.context;
+  if (snapshot.hasTag('replaying')) return refused('replaying');
+  if (base < seq && seq <= sent) return DELIVERED;
+  if (seq !== sent + 1 || snapshot.hasTag('draining')) {
+    if (seq > sent) attached.ready.step(agent, { type: 'rows.queued' });
+    return refused('behind');
+  }
+  const result = writeFrame(node, attached, frame);
+  if (result !== 'written') return refused(result);
+  attached.ready.step(agent, { type: 'frames.written', seq });
   return DELIVERED;
 }

@@ -1,4 +1,4 @@
-/** The state that the parts of a node's registry share. Lifecycles are in the machines of socket and reaper. */
+/** The state that the parts of a node's registry share. Lifecycles are in the machines of socket, agent and reaper. */
 import { initialTransition, type SnapshotFrom, transition } from 'xstate';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { FrameErrorCode } from '../../domain/provider/codes.ts';
@@ -12,7 +12,6 @@ import type { Attached } from './attached.ts';
 import type { Policy } from './policy.ts';
 import type { Look, NodeHost, Steps } from './ports.ts';
 import { NodeQueue } from './queue.ts';
-import { ReadySets } from './ready-sets.ts';
 import type { NodeRecords } from './records.ts';
 
 export interface NodeParts {
@@ -37,12 +36,7 @@ export class NodeState {
   readonly policy: Policy;
   readonly look: Look | undefined;
   readonly queue = new NodeQueue();
-  readonly ready: ReadySets;
   readonly sockets = new Map<string, Attached>();
-  /** Connections whose pump is in the queue. */
-  readonly pumping = new Set<string>();
-  /** Pages sent since the last wake-up. */
-  pages = 0;
   /**
    * Number of writes per key that timed out but may still take effect. Recorded departures stay until these have ended.
    */
@@ -60,7 +54,6 @@ export class NodeState {
     this.steps = parts.steps;
     this.policy = parts.policy;
     this.look = parts.look;
-    this.ready = new ReadySets(parts.records);
     const { alarmLeastMs: leastMs, againMs } = parts.limits;
     [this.#reaper] = initialTransition(reaperMachine, { leastMs, againMs });
   }

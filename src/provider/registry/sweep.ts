@@ -11,15 +11,15 @@ import type { ProviderAt } from '../engine/engine.ts';
 import { hasPending } from '../engine/invocations.ts';
 import { markStuck } from '../engine/stuck.ts';
 import type { Attached } from './attached.ts';
-import { departMissing, forget, leave, settleOwed } from './departures.ts';
+import { departMissing, leave, settleOwed } from './departures.ts';
 import { sendInvocations } from './invoking.ts';
-import { mark, pump, readyUndeclared } from './replay.ts';
+import { readyUndeclared, withdraw } from './readiness.ts';
+import { mark, replay } from './replay.ts';
 import type { NodeState } from './state.ts';
 
 /** Runs in the queue. Never rejects. */
 export async function sweep(node: NodeState): Promise<void> {
   node.freshBudget();
-  node.pages = 0;
   node.reap({ type: 'alarm.fired', at: node.host.now() });
   try {
     for (const attached of [...node.sockets.values()]) examine(node, attached);
@@ -29,7 +29,7 @@ export async function sweep(node: NodeState): Promise<void> {
     for (const attached of node.sockets.values()) {
       if (!attached.isBound) continue;
       await mark(node, attached);
-      pump(node, attached);
+      replay(node, attached);
     }
     node.reap({ type: 'sweep.ended', at: node.host.now(), next: nextDeadline(node) });
   } catch (error) {
@@ -45,7 +45,7 @@ function examine(node: NodeState, attached: Attached): void {
     return;
   }
   if (!attached.socket.isOpen) {
-    leave(node, attached, () => attached.step({ type: 'socket.closed', at }));
+    leave(node, attached, { type: 'socket.closed', at });
     return;
   }
   // The clock went back: the time limit starts again from now, once.
@@ -62,7 +62,7 @@ function leaveIfReaped(node: NodeState, attached: Attached, at: number): void {
     attached.step(event);
     return;
   }
-  leave(node, attached, () => attached.step(event));
+  leave(node, attached, event);
   attached.socket.close(closeCodes.reaped, 'reaped');
 }
 
@@ -73,7 +73,7 @@ async function retry(node: NodeState): Promise<void> {
     const provider = attached.provider;
     if (provider === undefined) continue;
     const at = node.at(provider.name);
-    const agents = node.ready.agents(attached.connection);
+    const agents = attached.ready.agents();
     if (agents.length > 0) await review(node, attached, at, agents);
     await readyUndeclared(node, attached, at, new Set(agents));
     if (attached.takesOver || (await node.bounded(hasPending(node.engine, at)))) await sendInvocations(node, attached);
@@ -86,9 +86,9 @@ async function review(node: NodeState, attached: Attached, at: ProviderAt, agent
   for (const agent of agents) {
     const standing = standings.get(agent);
     // Released or moved to another provider: nobody will acknowledge what was sent to it.
-    if (standing === undefined) forget(node, attached, agent);
+    if (standing === undefined) withdraw(attached, agent);
     else attached.window.acknowledged(agent, standing.cursor);
-    if (standing?.hasQueued) node.ready.mark(attached.connection, [agent]);
+    if (standing?.hasQueued) attached.ready.step(agent, { type: 'rows.queued' });
   }
   const waiting = agents.filter((agent) => standings.get(agent)?.isWaiting);
   if (waiting.length === 0) return;

@@ -46,8 +46,6 @@ export class Window {
   #written = 0;
   #read = 0;
   #isKnown = true;
-  /** Agents that found no room. */
-  readonly #full = new Set<string>();
 
   /** The window of a socket whose node lost its memory. It must be read from the database before the next frame. */
   static forgotten(): Window {
@@ -68,29 +66,20 @@ export class Window {
   has(limits: Limits, agent: string, bytes: number): boolean {
     const room = this.#room(limits, agent);
     const unread = this.#written - this.#read;
-    const fits =
-      room === undefined
-        ? unread === 0 || unread + bytes <= UNREAD_WINDOWS * limits.windowBytes
-        : room.frames > 0 && room.bytes >= bytes;
-    if (!fits) this.#full.add(agent);
-    return fits;
+    if (room === undefined) return unread === 0 || unread + bytes <= UNREAD_WINDOWS * limits.windowBytes;
+    return room.frames > 0 && room.bytes >= bytes;
   }
 
   highest(name: string): Highest {
     return this.#highest.get(name) ?? nothing;
   }
 
-  /**
-   * Whether pages of this agent should wait for more acknowledgements. After it found no room, sending resumes only when
-   * there is room for a whole page, not after every single acknowledgement.
-   */
-  holdsBack(limits: Limits & Pick<ProviderLimits, 'pageRows'>, agent: string): boolean {
-    if (!this.#full.has(agent)) return false;
+  /** Whether an agent that found no room may go on: only with room for a whole page, not after every acknowledgement. */
+  hasPage(limits: Limits & Pick<ProviderLimits, 'pageRows'>, agent: string): boolean {
     const room = this.#room(limits, agent);
     // A written frame takes twice its size: it is no longer free, and it counts for the agent.
     const page = Math.min(2 * limits.pageRows, limits.windowFrames);
-    if (room === undefined || (room.frames >= page && room.bytes >= limits.windowBytes / 2)) this.#full.delete(agent);
-    return this.#full.has(agent);
+    return room === undefined || (room.frames >= page && room.bytes >= limits.windowBytes / 2);
   }
 
   /** What is free beyond what the agent has; undefined if it has nothing. */
@@ -130,14 +119,8 @@ export class Window {
     else this.#shares.set(agent, { written, bytes });
   }
 
-  forget(agent: string): void {
-    this.acknowledged(agent, Number.POSITIVE_INFINITY);
-    this.#full.delete(agent);
-  }
-
   clear(): void {
     this.#highest.clear();
-    this.#full.clear();
     this.#shares.clear();
     this.#frames = 0;
     this.#bytes = 0;

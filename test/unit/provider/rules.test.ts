@@ -3,15 +3,6 @@ import { describe, expect, it } from 'vitest';
 import { arbitrate } from '../../../src/domain/provider/arbitration.ts';
 import { judgeCapabilities } from '../../../src/domain/provider/capabilities.ts';
 import { settled } from '../../../src/domain/provider/cursors.ts';
-import {
-  certified,
-  type Delivery,
-  marked,
-  notReady,
-  offered,
-  passedEmpty,
-  wrote,
-} from '../../../src/domain/provider/delivery.ts';
 import { limitVariables, parseLimits } from '../../../src/domain/provider/limits.ts';
 import { isProjectionDue, isStale } from '../../../src/domain/provider/liveness.ts';
 import { declarationFault, keepsReadiness, modeOf, providerOf } from '../../../src/domain/provider/readiness.ts';
@@ -116,34 +107,6 @@ describe('readiness', () => {
     expect(fault({ node: null })).toBe('agent_location_conflict');
     expect(fault({ provider: 'default' })).toBe('agent_provider_conflict');
     expect(fault({ bound: false })).toBe('agent_location_conflict');
-  });
-});
-
-describe('delivery state', () => {
-  it('goes Live only on an empty pass with nothing come up meanwhile', () => {
-    const replaying = certified(notReady, { cursor: 4, skipped: 0 });
-    expect(replaying).toMatchObject({ phase: 'Replaying', base: 4, sent: 4 });
-    expect(offered(replaying, 5)).toBe('replaying');
-    const again = passedEmpty(marked(replaying));
-    expect(again.phase).toBe('Replaying');
-    expect(passedEmpty(again).phase).toBe('Live');
-  });
-
-  it('writes the next row, drains before a higher one, and never claims what it did not write', () => {
-    const live: Delivery = { phase: 'Live', base: 4, sent: 6, dirty: false };
-    expect(offered(live, 7)).toBe('write');
-    expect(offered(live, 9)).toBe('drain');
-    expect(offered(live, 6)).toBe('written');
-    expect(offered(live, 4)).toBe('behind');
-    expect(offered(marked(live), 7)).toBe('drain');
-    expect(offered(notReady, 1)).toBe('not_ready');
-    expect(wrote(live, 5).sent).toBe(6);
-  });
-
-  it('replays again only when the cursor skipped rows that were never sent', () => {
-    const live: Delivery = { phase: 'Live', base: 0, sent: 6, dirty: false };
-    expect(certified(live, { cursor: 3, skipped: 0 })).toMatchObject({ phase: 'Live', sent: 6, dirty: true });
-    expect(certified(live, { cursor: 3, skipped: 1 })).toMatchObject({ phase: 'Replaying', sent: 3 });
   });
 });
 

@@ -19,16 +19,11 @@ const faults: Record<FaultName, Partial<Policy>> = {
   /** Frames of an unbound socket are taken, for the provider `default`. */
   'unbound-falls-back-to-default': {
     arrival: (_attached, data, { frameBytes }) => judgeArrival({ data, bound: true, frameBytes }),
-    speaksFor: (attached) => attached.provider ?? { name: 'default', instance: 'legacy' },
+    providerNameForConnection: (attached) => attached.provider?.name ?? 'default',
   },
-  /** Every identity is live on every bound socket. */
+  /** Every identity is ready on every bound socket. */
   'readiness-hooks-missing': {
-    readiness: (_ready, _attached, _agent) => ({
-      phase: 'Live',
-      base: 0,
-      sent: Number.MAX_SAFE_INTEGER - 1,
-      dirty: false,
-    }),
+    isProviderAgentDeliveryReady: () => true,
   },
   /** What is written to a socket counts, however long its peer has been silent. */
   'send-true-on-stale-socket': {

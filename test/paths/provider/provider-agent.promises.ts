@@ -1,0 +1,101 @@
+import type { AgentContext } from '../../../src/machines/provider/provider-agent.machine.ts';
+import type { PathPromise } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/seen.ts';
+
+type AgentStep = Step<AgentContext>;
+
+const startsReplay = (step: AgentStep) =>
+  step.heard('cursor.sent') && (step.before.is('NotReady') || (step.before.is('Ready') && step.fact.skipped !== 0));
+const phase = (at: AgentStep['after']) => ['Replaying', 'Draining', 'Live'].find((name) => at.is(`Ready.${name}`));
+const isEmpty = (step: AgentStep) => step.heard('page.empty') && step.before.tagged('reading');
+const isAlone = (step: AgentStep) => step.heard('row.alone') && step.before.is('Ready.Draining');
+
+export const promises: readonly PathPromise<AgentContext>[] = [
+  {
+    clause: 'R1',
+    says: 'nothing but its cursor changes an agent that is not ready',
+    when: (step) => step.before.is('NotReady') && !step.heard('cursor.sent'),
+    holds: (step) => step.ignored || `changed by ${step.fact.type}`,
+  },
+  {
+    clause: 'R1',
+    says: 'a ready agent stays ready until it is withdrawn, which is its end',
+    when: ({ before }) => before.tagged('ready'),
+    holds: (step) =>
+      (step.heard('agent.withdrawn') ? step.after.status === 'done' : step.after.tagged('ready')) ||
+      'it ends too early, or not at all',
+  },
+  {
+    clause: 'R1',
+    says: 'its tags tell the registry its state',
+    when: () => true,
+    holds: ({ after }) => {
+      const either = (name: string) => after.is(`Ready.Replaying.${name}`) || after.is(`Ready.Draining.${name}`);
+      const wanted = {
+        ready: after.is('Ready'),
+        replaying: after.is('Ready.Replaying'),
+        draining: after.is('Ready.Draining'),
+        reading: either('Reading'),
+        full: either('WindowFull'),
+      };
+      return Object.entries(wanted).every(([tag, has]) => after.tagged(tag) === has) || 'a tag is wrong';
+    },
+  },
+  {
+    clause: 'R2',
+    says: 'the first cursor, and one that has skipped rows, starts a replay from there',
+    when: startsReplay,
+    holds: ({ after, fact }) =>
+      (after.is('Ready.Replaying.Reading') &&
+        after.context.base === fact.cursor &&
+        after.context.sent === fact.cursor) ||
+      'it does not replay from the cursor',
+  },
+  {
+    clause: 'R2',
+    says: 'nothing else starts a replay, and only an empty page ends one',
+    when: (step) => step.after.is('Ready') && !startsReplay(step) && !isEmpty(step),
+    holds: ({ before, after }) =>
+      (before.is('Ready.Replaying') === after.is('Ready.Replaying') && before.context.base === after.context.base) ||
+      'rows are repeated or left out',
+  },
+  {
+    clause: 'R3',
+    says: 'it becomes live exactly when a page is empty, or the offered row is the only one that it has missed',
+    when: ({ before }) => before.is('Ready') && !before.is('Ready.Live'),
+    holds: (step) => step.after.is('Ready.Live') === (isEmpty(step) || isAlone(step)) || 'a row may overtake or wait',
+  },
+  {
+    clause: 'R3',
+    says: 'a live agent drains exactly when a row may be waiting',
+    when: (step) => step.before.is('Ready.Live') && step.after.is('Ready') && !startsReplay(step),
+    holds: (step) =>
+      step.after.is('Ready.Draining') === step.heard('rows.queued', 'cursor.sent', 'window.filled') ||
+      'a row is missed, or looked for without a reason',
+  },
+  {
+    clause: 'R4',
+    says: 'it waits from a full window until that is freed',
+    when: (step) => step.after.is('Ready') && !startsReplay(step) && !isAlone(step),
+    holds: (step) =>
+      step.after.tagged('full') ===
+        (step.heard('window.filled') || (step.before.tagged('full') && !step.heard('window.freed'))) ||
+      'it reads without room, or waits with room',
+  },
+  {
+    clause: 'R4',
+    says: 'with room again it goes on where it was',
+    when: (step) => step.heard('window.freed'),
+    holds: ({ before, after }) => phase(before) === phase(after) || 'it is somewhere else',
+  },
+  {
+    clause: 'R5',
+    says: '`sent` is the highest row that is known to be written',
+    when: (step) => step.before.is('Ready') && !startsReplay(step),
+    holds: (step) => {
+      const written = step.heard('frames.written') ? Number(step.fact.seq) : 0;
+      const below = isAlone(step) ? Number(step.fact.seq) - 1 : 0;
+      return step.after.context.sent === Math.max(step.before.context.sent, written, below) || 'it is another';
+    },
+  },
+];
