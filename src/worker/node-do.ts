@@ -16,6 +16,7 @@ import { type NodeSocket, noSteps, type ObjectStore, type Steps } from '../provi
 import { NodeRecords } from '../provider/registry/records.ts';
 import { NodeRegistry } from '../provider/registry/registry.ts';
 import type { Storage } from '../provider/storage/port.ts';
+import { CallBudget } from './call-budget.ts';
 import { d1Storage } from './d1-storage.ts';
 import { objectSocket } from './do-socket.ts';
 import { type Env, objectName } from './env.ts';
@@ -50,7 +51,13 @@ const sendBody = z.union([
 
 export class NodeDO extends DurableObject<Env> {
   readonly #sockets = new Map<WebSocket, NodeSocket>();
+  readonly #budget = new CallBudget(() => {
+    this.#setAlarm(null);
+    this.#endAlarm?.();
+  });
   #registry: NodeRegistry | undefined;
+  /** Returns from the running alarm, because the next one cannot start before that. Its sweep goes on. */
+  #endAlarm: (() => void) | undefined;
 
   constructor(ctx: DurableObjectState, env: Env) {
     super(ctx, env);
@@ -74,6 +81,7 @@ export class NodeDO extends DurableObject<Env> {
   }
 
   override async fetch(request: Request): Promise<Response> {
+    this.#budget.renew();
     const { pathname, searchParams } = new URL(request.url);
     if (pathname === '/connect') return this.#connect(searchParams);
     if (pathname === '/send' && request.method === 'POST') return this.#send(request);
@@ -82,6 +90,7 @@ export class NodeDO extends DurableObject<Env> {
   }
 
   override webSocketMessage(socket: WebSocket, data: string | ArrayBuffer): Promise<void> {
+    this.#budget.renew();
     return this.#registry?.received(this.#socket(socket), data) ?? Promise.resolve();
   }
 
@@ -96,10 +105,21 @@ export class NodeDO extends DurableObject<Env> {
   }
 
   override alarm(): Promise<void> {
-    return this.#registry?.alarm() ?? Promise.resolve();
+    this.#budget.renew();
+    return new Promise((resolve, reject) => {
+      this.#endAlarm = resolve;
+      this.ctx.waitUntil(Promise.resolve(this.#registry?.alarm()).then(resolve, reject));
+    });
+  }
+
+  /** While a call waits for the next event, the alarm is due at once. Its sweep sets the next one. */
+  #setAlarm(wanted: number | null): void {
+    const at = this.#budget.isAwaited ? Date.now() + 1 : wanted;
+    void (at === null ? this.ctx.storage.deleteAlarm() : this.ctx.storage.setAlarm(at));
   }
 
   async #gone(socket: WebSocket): Promise<void> {
+    this.#budget.renew();
     await this.#registry?.closed(this.#socket(socket));
     this.#sockets.delete(socket);
   }
@@ -157,7 +177,7 @@ export class NodeDO extends DurableObject<Env> {
     if (isNew) this.#store.exec('INSERT INTO identity VALUES (?, ?)', workspace, node);
     const limits = parseLimits({ ...this.env });
     const engine: Engine = {
-      storage: this.storage(d1Storage(this.env.DB)),
+      storage: this.storage(this.#budget.limit(d1Storage(this.env.DB))),
       limits,
       now: () => Date.now(),
       newId: randomId,
@@ -169,9 +189,7 @@ export class NodeDO extends DurableObject<Env> {
         now: engine.now,
         newId: randomId,
         sockets: () => this.ctx.getWebSockets().map((socket) => this.#socket(socket)),
-        setAlarm: (at) => {
-          void (at === null ? this.ctx.storage.deleteAlarm() : this.ctx.storage.setAlarm(at));
-        },
+        setAlarm: (at) => this.#setAlarm(at),
         background: (work) => this.ctx.waitUntil(work),
       },
       engine,

@@ -1,14 +1,15 @@
 /**
  * Inventory (rule 5): a provider's authoritative list of its agents.
  *
- * - Listed agents that belong to the provider go online and get their cursor.
+ * - Listed agents that belong to the provider go online and get their cursor. One that was ready on the connection
+ *   already is written only if something has changed.
  * - Its agents that are not listed go offline.
  * - Any other listed agent is rejected with a code and does not affect the rest. One of its own that is rejected, for
  *   example because of a wrong name, counts as not listed.
  */
 import type { InventoryMember } from '../../domain/provider/frames.ts';
 import { type DeclarationFault, type DeclaredAgent, declarationFault } from '../../domain/provider/readiness.ts';
-import { listed, numberIn, type Row, sql, textIn } from '../storage/port.ts';
+import { listed, numberIn, type Row, type Statement, sql, textIn } from '../storage/port.ts';
 import { type Certificate, certificates, certifying } from './certify.ts';
 import { type Engine, type ProviderAt, seconds } from './engine.ts';
 import { OPEN } from './invocations.ts';
@@ -20,14 +21,17 @@ export interface InventoryOutcome {
   readonly invocations: { readonly open: number; readonly completed: number };
 }
 
+/** @param ready the agents that are ready on this connection already */
 export async function syncInventory(
   engine: Engine,
   at: ProviderAt,
   members: readonly InventoryMember[],
+  ready: ReadonlySet<string>,
 ): Promise<InventoryOutcome> {
   const rows = await engine.storage.query(
     sql(
-      `SELECT a.id, a.name, a.location_node_id, a.provider_name, a.released_at, b.status AS binding
+      `SELECT a.id, a.name, a.location_node_id, a.provider_name, a.released_at, b.status AS binding, a.status,
+         a.session_ref, a.invocation_id, a.delivery_ack_seq, a.delivery_seq
        FROM json_each(?) j JOIN agents a ON a.id = j.value
          LEFT JOIN agent_node_bindings b ON b.agent_id = a.id AND b.node_id = ?
        WHERE a.workspace_id = ?`,
@@ -36,22 +40,41 @@ export async function syncInventory(
       at.workspace,
     ),
   );
-  const known = new Map(rows.map((row) => [textIn(row, 'id') ?? '', declaredOf(row)]));
+  const known = new Map(rows.map((row) => [String(row.id), row]));
   const accepted = new Map<string, InventoryMember>();
   const rejected: { agent_id: string; code: DeclarationFault }[] = [];
   for (const member of members) {
-    const code = declarationFault(member, known.get(member.agent_id), at);
+    const row = known.get(member.agent_id);
+    const code = declarationFault(member, row && declaredOf(row), at);
     if (code === undefined) accepted.set(member.agent_id, member);
     else rejected.push({ agent_id: member.agent_id, code });
   }
-  const results = await engine.storage.batch(statements(engine, at, [...accepted.values()]));
+  const all = [...accepted.values()];
+  const changed = all.filter((member) => !ready.has(member.agent_id) || differs(member, known.get(member.agent_id)));
+  // The cursor of a ready agent for which nothing waits cannot skip anything.
+  const idle = rows.filter(
+    ({ id, ...row }) => accepted.has(String(id)) && ready.has(String(id)) && row.delivery_ack_seq === row.delivery_seq,
+  );
+  const waiting = new Set(accepted.keys());
+  for (const { id } of idle) waiting.delete(String(id));
+  const results = await engine.storage.batch([
+    ...statements(engine, at, all, changed),
+    ...certifying(engine, at, listed([...waiting])),
+  ]);
   return {
     rejected,
-    rebound: results[1]?.length ?? 0,
+    rebound: all.length,
     invocations: { completed: results[2]?.length ?? 0, open: numberIn(results[3]?.[0], 'n') ?? 0 },
-    certificates: certificates(results.slice(4)),
+    certificates: [
+      ...idle.map((row) => ({ agent: String(row.id), cursor: Number(row.delivery_ack_seq), skipped: 0 })),
+      ...certificates(results.slice(4)),
+    ],
   };
 }
+
+const differs = (member: InventoryMember, row: Row | undefined): boolean =>
+  row?.status !== 'online' ||
+  (['session_ref', 'invocation_id'] as const).some((key) => (member[key] ?? row[key]) !== row[key]);
 
 const declaredOf = (row: Row): DeclaredAgent => ({
   id: textIn(row, 'id') ?? '',
@@ -62,21 +85,18 @@ const declaredOf = (row: Row): DeclaredAgent => ({
   bound: textIn(row, 'binding') === 'active',
 });
 
-/**
- * Builds the one batch of an inventory: absent agents go offline, listed ones go online, the invocations they name are
- * completed, the open ones are counted, and cursors are certified.
- */
-function statements(engine: Engine, at: ProviderAt, members: readonly InventoryMember[]) {
+/** Absent agents go offline, changed ones go online, the invocations they name are completed, and open ones counted. */
+function statements(
+  engine: Engine,
+  at: ProviderAt,
+  members: readonly InventoryMember[],
+  changed: readonly InventoryMember[],
+): readonly Statement[] {
   const here = 'workspace_id = ? AND location_node_id = ? AND provider_name = ? AND released_at IS NULL';
   // Unary plus keeps SQLite from using the provider's index, so that it starts with the listed agents.
   const listedHere = '+workspace_id = ? AND +location_node_id = ? AND +provider_name = ? AND released_at IS NULL';
   const place = [at.workspace, at.node, at.provider];
   const ids = listed(members.map((member) => member.agent_id));
-  const sessions = members.map(({ agent_id, session_ref, invocation_id }) => ({
-    agent_id,
-    session_ref,
-    invocation_id,
-  }));
   return [
     sql(
       `UPDATE agents SET status = 'offline' WHERE ${here} AND status <> 'offline'
@@ -87,9 +107,9 @@ function statements(engine: Engine, at: ProviderAt, members: readonly InventoryM
     sql(
       `UPDATE agents SET status = 'online', last_seen_at = ?, session_ref = coalesce(j.value ->> 'session_ref', session_ref),
          invocation_id = coalesce(j.value ->> 'invocation_id', invocation_id)
-       FROM json_each(?) j WHERE agents.id = j.value ->> 'agent_id' AND ${listedHere} RETURNING agents.id`,
+       FROM json_each(?) j WHERE agents.id = j.value ->> 'agent_id' AND ${listedHere}`,
       seconds(engine),
-      listed(sessions),
+      listed(changed),
       ...place,
     ),
     sql(
@@ -98,13 +118,12 @@ function statements(engine: Engine, at: ProviderAt, members: readonly InventoryM
          AND id IN (SELECT value ->> 'invocation_id' FROM json_each(?)) RETURNING id`,
       seconds(engine),
       ...place,
-      listed(sessions.filter((session) => session.invocation_id !== undefined)),
+      listed(members.filter((member) => member.invocation_id !== undefined)),
     ),
     sql(
       `SELECT count(*) AS n FROM action_invocations
        WHERE workspace_id = ? AND node_id = ? AND dispatched_provider = ? AND ${OPEN} AND status = 'dispatched'`,
       ...place,
     ),
-    ...certifying(engine, at, ids),
   ];
 }

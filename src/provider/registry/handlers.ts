@@ -131,7 +131,8 @@ export async function agentDeregister(turn: Turn<FrameOf<'agent.deregister'>>): 
 
 export async function inventory(turn: Turn<FrameOf<'inventory.sync'>>): Promise<void> {
   const { node, attached, frame, id } = turn;
-  const outcome = await bounded(turn, syncInventory(node.engine, at(turn), frame.agents));
+  const ready = new Set(attached.ready.agents());
+  const outcome = await bounded(turn, syncInventory(node.engine, at(turn), frame.agents, ready));
   if (!holds(turn)) return;
   const reply: InventoryReply = {
     rebound_agents: outcome.rebound,

@@ -30,6 +30,9 @@ export function replay(node: NodeState, attached: Attached, pagesLeft = node.lim
       attached.isPageQueued = false;
       node.freshBudget();
       if ((await page(node, attached, reading(node, attached))) === 'more') replay(node, attached, pagesLeft - 1);
+      // It goes on, and the last page is marked, with the next acknowledgement; the alarm does that if none comes.
+      else if (attached.isBound && (attached.unmarked.length > 0 || reading(node, attached).length > 0))
+        node.watch(node.host.now() + node.limits.againMs);
     }),
   );
 }
@@ -94,8 +97,6 @@ export async function page(
     if (isFenced()) return 'stopped';
     const ended = writePage(node, attached, taken, due.pages);
     await node.steps.at('replay.sent');
-    // The next acknowledgement or page marks these rows; the alarm does if neither comes.
-    if (ended === 'stopped') node.watch(node.host.now() + node.limits.againMs);
     return ended;
   } catch (error) {
     replayFailed(node, attached, error);

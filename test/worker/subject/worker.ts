@@ -8,12 +8,13 @@ import type { Policy } from '../../../src/provider/registry/policy.ts';
 import type { StepName, Steps } from '../../../src/provider/registry/ports.ts';
 import type { Statement, Storage } from '../../../src/provider/storage/port.ts';
 import { d1Storage } from '../../../src/worker/d1-storage.ts';
-import { serveEdge } from '../../../src/worker/edge.ts';
 import { type Env, objectName } from '../../../src/worker/env.ts';
 import { NodeDO as RealNodeDO } from '../../../src/worker/node-do.ts';
+import worker from '../../../src/worker/worker.ts';
 import { type FaultName, faulty, silent } from '../support/faults.ts';
 import { Parking } from '../support/parking.ts';
 import { TroubledStorage } from '../support/troubled-storage.ts';
+import { CountedD1, usage } from './counted-d1.ts';
 
 interface TestEnv extends Env {
   readonly FAULT?: string;
@@ -24,6 +25,34 @@ const parkings = new WeakMap<object, Parking>();
 const troubles = new WeakMap<object, TroubledStorage>();
 
 export class NodeDO extends RealNodeDO {
+  readonly #d1: CountedD1;
+
+  constructor(ctx: DurableObjectState, env: Env) {
+    const d1 = new CountedD1(env.DB);
+    super(ctx, { ...env, DB: d1.binding });
+    this.#d1 = d1;
+  }
+
+  override webSocketMessage(socket: WebSocket, data: string | ArrayBuffer): Promise<void> {
+    this.#d1.invoked();
+    return super.webSocketMessage(socket, data);
+  }
+
+  override webSocketClose(socket: WebSocket, code: number, reason: string): Promise<void> {
+    this.#d1.invoked();
+    return super.webSocketClose(socket, code, reason);
+  }
+
+  override webSocketError(socket: WebSocket): Promise<void> {
+    this.#d1.invoked();
+    return super.webSocketError(socket);
+  }
+
+  override alarm(): Promise<void> {
+    this.#d1.invoked();
+    return super.alarm();
+  }
+
   protected override steps(): Steps {
     const parking = new Parking();
     parkings.set(this, parking);
@@ -66,6 +95,7 @@ export class NodeDO extends RealNodeDO {
       case '/test/dump':
         return Response.json(await this.#dump());
       default:
+        this.#d1.invoked();
         return super.fetch(request);
     }
   }
@@ -104,6 +134,10 @@ export default {
   async fetch(request, env): Promise<Response> {
     const { pathname, search } = new URL(request.url);
     if (pathname === '/test/echo') return env.ECHO.getByName('echo').fetch(request);
+    const counted = { ...env, DB: new CountedD1(env.DB).binding };
+    if (pathname === '/test/usage') return Response.json(usage);
+    if (pathname === '/test/scheduled')
+      return worker.scheduled({} as ScheduledController, counted).then(() => Response.json(null));
     if (pathname === '/test/sql') {
       const { statements, alone } = (await request.json()) as { statements: Statement[]; alone?: boolean };
       const storage = d1Storage(env.DB);
@@ -115,7 +149,7 @@ export default {
       );
     }
     const door = /^\/test\/([^/]+)\/([^/]+)\/(.+)$/.exec(pathname);
-    if (door === null) return serveEdge(request, env);
+    if (door === null) return worker.fetch(request, counted);
     const [, workspace = '', node = '', verb = ''] = door;
     const path = verb === 'send' ? '/send' : `/test/${verb}`;
     const body = request.method === 'POST' ? { body: await request.text() } : {};

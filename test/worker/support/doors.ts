@@ -1,13 +1,22 @@
 /** The doors of the worker under test, over HTTP: D1, and the object of a node. */
 import type { Row, Storage } from '../../../src/provider/storage/port.ts';
 import type { At, Stage } from './stage.ts';
+import { FREE_CALLS, type Usage } from './usage.ts';
 
-type Doors = Pick<Stage, 'sql' | 'send' | 'objectDump' | 'park' | 'parked' | 'release' | 'silence' | 'trouble'> & {
+export type Doors = Pick<
+  Stage,
+  'sql' | 'send' | 'objectDump' | 'park' | 'parked' | 'release' | 'silence' | 'trouble'
+> & {
   readonly door: (at: At, verb: string, value?: string, init?: RequestInit) => Promise<Response>;
   /** The raw `/send` of an object, with whatever body. */
   readonly rawSend: (at: At, body: unknown) => Promise<Response>;
   /** D1 as the worker reaches it. */
   readonly storage: Storage;
+  readonly usage: () => Promise<Usage>;
+  /** Runs the worker's cron trigger. */
+  readonly scheduled: () => Promise<unknown>;
+  /** Rejects if an invocation has gone past the limit. The worker may have hidden that by trying again. */
+  readonly checkUsage: () => Promise<void>;
 };
 
 export function doorsOf(url: URL): Doors {
@@ -23,7 +32,14 @@ export function doorsOf(url: URL): Doors {
     if (error !== undefined) throw Object.assign(new Error(error.message), { code: error.code });
     return rows;
   };
+  const usage = async () => (await (await fetch(new URL('/test/usage', url))).json()) as Usage;
   return {
+    usage,
+    scheduled: async () => (await fetch(new URL('/test/scheduled', url))).json(),
+    async checkUsage() {
+      const { mostCalls } = await usage();
+      if (mostCalls > FREE_CALLS) throw new Error(`one invocation made ${mostCalls} calls to D1`);
+    },
     door,
     rawSend,
     sql: (...statements) => ask<readonly (readonly Row[])[]>({ statements }),

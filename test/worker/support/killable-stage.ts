@@ -70,18 +70,20 @@ export async function openKillable(): Promise<Stage> {
     );
   };
   let child = await start();
+  const doors = doorsOf(new URL(url));
   return {
-    ...doorsOf(new URL(url)),
+    ...doors,
     kind: 'workerd',
     url,
     logs: () => said,
     async hibernate() {},
     async reset() {
+      await doors.checkUsage();
       await kill(child);
       child = await start();
     },
     async close() {
-      await kill(child);
+      await doors.checkUsage().finally(() => kill(child));
       rmSync(folder, { recursive: true, force: true });
     },
   };

@@ -1,9 +1,8 @@
 /** The stage on real workerd: wrangler's harness with the worker under test, D1, and objects with their own SQLite. */
 import { createTestHarness } from 'wrangler';
-import type { Storage } from '../../../src/provider/storage/port.ts';
 import { divided } from './bounds.ts';
-import { doorsOf } from './doors.ts';
-import type { At, Stage, StageOptions } from './stage.ts';
+import { type Doors, doorsOf } from './doors.ts';
+import type { Stage, StageOptions } from './stage.ts';
 
 process.env.CLOUDFLARE_CF_FETCH_ENABLED = 'false';
 process.env.WRANGLER_SEND_METRICS = 'false';
@@ -24,13 +23,9 @@ export const workerConfig = (vars: Readonly<Record<string, string>>, migrations 
   vars: { ...vars },
 });
 
-export interface WorkerdStage extends Stage {
-  /** The raw `/send` of an object, with whatever body. */
-  rawSend(at: At, body: unknown): Promise<Response>;
+export interface WorkerdStage extends Stage, Pick<Doors, 'rawSend' | 'storage' | 'usage' | 'scheduled'> {
   /** Applies what lies in the folder of the migrations now and is not applied yet. */
   migrate(): Promise<void>;
-  /** D1 as the worker reaches it. */
-  readonly storage: Storage;
 }
 
 /** @param migrations Another folder of migrations, absolute: for a database of before. */
@@ -66,6 +61,6 @@ export async function openWorkerd(
         .getLogs()
         .map((log) => JSON.stringify(log))
         .join('\n'),
-    close: () => server.close(),
+    close: () => doors.checkUsage().finally(() => server.close()),
   };
 }
