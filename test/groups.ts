@@ -58,7 +58,7 @@ export const groups: readonly Group[] = [
       'integration/timers/timers',
       'integration/writer/{ids,watch-lost}',
       'torture/**/*',
-      'worker/{bad-input,faults,hosted-send,interrupted,killed,model,usual-bounds}',
+      'worker/{backlog,bad-input,faults,hosted-send,interrupted,killed,model,usual-bounds}',
     ],
   },
   { name: 'mutants', long: true, commands: [script('mutants.ts')] },

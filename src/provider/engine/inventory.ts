@@ -3,6 +3,7 @@
  *
  * - Listed agents that belong to the provider go online and get their cursor. One that was ready on the connection
  *   already is written only if something has changed.
+ * - Listed agents whose node was removed become its own.
  * - Its agents that are not listed go offline.
  * - Any other listed agent is rejected with a code and does not affect the rest. One of its own that is rejected, for
  *   example because of a wrong name, counts as not listed.
@@ -13,6 +14,7 @@ import { listed, numberIn, type Row, type Statement, sql, textIn } from '../stor
 import { type Certificate, certificates, certifying } from './certify.ts';
 import { type Engine, type ProviderAt, seconds } from './engine.ts';
 import { OPEN } from './invocations.ts';
+import { adoptAgents } from './nodes.ts';
 
 export interface InventoryOutcome {
   readonly certificates: readonly Certificate[];
@@ -28,18 +30,11 @@ export async function syncInventory(
   members: readonly InventoryMember[],
   ready: ReadonlySet<string>,
 ): Promise<InventoryOutcome> {
-  const rows = await engine.storage.query(
-    sql(
-      `SELECT a.id, a.name, a.location_node_id, a.provider_name, a.released_at, b.status AS binding, a.status,
-         a.session_ref, a.invocation_id, a.delivery_ack_seq, a.delivery_seq
-       FROM json_each(?) j JOIN agents a ON a.id = j.value
-         LEFT JOIN agent_node_bindings b ON b.agent_id = a.id AND b.node_id = ?
-       WHERE a.workspace_id = ?`,
-      listed([...new Set(members.map((member) => member.agent_id))]),
-      at.node,
-      at.workspace,
-    ),
-  );
+  let rows = await read(engine, at, members);
+  if (rows.some((row) => row.location_node_id === null && row.origin_node_id !== null && row.released_at === null)) {
+    await adoptAgents(engine, at, members);
+    rows = await read(engine, at, members);
+  }
   const known = new Map(rows.map((row) => [String(row.id), row]));
   const accepted = new Map<string, InventoryMember>();
   const rejected: { agent_id: string; code: DeclarationFault }[] = [];
@@ -71,6 +66,20 @@ export async function syncInventory(
     ],
   };
 }
+
+const read = (engine: Engine, at: ProviderAt, members: readonly InventoryMember[]): Promise<readonly Row[]> =>
+  engine.storage.query(
+    sql(
+      `SELECT a.id, a.name, a.location_node_id, a.provider_name, a.released_at, b.status AS binding, a.status,
+         a.session_ref, a.invocation_id, a.delivery_ack_seq, a.delivery_seq, a.origin_node_id
+       FROM json_each(?) j JOIN agents a ON a.id = j.value
+         LEFT JOIN agent_node_bindings b ON b.agent_id = a.id AND b.node_id = ?
+       WHERE a.workspace_id = ?`,
+      listed([...new Set(members.map((member) => member.agent_id))]),
+      at.node,
+      at.workspace,
+    ),
+  );
 
 const differs = (member: InventoryMember, row: Row | undefined): boolean =>
   row?.status !== 'online' ||

@@ -2,10 +2,11 @@
  * Creates and removes nodes, and binds agents. A node id belongs to one workspace; reusing it requires the node's token. If
  * the caller proposes a token for a new node, the node gets that one, so a creation whose answer was lost can be repeated.
  */
+import type { InventoryMember } from '../../domain/provider/frames.ts';
 import { DEFAULT_PROVIDER } from '../../domain/provider/names.ts';
-import { isConflict, type Row, sql, textIn } from '../storage/port.ts';
+import { isConflict, listed, type Row, sql, textIn } from '../storage/port.ts';
 import { eventOf } from './agents.ts';
-import { type Engine, seconds } from './engine.ts';
+import { type Engine, type ProviderAt, seconds } from './engine.ts';
 import { callerOf, hashToken, isNodeToken, newToken } from './keys.ts';
 
 export type NodeOutcome =
@@ -86,7 +87,8 @@ export async function rotateNodeToken(
 export async function removeNode(engine: Engine, workspace: string, id: string): Promise<void> {
   await engine.storage.batch([
     sql(
-      `UPDATE agents SET status = 'offline', location_type = 'self_connected', location_node_id = NULL, provider_name = ?
+      `UPDATE agents SET status = 'offline', location_type = 'self_connected', provider_name = ?,
+         origin_node_id = coalesce(origin_node_id, location_node_id), location_node_id = NULL
        WHERE location_node_id = ?`,
       DEFAULT_PROVIDER,
       id,
@@ -96,6 +98,33 @@ export async function removeNode(engine: Engine, workspace: string, id: string):
     ),
     sql('DELETE FROM nodes WHERE id = ?', id),
     eventOf(engine, workspace, 'node.removed', id),
+  ]);
+}
+
+/** Binds those of the agents whose node was removed. A relay broker does not bind a worker that it spawns again. */
+export async function adoptAgents(engine: Engine, at: ProviderAt, members: readonly InventoryMember[]): Promise<void> {
+  const orphans = `SELECT a.id FROM json_each(?) j CROSS JOIN agents a ON a.id = j.value ->> 'agent_id'
+    WHERE a.name = j.value ->> 'name' AND a.workspace_id = ? AND a.released_at IS NULL
+      AND a.location_node_id IS NULL AND a.origin_node_id IS NOT NULL`;
+  const now = seconds(engine);
+  await engine.storage.batch([
+    sql(
+      `INSERT INTO agent_node_bindings (id, workspace_id, agent_id, node_id, created_at, updated_at)
+       SELECT 'bind_' || lower(hex(randomblob(12))), ?, id, ?, ?, ? FROM (${orphans}) GROUP BY id`,
+      at.workspace,
+      at.node,
+      now,
+      now,
+      listed(members),
+      at.workspace,
+    ),
+    sql(
+      `UPDATE agents SET location_type = 'via_node', location_node_id = ?, provider_name = ? WHERE id IN (${orphans})`,
+      at.node,
+      at.provider,
+      listed(members),
+      at.workspace,
+    ),
   ]);
 }
 

@@ -1,6 +1,7 @@
 /** HTTP handlers for channels. */
 import { z } from 'zod';
 import { name } from '../../domain/provider/names.ts';
+import { dialectOfRequest } from '../dialect/dialect.ts';
 import {
   channelMembers,
   createChannel,
@@ -28,20 +29,27 @@ export async function postChannels({ engine, views, request }: Exchange): Promis
   return ok(views.newChannel(made), 201);
 }
 
-export const postJoin = (exchange: Exchange): Promise<Response> => changeMembership(exchange, joinChannel);
+export const postJoin = async (exchange: Exchange): Promise<Response> =>
+  ok({ channel: exchange.name, agent_name: await changeMembership(exchange, joinChannel) });
 
-export const postLeave = (exchange: Exchange): Promise<Response> => changeMembership(exchange, leaveChannel);
+/** A relay broker takes an answer with a body for a failure. */
+export async function postLeave(exchange: Exchange): Promise<Response> {
+  const agent = await changeMembership(exchange, leaveChannel);
+  if (dialectOfRequest(exchange.request) === 'relay') return new Response(null, { status: 204 });
+  return ok({ channel: exchange.name, agent_name: agent });
+}
 
+/** Returns the name of the agent. */
 async function changeMembership(
   { engine, request, name: channel }: Exchange,
   change: typeof joinChannel,
-): Promise<Response> {
+): Promise<string> {
   const caller = await callerByHeader(engine, request);
   const body = await bodyOf(request, z.strictObject({ agent_name: name.optional() }));
   const agent = actingAgent(caller, body.agent_name);
   if (!(await change(engine, { workspace: caller.workspace, channel, agent })))
     throw new Refused(404, 'not_found', 'there is no such channel or agent');
-  return ok({ channel, agent_name: agent });
+  return agent;
 }
 
 export async function postMute({ engine, request, name: channel }: Exchange): Promise<Response> {

@@ -71,4 +71,18 @@ describe.concurrent.each(['Node.js', 'workerd'])('on %s', { timeout: 1_200_000 }
     await has('w', 'delivery_ack_seq', 3);
     expect(broker.record('w')).toEqual(posts('after the skip'));
   });
+
+  it('a worker gets its waiting posts after its node was removed, and none after it has unsubscribed', async (test) => {
+    const { site, broker, token } = await started(test);
+    await broker.stop();
+    await site.post('waits');
+    expect((await site.api('DELETE', '/v1/nodes/desk')).status).toBe(200);
+    await broker.start();
+    await broker.spawn('w', token);
+    await broker.shown('w', 'waits');
+    await broker.call('POST', '/api/spawned/w/unsubscribe', { channels: ['general'] });
+    await site.post('not for it');
+    await site.api('POST', '/v1/dm', { to: 'w', text: 'last' });
+    expect(await broker.shown('w', 'last')).toEqual([...posts('waits'), 'workspace: last']);
+  });
 });
