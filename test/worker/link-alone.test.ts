@@ -199,6 +199,17 @@ describe('the provider link', () => {
     expect(link.told.find(({ event }) => event === 'link.skipped')?.facts).toMatchObject({ from: 1, to: 3 });
   });
 
+  it('dials again if what it refused behind skipped deliveries does not come again', async () => {
+    const cursors = new Map([['id_Ann', 0]]);
+    peer.answer = obliging(cursors);
+    const link = linked();
+    await link.certified('Ann');
+    peer.connections[0]?.say(deliverOf('Ann', 4));
+    cursors.set('id_Ann', 3);
+    await failed(link, 'sequence_gap');
+    expect(link.seqs('Ann')).toEqual([]);
+  });
+
   it('lets its back-off start over only after an answered inventory', async () => {
     peer.upgrade = (count) => (count <= 4 || count === 6 ? 503 : undefined);
     const link = linked({ numbers: { backOffMs: 20, backOffLimitMs: 10_000 } });

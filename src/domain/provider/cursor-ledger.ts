@@ -36,6 +36,8 @@ interface Cursor {
   /** Confirmed sequences above `acked` that are not contiguous with it. */
   readonly confirmed: Set<number>;
   isGapped: boolean;
+  /** The highest sequence that was refused since the last one was surfaced, or 0. */
+  refused: number;
 }
 
 export class CursorLedger {
@@ -45,10 +47,21 @@ export class CursorLedger {
   seed(agentId: string, agent: string, ackSeq: number): Seeded {
     const held = this.#cursors.get(agentId);
     if (held === undefined) {
-      this.#cursors.set(agentId, { agent, received: ackSeq, acked: ackSeq, confirmed: new Set(), isGapped: false });
+      this.#cursors.set(agentId, {
+        agent,
+        received: ackSeq,
+        acked: ackSeq,
+        confirmed: new Set(),
+        isGapped: false,
+        refused: 0,
+      });
       return { kind: 'seeded' };
     }
-    if (ackSeq <= held.acked) return { kind: 'unchanged' };
+    if (ackSeq <= held.acked) {
+      // The peer has had since its last reply to send again what was refused behind the skipped sequences.
+      held.isGapped ||= held.refused > held.received;
+      return { kind: 'unchanged' };
+    }
     const from = held.acked + 1;
     if (ackSeq > held.received) held.isGapped = false;
     held.received = Math.max(held.received, ackSeq);
@@ -63,10 +76,12 @@ export class CursorLedger {
     if (seq <= held.received) return { kind: 'duplicate', ack: held.acked };
     if (seq > held.received + 1) {
       held.isGapped = true;
+      held.refused = Math.max(held.refused, seq);
       return { kind: 'gap', expected: held.received + 1 };
     }
     held.received = seq;
     held.isGapped = false;
+    held.refused = 0;
     return { kind: 'next' };
   }
 
