@@ -126,6 +126,7 @@ async function provide(call: Call, flags: Flags): Promise<ExitCode> {
   await bridge?.close();
   await watch?.close();
   if (ended.end === 'stopped') return 0;
+  if (ended.failure?.code === 'node_token_proof_required') call.out.remark(`  ${ended.failure.message}`);
   call.out.remark('  No message was lost. Run the command again with a valid token for the node.');
   return 1;
 }

@@ -322,6 +322,16 @@ describe('cotal provider', () => {
     expect(ran.stdout + ran.stderr).not.toContain('nt_live_wrong');
     rmSync(file);
   });
+
+  it('says how to replace the token of a node that it does not have', async () => {
+    const { url, key } = await openPlane();
+    const body = JSON.stringify({ node_id: 'lost', name: 'lost', kind: 'ws', role: 'broker', version: '1' });
+    await fetch(`${url}/v1/nodes`, { method: 'POST', headers: { authorization: `Bearer ${key}` }, body });
+    const keyed = cotalOf(mesh, { env: { COTAL_WORKSPACE_KEY: key } });
+    const ran = await keyed.run('provider', '--url', url, '--node-id', 'lost', '--agent', 'A');
+    expect(ran.code).toBe(1);
+    expect(ran.stderr).toContain('POST /v1/nodes/lost/rotate-token');
+  });
 });
 
 describe('cotal hosted', () => {
