@@ -154,6 +154,16 @@ describe.each([
     await expect(agents.register({ name: 'bob', persona: 'x'.repeat(20_000) })).rejects.toThrow('persona');
   });
 
+  it('a profile that is nested too deeply to be changed later is refused', async () => {
+    const nested = (depth: number): object => (depth === 1 ? {} : { a: nested(depth - 1) });
+    for (const profile of [{ capabilities: nested(1_200) }, { skills: [nested(1_200)] }]) {
+      const { error } = await site.api('POST', '/v1/agents', { name: 'ann', ...profile });
+      expect(error).toMatchObject({ message: `${Object.keys(profile)}: must be nested at most 100 deep` });
+    }
+    await site.api('POST', '/v1/agents', { name: 'ann', capabilities: nested(100) });
+    expect((await site.api('PATCH', '/v1/agents/ann', { status: 'offline' })).status).toBe(200);
+  });
+
   describe('a cursor that is stuck', () => {
     const ann = async () => (await site.api('GET', '/v1/agents/ann')).data;
     const skip = (body: object, headers = {}) => site.api('POST', '/v1/agents/ann/skip', body, headers);

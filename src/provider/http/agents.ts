@@ -18,13 +18,22 @@ const object = z.record(z.string(), z.unknown());
 const metadata = small(object);
 const persona = small(z.string());
 
+/** SQLite cannot change JSON that is nested more than 1,000 deep, and strict parsers refuse more than 128. */
+const PROFILE_DEPTH = 100;
+const isWithin = (depth: number, value: unknown): boolean =>
+  typeof value !== 'object' ||
+  value === null ||
+  (depth > 0 && Object.values(value).every((inner) => isWithin(depth - 1, inner)));
+const shallow = <T extends z.ZodType>(schema: T): T =>
+  schema.refine((value) => isWithin(PROFILE_DEPTH, value), `must be nested at most ${PROFILE_DEPTH} deep`);
+
 const creation = z.strictObject({
   name,
   type: name.default('agent'),
   metadata: metadata.optional(),
   persona: persona.optional(),
-  skills: small(z.array(object)).optional(),
-  capabilities: metadata.optional(),
+  skills: shallow(small(z.array(object))).optional(),
+  capabilities: shallow(metadata).optional(),
   auto_join_general: z.boolean().optional(),
 });
 const change = z.strictObject({
