@@ -317,7 +317,7 @@ export async function retried(
     const peer = (conflicts === 0 ? first : undefined) ?? (await site.open());
     peer.send({ id: 'r', ...site.registerFrame({ instance }) });
     const answer = await until(
-      () => peer.frames.find((frame) => frame.id === 'r') ?? (peer.closed && { type: 'gone' }),
+      () => peer.frames.find((frame) => frame.id === 'r') ?? (peer.isOpen ? undefined : { type: 'gone' }),
       'an answer to the registration, or a close',
     );
     if (answer.type === 'reply') {

@@ -55,7 +55,7 @@ async function asked(connection: Connection, frame: { readonly type: string; rea
   const id = `m${connection.peer.frames.length}_${Math.round(performance.now() * 1000)}`;
   connection.peer.send({ id, ...frame });
   return until(
-    () => connection.peer.frames.find((each) => each.id === id) ?? (connection.peer.closed && GONE),
+    () => connection.peer.frames.find((each) => each.id === id) ?? (connection.peer.isOpen ? undefined : GONE),
     () => ({ frame, closed: connection.peer.closed }),
   );
 }

@@ -43,8 +43,16 @@ export class Peer {
     return peer;
   }
 
+  /**
+   * False from the close frame on. `closed` waits for the end of the TCP connection, which local workerd puts off for a
+   * socket that has never sent a frame; `ws` gives up on it after 30 s.
+   */
+  get isOpen(): boolean {
+    return this.#socket.readyState === WebSocket.OPEN;
+  }
+
   raw(data: string | Buffer): void {
-    if (this.#socket.readyState === WebSocket.OPEN) this.#socket.send(data);
+    if (this.isOpen) this.#socket.send(data);
   }
 
   send(frame: object): void {
