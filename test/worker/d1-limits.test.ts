@@ -96,6 +96,15 @@ it.each([65, 600])('an unchanged inventory of %i agents makes three calls and wr
   expect(cost.rowsRead).toBeLessThan(20 + 8 * count);
 });
 
+it('an unchanged inventory does not read the backlog of an agent that acknowledges nothing', async () => {
+  const agents = await plantAgents(site, 1);
+  await plantPosts(site, agents, 5_000);
+  await site.inventory(peer, agents);
+  await peer.delivered('a1', [500]);
+  const cost = await costOf(() => site.inventory(peer, agents));
+  expect(cost.rowsRead).toBeLessThan(100);
+});
+
 it('a hundred requests that arrive together are all answered, though no further frame comes', async () => {
   await stage.park(site.at, 'register.written');
   peer.send(site.registerFrame());

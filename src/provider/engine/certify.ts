@@ -26,13 +26,14 @@ export function certifying(engine: Engine, at: ProviderAt, ids: string): readonl
   return [
     sql(
       `UPDATE deliveries SET status = 'dead_lettered', dead_lettered_at = ?, last_dispatch_error = 'expired'
-       WHERE agent_id IN (SELECT value FROM json_each(?)) AND status IN ('queued', 'delivered') AND expires_at <= ?
-         AND NOT EXISTS (SELECT 1 FROM deliveries d WHERE d.agent_id = deliveries.agent_id AND d.seq < deliveries.seq
-           AND d.status IN ('queued', 'delivered') AND (d.expires_at IS NULL OR d.expires_at > ?))`,
+       WHERE id IN (SELECT d.id FROM json_each(?) j CROSS JOIN deliveries d ON d.agent_id = j.value
+         AND d.status IN ('queued', 'delivered') AND d.seq < coalesce((
+           SELECT kept.seq FROM deliveries kept WHERE kept.agent_id = j.value AND kept.status IN ('queued', 'delivered')
+             AND (kept.expires_at IS NULL OR kept.expires_at > ?) ORDER BY kept.seq LIMIT 1), ?))`,
       seconds(engine),
       ids,
       seconds(engine),
-      seconds(engine),
+      Number.MAX_SAFE_INTEGER,
     ),
     sql(`SELECT id, delivery_ack_seq, delivery_seq, ${lowestActive} AS lowest FROM agents WHERE ${members}`, ...place),
     sql(
