@@ -9,6 +9,7 @@ import { type Cotal, cotalOf, type Running } from '../support/cli.ts';
 import { type InProcess, startInProcess } from '../support/delivery/daemon.ts';
 import { type Mesh, startMesh } from '../support/mesh.ts';
 import { until as untilIn } from '../support/until.ts';
+import { Linked } from '../worker/support/linked.ts';
 
 /** A command is a process, and one takes seconds on a busy machine. */
 const until: typeof untilIn = (condition, diagnostics) => untilIn(condition, diagnostics, 90_000);
@@ -46,12 +47,13 @@ const answered = async (running: Running): Promise<Record<string, unknown>> => {
 interface Plane {
   readonly url: string;
   readonly key: string;
+  readonly server: Running;
   post(text: string): Promise<void>;
   agent(name: string): Record<string, unknown> | undefined;
 }
 
-async function openPlane(): Promise<Plane> {
-  const running = cotal.start('hosted', 'serve', '--db', db(), '--port', '0', '--json');
+async function openPlane(serving = cotal): Promise<Plane> {
+  const running = serving.start('hosted', 'serve', '--db', db(), '--port', '0', '--json');
   const url = String((await answered(running)).url);
   const { key } = (await cotal.run('hosted', 'workspace', 'add', 'acme', '--db', db(), '--json')).last<{
     key: string;
@@ -59,6 +61,7 @@ async function openPlane(): Promise<Plane> {
   return {
     url,
     key,
+    server: running,
     async post(text) {
       const response = await fetch(`${url}/v1/channels/general/messages`, {
         method: 'POST',
@@ -335,6 +338,32 @@ describe('cotal provider', () => {
 });
 
 describe('cotal hosted', () => {
+  it('serve tells of a stuck cursor and of its skip without a log level', async (test) => {
+    const env = { HOSTED_STUCK_MS: '1', HOSTED_RETRY_MS: '200', COTAL_LOG_LEVEL: 'silent' };
+    const hasty = cotalOf(mesh, { env });
+    test.onTestFinished(() => hasty.dispose());
+    const { url, key, post, server } = await openPlane(hasty);
+    let said = '';
+    server.child.stderr?.on('data', (text) => {
+      said += text;
+    });
+    const store = { read: () => undefined, write: async ({ token }: { token: string }) => token };
+    const token = { kind: 'made', workspaceKey: key, store } as const;
+    const link = new Linked({ url, node: 'stuck', token, agents: ['Ann'], confirms: false });
+    test.onTestFinished(() => link.leave());
+    await link.certified('Ann');
+    await post('never confirmed');
+    const says = (line: string) =>
+      until(
+        () => said.includes(line),
+        () => said,
+      );
+    await says('! hosted: Ann on node stuck does not acknowledge delivery 1');
+    const headers = { authorization: `Bearer ${key}` };
+    await fetch(`${url}/v1/agents/Ann/skip`, { method: 'POST', headers, body: '{"seq": 1}' });
+    await says('! hosted: skipped deliveries 1 to 1 of Ann');
+  });
+
   it('serve names a port that is taken, a database that cannot be, and a bound that is none', async () => {
     const taken = createServer();
     await new Promise<void>((resolve) => taken.listen(0, '127.0.0.1', resolve));

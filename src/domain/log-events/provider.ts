@@ -21,9 +21,14 @@ export const providerEvents = defineEvents({
   'ack.dropped': { level: 'warn', meaning: 'An acknowledgement beyond everything sent was ignored.' },
   'cursor.stuck': {
     level: 'warn',
+    line: '! hosted: {agent} on node {node} does not acknowledge delivery {seq}',
     meaning: 'An agent does not acknowledge this delivery. Once its window is full, it gets no more.',
   },
-  'delivery.skipped': { level: 'warn', meaning: 'An operator moved the cursor of an agent past these deliveries.' },
+  'delivery.skipped': {
+    level: 'warn',
+    line: '! hosted: skipped deliveries {seq} to {through} of {agent}',
+    meaning: 'An operator moved the cursor of an agent past these deliveries.',
+  },
   'replay.failed': { level: 'warn', meaning: 'Messages could not be read or recorded. The alarm tries again.' },
   'sweep.failed': { level: 'error', meaning: 'The clean-up of the node failed. The alarm tries again.' },
   'storage.failed': { level: 'error', meaning: 'The database failed or did not answer in time.' },
