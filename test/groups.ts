@@ -59,7 +59,7 @@ export const groups: readonly Group[] = [
       'integration/writer/{ids,watch-lost}',
       'model/found',
       'torture/**/*',
-      'worker/{bad-input,faults,hosted-send,interrupted,killed,model,usual-bounds}',
+      'worker/{backlog,bad-input,faults,hosted-send,interrupted,killed,model,usual-bounds}',
     ],
   },
   { name: 'mutants', long: true, commands: [script('mutants.ts')] },

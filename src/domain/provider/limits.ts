@@ -24,6 +24,8 @@ const settings = {
   projectMs: ['HOSTED_PROJECT_MS', 20_000],
   /** Time between two attempts to send the queued rows of live identities. */
   retryMs: ['HOSTED_RETRY_MS', 30_000],
+  /** After a ready agent has not acknowledged its next delivery for this long, its cursor counts as stuck. */
+  stuckMs: ['HOSTED_STUCK_MS', 60_000],
   /** Smallest wait suggested on a conflict; the largest is `attachMs`. */
   guidanceLeastMs: ['HOSTED_GUIDANCE_LEAST_MS', 250],
   /** Minimum delay of the next alarm. */
@@ -34,10 +36,10 @@ const settings = {
   /** Limits for what was written to one socket and is not acknowledged yet. */
   windowFrames: ['HOSTED_WINDOW_FRAMES', 1_000],
   windowBytes: ['HOSTED_WINDOW_BYTES', 8 * 1024 * 1024],
-  /** Rows and bytes per page, and pages per wake-up. */
+  /** Rows and bytes per page, and the pages that one frame or alarm sets off. */
   pageRows: ['HOSTED_PAGE_ROWS', 50],
   pageBytes: ['HOSTED_PAGE_BYTES', 2 * 1024 * 1024],
-  pagesPerWake: ['HOSTED_PAGES_PER_WAKE', 200],
+  pagesPerWake: ['HOSTED_PAGES_PER_WAKE', 30],
   /** Age in days at which acknowledged messages are removed. Unset, it is 0: they are kept. */
   retainDays: ['HOSTED_RETAIN_DAYS', 0],
 } as const;

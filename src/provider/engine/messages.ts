@@ -14,12 +14,12 @@ import { deliveredMark, deliverFrame, refusedMark } from './deliveries.ts';
 import { type Engine, type ProviderAt, seconds } from './engine.ts';
 import { invoke, returnPending, takeInvocation } from './invocations.ts';
 
-/**
- * Sends frames for one provider to the registry of its node. The results are in the order of the frames. Rejects if the
- * registry cannot be reached.
- */
+/** Reaches the registry of a node. Its methods reject if they cannot. */
 export interface Dispatcher {
+  /** Sends frames to one provider. The results are in the order of the frames. */
   send(request: ProviderAt & { readonly frames: readonly SendableFrame[] }): Promise<readonly SendResult[]>;
+  /** Closes every socket of the node, because its token has ended. */
+  revoke(node: Omit<ProviderAt, 'provider'>): Promise<void>;
 }
 
 /** The name of a channel, or of the agent that a direct message is for. */
@@ -39,8 +39,8 @@ export interface Recipient {
   readonly agent: string;
   readonly agent_id: string;
   readonly seq: number;
-  readonly state: 'delivered' | 'queued';
-  /** Why it is still queued. */
+  readonly state: 'delivered' | 'queued' | 'dead_lettered';
+  /** Why it is not delivered. */
   readonly reason?: string;
 }
 
@@ -74,7 +74,11 @@ const rowsOf = (message: string) =>
     message,
   );
 
-export async function postMessage(engine: Engine, dispatcher: Dispatcher, post: Post): Promise<PostOutcome> {
+export async function postMessage(
+  engine: Engine,
+  dispatcher: Pick<Dispatcher, 'send'>,
+  post: Post,
+): Promise<PostOutcome> {
   const audience = await audienceOf(engine, post);
   if (audience === undefined) return { outcome: 'no_address' };
   const known = await repeated(engine, post, audience);
@@ -135,14 +139,16 @@ async function repeated(engine: Engine, post: Post, { channelId }: Audience): Pr
   if (row === undefined) return undefined;
   const id = String(row.id);
   const { text } = JSON.parse(String(row.data)) as { text: string };
-  const recipients = (await engine.storage.query(rowsOf(id))).map((each) => recipientOf(each, standing(each)));
+  const recipients = (await engine.storage.query(rowsOf(id))).map(recipientNow);
   return { outcome: 'repeated', id, text, createdAt: Number(row.created_at), recipients };
 }
 
-const standing = (row: Row): SendResult =>
-  textIn(row, 'status') === 'queued'
-    ? { delivered: false, reason: (textIn(row, 'last_dispatch_error') ?? 'not_ready') as 'not_ready' }
-    : { delivered: true };
+/** The state of a row of a post that is repeated. */
+function recipientNow(row: Row): Recipient {
+  if (row.status === 'delivered' || row.status === 'acked') return recipientOf(row, { delivered: true });
+  const recipient = recipientOf(row, { delivered: false, reason: textIn(row, 'last_dispatch_error') ?? 'not_ready' });
+  return row.status === 'queued' ? recipient : { ...recipient, state: 'dead_lettered' };
+}
 
 /** One batch: stores the message, assigns each recipient its next number, and adds and returns the delivery rows. */
 async function write(
@@ -182,7 +188,7 @@ const unreachable = { delivered: false, reason: 'node_unreachable' } as const;
 /** Offers the rows of a message to the registries of their nodes, and stores the results. */
 async function dispatch(
   engine: Engine,
-  dispatcher: Dispatcher,
+  dispatcher: Pick<Dispatcher, 'send'>,
   { workspace, data, rows }: { workspace: string; data: string; rows: readonly Row[] },
 ): Promise<readonly Recipient[]> {
   const results = new Map<Row, SendResult | { delivered: false; reason: string }>();

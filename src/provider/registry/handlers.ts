@@ -1,5 +1,5 @@
 /**
- * Handles the frames of bound connections (rules 5, 7, 8 and 11). Every handler runs in the node's queue, for a socket
+ * Handles the requests of bound connections (rules 5, 7, 8 and 11). Every handler runs in the node's queue, for a socket
  * that was open and current when its turn came. The answer is written only if that is still true.
  */
 
@@ -12,11 +12,11 @@ import { releasesTwice } from '../dialect/dialect.ts';
 import { type AgentOutcome, deregisterAgent, recoverAgent, registerAgent } from '../engine/agents.ts';
 import { type Certificate, certify } from '../engine/certify.ts';
 import { syncInventory } from '../engine/inventory.ts';
-import { settleInvocation } from '../engine/invocations.ts';
 import { projectHeartbeat } from '../engine/providers.ts';
 import type { Attached } from './attached.ts';
-import { forget, lateKey } from './departures.ts';
-import { pump } from './replay.ts';
+import { lateKey } from './departures.ts';
+import { markProviderAgentsDeliveryReady, withdraw } from './readiness.ts';
+import { replay } from './replay.ts';
 import type { NodeState } from './state.ts';
 
 export interface Turn<F extends ClientFrame = ClientFrame> {
@@ -125,13 +125,14 @@ export async function agentDeregister(turn: Turn<FrameOf<'agent.deregister'>>): 
     }),
   );
   if (outcome.outcome === 'refused') return refuse(turn, outcome.code, `the agent was not released: ${outcome.code}`);
-  forget(node, attached, frame.agent_id);
+  withdraw(attached, frame.agent_id);
   node.reply(attached, id, { agent_id: frame.agent_id });
 }
 
 export async function inventory(turn: Turn<FrameOf<'inventory.sync'>>): Promise<void> {
   const { node, attached, frame, id } = turn;
-  const outcome = await bounded(turn, syncInventory(node.engine, at(turn), frame.agents));
+  const ready = new Set(attached.ready.agents());
+  const outcome = await bounded(turn, syncInventory(node.engine, at(turn), frame.agents, ready));
   if (!holds(turn)) return;
   const reply: InventoryReply = {
     rebound_agents: outcome.rebound,
@@ -147,32 +148,16 @@ export async function inventory(turn: Turn<FrameOf<'inventory.sync'>>): Promise<
 }
 
 /** An inventory is authoritative: identities that are not in it are no longer ready here. */
-function withdrawAbsent({ node, attached }: Turn, present: readonly Certificate[]): void {
+function withdrawAbsent({ attached }: Turn, present: readonly Certificate[]): void {
   const ids = new Set(present.map((each) => each.agent));
-  for (const agent of node.ready.agents(attached.connection)) if (!ids.has(agent)) forget(node, attached, agent);
+  for (const agent of attached.ready.agents()) if (!ids.has(agent)) withdraw(attached, agent);
 }
 
 function declareReady({ node, attached }: Turn, certificates: readonly Certificate[]): void {
-  for (const { agent, cursor } of certificates) attached.window.acknowledged(agent, cursor);
-  node.ready.certify(attached.connection, certificates);
-  pump(node, attached);
+  markProviderAgentsDeliveryReady(attached, certificates);
+  replay(node, attached);
 }
 
 /** Whether the connection still has the provider that it had when the frame's turn began. */
 const holds = ({ attached, provider }: Turn): boolean =>
   attached.socket.isOpen && attached.provider?.name === provider.name;
-
-export async function actionResult(turn: Turn<FrameOf<'action.result'>>): Promise<void> {
-  const { node, attached, frame, id } = turn;
-  const isOutput = 'output' in frame;
-  const outcome = await node.bounded(
-    settleInvocation(node.engine, at(turn), {
-      invocation: frame.invocation_id,
-      end: isOutput ? 'output' : 'error',
-      value: isOutput ? frame.output : frame.error,
-    }),
-  );
-  if (outcome === 'unknown')
-    return refuse(turn, 'invocation_not_found', 'no open invocation of that id went to this provider');
-  node.reply(attached, id, { invocation_id: frame.invocation_id });
-}

@@ -5,14 +5,14 @@
  */
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import { closeCodes, type SendResult } from '../../domain/provider/codes.ts';
-import type { AckFrame, ClientFrame } from '../../domain/provider/frames.ts';
+import type { AckFrame, ClientFrame, FrameOf } from '../../domain/provider/frames.ts';
 import { isProjectionDue } from '../../domain/provider/liveness.ts';
+import type { ProviderId } from '../../domain/provider/names.ts';
 import type { SendableFrame } from '../../domain/provider/server-frames.ts';
-import { takeAcks } from './acking.ts';
+import { takeAcks, takeResult } from './answers.ts';
 import { Attached } from './attached.ts';
 import { departMissing, leave, settleOwed } from './departures.ts';
 import {
-  actionResult,
   agentDeregister,
   agentRecover,
   agentRegister,
@@ -48,7 +48,7 @@ export class NodeRegistry {
       openedAt: node.host.now(),
       bounds: { reapMs, unboundMs, registerMs },
     };
-    const attached = Attached.open(socket, input, node.look);
+    const attached = Attached.open(socket, input, node);
     this.#keep(socket, attached);
     node.watch(attached.due);
     node.journal.tell('socket.opened', node.names(attached));
@@ -65,13 +65,21 @@ export class NodeRegistry {
     attached.seen(node.host.now());
     const { frame } = arrival;
     if (isQuiet(node, attached, frame)) return;
-    const bytes = (data as string).length;
-    if (!attached.admits(bytes, node.limits)) return this.#expel(attached, 'queue.overflowed', 'overloaded');
-    attached.queued(bytes);
+    const handled = attached.inbound.admit(frame, (data as string).length, node.limits);
+    if (handled === undefined) return this.#expel(attached, 'queue.overflowed', 'overloaded');
     if (frame.type === 'node.register') attached.step({ type: 'register.asked', at: node.host.now() });
-    if (frame.type === 'delivery.ack')
-      return node.queue.merge('delivery.ack', { attached, frame, bytes }, (waiting) => takeAcks(node, waiting));
-    await node.queue.push(() => handle(node, attached, frame)).finally(() => attached.unqueued(bytes));
+    const provider = node.policy.providerNameForConnection(attached);
+    if (frame.type === 'delivery.ack') {
+      const ack = { attached, frame, provider, highest: attached.window.highest(frame.agent), handled };
+      return node.queue.merge('delivery.ack', ack, (waiting) => takeAcks(node, waiting));
+    }
+    await node.queue
+      .push(() =>
+        frame.type === 'action.result'
+          ? takeResult(node, { attached, frame, provider })
+          : handle(node, attached, frame),
+      )
+      .finally(handled);
   }
 
   /** Called when the socket closed or failed. */
@@ -82,7 +90,7 @@ export class NodeRegistry {
     node.sockets.delete(attached.connection);
     if (attached.isGone) return;
     node.journal.tell('socket.closed', node.names(attached));
-    leave(node, attached, (at) => attached.step({ type: 'socket.closed', at }));
+    leave(node, attached, { type: 'socket.closed', at: node.host.now() });
     await node.queue.push(() => settleOwed(node));
   }
 
@@ -101,11 +109,15 @@ export class NodeRegistry {
     return this.#node.queue.idle();
   }
 
-  /** Stops the registry: closes every socket with code 1012 and records the departures. */
-  async stop(): Promise<void> {
+  /** Closes every socket and records the departures. */
+  async closeAll(reason: 'revoked' | 'shutting_down'): Promise<void> {
     for (const attached of [...this.#node.sockets.values()])
-      if (!attached.isGone) this.#expel(attached, 'socket.closed', 'shutting_down');
+      if (!attached.isGone) this.#expel(attached, 'socket.closed', reason);
     await this.#node.queue.push(() => settleOwed(this.#node));
+  }
+
+  async stop(): Promise<void> {
+    await this.closeAll('shutting_down');
     this.#node.host.setAlarm(null);
   }
 
@@ -113,13 +125,13 @@ export class NodeRegistry {
   #expel(attached: Attached, type: 'socket.closed' | 'queue.overflowed', reason: keyof typeof closeCodes): void {
     const node = this.#node;
     if (type === 'queue.overflowed') node.journal.tell('socket.overloaded', node.names(attached));
-    leave(node, attached, (at) => attached.step({ type, at }));
+    leave(node, attached, { type, at: node.host.now() });
     attached.socket.close(closeCodes[reason], reason.replaceAll('_', ' '));
     node.host.background(node.queue.push(() => settleOwed(node)));
   }
 
   #restore(socket: NodeSocket): void {
-    const attached = Attached.restore(socket, this.#node.look);
+    const attached = Attached.restore(socket, this.#node);
     if (attached !== undefined) this.#keep(socket, attached);
   }
 
@@ -141,21 +153,28 @@ export class NodeRegistry {
   }
 }
 
+function speaksFor(node: NodeState, attached: Attached): ProviderId | undefined {
+  const name = node.policy.providerNameForConnection(attached);
+  return name === undefined ? undefined : { name, instance: attached.provider?.instance ?? attached.connection };
+}
+
 /** A heartbeat without news only counts as a sign of life. It is neither queued nor stored. */
 function isQuiet(node: NodeState, attached: Attached, frame: ClientFrame): boolean {
   if (frame.type !== 'node.heartbeat') return false;
-  const provider = node.policy.speaksFor(attached);
+  const provider = speaksFor(node, attached);
   if (provider === undefined || misnamed(node, provider, frame) !== undefined) return false;
   return !isProjectionDue(attached.projection, projectionOf(frame, node.host.now()), node.limits);
 }
 
-/** Handles one frame in its turn. It is dropped if its socket is no longer open and current (rule 2). */
-async function handle(node: NodeState, attached: Attached, frame: Exclude<ClientFrame, AckFrame>): Promise<void> {
+type Request = Exclude<ClientFrame, AckFrame | FrameOf<'action.result'>>;
+
+/** Handles one request in its turn. It is dropped if its socket is no longer open and current (rule 2). */
+async function handle(node: NodeState, attached: Attached, frame: Request): Promise<void> {
   if (attached.isGone || !attached.socket.isOpen) return;
   node.freshBudget();
   const id = frame.id ?? node.host.newId('srv');
   if (frame.type === 'node.register') return register(node, attached, frame, id);
-  const provider = node.policy.speaksFor(attached);
+  const provider = speaksFor(node, attached);
   if (provider === undefined)
     return node.refuse(attached, id, 'provider_not_registered', 'node.register has not succeeded on this connection');
   const turn = { node, attached, id, provider };
@@ -175,8 +194,6 @@ async function handle(node: NodeState, attached: Attached, frame: Exclude<Client
         return await agentDeregister({ ...turn, frame });
       case 'inventory.sync':
         return await inventory({ ...turn, frame });
-      case 'action.result':
-        return await actionResult({ ...turn, frame });
     }
   } catch (error) {
     node.journal.tell('storage.failed', { ...node.names(attached), frame: frame.type, reason: messageOf(error) });
