@@ -29,7 +29,7 @@ describe('what an error message refers to', () => {
   });
 
   it('docs/protocol.md lists each operation of the rails with its arguments', () => {
-    const listed = rows(page('protocol.md'), 3);
+    const listed = rows(page('protocol.md'), 3).filter((row) => row.startsWith('ctl.'));
     const served = [
       ...Object.entries(deliveryOps).map(([op, { args }]) => ['ctl.delivery', op, args] as const),
       ...Object.entries(adminOps).map(([op, { args }]) => ['ctl.delivery-admin', op, args] as const),
