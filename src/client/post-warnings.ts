@@ -13,7 +13,7 @@ export async function postWarnings(
 ): Promise<string[]> {
   if (duplicate)
     return [
-      `this text was not stored: post ${seq} has the same id, which counts for two hours; another post needs another id`,
+      `this text was not stored: post ${seq} has the same id, which counts for two hours; if it is the same post, nothing is left to do, and otherwise use another id`,
     ];
   if (seq === null || delivery === 'queued') return [];
   const asked = agent.recipients(channel, seq).catch(() => undefined);

@@ -53,8 +53,8 @@ export interface Posted {
    */
   readonly seq: number | null;
   /**
-   * A post with this id was stored within the last two hours, so this one was not, whatever its text. `seq` and
-   * `delivery` then say nothing about this text.
+   * A post with this id was stored within the last two hours, so this one was not, whatever its text. `seq` is
+   * that of the stored post, which may be an earlier attempt whose answer was lost, in a cluster even one of this call.
    */
   readonly duplicate: boolean;
   readonly delivery: DeliveryTier;

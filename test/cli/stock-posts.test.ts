@@ -66,6 +66,16 @@ it('post says that a text with a used id was not stored', async () => {
   expect([code, output]).toEqual([0, expect.stringMatching(/^! post \d+ .* this text was not stored\n$/)]);
 });
 
+it('whoever repeats a post is not told to send it under another id', async () => {
+  await mesh.add('gina');
+  const command = 'cotal post team.again green --id nightly --as gina --json';
+  await mesh.shell(command);
+  expect(JSON.parse((await mesh.shell(command)).output)).toMatchObject({
+    duplicate: true,
+    warnings: [expect.stringContaining('if it is the same post, nothing is left to do')],
+  });
+});
+
 it('a post that mentions 145,000 names does not stop the writer', async () => {
   const erin = await mesh.member('erin', 'team.after');
   expect((await mesh.shell('cotal channel set team.crowd --class live')).code).toBe(0);
