@@ -78,7 +78,7 @@ export const deliveryEvents = defineEvents({
   },
   'post.oversize': {
     level: 'warn',
-    line: '! delivery: post {seq} on {channel} was not copied: with its envelope it has {bytes} bytes, more than max_payload ({limit})',
+    line: '! delivery: post {seq} of {sender} on {channel} was not copied: with its envelope it has {bytes} bytes, more than max_payload ({limit})',
     meaning: 'Only agents that were subscribed at the time received the post.',
   },
   'copy.refused': {

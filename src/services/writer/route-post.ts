@@ -58,7 +58,7 @@ export function routePost(ports: RoutingPorts, post: StoredPost, namedTo: number
   if (route.targets.length > 0 && size > limit) {
     const say = () => {
       tally.add('posts.oversize');
-      journal.tell('post.oversize', { seq: post.seq, channel, bytes: size, limit });
+      journal.tell('post.oversize', { seq: post.seq, sender, channel, bytes: size, limit });
     };
     return { entries: [], remarks: [...remarks, { say }] };
   }
