@@ -152,7 +152,8 @@ export class Inbox {
         const post = await loop.next(limit - posts.length, posts.length === 0 ? waitMs : 0);
         if (post === undefined) break;
         post.hold();
-        posts.push(post);
+        // A live post leaves the pull waiting for the rest of `waitMs`.
+        if (posts.push(post) === 1) loop.endWait();
       }
     } catch (error) {
       await end();

@@ -44,6 +44,11 @@ export class Puller {
     return this.#pull !== undefined;
   }
 
+  /** For how long the pull has waited at the broker; negative if none does. */
+  get waitedMs(): number {
+    return performance.now() - (this.#pull?.waitingSince ?? Number.POSITIVE_INFINITY);
+  }
+
   /** Whether the client has copies that have not surfaced, or may be about to get some. */
   get isAhead(): boolean {
     return this.isPulling || this.#setting.receiver.isAhead;
@@ -62,7 +67,7 @@ export class Puller {
 
   /** Whether it has no copy, as far as is known. */
   get isDry(): boolean {
-    return this.isEmpty || performance.now() - (this.#pull?.waitingSince ?? Number.POSITIVE_INFINITY) > EMPTY_MS;
+    return this.isEmpty || this.waitedMs > EMPTY_MS;
   }
 
   /** What was pulled so far may have been withdrawn. */

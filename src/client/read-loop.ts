@@ -86,6 +86,11 @@ export class ReadLoop {
     if (puller?.isStale === true) this.#send('copies.stale');
   }
 
+  /** Ends a pull that has waited at least this long, so that the broker is asked anew. */
+  endWait(leastMs = 0): void {
+    if ((this.#setting.puller?.waitedMs ?? -1) >= leastMs) this.pause();
+  }
+
   end(): void {
     clearTimeout(this.#current?.slow);
     this.#send('read.ended');

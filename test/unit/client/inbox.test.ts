@@ -1,0 +1,55 @@
+/** A reader whose pull waits at the broker, and is never answered. */
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { createActor } from 'xstate';
+import type { OwnCopies, PulledCopy } from '../../../src/client/copies.ts';
+import { Inbox } from '../../../src/client/inbox.ts';
+import type { Link } from '../../../src/client/link.ts';
+import type { Message } from '../../../src/domain/wire/message.ts';
+import { copyOf, post, receiverOf, uncopied } from '../../support/receiver.ts';
+
+function reader() {
+  const now = vi.spyOn(performance, 'now').mockReturnValue(1);
+  const stored: [Message, PulledCopy][] = [];
+  let waits = 0;
+  const pull: OwnCopies['pull'] = ({ waitMs, copy, end }) => {
+    if (waitMs > 1_000) {
+      waits++;
+      return { cancel: async () => end('cancelled') };
+    }
+    const answered = new Promise((resolve) => setImmediate(resolve)).then(() => {
+      const next = stored.shift();
+      if (next !== undefined) copy(...next);
+      end(next === undefined ? 'empty' : 'full');
+    });
+    return { cancel: () => answered };
+  };
+  const { receiver, live } = receiverOf({ announced: () => inbox.wake() });
+  const inbox: Inbox = new Inbox({
+    link: { isUp: () => true, broker: { timeoutMs: 5_000 } } as Link,
+    copies: { durable: 'bob', extendEveryMs: 15_000, pull } as OwnCopies,
+    receiver,
+    live,
+    space: 'main',
+    member: 'local.bob',
+    closed: () => null,
+  });
+  const reading = createActor(inbox.machine());
+  inbox.attach(reading.start());
+  onTestFinished(() => {
+    reading.stop();
+    now.mockRestore();
+  });
+  const hasWaited = async (ms: number): Promise<void> => {
+    await vi.waitUntil(() => waits > 0, { timeout: 60_000 });
+    now.mockReturnValue(1 + ms);
+  };
+  return { inbox, receiver, stored, hasWaited };
+}
+
+it('a batch that begins with a live post does not wait for the end of the pull', async () => {
+  const { inbox, receiver, hasWaited } = reader();
+  const taking = inbox.take({ waitMs: 60_000 });
+  await hasWaited(2_000);
+  receiver.offerUncopied(uncopied(post('a')));
+  expect((await taking).posts).toMatchObject([{ message: { id: 'a' } }]);
+});
