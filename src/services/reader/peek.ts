@@ -12,13 +12,14 @@ import type { OwedPorts } from './owed-answers.ts';
 
 type Page = DataOf<'peekPending'>;
 
-/** The pending posts among `limit` entries above the sequence `after`, as far as they fit into `maxPayload` bytes. */
+/** Up to `limit` pending posts above the sequence `after`, as far as they fit into `maxPayload` bytes. */
 export async function peekPending(
   ports: OwedPorts,
   member: Member,
   { after, limit, maxPayload }: { after: number; limit: number; maxPayload: number },
 ): Promise<Page | 'silent'> {
-  const read = await ports.entries.page({ member, after, limit });
+  const confirmed = [...ports.laneStates.settledOf(memberKey(member))].filter((seq) => seq > after).length;
+  const read = await ports.entries.page({ member, after, limit: limit + confirmed });
   if (read.kind === 'silent') return 'silent';
   const page: Page = { items: [], after, more: read.more };
   if (read.entries.length === 0) return page;
@@ -37,7 +38,7 @@ export async function peekPending(
     if (entry !== undefined && msg !== undefined) {
       const item = { seq: entry.seq, msg, delivered: pending.get(seq) === true };
       const bytes = Buffer.byteLength(JSON.stringify(item)) + 1;
-      if (bytes > room && page.items.length > 0) return { ...page, more: true };
+      if (page.items.length >= (bytes > room ? 1 : limit)) return { ...page, more: true };
       if (bytes > room) return { ...page, after: seq, more: true, omitted: [{ seq: entry.seq, bytes }] };
       page.items.push(item);
       room -= bytes;

@@ -3,7 +3,7 @@ import { type Agent, textOf } from '../../../src/client/client.ts';
 import { memberKey } from '../../../src/domain/names.ts';
 import { buckets } from '../../../src/domain/wire/subjects.ts';
 import { writeRow } from '../../../src/services/nats/rows/rows.ts';
-import { groundOfEachTest, joinDurably } from '../../support/agents.ts';
+import { groundOfEachTest, joinDurably, untilHandedOff } from '../../support/agents.ts';
 import { until } from '../../support/until.ts';
 
 const ground = groundOfEachTest();
@@ -45,4 +45,24 @@ it('a look comes in pages that fit a reply, and shows only what a hand-off would
   expect((await pagesOf(bob)).flat()).toEqual(pages.flat().slice(0, -1));
   expect(await alice.peek()).toEqual({ items: [], after: 0, more: false });
   await expect(bob.peek({ limit: 201 })).rejects.toThrow('limit');
+});
+
+it('posts that were confirmed behind one that is put off take no room in a page', async () => {
+  await ground.serve();
+  const alice = await ground.connect(await ground.add('alice'));
+  const bob = await ground.connect(await ground.add('bob'));
+  await joinDurably(bob, 'team.a');
+  for (let n = 1; n <= 30; n++) await alice.post({ channel: 'team.a', text: `${n}` });
+  await untilHandedOff(bob, 30);
+  const { posts, giveBack } = await bob.take({ limit: 21 });
+  await posts[0]?.retryLater({ delayMs: 600_000 });
+  await Promise.all(posts.slice(1).map((post) => post.confirm()));
+  await giveBack();
+  await until(async () => (await bob.pendingCount()).pending === 10, 'the confirmed posts are pending');
+  const first = await bob.peek({ limit: 4 });
+  const second = await bob.peek({ after: first.after, limit: 6 });
+  expect([first, second].map(({ items, more }) => [items.map(({ msg }) => textOf(msg)).join(), more])).toEqual([
+    ['1,22,23,24', true],
+    ['25,26,27,28,29,30', false],
+  ]);
 });
