@@ -185,6 +185,7 @@ export class Agent {
       member,
       queue,
       closed: (...left) => this.#memberships.closed(...left),
+      overdue: () => this.#inbox.overdue(),
     });
     this.#presence = new Presence({ link, space, member, card: { name, kind: of.presence?.kind ?? 'agent' } });
     const machine = clientMachine.provide({

@@ -13,6 +13,7 @@ import type { LiveQueue } from './live-queue.ts';
 import { Puller } from './puller.ts';
 import { type Reading, ReadLoop } from './read-loop.ts';
 import type { Receiver, Surfaced } from './receiver.ts';
+import { EVERY_MS } from './route-watch.ts';
 
 export interface ReadOptions {
   /** The maximum number of posts. */
@@ -116,6 +117,11 @@ export class Inbox {
   /** The daemon has withdrawn copies, maybe some that were pulled already. What the broker still has comes again. */
   withdrawn(): void {
     this.#loop?.pause();
+  }
+
+  /** A copy should have come. When its accounts are updated, the broker stops answering the pulls that wait. */
+  overdue(): void {
+    this.#loop?.endWait(EVERY_MS);
   }
 
   /** Resolves when no copy and no confirmation is on its way. */

@@ -9,7 +9,7 @@ import type { Link } from './link.ts';
 import type { LiveQueue } from './live-queue.ts';
 
 /** A post that has waited this long is asked about, and again at this interval. */
-const EVERY_MS = 250;
+export const EVERY_MS = 250;
 
 export interface RouteWatchSetting {
   readonly link: Link;
@@ -18,6 +18,8 @@ export interface RouteWatchSetting {
   readonly queue: LiveQueue;
   /** The daemon says that this generation of the membership was left. */
   closed(channel: string, generation: number): void;
+  /** The daemon copies a channel of which a post has waited for its copy. */
+  overdue(): void;
 }
 
 export class RouteWatch {
@@ -43,7 +45,7 @@ export class RouteWatch {
   }
 
   async #ask(channel: string, before: number): Promise<void> {
-    const { link, space, member, queue, closed } = this.#setting;
+    const { link, space, member, queue, closed, overdue } = this.#setting;
     const question = { broker: link.broker, space, principal: principalOf(member) };
     const answer = await askRail({ ...question, op: 'channelRoute', args: { channel, lifecycleUid: member.uid } });
     if (!link.isUp()) return;
@@ -54,5 +56,6 @@ export class RouteWatch {
     if (leftGeneration !== undefined) closed(channel, leftGeneration);
     if (route === 'denied') queue.drop(channel);
     else queue.routed(channel, route, before);
+    if (route === 'copies') overdue();
   }
 }

@@ -53,3 +53,12 @@ it('a batch that begins with a live post does not wait for the end of the pull',
   receiver.offerUncopied(uncopied(post('a')));
   expect((await taking).posts).toMatchObject([{ message: { id: 'a' } }]);
 });
+
+it('pulls again when a copy is overdue', async () => {
+  const { inbox, stored, hasWaited } = reader();
+  const next = inbox.read({ follow: true }).next();
+  await hasWaited(2_000);
+  stored.push([post('a'), copyOf(1)]);
+  inbox.overdue();
+  expect((await next).value).toMatchObject({ message: { id: 'a' }, durable: true });
+});
