@@ -179,9 +179,14 @@ it.each(RELEASES)('runs the program that was written against release %s', async 
 
 it.each(RELEASES)('has every export, type, method, command and flag of release %s', async (release) => {
   const surface = JSON.parse(released(`surface-${release}.json`));
+  // Several modules export the same names.
+  const exported = (how: string, modules: Record<string, string[]>): string[] =>
+    Object.entries(modules).map(
+      ([from, names], n) => `${how} { ${names.map((name) => `${name} as ${name}${n}`)} } from '${from}';`,
+    );
   const uses = [
-    ...Object.entries(surface.exports).map(([from, names]) => `export { ${names} } from '${from}';`),
-    ...Object.entries(surface.types).map(([from, names]) => `export type { ${names} } from '${from}';`),
+    ...exported('export', surface.exports),
+    ...exported('export type', surface.types),
     `export const methods: (keyof import('plane3/client').Agent)[] = ${JSON.stringify(surface.agentMethods)};`,
   ];
   writeFileSync(join(folder, 'surface.mts'), uses.join('\n'));
