@@ -66,7 +66,15 @@ export const groups: readonly Group[] = [
   { name: 'audit', long: true, advisory: true, commands: [script('audit.ts')] },
 
   { name: 'lint', commands: ['biome check --error-on-warnings .', script('arrows.ts'), script('plots.ts --check')] },
-  { name: 'types', commands: ['tsc -p tsconfig.source.json', 'tsc -p src/worker', 'tsc -p src/inspector/page'] },
+  {
+    name: 'types',
+    commands: [
+      'tsc -p tsconfig.source.json',
+      'tsc -p tsconfig.build.json --noEmit',
+      'tsc -p src/worker',
+      'tsc -p src/inspector/page',
+    ],
+  },
   { name: 'unit', pure: true, files: ['{unit,contract,scripts}/**/*'] },
   { name: 'paths', pure: true, files: ['paths/**/*'] },
   { name: 'integration', needs: [programs('openssl', 'prlimit')], files: ['integration/**/*'] },

@@ -37,8 +37,14 @@ const providerOf = (node: NodeState, { attached, provider }: Answer<unknown>): s
 export async function takeAcks(node: NodeState, waiting: readonly WaitingAck[]): Promise<void> {
   node.freshBudget();
   for (const { handled } of waiting) handled();
-  for (const same of Map.groupBy(waiting, ({ attached, provider }) => `${attached.connection} ${provider}`).values())
-    await takeFrom(node, same);
+  const bySender = new Map<string, WaitingAck[]>();
+  for (const ack of waiting) {
+    const sender = `${ack.attached.connection} ${ack.provider}`;
+    const same = bySender.get(sender) ?? [];
+    same.push(ack);
+    bySender.set(sender, same);
+  }
+  for (const same of bySender.values()) await takeFrom(node, same);
 }
 
 async function takeFrom(node: NodeState, waiting: readonly WaitingAck[]): Promise<void> {
