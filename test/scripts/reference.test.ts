@@ -18,9 +18,9 @@ describe('what an error message refers to', () => {
   it.each([
     ['COTAL_DELIVERY_', numbers],
     ['COTAL_MANAGER_', managerNumbers],
-  ])('docs/operations.md lists each setting %s… with its default', (prefix, defaults) => {
+  ])('docs/settings.md lists each setting %s… with its default', (prefix, defaults) => {
     const variable = (name: string) => prefix + name.replace(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase();
-    const listed = rows(page('operations.md'), 2).filter((row) => row.startsWith(prefix));
+    const listed = rows(page('settings.md'), 2).filter((row) => row.startsWith(prefix));
     expect(listed.sort()).toEqual(
       Object.entries(defaults)
         .map(([name, value]) => `${variable(name)} ${value}`)

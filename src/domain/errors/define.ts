@@ -1,6 +1,6 @@
 /**
  * Structure of the error catalogue. An error is data: a code, the kind of failure, a template whose `{placeholders}`
- * are the facts it needs, and what to do next. Exit codes and `docs/operations.md` are derived from it.
+ * are the facts it needs, and what to do next. Exit codes are derived from it.
  */
 
 /** `retry`: the same call may succeed later. `refuse`: the input or the state forbids it. `fatal`: this process ends. */

@@ -51,7 +51,7 @@ export const deliveryErrors = defineErrors({
     kind: 'refuse',
     exit: 64,
     template: '{variable} is not a setting of plane3',
-    help: 'Nothing was started. Correct the name, or remove the variable. docs/operations.md lists all settings.',
+    help: 'Nothing was started. Correct the name, or remove the variable. docs/settings.md lists all settings.',
   },
   'config.value': {
     kind: 'refuse',

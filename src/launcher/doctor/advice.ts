@@ -32,7 +32,7 @@ const adviceAt = ({ root, space }: FactOptions): readonly Advice[] => {
     },
     {
       about: /^space\.accounts$/,
-      say: 'move the space to two accounts: stop its broker, daemon and manager ("cotal down", for every space of this workspace), then "cotal up"; for a broker that "cotal up" does not start, see "Upgrading" in docs/operations.md',
+      say: 'move the space to two accounts: stop its broker, daemon and manager ("cotal down", for every space of this workspace), then "cotal up"; for a broker that "cotal up" does not start, see docs/upgrading.md',
     },
     { about: /^store\.space$/, say: 'free some space on the disk of .cotal/broker/store' },
     {
