@@ -5,7 +5,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { spaceKey } from '../../src/domain/names.ts';
 import { namesIn } from '../../src/services/local/files.ts';
@@ -78,7 +78,16 @@ export class Workstation {
 
   /** Runs `cotal` to its end. `--root` is this workstation's unless the words name one. */
   async run(words: readonly Word[], more: { env?: Record<string, string>; cwd?: string } = {}): Promise<Ran> {
-    const running = this.start(words, more);
+    return this.#ended(this.start(words, more));
+  }
+
+  /** Runs lines of shell, with `cotal` on PATH, up to the first one that fails. */
+  shell(script: string, cwd = this.root): Promise<Ran> {
+    const env = { PATH: `${dirname(this.#cotal)}:${this.#env.PATH}` };
+    return this.#ended(this.#spawn('sh', ['-ec', script], { cwd, env }));
+  }
+
+  async #ended(running: Running): Promise<Ran> {
     const { code } = await running.ended;
     const stdout = running.stdout();
     return {
@@ -92,7 +101,11 @@ export class Workstation {
   start(words: readonly Word[], more: { env?: Record<string, string>; cwd?: string } = {}): Running {
     const rooted = words.includes('--root') || more.cwd !== undefined ? [] : ['--root', this.root];
     const without = words[0] === 'up' && !this.#manager && !words.includes('--open') ? ['--no-manager'] : [];
-    const child = spawn(this.#cotal, [...words.map(String), ...without, ...rooted], {
+    return this.#spawn(this.#cotal, [...words.map(String), ...without, ...rooted], more);
+  }
+
+  #spawn(program: string, words: readonly string[], more: { env?: Record<string, string>; cwd?: string }): Running {
+    const child = spawn(program, words, {
       cwd: more.cwd ?? this.folder,
       env: { ...this.#env, ...more.env },
       detached: true,

@@ -1,0 +1,50 @@
+/** Runs the `sh` blocks of a page in docs/runbooks as they are printed, with the test's values in place of the examples. */
+import { readFileSync } from 'node:fs';
+import { expect } from 'vitest';
+import type { Ran, Workstation } from './workstation.ts';
+
+/** An IPv4 address that is not of this machine. */
+const ELSEWHERE = /\b(?!127\.)\d{1,3}(\.\d{1,3}){3}\b/;
+
+export class Runbook {
+  readonly #left: { heading: string; script: string }[] = [];
+  readonly #values: Readonly<Record<string, string>>;
+
+  /** @param values Text of the page → what to run in its place, such as `{ '10.0.0.1:4222': '127.0.0.1:40001' }`. */
+  constructor(page: string, values: Readonly<Record<string, string>> = {}) {
+    this.#values = values;
+    const text = readFileSync(new URL(`../../docs/runbooks/${page}`, import.meta.url), 'utf8');
+    let heading = '';
+    for (const [, title, language, script = ''] of text.matchAll(/^#+ ([^\n]+)|^ *```(\w*)\n(.*?)^ *```/gms)) {
+      heading = title ?? heading;
+      if (language === 'sh') this.#left.push({ heading, script });
+    }
+  }
+
+  /** The heading of each block that has not been run. A test expects none at its end. */
+  get left(): string[] {
+    return this.#left.map(({ heading }) => heading);
+  }
+
+  /** Runs the next block under this heading, which ends at the first command that fails. Default `cwd`: the root. */
+  async run(
+    heading: string,
+    station: Workstation,
+    {
+      cwd = station.root,
+      code = 0,
+      values = {},
+    }: { cwd?: string; code?: number; values?: Record<string, string> } = {},
+  ): Promise<Ran> {
+    const nth = this.#left.findIndex((block) => block.heading === heading);
+    expect(nth, `no block is left under "${heading}", but under: ${this.left.join(', ')}`).not.toBe(-1);
+    const script = Object.entries({ ...this.#values, ...values }).reduce(
+      (text, [example, value]) => text.replaceAll(example, () => value),
+      this.#left.splice(nth, 1)[0]?.script ?? '',
+    );
+    expect(script, 'an address of the page has no value in the test').not.toMatch(ELSEWHERE);
+    const ran = await station.shell(script, cwd);
+    expect(ran.code, `${script}\n${ran.stdout}${ran.stderr}`).toBe(code);
+    return ran;
+  }
+}
