@@ -114,11 +114,11 @@ export interface Posts {
     of: { channel: string; after: number; upTo: number },
     take: (page: StoredPost[]) => Promise<boolean>,
   ): Promise<{ kind: 'read'; first: number } | Silent>;
-  /** The last posts of a channel, oldest first. */
-  last(of: {
-    channel: string;
-    limit: number;
-  }): Promise<{ kind: 'read'; posts: StoredPost[]; complete: boolean } | Silent>;
+  /** Reads the last `limit` posts of a channel, newest first; `take` returns false to stop. */
+  newest(
+    of: { channel: string; limit: number },
+    take: (post: StoredPost) => boolean,
+  ): Promise<{ kind: 'read' } | Silent>;
   /** Subjects that are at their message limit, so that retention may have removed posts. */
   fullSubjects(): Promise<{ kind: 'read'; subjects: string[] } | Silent>;
 }

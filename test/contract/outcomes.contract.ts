@@ -42,7 +42,7 @@ const calls: readonly Call[] = [
   read('posts.open', ({ posts }) => posts.open({ floor: 0 })),
   read('posts.range', ({ posts }) => posts.range({ channel, after: 0, upTo: 9 }, async () => true)),
   read('posts.between', ({ posts }) => posts.between({ after: 0, upTo: 9 })),
-  read('posts.last', ({ posts }) => posts.last({ channel, limit: 3 })),
+  read('posts.newest', ({ posts }) => posts.newest({ channel, limit: 3 }, () => true)),
   read('posts.fullSubjects', ({ posts }) => posts.fullSubjects()),
   {
     verb: 'entries.storeAll',

@@ -29,6 +29,11 @@ export function postsContract(on: () => Ground): void {
       });
       return { got, lost, stop: () => pulling.stop() };
     };
+    const newest = async (channel: string, limit: number, wanted = Number.POSITIVE_INFINITY) => {
+      const seqs = [];
+      expect(await posts.newest({ channel, limit }, ({ seq }) => seqs.push(seq) < wanted)).toEqual({ kind: 'read' });
+      return seqs;
+    };
     const frontier = async () => {
       const read = await posts.frontier();
       return read.kind === 'frontier' ? read.seq : -1;
@@ -234,7 +239,7 @@ export function postsContract(on: () => Ground): void {
       [7, 7],
       [7, 8],
       [40, 25],
-    ])('of a channel with %i posts: the last %i, oldest first, and whether that is all', async (many, limit) => {
+    ])('of a channel with %i posts: the last %i, newest first', async (many, limit) => {
       const channel = freshChannel();
       const seqs: number[] = [];
       for (let n = 0; n < many; n++) {
@@ -242,18 +247,23 @@ export function postsContract(on: () => Ground): void {
         seqs.push(await post(channel, `local.p${n % 3}`));
         if (n % 5 === 0) await post(`${channel}.x`, 'local.other');
       }
-      const read = await posts.last({ channel, limit });
-      if (read.kind !== 'read') throw new Error(JSON.stringify(read));
-      expect(read.posts.map(({ seq }) => seq)).toEqual(seqs.slice(-limit));
-      expect(read.complete).toBe(many <= limit);
+      expect(await newest(channel, limit)).toEqual(seqs.slice(-limit).reverse());
     });
 
     it('of a channel without any are none', async () => {
-      expect(await posts.last({ channel: freshChannel(), limit: 5 })).toEqual({
-        kind: 'read',
-        posts: [],
-        complete: true,
-      });
+      expect(await newest(freshChannel(), 5)).toEqual([]);
+    });
+
+    it('are read newest first without a gap, whatever their sizes and distances', async () => {
+      const [channel, noise] = [freshChannel(), freshChannel()];
+      const seqs = [];
+      for (let n = 0; n < 40; n++) {
+        const data = new Uint8Array([10, 300_000, 300_000, 10, 90_000, 10, 10][n % 7]);
+        seqs.push(await ground.post({ from: `local.p${n % 9}`, channel, data }));
+        if (n % 13 === 0) await Promise.all(Array.from({ length: 50 }, () => post(noise)));
+      }
+      for (const limit of [1, 2, 17, 200]) expect(await newest(channel, limit)).toEqual(seqs.slice(-limit).reverse());
+      expect(await newest(channel, 200, 3)).toEqual(seqs.slice(-3).reverse());
     });
   });
 }

@@ -17,6 +17,11 @@ export const deliveryErrors = defineErrors({
     template: "the reply to {op} is {bytes} bytes, more than the broker's max_payload of {limit}",
     help: 'Request less at a time, for example with a smaller limit, or raise max_payload on the broker.',
   },
+  'rail.too-many-reads': {
+    kind: 'retry',
+    template: '{principal} has {limit} reads in progress already',
+    help: 'Wait for their answers, then ask again.',
+  },
   'rail.not-wired': {
     kind: 'refuse',
     template: '{op} is not available on this daemon: {reason}',

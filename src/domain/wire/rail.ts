@@ -28,6 +28,8 @@ export const HISTORY_DEFAULT = 100;
 export const HISTORY_MAX = 200;
 /** Bytes reserved for a reply around its items. */
 export const REPLY_FRAME = 1_024;
+/** Largest request of an agent, in bytes. The daemon holds it in memory until it has answered. */
+export const REQUEST_MAX = 65_536;
 const EVICTION_MAX = 256;
 export const OWED_MAX = 256;
 
@@ -185,6 +187,14 @@ export type DataOf<O extends DeliveryOp | AdminOp> = O extends DeliveryOp
   : O extends AdminOp
     ? z.infer<(typeof adminOps)[O]['data']>
     : never;
+
+/** Operations of agents that read posts from the store, so that their cost grows with the size of the posts. */
+const STORE_READS: readonly DeliveryOp[] = ['readHistory', 'postRecipients', 'pendingCount', 'peekPending'];
+
+/** The operation of a request that was not checked yet, if it is such a read. */
+export function storeReadOf(body: unknown): DeliveryOp | undefined {
+  return STORE_READS.find((op) => op === (body as { op?: unknown } | null | undefined)?.op);
+}
 
 export type ParsedRequest =
   | { kind: 'request'; op: DeliveryOp | AdminOp; args: never }

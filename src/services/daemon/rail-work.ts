@@ -13,7 +13,6 @@ import {
   type DeliveryOp,
   HISTORY_DEFAULT,
   OWED_MAX,
-  REPLY_FRAME,
   readRequest,
 } from '../../domain/wire/rail.ts';
 import { type AclState, type InvalidPost, mayRead } from '../../domain/wire/rows.ts';
@@ -21,6 +20,7 @@ import { memberRowKey } from '../../domain/wire/subjects.ts';
 import type { Posts, RailRequest, StoredPost } from '../ports.ts';
 import { type OwedPorts, owedTo, owedToAll } from '../reader/owed-answers.ts';
 import { peekPending } from '../reader/peek.ts';
+import { readHistory } from './history.ts';
 
 /**
  * Carries out the joins and leaves of each principal in the order in which it asked for them, separately for each
@@ -147,8 +147,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       const lifecycle = await lifecycleOf(principal);
       if (lifecycle === 'silent') return 'silent';
       if (!mayRead(lifecycle.acl, channel)) throw new Plane3Error('rail.not-readable', { principal, channel });
-      const read = await posts.last({ channel, limit });
-      return read.kind === 'silent' ? 'silent' : fitted(space, read.posts, ports.maxPayload());
+      return readHistory(ports, { channel, limit, maxPayload: ports.maxPayload() });
     },
 
     channelRoute: async ({ principal, args: { channel, lifecycleUid } }) => {
@@ -224,30 +223,4 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
 function memberOf(principal: string, uid: string): Member {
   const [owner = '', actor = ''] = principal.split('.');
   return { owner, actor, uid };
-}
-
-/**
- * The newest posts that fit into one reply, oldest first. For a post that fits into no reply, only its size is given.
- */
-function fitted(space: string, posts: readonly StoredPost[], limit: number): DataOf<'readHistory'> {
-  const items: DataOf<'readHistory'>['items'] = [];
-  const omitted: { seq: number; bytes: number }[] = [];
-  let room = limit - REPLY_FRAME;
-  let complete = true;
-  for (const post of [...posts].reverse()) {
-    const read = readPost(space, post.subject, post.data);
-    if (read.kind === 'poison') continue;
-    const bytes = Buffer.byteLength(JSON.stringify({ seq: post.seq, msg: read.message })) + 1;
-    if (bytes > limit - REPLY_FRAME) {
-      omitted.push({ seq: post.seq, bytes });
-      continue;
-    }
-    if (bytes > room) {
-      complete = false;
-      break;
-    }
-    room -= bytes;
-    items.unshift({ seq: post.seq, msg: read.message });
-  }
-  return { items, complete, ...(omitted.length === 0 ? {} : { omitted }) };
 }

@@ -1,10 +1,14 @@
 /**
  * Limits how many requests each principal may have in progress. While the broker is silent, a request can wait for a
- * long time, and its sender may ask again. Requests above the limit are counted and dropped; the sender gets no reply
- * and may repeat them.
+ * long time, and its sender may ask again. Reads of the store take turns, and are refused above the limit. The other
+ * requests are counted apart, so that no number of reads keeps out a join or leave. Above their limit they get no reply,
+ * and the sender may repeat them.
  */
-import type { RailRequest } from '../ports.ts';
+import { describeError, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { storeReadOf } from '../../domain/wire/rail.ts';
+import type { Clock, RailRequest } from '../ports.ts';
 import type { Tally } from '../tally.ts';
+import { ReadTurns } from './read-turns.ts';
 
 /** Per principal and rail. This is more than a client with very many channels asks at once. */
 export const IN_FLIGHT_MAX = 1_024;
@@ -12,22 +16,28 @@ export const IN_FLIGHT_MAX = 1_024;
 export class RequestLimit {
   readonly #tally: Tally;
   readonly #counts = new Map<string, number>();
+  readonly #turns: ReadTurns;
 
-  constructor({ tally }: { tally: Tally }) {
+  constructor({ tally, clock }: { tally: Tally; clock: Clock }) {
+    this.#turns = new ReadTurns(clock);
     this.#tally = tally;
   }
 
   /** Does the work for this request, unless its sender has too many in progress. */
-  async take({ rail, principal }: Pick<RailRequest, 'rail' | 'principal'>, work: () => Promise<void>): Promise<void> {
-    const key = `${rail} ${principal}`;
+  async take({ rail, principal, body, reply }: RailRequest, work: () => Promise<void>): Promise<void> {
+    this.#turns.heard(principal);
+    const read = storeReadOf(body);
+    const key = `${rail} ${principal} ${read === undefined ? 'other' : 'read'}`;
     const count = this.#counts.get(key) ?? 0;
     if (count >= IN_FLIGHT_MAX) {
       this.#tally.add('requests.not-taken', rail);
-      return;
+      if (read === undefined) return;
+      const error = new Plane3Error('rail.too-many-reads', { principal, limit: IN_FLIGHT_MAX });
+      return reply(read, { ok: false, error: describeError(error) });
     }
     this.#counts.set(key, count + 1);
     try {
-      await work();
+      await (read === undefined ? work() : this.#turns.run(principal, work));
     } finally {
       const left = (this.#counts.get(key) ?? 1) - 1;
       if (left === 0) this.#counts.delete(key);

@@ -1,6 +1,7 @@
 import { NoRespondersError, nuid, RequestError, TimeoutError } from '@nats-io/nats-core';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { railSubject, replyPrefix } from '../../../src/domain/wire/subjects.ts';
+import { StreamStore } from '../../../src/services/nats/streams/stream-store.ts';
 import { connectAsAccount } from '../../support/agents.ts';
 import { deliverySuite } from '../../support/delivery/suite.ts';
 import { until } from '../../support/until.ts';
@@ -96,6 +97,23 @@ describe('ctl.delivery', () => {
     const history = await bob.asked('readHistory', { channel: CHANNEL });
     expect(history.items.map(({ seq }) => seq)).toEqual([2, 3]);
     expect(history.complete).toBe(false);
+  });
+
+  it('reads from the broker little more than the history that it answers with', async () => {
+    const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
+    const size = 600_000;
+    for (let i = 0; i < 20; i++) await alice.post(CHANNEL, { id: String(i), text: 'x'.repeat(size) });
+    const reads = vi.spyOn(StreamStore.prototype, 'page');
+    onTestFinished(() => reads.mockRestore());
+    expect((await bob.asked('readHistory', { channel: CHANNEL })).items.map(({ seq }) => seq)).toEqual([20]);
+    const read = reads.mock.settledResults.flatMap(({ value }) => value?.messages ?? []);
+    expect(read.filter(({ data }) => data.length > size).length).toBeLessThanOrEqual(3);
+  });
+
+  it('refuses a request above 64 KiB with its size', async () => {
+    const bob = await suite.agent('bob');
+    const { error } = await bob.ask('readHistory', { channel: CHANNEL, padding: 'x'.repeat(70_000) });
+    expect(error?.message).toMatch(/^request: 70\d+ bytes, more than the limit of 65536/);
   });
 
   it('gives the last posts of a channel, oldest first, at most as many as asked for', async () => {

@@ -98,14 +98,11 @@ export function memoryPosts(wire: Wire): Posts {
       return wire.look('posts.range', () => ({ kind: 'read', first: firstComplete(wire, filter) }));
     },
 
-    last: ({ channel, limit }) =>
-      wire.look('posts.last', () => {
-        const all = chat.page({
-          filter: chatOfChannel(space, channel),
-          after: 0,
-          limit: Number.POSITIVE_INFINITY,
-        }).kept;
-        return { kind: 'read', posts: all.slice(-limit).map(asPost), complete: all.length <= limit };
+    newest: ({ channel, limit }, take) =>
+      wire.look('posts.newest', () => {
+        const all = chat.page({ filter: chatOfChannel(space, channel), after: 0, limit: Number.POSITIVE_INFINITY });
+        all.kept.slice(-limit).reverse().map(asPost).every(take);
+        return { kind: 'read' };
       }),
 
     fullSubjects: () =>

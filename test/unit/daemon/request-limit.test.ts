@@ -1,13 +1,15 @@
 import { describe, expect, it } from 'vitest';
+import { READERS_AT_ONCE } from '../../../src/services/daemon/read-turns.ts';
 import { IN_FLIGHT_MAX, RequestLimit } from '../../../src/services/daemon/request-limit.ts';
 import { Tally } from '../../../src/services/tally.ts';
+import { ManualClock } from '../../support/memory/clock.ts';
 
 const RAIL = 'delivery';
 
 describe('requests in hand', () => {
   it('of one sender that is never answered are taken on up to the limit, and counted above it; another sender is served', async () => {
     const tally = new Tally();
-    const requestLimit = new RequestLimit({ tally });
+    const requestLimit = new RequestLimit({ tally, clock: new ManualClock() });
     const begun: string[] = [];
     const ends: (() => void)[] = [];
     const ask = (principal: string) =>
@@ -31,7 +33,7 @@ describe('requests in hand', () => {
 
   it('are given back also when the work fails', async () => {
     const tally = new Tally();
-    const requestLimit = new RequestLimit({ tally });
+    const requestLimit = new RequestLimit({ tally, clock: new ManualClock() });
     const from = { rail: RAIL, principal: 'local.eve' } as const;
     for (let n = 0; n < IN_FLIGHT_MAX; n++) {
       await expect(requestLimit.take(from, () => Promise.reject(new Error('a fault')))).rejects.toThrow('a fault');
@@ -39,5 +41,57 @@ describe('requests in hand', () => {
     let served = 0;
     await requestLimit.take(from, async () => void served++);
     expect({ served, notTaken: tally.get('requests.not-taken', RAIL) }).toEqual({ served: 1, notTaken: 0 });
+  });
+});
+
+describe('reads of the store', () => {
+  const daemon = () => {
+    const clock = new ManualClock();
+    const requestLimit = new RequestLimit({ tally: new Tally(), clock });
+    const [begun, ends, replies] = [[], [], []];
+    const ask = (principal, op = 'readHistory') =>
+      requestLimit.take({ rail: RAIL, principal, body: { op }, reply: (_, reply) => replies.push(reply) }, () => {
+        begun.push(`${principal} ${op}`);
+        return new Promise((end) => ends.push(end));
+      });
+    const finishOne = async () => {
+      ends.shift()();
+      await new Promise(setImmediate);
+    };
+    return { clock, begun, replies, ask, finishOne };
+  };
+
+  it('run one at a time for an agent, and are refused above the limit while its join and leave go on', async () => {
+    const { begun, replies, ask } = daemon();
+    for (let n = 0; n <= IN_FLIGHT_MAX; n++) ask('local.eve');
+    ask('local.eve', 'durableJoin');
+    ask('local.eve', 'durableLeave');
+    expect(begun).toEqual(['local.eve readHistory', 'local.eve durableJoin', 'local.eve durableLeave']);
+    expect(replies).toMatchObject([{ ok: false, error: { code: 'rail.too-many-reads' } }]);
+  });
+
+  it.each([
+    ['follow each other at once while no other agent asks', false, 2],
+    ['are followed by a rest while another agent asks', true, 1],
+  ])('that take long %s', async (_, isOtherActive, count) => {
+    const { clock, begun, ask, finishOne } = daemon();
+    for (let n = 0; n < 2; n++) ask('local.eve');
+    clock.advance(50);
+    if (isOtherActive) ask('local.bob', 'durableJoin');
+    await finishOne();
+    const reads = () => begun.filter((each) => each === 'local.eve readHistory');
+    expect(reads()).toHaveLength(count);
+    await expect.poll(reads, { timeout: 60_000 }).toHaveLength(2);
+  });
+
+  it('serve an agent that waits before the second read of any other', async () => {
+    const { begun, ask, finishOne } = daemon();
+    for (let n = 0; n < 3 * READERS_AT_ONCE; n++) ask(`local.a${n % READERS_AT_ONCE}`);
+    ask('local.bob', 'peekPending');
+    expect(begun).toHaveLength(READERS_AT_ONCE);
+    await finishOne();
+    expect(begun.slice(READERS_AT_ONCE)).toEqual(['local.bob peekPending']);
+    for (let n = 0; n < 3 * READERS_AT_ONCE; n++) await finishOne();
+    expect(begun).toHaveLength(3 * READERS_AT_ONCE + 1);
   });
 });

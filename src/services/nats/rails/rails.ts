@@ -3,8 +3,9 @@
  * subjects below the request's own subject.
  */
 import type { Msg } from '@nats-io/nats-core';
+import { describeError, Plane3Error } from '../../../domain/errors/catalogue.ts';
 import { readJson } from '../../../domain/wire/message.ts';
-import { encodeReply } from '../../../domain/wire/rail.ts';
+import { encodeReply, REQUEST_MAX } from '../../../domain/wire/rail.ts';
 import { isReplyOf, RAILS, type RailName, railSubjects, readRequester } from '../../../domain/wire/subjects.ts';
 import type { Journal, Rails } from '../../ports.ts';
 import type { Tally } from '../../tally.ts';
@@ -24,6 +25,12 @@ export function natsRails(of: { broker: GatedBroker; space: string; journal: Jou
         }
         const { reply } = message;
         tally.add('rails.requests', rail);
+        if (rail === 'delivery' && message.data.length > REQUEST_MAX) {
+          const reason = `${message.data.length} bytes, more than the limit of ${REQUEST_MAX}`;
+          const error = describeError(new Plane3Error('rail.bad-args', { op: 'request', reason }));
+          broker.publish(reply, encodeReply('request', { ok: false, error }, broker.maxPayload));
+          return;
+        }
         let answered = false;
         listener.request({
           rail,

@@ -8,6 +8,7 @@ import type { DeliveredPost, Place, Posts, Silent, StoredPost } from '../../port
 import { CONSUMER_NOT_FOUND } from '../connection/driver-errors.ts';
 import { type GatedBroker, silence } from '../connection/gated-broker.ts';
 import { ackDenial } from './acks.ts';
+import { readNewestFirst } from './newest-first.ts';
 import { type Pull, startPull } from './pull.ts';
 import { StreamStore } from './stream-store.ts';
 
@@ -121,7 +122,7 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
     async range({ channel, after, upTo }, take) {
       const filter = chatOfChannel(space, channel);
       for (let at = after; at < upTo; ) {
-        const page = await store.page({ filter, after: at, limit: PAGE });
+        const page = await store.page({ filter, after: at, limit: Math.min(PAGE, upTo - at) });
         if (page.kind !== 'read') return page;
         const posts = page.messages.map(asPost).filter((post) => post.seq <= upTo);
         if (posts.length > 0 && !(await take(posts))) return { kind: 'silent', why: 'the reading was given up' };
@@ -132,21 +133,8 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
       return firstComplete(store, filter);
     },
 
-    async last({ channel, limit }) {
-      const filter = chatOfChannel(space, channel);
-      const start = await startOfLast(store, filter, limit);
-      if ('kind' in start) return start;
-      const posts: StoredPost[] = [];
-      for (let after = start.seq - 1; ; ) {
-        const page = await store.page({ filter, after, limit: Math.min(PAGE, limit) });
-        if (page.kind !== 'read') return page;
-        posts.push(...page.messages.map(asPost));
-        after = page.messages.at(-1)?.seq ?? after;
-        if (page.pending === 0 || page.messages.length === 0) break;
-      }
-      // Posts that arrived during the read displace the oldest ones.
-      return { kind: 'read', posts: posts.slice(-limit), complete: start.isFirst && posts.length <= limit };
-    },
+    newest: ({ channel, limit }, take) =>
+      readNewestFirst(store, { filter: chatOfChannel(space, channel), limit }, (message) => take(asPost(message))),
 
     async fullSubjects() {
       const read = await store.subjects(`cotal.${space}.chat.>`);
@@ -202,35 +190,4 @@ async function firstComplete(store: StreamStore, filter: string): Promise<{ kind
     first = Math.max(first, page.messages[0]?.seq ?? 0);
   }
   return { kind: 'read', first };
-}
-
-/**
- * Finds a sequence from which on at most `limit` messages match the filter. It is a binary search, using the counts
- * that come with each page.
- */
-async function startOfLast(
-  store: StreamStore,
-  filter: string,
-  limit: number,
-): Promise<{ seq: number; isFirst: boolean } | Silent> {
-  const from = async (seq: number) => {
-    const page = await store.page({ filter, after: seq - 1, limit: 1 });
-    if (page.kind !== 'read') return page;
-    return { count: page.messages.length + page.pending, first: page.messages[0]?.seq ?? seq };
-  };
-  const all = await from(1);
-  if ('kind' in all) return all;
-  if (all.count <= limit) return { seq: 1, isFirst: true };
-  const info = await store.info();
-  if (info.kind !== 'reply') return silence(info);
-  let [tooMany, enough] = [all.first, info.value.state.last_seq + 1];
-  while (enough - tooMany > 1) {
-    const middle = Math.floor((tooMany + enough) / 2);
-    const there = await from(middle);
-    if ('kind' in there) return there;
-    if (there.count > limit) tooMany = Math.max(middle, there.first);
-    else enough = middle;
-    if (there.count === limit) return { seq: middle, isFirst: false };
-  }
-  return { seq: enough, isFirst: false };
 }

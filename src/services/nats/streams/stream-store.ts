@@ -44,6 +44,14 @@ const doneSchema = z.looseObject({ success: z.literal(true), purged: z.number().
 /** `damaged`: there are further messages, but the broker can read none of them. */
 type NoPage = Silent & { readonly damaged?: true };
 
+interface PageQuery {
+  readonly filter: string;
+  readonly after: number;
+  readonly limit: number;
+  /** The page ends with the message that reaches this size. */
+  readonly bytes?: number;
+}
+
 interface Waiting {
   settle(outcome: Single): void;
   fail(error: unknown): void;
@@ -93,7 +101,7 @@ export class StreamStore {
    * The next messages that match a subject filter, in ascending order. There are at least `pending` more; 0 is
    * confirmed by the leader. The broker skips a damaged message that is followed by a readable one.
    */
-  async page(of: { filter: string; after: number; limit: number }): Promise<Page | NoPage> {
+  async page(of: PageQuery): Promise<Page | NoPage> {
     const page = await this.#pageOfReplica(of);
     if (page.kind === 'silent' || page.pending > 0) return page;
     const replicated = await this.#replicated();
@@ -106,16 +114,8 @@ export class StreamStore {
     return { ...page, messages: isFull ? page.messages : [...page.messages, next.message], pending: 1 };
   }
 
-  async #pageOfReplica({
-    filter,
-    after,
-    limit,
-  }: {
-    filter: string;
-    after: number;
-    limit: number;
-  }): Promise<Page | NoPage> {
-    const query = { seq: after + 1, next_by_subj: filter, batch: limit, max_bytes: PAGE_BYTES };
+  async #pageOfReplica({ filter, after, limit, bytes = PAGE_BYTES }: PageQuery): Promise<Page | NoPage> {
+    const query = { seq: after + 1, next_by_subj: filter, batch: limit, max_bytes: bytes };
     for (let attempt = 0; attempt < READ_ATTEMPTS; attempt++) {
       const page = await collect(this.#broker, this.stream, query);
       if (page.kind === 'silent' || page.end === 'counted') return page;

@@ -1,0 +1,68 @@
+/**
+ * Lets agents take turns at reading the store. Each agent has one read in progress and then goes to the end of the line,
+ * so that its number of requests delays only itself. A large read also keeps the daemon's only thread busy, so while
+ * other agents ask for something too, an agent with many reads rests between them.
+ */
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Clock } from '../ports.ts';
+
+/** Agents whose reads are in progress at a time. Each holds a few pages in memory. */
+export const READERS_AT_ONCE = 16;
+/** A rest is this many times as long as the read before it. */
+const REST_FACTOR = 2;
+/** A shorter read hinders nobody, and a longer one mostly waited for the broker. */
+const RESTS_AFTER_MS = { least: 10, most: 100 };
+/** How long after its request an agent counts as active. */
+const ACTIVE_MS = 250;
+
+export class ReadTurns {
+  readonly #clock: Clock;
+  /** The last read that each principal has asked for, which resolves with its duration. */
+  readonly #last = new Map<string, Promise<number>>();
+  readonly #line: (() => void)[] = [];
+  #free = READERS_AT_ONCE;
+  /** The last two principals that sent a request, the latest first. */
+  #active: { principal: string; at: number }[] = [];
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Notes a request of any kind. */
+  heard(principal: string): void {
+    const other = this.#active.find((each) => each.principal !== principal);
+    this.#active = [{ principal, at: this.#clock.now().monotonicMs }, ...(other === undefined ? [] : [other])];
+  }
+
+  async run(principal: string, read: () => Promise<void>): Promise<void> {
+    const inTurn = (): Promise<number> => this.#inTurn(read);
+    const earlier = this.#last.get(principal);
+    const done = earlier?.then((tookMs) => this.#rest(principal, tookMs)).then(inTurn, inTurn) ?? inTurn();
+    this.#last.set(principal, done);
+    try {
+      await done;
+    } finally {
+      if (this.#last.get(principal) === done) this.#last.delete(principal);
+    }
+  }
+
+  async #rest(principal: string, tookMs: number): Promise<void> {
+    const other = this.#active.find((each) => each.principal !== principal);
+    if (other === undefined || this.#clock.now().monotonicMs - other.at > ACTIVE_MS) return;
+    if (tookMs >= RESTS_AFTER_MS.least) await pause(REST_FACTOR * Math.min(tookMs, RESTS_AFTER_MS.most));
+  }
+
+  async #inTurn(read: () => Promise<void>): Promise<number> {
+    if (this.#free > 0) this.#free--;
+    else await new Promise<void>((start) => this.#line.push(start));
+    try {
+      const began = this.#clock.now().monotonicMs;
+      await read();
+      return this.#clock.now().monotonicMs - began;
+    } finally {
+      const next = this.#line.shift();
+      if (next === undefined) this.#free++;
+      else next();
+    }
+  }
+}
