@@ -11,6 +11,6 @@ root=${COTAL_ROOT:-/data}
 space=${COTAL_SPACE:-main}
 mkdir -p "$root"
 export COTAL_HOME="${COTAL_HOME:-$root/.home}"
-set -- --root "$root" --space "$space" --host "${COTAL_HOST:-0.0.0.0}" "$@"
+set -- --standby --root "$root" --space "$space" --host "${COTAL_HOST:-0.0.0.0}" "$@"
 [ "${COTAL_TLS:-on}" = off ] || set -- --tls "$@"
 exec "$(dirname "$(readlink -f "$0")")/../bin/cotal" up "$@"

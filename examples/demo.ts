@@ -7,7 +7,6 @@ import { spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { styleText } from 'node:util';
 import { findNatsServer } from '../src/services/local/nats-binary.ts';
@@ -111,16 +110,9 @@ async function story(): Promise<void> {
     (await cotal('post', 'team.plan', 'the plan, part two', '--as', 'alice')).code === 0,
   );
   killHard('broker');
-  await pause(200);
 
-  chapter('"cotal up" starts what is missing. This can take until the lease of the crashed daemon expires');
-  const deadline = performance.now() + 60_000;
-  let up = await cotal('up', '--detach');
-  while (up.code !== 0 && performance.now() < deadline) {
-    await pause(1_000);
-    up = await cotal('up', '--detach');
-  }
-  expect('the mesh is running again', up.code === 0);
+  chapter('"cotal up" starts what is missing. With --standby, it waits until the lease of the crashed daemon expires');
+  expect('the mesh is running again', (await cotal('up', '--detach', '--standby')).code === 0);
 
   chapter('Bob comes back');
   const read = await quietly('inbox', '--as', 'bob', '--json', '--wait', '15000', '--limit', '2');

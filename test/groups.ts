@@ -50,7 +50,7 @@ export const groups: readonly Group[] = [
     long: true,
     needs: [programs('git', 'openssl', 'prlimit')],
     files: [
-      'cli/{deliver,down,elsewhere,instants,life,lost-files,lost-store,manager,provider,readers,repair,unknown,up}',
+      'cli/{deliver,down,elsewhere,heal,instants,life,lost-files,lost-store,manager,provider,readers,repair,unknown,up}',
       'cli/{secrets,test-run,timer,usual-bounds,verbs}',
       'integration/client/slow',
       'integration/daemon/{broker,broker-store,credential,instants,many-spaces,silent-server,sweep}',

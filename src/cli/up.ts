@@ -18,6 +18,7 @@ import { httpAddress, httpFlag, httpText, inspectFlag, inspectPort, watched } fr
 
 interface UpFlags {
   readonly detach?: boolean;
+  readonly standby?: boolean;
   readonly open?: boolean;
   readonly host?: string;
   readonly port?: number;
@@ -38,6 +39,7 @@ interface UpFlags {
 export const define: Define = (command, frame) => {
   command
     .option('-d, --detach', 'run in the background; return once everything is ready')
+    .option('--standby', 'if another daemon serves, stand by for it; if a crashed one left its lease, wait for that')
     .option('--open', 'a mesh without accounts, for trying things out: live messages only, nothing is stored')
     .option('--host <address>', 'address to listen on (first start: 127.0.0.1)', filled('--host'))
     .option('--port <n>', 'port of the broker, 0 for any free one (first start: 4222)', portOf('--port'))
@@ -95,6 +97,7 @@ export const define: Define = (command, frame) => {
         asked,
         manager: flags.manager,
         isForeground: flags.detach !== true,
+        standby: flags.standby === true,
         journal,
         progress: progress.say,
         ...(watch === undefined ? {} : { inspect: watch.inspect }),
@@ -128,6 +131,7 @@ export const define: Define = (command, frame) => {
     command,
     'cotal up                          # in the foreground; Ctrl-C stops it',
     'cotal up --detach                 # in the background; "cotal down" stops it',
+    'cotal up --standby                # after a crash, or while a daemon elsewhere serves',
     'cotal up --tls --host 0.0.0.0',
     'cotal up --server 10.0.0.1:4222,10.0.0.2:4222,10.0.0.3:4222 --replicas 3',
     'cotal up --detach --http 9464',
@@ -167,7 +171,7 @@ function textOf({ healthy, mode, broker, delivery, manager, log }: UpReport, spa
     ...(delivery === null
       ? []
       : [
-          `  delivery  ${delivery.responder === 'bound' ? 'serving' : 'not serving yet'} (pid ${delivery.pid ?? 'unknown'})`,
+          `  delivery  ${delivery.standby ? 'another daemon serves; standing by' : delivery.responder === 'bound' ? 'serving' : 'not serving yet'} (pid ${delivery.pid ?? 'unknown'})`,
         ]),
     ...(manager === null
       ? []

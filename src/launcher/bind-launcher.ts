@@ -95,8 +95,10 @@ const bindTurn = (stop: StopServices) => ({
 /** A process that `up` keeps running. */
 export interface ChildServices {
   readonly journal: Journal;
-  readonly numbers: Pick<Numbers, 'launchPatienceMs'>;
-  running(name: ChildName): number | undefined;
+  /** How long the process may take until it serves. */
+  patienceMs(name: ChildName): number;
+  /** The pid of a process that can be adopted. */
+  running(name: ChildName): Promise<number | undefined>;
   spawn(name: ChildName, signal: AbortSignal): Promise<SpawnFact>;
   watch(of: { name: ChildName; pid: number }, tell: (exit: ExitFact) => void): Stoppable;
   prove(of: { name: ChildName; pid: number }, tell: (proof: ProofFact) => void): Stoppable;
@@ -108,12 +110,12 @@ export interface ChildServices {
   }): Promise<Omit<ExplainFact, 'type'>>;
 }
 
-function bindChild({ journal, numbers, ...child }: ChildServices, stop: StopServices) {
+function bindChild({ journal, ...child }: ChildServices, stop: StopServices) {
   const { awaitTurn, turnPatience } = bindTurn(stop);
   return childMachine.provide({
     actors: {
       lookForProcess: ask(async ({ name }) => {
-        const pid = child.running(name);
+        const pid = await child.running(name);
         return pid === undefined ? { type: 'process.absent' } : { type: 'process.running', pid };
       }),
       spawnProcess: ask(async ({ name }, signal) => {
@@ -142,15 +144,9 @@ function bindChild({ journal, numbers, ...child }: ChildServices, stop: StopServ
           seconds: Math.ceil(waitMs / 1000),
         }),
     },
-    // A manager gets longer, because it waits for the daemon before it registers.
-    delays: {
-      turnPatience,
-      patience: ({ context }) => numbers.launchPatienceMs * (context.name === 'manager' ? MANAGER_PATIENCE : 1),
-    },
+    delays: { turnPatience, patience: ({ context }) => child.patienceMs(context.name) },
   });
 }
-
-const MANAGER_PATIENCE = 3;
 
 type Step = (signal: AbortSignal) => Promise<void>;
 
@@ -158,7 +154,7 @@ export interface LauncherServices {
   readonly journal: Journal;
   readonly children: ChildServices;
   readonly stop: StopServices;
-  readonly numbers: Pick<Numbers, 'launchPatienceMs' | 'restartWaitMs'>;
+  readonly numbers: Pick<Numbers, 'restartWaitMs'>;
   lock(): LockFact;
   unlock(): void;
   readonly plan: Step;
@@ -236,6 +232,6 @@ export function bindLauncher(services: LauncherServices) {
       tellStop: (_, { target, end, pid, message }) => journal.tell('up.stopped', { target, end, pid, message }),
     },
     // The lease row of the dead process has to expire before its replacement can start to serve.
-    delays: { turnPatience, relaunchPatience: numbers.restartWaitMs + numbers.launchPatienceMs * MANAGER_PATIENCE },
+    delays: { turnPatience, relaunchPatience: numbers.restartWaitMs + children.patienceMs('manager') },
   });
 }

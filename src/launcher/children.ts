@@ -10,28 +10,24 @@ import { randomBytes } from 'node:crypto';
 import { closeSync, openSync, readFileSync, statSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { Numbers } from '../domain/daemon/numbers.ts';
-import { isSame } from '../domain/launcher/process-record.ts';
+import { isSame, optionOf } from '../domain/launcher/process-record.ts';
 import { causeOf, restartWait } from '../domain/launcher/restart.ts';
 import { readJson, shaped } from '../domain/wire/message.ts';
 import type { ChildName, ExitFact } from '../machines/launcher/child.machine.ts';
-import {
-  isStopped,
-  logPath,
-  type ProcessName,
-  readProcess,
-  recordStarting,
-  restoreRecord,
-} from '../services/local/process-record.ts';
+import { isStopped, logPath, type ProcessName, readProcess, recordStarting } from '../services/local/process-record.ts';
 import { lookAt, startOf } from '../services/local/processes.ts';
 import { type Plane, servesAs } from '../services/nats/rails/serving-probe.ts';
 import type { Journal } from '../services/ports.ts';
 import type { ChildServices } from './bind-launcher.ts';
 import { endSchema } from './end-report.ts';
+import { type BrokerAddress, type Survivor, stopIfAstray, survivorOf } from './survivors.ts';
 import { when } from './when.ts';
 
 const LOOK_AGAIN_MS = 100;
 /** Added to the remaining life of a lease row, so that a restart does not come just before it expires. */
 const EXPIRY_MARGIN_MS = 250;
+/** A manager gets this many times longer, because it waits for the daemon before it registers. */
+const MANAGER_PATIENCE = 3;
 const COMMAND: Readonly<Record<ChildName, string>> = { delivery: 'deliver', manager: 'manager' };
 
 export interface ChildrenOptions {
@@ -42,7 +38,12 @@ export interface ChildrenOptions {
   /** Where the child's stderr goes: to ours, or to its log file. */
   readonly output: 'inherit' | 'log';
   /** The broker's address. Known only once the broker is running. */
-  broker(): { url: string; tls: boolean };
+  broker(): BrokerAddress;
+  /** Its address before this run, if it had one. */
+  readonly brokerBefore?: BrokerAddress | undefined;
+  /** Whether the daemon waits for a lease that another one holds. */
+  readonly standby?: boolean;
+  readonly progress?: (line: string) => void;
   /** Called before each start: issues credentials that are missing or about to expire. */
   prepareCredentials(): Promise<unknown>;
   /** Asks the broker whether a child is serving. Answers are undefined if the broker cannot be reached. */
@@ -53,6 +54,8 @@ export interface ChildrenOptions {
 
 export interface PlaneProbe {
   look(): Promise<Plane | undefined>;
+  /** Whether this run of a daemon answers, serving or not. */
+  answers(incarnation: string): Promise<boolean | undefined>;
   /** The manager whose lease row says that it is ready. */
   manager(): Promise<{ incarnation: string } | undefined>;
   close(): Promise<void>;
@@ -60,7 +63,7 @@ export interface PlaneProbe {
 
 interface Kept {
   readonly child: ChildProcess;
-  readonly incarnation: string;
+  readonly argv: readonly string[];
   /** What the child reported about its own end. */
   said: string;
   readonly exit: Promise<ExitFact>;
@@ -69,41 +72,54 @@ interface Kept {
 export function childServices(options: ChildrenOptions): ChildServices {
   const { root, space, numbers, journal, plane } = options;
   const kept = new Map<number, Kept>();
-  const adoptedAt = new Map<number, number>();
+  const adopted = new Map<number, Survivor & { readonly logSize: number }>();
   const nameOf = (what: ChildName): ProcessName => ({ root, what, space });
+  /** Also true once a surviving daemon has ended: without its broker, it could not release its lease. */
+  let awaitsLease = options.standby === true;
+  let hasLooked = false;
 
-  const serves = async (what: ChildName, incarnation: string | undefined): Promise<boolean> => {
+  const serves = async (what: ChildName, argv: readonly string[] = []): Promise<boolean> => {
+    const incarnation = optionOf(argv, '--launched');
     if (what === 'manager') {
       const seen = await plane.manager();
       return seen !== undefined && (incarnation === undefined || seen.incarnation === incarnation);
     }
     const seen = await plane.look();
-    return seen !== undefined && servesAs(seen, incarnation);
+    if (seen === undefined) return false;
+    if (servesAs(seen, incarnation)) return true;
+    if (!argv.includes('--standby') || incarnation === undefined) return false;
+    if (seen.lease.kind === 'held' && !isAnswered(seen))
+      options.progress?.('waiting for the lease of a crashed daemon');
+    return servesAs(seen) && (await plane.answers(incarnation)) === true;
   };
 
   return {
     journal,
-    numbers,
+    patienceMs: (name) =>
+      numbers.launchPatienceMs * (name === 'manager' ? MANAGER_PATIENCE : 1) + (awaitsLease ? numbers.leaseTtlMs : 0),
 
-    running: (name) => {
-      restoreRecord(nameOf(name));
-      const record = readProcess(nameOf(name));
-      if (record.kind !== 'running') return undefined;
-      adoptedAt.set(record.pid, sizeOf(logPath(nameOf(name))));
-      journal.tell('up.adopted', { what: name, pid: record.pid });
-      const words = options.wordsFor?.(name) ?? [];
-      const seen = lookAt(record.pid);
-      if (seen.kind === 'alive' && words.some((word) => seen.argv?.includes(word) === false)) {
-        journal.tell('up.unheeded', { what: name, options: words.join(' ') });
+    running: async (what) => {
+      const addresses = { now: options.broker(), before: options.brokerBefore };
+      const wasAstray = await stopIfAstray(options, what, addresses);
+      const survivor = survivorOf(nameOf(what));
+      awaitsLease ||= what === 'delivery' && (wasAstray || hasLooked);
+      hasLooked ||= what === 'delivery';
+      if (survivor === undefined) return undefined;
+      const { pid, argv } = survivor;
+      adopted.set(pid, { ...survivor, logSize: sizeOf(logPath(nameOf(what))) });
+      journal.tell('up.adopted', { what, pid });
+      const words = options.wordsFor?.(what) ?? [];
+      if (words.some((word) => argv?.includes(word) === false)) {
+        journal.tell('up.unheeded', { what, options: words.join(' ') });
       }
-      return record.pid;
+      return pid;
     },
 
     spawn: async (what, signal) => {
       const name = nameOf(what);
       await options.prepareCredentials();
       if (signal.aborted || isStopped(name)) return { type: 'process.marked' };
-      const { pid, kept: started } = start(options, what);
+      const { pid, kept: started } = start(options, what, awaitsLease);
       let mayRun = false;
       try {
         recordStarting(name, { pid, start: startOf(pid) });
@@ -134,7 +150,7 @@ export function childServices(options: ChildrenOptions): ChildServices {
       }
       return when(
         LOOK_AGAIN_MS,
-        () => !isSame({ pid, start: '-' }, lookAt(pid)) || !isRecorded(nameOf, pid),
+        () => !isSame(adopted.get(pid) ?? { pid, start: '-' }, lookAt(pid)),
         () => tell({ type: 'process.exited', code: null, signal: null }),
       );
     },
@@ -142,7 +158,7 @@ export function childServices(options: ChildrenOptions): ChildServices {
     prove: ({ name, pid }, tell) =>
       when(
         LOOK_AGAIN_MS,
-        async () => isStopped(nameOf(name)) || (await serves(name, kept.get(pid)?.incarnation)),
+        async () => isStopped(nameOf(name)) || (await serves(name, (kept.get(pid) ?? adopted.get(pid))?.argv)),
         async () => {
           await plane.close();
           // The child may have been marked as stopped while we waited for the broker.
@@ -154,7 +170,7 @@ export function childServices(options: ChildrenOptions): ChildServices {
       const record = nameOf(name);
       const own = kept.get(pid);
       kept.delete(pid);
-      const words = readSince(logPath(record), adoptedAt.get(pid) ?? sizeOf(logPath(record)));
+      const words = readSince(logPath(record), adopted.get(pid)?.logSize ?? sizeOf(logPath(record)));
       // A manager waits for its lease by itself.
       const seen = name === 'delivery' ? await plane.look() : undefined;
       await plane.close();
@@ -178,24 +194,16 @@ export function childServices(options: ChildrenOptions): ChildServices {
 
 /** Either another daemon is serving, or a crashed one left its lease row behind. */
 function heldReason(isServed: boolean, expiresInMs: number | undefined): string {
-  if (isServed) return 'another delivery daemon holds the lease of this space';
+  if (isServed) return 'another delivery daemon holds the lease of this space; "cotal up --standby" runs beside it';
   const rest = expiresInMs === undefined ? '' : `; it ends in ${Math.ceil(expiresInMs / 1000)} s at the latest`;
-  return `the lease of a crashed holder has not expired yet${rest}`;
+  return `the lease of a crashed holder has not expired yet${rest}; "cotal up --standby" waits for that`;
 }
 
 const isAnswered = (seen: Plane | undefined): boolean => seen?.responder !== undefined;
 
-/** Whether the process record that we adopted still has this pid. */
-const isRecorded = (nameOf: (what: ChildName) => ProcessName, pid: number): boolean =>
-  (['delivery', 'manager'] as const).some((what) => {
-    const record = readProcess(nameOf(what));
-    return record.kind === 'running' && record.pid === pid;
-  });
-
-function start(options: ChildrenOptions, what: ChildName): { pid: number; kept: Kept } {
+function start(options: ChildrenOptions, what: ChildName, awaitsLease: boolean): { pid: number; kept: Kept } {
   const { root, space, output } = options;
   const { url, tls } = options.broker();
-  const incarnation = randomBytes(12).toString('hex');
   const words = [
     COMMAND[what],
     '--space',
@@ -205,11 +213,14 @@ function start(options: ChildrenOptions, what: ChildName): { pid: number; kept: 
     '--server',
     url,
     ...(tls ? ['--tls'] : []),
+    ...(awaitsLease && what === 'delivery' ? ['--standby'] : []),
     ...(options.wordsFor?.(what) ?? []),
+    '--launched',
+    randomBytes(12).toString('hex'),
   ];
   const log = output === 'log' ? openSync(logPath({ root, what, space }), 'a', 0o600) : undefined;
   try {
-    const child = spawn(process.execPath, [...programOf(), ...words, '--launched', incarnation], {
+    const child = spawn(process.execPath, [...programOf(), ...words], {
       cwd: root,
       detached: true,
       stdio: ['ignore', log ?? 'ignore', log ?? 'inherit', 'pipe'],
@@ -220,7 +231,7 @@ function start(options: ChildrenOptions, what: ChildName): { pid: number; kept: 
       // Not `exit`: the reason for its end may not have been read then.
       child.once('close', (code, signal) => resolve({ type: 'process.exited', code, signal }));
     });
-    const kept: Kept = { child, incarnation, said: '', exit };
+    const kept: Kept = { child, argv: words, said: '', exit };
     const said = child.stdio[3];
     said?.on('data', (bytes: Buffer) => {
       kept.said += bytes.toString('utf8');

@@ -14,7 +14,7 @@ import {
   reachableHost,
   refuseUnfitOptions,
 } from '../domain/launcher/mesh-settings.ts';
-import type { RecordedIdentity } from '../domain/launcher/process-record.ts';
+import { isSame, type RecordedIdentity } from '../domain/launcher/process-record.ts';
 import { riskOfServer } from '../domain/launcher/versions.ts';
 import { wordsOfDifference } from '../domain/wire/layout.ts';
 import type { StartFact } from '../machines/launcher/launcher.machine.ts';
@@ -36,12 +36,12 @@ import { mint } from '../services/local/mint.ts';
 import { findNatsServer } from '../services/local/nats-binary.ts';
 import { checkOwnCertificate } from '../services/local/own-certificate.ts';
 import { clearStopped, recordOther } from '../services/local/process-record.ts';
-import { startOf } from '../services/local/processes.ts';
+import { lookAt, startOf } from '../services/local/processes.ts';
 import { readSettings, saveSettings, trustOf } from '../services/local/saved-settings.ts';
 import { connectOnce } from '../services/nats/connection/connect.ts';
 import { dialError } from '../services/nats/connection/dial-error.ts';
 import { parseDriverError, whyOf, wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
-import { ELECTIONS_MS, patiently } from '../services/nats/connection/elections.ts';
+import { ELECTIONS_MS, patiently, repeated } from '../services/nats/connection/elections.ts';
 import { compareStore, type ProvisionOutcome, provision, updateStore } from '../services/nats/streams/provision.ts';
 import { pushAccounts } from '../services/nats/system/claims.ts';
 import { askStoreHealth } from '../services/nats/system/store-health.ts';
@@ -55,6 +55,7 @@ import { keepCredentials } from './credentials.ts';
 import { wordsOfStopped } from './doctor/store-facts.ts';
 import { createOrRebuild } from './rebuild/rebuild.ts';
 import type { StoreAccess } from './rebuild/store.ts';
+import { dependantsOf } from './stopper.ts';
 import { moveToTwoAccounts } from './two-accounts.ts';
 
 export interface MeshOptions {
@@ -138,9 +139,13 @@ export class Mesh {
     }
     const running = this.#running;
     if (running === undefined) return undefined;
-    const { root, journal } = this.#options;
+    const { root, journal, numbers } = this.#options;
     const log = brokerLog(root, this.#space);
-    const url = portsOf(root, running.pid);
+    // An `up` that was killed may have left it while it was still starting.
+    const isAlive = (): boolean => isSame(running, lookAt(running.pid));
+    const look = async (): Promise<string | undefined> => portsOf(root, running.pid);
+    const url = await repeated(numbers.launchPatienceMs, look, (found) => found === undefined && isAlive());
+    if (!isAlive()) return undefined;
     if (url === undefined) throw new Plane3Error('up.broker-silent', { why: 'its port is not known yet', log });
     this.#url = this.#reachable(url);
     this.#settings = { ...this.settings, port: Number(new URL(url).port) };
@@ -156,14 +161,17 @@ export class Mesh {
     await this.#takesWrites(running.pid);
     recordOther({ root, what: 'broker', space: this.#space }, running);
     journal.tell('up.adopted', { what: 'nats-server', pid: running.pid });
+    if (this.#keys !== undefined && this.#keys.space.plane === undefined) {
+      journal.tell('up.one-account', { space: this.#space, reason: 'the broker is running' });
+    }
     return { pid: running.pid };
   }
 
-  async startBroker(signal: AbortSignal): Promise<StartFact> {
+  async startBroker(signal: AbortSignal, port = this.#firstPort()): Promise<StartFact> {
     const { root, progress } = this.#options;
     progress('looking for nats-server');
     const binary = await findNatsServer({ progress });
-    const { host, port, durability, tls, certificate } = this.settings;
+    const { host, durability, tls, certificate } = this.settings;
     const files: BrokerTls | undefined = tls ? (certificate ?? (await keepCertificates({ root, host }))) : undefined;
     const log = brokerLog(root, this.#space);
     const auth = this.#keys === undefined ? {} : { auth: await this.#accounts(this.#keys) };
@@ -197,6 +205,7 @@ export class Mesh {
         this.#running = brokerOfRoot(root);
         const running = await this.findBroker();
         if (running !== undefined) return { type: 'broker.running', ...running };
+        if (port !== this.settings.port) return this.startBroker(signal, this.settings.port);
         throw new Plane3Error('up.port-in-use', { port, host });
       }
       case 'too-old':
@@ -208,6 +217,13 @@ export class Mesh {
       case 'silent':
         throw new Plane3Error('up.broker-silent', { why: outcome.why, log });
     }
+  }
+
+  /** Of all free ports, the best is the one that surviving daemons and managers still dial. */
+  #firstPort(): number {
+    const { root } = this.#options;
+    const { port } = this.settings;
+    return port === FREE_PORT && dependantsOf(root).length > 0 ? (readSettings(root)?.port ?? port) : port;
   }
 
   /**

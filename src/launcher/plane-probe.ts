@@ -1,5 +1,6 @@
 /** Asks the broker which daemon and manager are serving. Connects when needed, and keeps the connection for a while. */
 import type { NatsConnection } from '@nats-io/nats-core';
+import { askLiveness } from '../services/nats/rails/liveness.ts';
 import { lookAtManager, lookAtPlane } from '../services/nats/rails/serving-probe.ts';
 import type { PlaneProbe } from './children.ts';
 import type { Mesh } from './mesh.ts';
@@ -39,6 +40,13 @@ export function planeProbe(of: { mesh: Pick<Mesh, 'connectAs'>; space: string; t
   };
   return {
     look: () => inTurn(() => over((opened) => lookAtPlane({ ...opened, space, principal: PRINCIPAL, timeoutMs }))),
+    answers: (instance) =>
+      inTurn(() =>
+        over(async ({ connection }) => {
+          const answers = await askLiveness({ connection, space, principal: PRINCIPAL, instance, timeoutMs });
+          return answers.some((each) => each.instance === instance);
+        }),
+      ),
     manager: () => inTurn(() => over((opened) => lookAtManager({ ...opened, space, timeoutMs }))),
     close: () => inTurn(close),
   };

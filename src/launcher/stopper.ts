@@ -113,9 +113,14 @@ export function dependantsOf(root: string): string[] {
   });
 }
 
-/** Stops one target, and resolves with the outcome. */
-export function stopOf(options: StopperOptions, target: RecordedProcess): Promise<StopOutcome> {
-  const actor: Actor<ReturnType<typeof bindStop>> = createActor(bindStop(stopper(options)), { input: { target } });
+/** Stops one target, and resolves with the outcome. `staysStopped`: false leaves no stop mark. */
+export function stopOf(
+  options: StopperOptions,
+  target: RecordedProcess,
+  { staysStopped = true } = {},
+): Promise<StopOutcome> {
+  const services = { ...stopper(options), ...(!staysStopped && { mark: () => {} }) };
+  const actor: Actor<ReturnType<typeof bindStop>> = createActor(bindStop(services), { input: { target } });
   return new Promise((resolve, reject) => {
     actor.subscribe({
       error: reject,

@@ -37,7 +37,10 @@ export async function moveToTwoAccounts(move: Move): Promise<SpaceKeys> {
   const { agents } = accountsOf(before.space);
   const from = join(stores, agents);
   if (!hasStreams(from)) return before.space;
-  if (before.space.plane === undefined && (await isInUse(move, before))) return before.space;
+  if (before.space.plane === undefined && (await isInUse(move, before))) {
+    journal.tell('up.one-account', { space, reason: 'its daemon, its manager or another broker is running' });
+    return before.space;
+  }
 
   // No broker may start with the old account from here on. Both files are written again at the start.
   rmSync(join(broker, 'nats-server.conf'), { force: true });

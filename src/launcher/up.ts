@@ -8,9 +8,9 @@ import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { AskedSettings } from '../domain/launcher/mesh-settings.ts';
 import type { ChildName } from '../machines/launcher/child.machine.ts';
 import type { ChildStatus, LauncherEnd } from '../machines/launcher/launcher.machine.ts';
-import { isStopped, logPath, readProcess } from '../services/local/process-record.ts';
+import { isStopped, knownProcesses, logPath, readProcess } from '../services/local/process-record.ts';
 import { type Reservation, reserve } from '../services/local/reservation.ts';
-import { readSettings } from '../services/local/saved-settings.ts';
+import { brokerUrl, readSettings } from '../services/local/saved-settings.ts';
 import { cotalFolder, hideFromGit } from '../services/local/workspace.ts';
 import type { Journal } from '../services/ports.ts';
 import { bindLauncher } from './bind-launcher.ts';
@@ -26,6 +26,8 @@ export interface UpOptions {
   /** Whether to start a manager. Default: true. */
   readonly manager?: boolean;
   readonly isForeground: boolean;
+  /** Whether the daemon waits for a lease that another one holds, or held until it crashed. */
+  readonly standby?: boolean;
   readonly journal: Journal;
   readonly progress: (line: string) => void;
   /** Called once, when the state of every child is known. */
@@ -41,8 +43,12 @@ export interface UpReport {
   readonly mode: 'auth' | 'open';
   /** `pid` is null for servers that somebody else runs. */
   readonly broker: { readonly pid: number | null; readonly url: string; readonly durability: 'strict' | 'relaxed' };
-  /** Null in open mode. */
-  readonly delivery: { readonly pid: number | null; readonly responder: 'bound' | 'unbound' } | null;
+  /** Null in open mode. `standby`: another daemon serves, and this one waits to take over. */
+  readonly delivery: {
+    readonly pid: number | null;
+    readonly responder: 'bound' | 'unbound';
+    readonly standby?: true;
+  } | null;
   readonly manager: { readonly pid: number | null } | null;
   readonly log: string;
 }
@@ -67,7 +73,8 @@ export function createUp(options: UpOptions) {
   // Only the manager uses its numbers, but it starts last: a wrong one would stop everything again.
   readManagerNumbers(process.env);
   // A mesh that was started as an open one stays open without the option.
-  const isOpen = asked.open || readSettings(root)?.mode === 'open';
+  const before = readSettings(root);
+  const isOpen = asked.open || before?.mode === 'open';
   if (isOpen && asked.tls) throw new Plane3Error('up.open-tls', {});
   const mesh = new Mesh({ root, asked, numbers, journal, progress });
   const plane = planeProbe({ mesh, space, timeoutMs: numbers.effectTimeoutMs });
@@ -78,7 +85,7 @@ export function createUp(options: UpOptions) {
   const reportUp = (standing: Readonly<Partial<Record<ChildName, ChildStatus>>>): void => {
     const { mode, durability } = mesh.settings;
     if (mode === 'open') journal.tell('up.live-only');
-    const record = readProcess({ root, what: 'delivery', space });
+    const { record, starting } = knownProcesses({ root, what: 'delivery', space });
     const manager = readProcess({ root, what: 'manager', space });
     options.onUp({
       healthy: Object.values(standing).every((each) => each === 'serving'),
@@ -88,8 +95,9 @@ export function createUp(options: UpOptions) {
         standing.delivery === undefined
           ? null
           : {
-              pid: record.kind === 'running' ? record.pid : null,
+              pid: record.kind === 'running' ? record.pid : (starting[0]?.pid ?? null),
               responder: standing.delivery === 'serving' ? 'bound' : 'unbound',
+              ...(standing.delivery === 'serving' && record.kind !== 'running' && { standby: true }),
             },
       manager: standing.manager === undefined ? null : { pid: manager.kind === 'running' ? manager.pid : null },
       log: logPath({ root, what: 'delivery', space }),
@@ -107,6 +115,9 @@ export function createUp(options: UpOptions) {
         plane,
         output: isForeground ? 'inherit' : 'log',
         broker: () => ({ url: mesh.url, tls: mesh.settings.tls }),
+        brokerBefore: before && { url: brokerUrl(before), tls: before.tls },
+        standby: options.standby === true,
+        progress,
         prepareCredentials: () => mesh.prepareCredentials(),
         ...(options.wordsFor === undefined ? {} : { wordsFor: options.wordsFor }),
       }),

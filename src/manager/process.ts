@@ -26,6 +26,7 @@ import { KeptIdentities } from './kept-identities.ts';
 import { serveManagerRail } from './manager-rail.ts';
 import { managerHandlers } from './manager-work.ts';
 import { standingCredentials } from './standing.ts';
+import { supplyOwnDaemon } from './waiting-daemon.ts';
 import { openWorkstation } from './workstation.ts';
 
 export const MANAGER_ENDPOINT = 'manager';
@@ -126,6 +127,13 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
     serves: true,
   });
   const standing = standingCredentials({ keys, space, store });
+
+  const supply = supplyOwnDaemon({
+    ...{ root, space, journal, sign: standing.sign },
+    // An injected store is not that of the workspace's daemon.
+    standing: options.store === undefined ? standing.standing : async () => [],
+    isWanted: () => actor.getSnapshot().hasTag('serving') && !actor.getSnapshot().context.mayRenew,
+  });
 
   const machine = managerMachine.provide({
     actors: {
@@ -236,6 +244,7 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
           error: reject,
           complete: () => {
             clearInterval(own);
+            void supply.stop();
             const { end, message } = actor.getSnapshot().output ?? { end: 'faulted' as const, message: 'no output' };
             if (end !== 'stopped') journal.tell('manager.refused', { message });
             journal.tell('manager.ended', { end, message });

@@ -196,6 +196,7 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   marks: 'name',
   processEpoch: 'name',
   mayRenew: 'name',
+  isOwn: 'name',
   fingerprint: 'name',
   offered: 'name',
   passes: 'name',

@@ -73,7 +73,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
       ...['end', 'message', 'help'],
     ],
   },
-  child: { shown: ['name', 'pid', 'code', 'signal', 'waitMs'] },
+  child: { shown: ['name', 'pid', 'isOwn', 'code', 'signal', 'waitMs'] },
   stop: { shown: ['target', 'pid', 'start', 'end', 'message'] },
 
   // Manager.

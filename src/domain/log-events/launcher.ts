@@ -84,6 +84,16 @@ export const launcherEvents = defineEvents({
     line: '• up: {what} is already running (pid {pid})',
     meaning: 'Only what is missing is started.',
   },
+  'up.replacing': {
+    level: 'info',
+    line: '• up: {what} (pid {pid}) still dials {url}; replacing it',
+    meaning: 'It has outlived a broker that had another address, or no TLS.',
+  },
+  'up.one-account': {
+    level: 'warn',
+    line: '! up: space {space} keeps its single account, because {reason}. To upgrade it, run "cotal down" for every space of this workspace, then "cotal up"',
+    meaning: 'The space works, but any of its agents can change or delete its streams.',
+  },
   'up.unheeded': {
     level: 'warn',
     line: '! up: {what} was already running, without {options}; to use that, run "cotal down {what}" first',

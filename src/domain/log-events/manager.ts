@@ -15,8 +15,8 @@ export const managerEvents = defineEvents({
   },
   'manager.not-owner': {
     level: 'warn',
-    line: '! manager: does not renew credentials: {message}',
-    meaning: 'The daemon reads another workspace. A manager in that workspace has to renew its credentials.',
+    line: '! manager: does not renew the credentials of the serving daemon: {message}',
+    meaning: 'The daemon reads another workspace, as a standby does. Those of a daemon in this one are still renewed.',
   },
   'manager.repaired': {
     level: 'info',

@@ -1,13 +1,14 @@
 /**
  * child: keeps one process of `up` running, until it is meant to stay stopped.
  *
- *   U1  `serving` is reported only after the broker itself showed that this very process serves, and withdrawn as soon
- *       as the process ends
+ *   U1  `serving` is reported only after the broker itself showed that this very process serves, or stands by for one
+ *       that does. It is withdrawn as soon as the process ends
  *   U2  a process that failed is restarted, and reported again only once it serves. After a failed attempt, the next
  *       one follows when the lease allows it
  *   U3  a process that ended cleanly, by a signal, or because it was marked as stopped, stays stopped. This also holds
  *       for a replacement that is still starting, and between two attempts. `stopped` is reported only when the process
  *       is gone; one that survived a stop is reported and still watched
+ *   U6  a process that already runs is adopted. If it fails before it has served, it is replaced
  *
  * The mark is read by `spawnProcess` before and after it spawns, by `proveServing` while it asks, and after every exit.
  * When the whole `up` stops, this actor is stopped and the shared stop ends the process.
@@ -82,6 +83,8 @@ export interface ChildInput extends Named {
 
 export interface ChildContext extends Named {
   readonly pid: number;
+  /** Whether this run has started a process. */
+  readonly isOwn: boolean;
   readonly code: number | null;
   readonly signal: string | null;
   readonly waitMs: number;
@@ -104,6 +107,7 @@ const child = setup({
     told: raise(answerOf<ChildEvent>()),
     faulted: raise(toEffectFailed),
     keepPid: assign((_, { pid }: { pid: number }) => ({ pid })),
+    keepOwn: assign({ isOwn: true }),
     keepExit: assign((_, { code, signal }: { code: number | null; signal: string | null }) => ({ code, signal })),
     keepWait: assign((_, { waitMs }: { waitMs: number }) => ({ waitMs })),
     report: sendParent((_, report: ChildReport) => report),
@@ -113,6 +117,7 @@ const child = setup({
   },
   guards: {
     isWanted: ({ context: { code, signal } }, { asked }: { asked: boolean }) => isAskedFor({ code, signal, asked }),
+    isOwn: ({ context }) => context.isOwn,
     isUnderWay: (_, { end }: StopOutcome) => end === 'held',
     isOver: (_, { end }: StopOutcome) => end === 'stopped' || end === 'absent',
   },
@@ -197,7 +202,14 @@ const failed = {
 
 export const childMachine = child.createMachine({
   id: 'child',
-  context: ({ input: { name, retryMs } }) => ({ name, pid: 0, code: null, signal: null, waitMs: retryMs }),
+  context: ({ input: { name, retryMs } }) => ({
+    name,
+    pid: 0,
+    isOwn: false,
+    code: null,
+    signal: null,
+    waitMs: retryMs,
+  }),
   initial: 'Launching',
   on: {
     ...ignoreLateErrors,
@@ -228,6 +240,7 @@ export const childMachine = child.createMachine({
               target: 'Proving',
               actions: [
                 { type: 'keepPid', params: fact },
+                'keepOwn',
                 {
                   type: 'report',
                   params: ({ context, event }) => ({ type: 'child.spawned', name: context.name, pid: event.pid }),
@@ -250,7 +263,7 @@ export const childMachine = child.createMachine({
         Explaining: {
           description: 'Finds out why the process exited.',
           invoke: explain,
-          on: { 'exit.explained': [wanted, failed] },
+          on: { 'exit.explained': [wanted, { guard: 'isOwn', ...failed }, { target: 'Looking' }] },
         },
       },
     },

@@ -23,6 +23,8 @@ const wasAskedFor = ({ before, fact }: ChildStep) => {
   const { code, signal } = before.context;
   return fact.asked === true || code === 0 || signal === 'SIGTERM' || signal === 'SIGINT';
 };
+const failsAtFirst = (step: ChildStep) =>
+  step.before.is('Launching.Explaining') && step.heard('exit.explained') && !wasAskedFor(step);
 
 export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] = [
   {
@@ -107,6 +109,21 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U6',
+    says: 'an adopted process that fails before it has served is replaced, and the launch goes on',
+    when: (step) => failsAtFirst(step) && !step.before.context.isOwn,
+    holds: (step) =>
+      (step.started('lookForProcess') !== undefined && step.reported('child.failed') === undefined) || 'it gives up',
+  },
+  {
+    clause: 'U6',
+    says: 'a process counts as its own exactly once it has started one',
+    when: ({ after }) => after.is('Launching'),
+    holds: (step) =>
+      step.after.context.isOwn ===
+        (step.before.begun && (step.before.context.isOwn || step.heard('process.spawned'))) || 'it is mistaken',
+  },
+  {
+    clause: 'U6',
     says: 'a missing process is started',
     when: (step) => step.heard('process.absent'),
     holds: (step) => spawns(step) || 'it is not started',
@@ -173,7 +190,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
     clause: 'U2',
     says: 'if the first start fails before it serves, the reason is reported and the start is not repeated',
     when: (step) =>
-      (step.before.is('Launching.Explaining') && step.heard('exit.explained') && !wasAskedFor(step)) ||
+      (failsAtFirst(step) && step.before.context.isOwn) ||
       (step.before.is('Launching.Spawning') && step.heard('spawn.refused')),
     holds: (step) =>
       (step.after.is('Failed') &&

@@ -38,7 +38,7 @@ export const samples = samplesOf(childMachine, {
       named('failed', { ...stopEnded, end: 'failed' }),
     ],
   },
-  clamp: ({ code, signal }) => ({ code, signal }),
+  clamp: ({ code, signal, isOwn }) => ({ code, signal, isOwn }),
   goals: ['Running.Unbound', 'Running.Left', 'Restarting.Proving.Overdue'],
   happy: ['Launching.Looking', 'Launching.Spawning', 'Launching.Proving', 'Running.Serving'],
   equivalent: { 'Running: begins in Unbound instead of Serving': 'every way into Running names the state below it' },

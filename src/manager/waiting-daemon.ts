@@ -1,0 +1,45 @@
+/**
+ * While a daemon of another workspace serves, the manager has no renewal to offer. But a daemon of its own workspace may
+ * stand by and take over later. That one reads its credentials again by itself, so it is enough to sign them.
+ */
+import { messageOf } from '../domain/errors/catalogue.ts';
+import { duePlan } from '../domain/manager/renewal.ts';
+import { knownProcesses } from '../services/local/process-record.ts';
+import type { Journal, Stoppable } from '../services/ports.ts';
+import type { RenewalPorts } from './bind-renewal.ts';
+
+interface Supply extends Pick<RenewalPorts, 'standing' | 'sign'> {
+  readonly root: string;
+  readonly space: string;
+  readonly journal: Journal;
+  isWanted(): boolean;
+}
+
+export function supplyOwnDaemon(supply: Supply): Stoppable {
+  const look = async (): Promise<void> => {
+    const waitMs = await signDue(supply);
+    if (timer !== undefined) timer = setTimeout(look, waitMs).unref();
+  };
+  let timer: NodeJS.Timeout | undefined = setTimeout(look, 0).unref();
+  return {
+    stop: async () => {
+      clearTimeout(timer);
+      timer = undefined;
+    },
+  };
+}
+
+/** Returns the time until the next check. */
+async function signDue({ root, space, journal, standing, sign, isWanted }: Supply): Promise<number> {
+  try {
+    const { due, waitMs } = duePlan(await standing(), Date.now());
+    if (due.length === 0 || !isWanted()) return waitMs;
+    const { record, starting } = knownProcesses({ root, what: 'delivery', space });
+    if (record.kind === 'running' || starting.length > 0) await sign(due);
+    return waitMs;
+  } catch (error) {
+    if (isWanted())
+      journal.tell('manager.renewal-missed', { names: 'delivery', outcome: 'failed', reason: messageOf(error) });
+    return duePlan([], Date.now()).waitMs;
+  }
+}

@@ -1,0 +1,70 @@
+/** `cotal up` after parts of a mesh were killed. The tests share one mesh and build on each other. */
+import { createServer } from 'node:net';
+import { afterAll, expect, it } from 'vitest';
+import { until } from '../support/until.ts';
+import { runs, Workstation } from '../support/workstation.ts';
+
+const station = new Workstation(
+  { COTAL_DELIVERY_BROKER_GONE_MS: '60000', COTAL_MANAGER_DRAIN_MS: '500' },
+  { manager: true },
+);
+afterAll(() => station.dispose());
+
+const pidsOf = (verb: string) =>
+  station
+    .processes()
+    .filter(({ line }) => line.includes(` ${verb} --space `))
+    .map(({ pid }) => pid);
+const children = () => [...pidsOf('deliver'), ...pidsOf('manager')];
+
+async function kill(...parts: ('broker' | 'delivery' | 'manager')[]) {
+  const pids = parts.map((part) => station.recorded(part) ?? expect.unreachable(`${part} is not recorded`));
+  for (const pid of pids) process.kill(pid, 'SIGKILL');
+  await until(() => !pids.some(runs), 'they still run');
+}
+
+async function up(...words: string[]) {
+  const ran = await station.run(['up', '--detach', '--json', ...words]);
+  expect(ran.code, ran.stderr + station.log() + station.read('manager.KEY.log')).toBe(0);
+  expect(children()).toEqual([station.recorded('delivery'), station.recorded('manager')]);
+  return { stderr: ran.stderr, url: ran.json<{ broker: { url: string } }>().broker.url };
+}
+
+it('starts no second daemon or manager beside those of an "up" that was killed', async () => {
+  const killed = station.start(['up', '--detach', '--port', 0]);
+  const first = await until(() => children().length === 2 && children(), killed.stderr);
+  killed.kill('SIGKILL');
+  for (const pid of first) process.kill(pid, 'SIGSTOP');
+  await killed.ended;
+  const next = station.start(['up', '--detach']);
+  await station.said(next, 'manager is already running');
+  for (const pid of first) process.kill(pid, 'SIGCONT');
+  expect((await next.ended).code, next.stderr()).toBe(0);
+  expect(children()).toEqual(first);
+});
+
+it('gives a killed broker the port that its survivors dial, when any port will do', async () => {
+  const [before, { port }] = [children(), JSON.parse(station.read('broker/mesh.json') ?? '')];
+  await kill('broker');
+  expect((await up('--port', '0')).url).toBe(`nats://127.0.0.1:${port}`);
+  expect(children()).toEqual(before);
+});
+
+it('replaces the survivors when that port is taken', async () => {
+  const [before, { port }] = [children(), JSON.parse(station.read('broker/mesh.json') ?? '')];
+  await kill('broker');
+  const taken = createServer((socket) => socket.destroy()).listen(port, '127.0.0.1');
+  await until(() => taken.listening, 'the port is not taken');
+  const { stderr } = await up('--port', '0').finally(() => taken.close());
+  expect(stderr).toContain(`manager (pid ${before[1]}) still dials nats://127.0.0.1:${port}; replacing it`);
+  expect(before.some(runs)).toBe(false);
+});
+
+it('with --standby needs no second try after daemon and broker were killed', async () => {
+  await kill('delivery', 'broker');
+  await up('--standby');
+  await until(
+    async () => (await station.run(['doctor'])).code === 0,
+    () => station.log(),
+  );
+});
