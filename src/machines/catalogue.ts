@@ -13,6 +13,8 @@ import { systemMachine } from './daemon/system.machine.ts';
 import { doorMachine } from './inspector/door.machine.ts';
 import { childMachine } from './launcher/child.machine.ts';
 import { launcherMachine } from './launcher/launcher.machine.ts';
+import { rebuildMachine } from './launcher/rebuild.machine.ts';
+import { restoreMachine } from './launcher/restore.machine.ts';
 import { stopMachine } from './launcher/stop.machine.ts';
 import { attachMachine } from './manager/attach.machine.ts';
 import { evictionMachine } from './manager/eviction.machine.ts';
@@ -68,7 +70,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
     retirementMachine,
     storeProofMachine,
   ],
-  launcher: [launcherMachine, childMachine, stopMachine],
+  launcher: [launcherMachine, childMachine, stopMachine, restoreMachine, rebuildMachine],
   provider: [providerLinkMachine, providerSocketMachine, providerAgentMachine, reaperMachine, repairRunMachine],
   inspector: [doorMachine],
 };

@@ -104,6 +104,8 @@ export const supervision: readonly Root[] = [
     restart: 'never',
     about: 'broker, daemon, manager',
     children: [
+      { name: 'restore', restart: 'never', about: 'loads the streams of a backup' },
+      { name: 'rebuild', restart: 'never', about: 'brings back lost parts of the store' },
       { name: 'child', restart: 'backoff', about: 'keeps a process running' },
       { name: 'stop', restart: 'never', about: 'stops a process' },
     ],

@@ -147,6 +147,8 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   children: 'name',
   standing: 'map',
   ours: 'name',
+  streams: 'name',
+  lost: 'name',
   port: 'name',
 
   // Provider plane.

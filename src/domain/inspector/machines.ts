@@ -75,6 +75,8 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   },
   child: { shown: ['name', 'pid', 'isOwn', 'code', 'signal', 'waitMs'] },
   stop: { shown: ['target', 'pid', 'start', 'end', 'message'] },
+  restore: { shown: ['streams', 'reason'] },
+  rebuild: { shown: ['lost', 'reason'] },
 
   // Manager.
   manager: {

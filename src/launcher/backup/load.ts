@@ -1,14 +1,9 @@
-/**
- * The step of `cotal up` that loads the streams after a `cotal restore`, before any daemon starts. After a kill, the next
- * `up` continues. It deletes only a stream that this restore has begun and not finished.
- */
-import { rmSync } from 'node:fs';
-import { dirname } from 'node:path';
+/** Binds the machine `restore` to a broker and to what `cotal restore` has left in the workspace. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { headers } from '@nats-io/nats-core';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { savedStreams } from '../../domain/wire/saved-streams.ts';
-import { syncFolders } from '../../services/local/files.ts';
+import { restoreMachine } from '../../machines/launcher/restore.machine.ts';
 import { parseDriverError, STREAM_NOT_FOUND } from '../../services/nats/connection/driver-errors.ts';
 import { electionsOn, patiently } from '../../services/nats/connection/elections.ts';
 import { unless } from '../../services/nats/streams/provision.ts';
@@ -17,9 +12,10 @@ import { grantedMembers, restoreConsumers } from '../rebuild/agents.ts';
 import { resumeWriter } from '../rebuild/pending.ts';
 import type { RebuildOptions } from '../rebuild/rebuild.ts';
 import { must, type StoreAccess, withStore } from '../rebuild/store.ts';
+import { Steps } from '../steps.ts';
 import { type BackupLink, withBackupLink } from './access.ts';
 import { chunksOf, type Manifest, readArchive, type SavedStream, type ShowProgress } from './archive.ts';
-import { keepRestoring, type Restoring, readRestoring, restorePath } from './workspace.ts';
+import { forgetRestoring, keepRestoring, type Restoring, readRestoring, restorePath } from './workspace.ts';
 
 interface LoadOptions extends StoreAccess, Pick<RebuildOptions, 'journal' | 'create'> {
   /** Saves the settings, which say where the streams are. */
@@ -37,20 +33,75 @@ export async function loadBackup(options: LoadOptions): Promise<void> {
   const place = placeOf(options);
   const restoring = readRestoring(place);
   if (restoring === undefined) return;
+  const manifest = readArchive(restorePath(place, 'backup'), options.progress);
+  await withBackupLink(options, (link) => restore(options, link, manifest, restoring));
+}
+
+function restore(options: LoadOptions, link: BackupLink, manifest: Manifest, restoring: Restoring): Promise<void> {
+  const place = placeOf(options);
   const path = restorePath(place, 'backup');
-  const manifest = readArchive(path, options.progress);
-  await withBackupLink(options, (link) => loadStreams(options, link, manifest, restoring));
-  await options.create();
-  await withStore(options, async (store) => {
-    must(await store.rows.writeFloor(manifest.floor), 'stored');
-    await resumeWriter(store);
-    await restoreConsumers(store, await grantedMembers(store));
-  });
-  options.save();
-  rmSync(restorePath(place, 'json'));
-  rmSync(path);
-  syncFolders(dirname(path), dirname(path));
-  options.journal.tell('up.restored', { space: place.space, at: manifest.startedAt });
+  const total = manifest.streams.at(-1)?.to ?? 1;
+  let loaded: string[] = [];
+  const note = (whole: string[]): void => {
+    loaded = whole;
+    keepRestoring(place, { ...restoring, loaded });
+  };
+  const steps = new Steps();
+  const onStream = (work: (name: string) => unknown) =>
+    steps.do<{ name: string }>(async ({ name: stream }) => {
+      try {
+        await work(stream);
+      } catch (error) {
+        const facts = { stream, version: manifest.serverVersion, reason: messageOf(error) };
+        throw new Plane3Error('restore.failed', facts, { cause: error });
+      }
+    });
+  return steps.run(
+    restoreMachine.provide({
+      actors: {
+        survey: steps.ask(async () => {
+          const begun = await begunStreams(link, place.space, restoring);
+          // An earlier run may have used other servers.
+          note(restoring.loaded.filter((name) => begun.includes(name)));
+          return {
+            type: 'streams.surveyed',
+            streams: manifest.streams.map(({ config: { name } }) => ({
+              name,
+              state: loaded.includes(name) ? 'whole' : begun.includes(name) ? 'begun' : 'absent',
+            })),
+          };
+        }),
+        deleteStream: onStream((name) => link.api.streams.delete(name)),
+        loadStream: onStream(async (name) => {
+          const { config, state, from, to, later } = manifest.streams.find(
+            (each) => each.config.name === name,
+          ) as SavedStream;
+          const metadata = { ...config.metadata, [RESTORE_METADATA]: restoring.id };
+          await loadSnapshot(
+            link.connection,
+            { config: { ...config, metadata, num_replicas: options.replicas }, state },
+            chunksOf(path, from, to, (at) => options.progress(`loading ${name}`, at / total)),
+          );
+          await storeLater(link, later);
+        }),
+        noteWhole: onStream((name) => note([...loaded, name])),
+        awaitReplicas: onStream((name) => awaitReplicas(link, name)),
+        createRest: steps.do(() => options.create()),
+        placeConsumers: steps.do(() =>
+          withStore(options, async (store) => {
+            must(await store.rows.writeFloor(manifest.floor), 'stored');
+            await resumeWriter(store);
+            await restoreConsumers(store, await grantedMembers(store));
+          }),
+        ),
+        finish: steps.do(() => {
+          options.save();
+          forgetRestoring(place);
+          options.journal.tell('up.restored', { space: place.space, at: manifest.startedAt });
+        }),
+      },
+    }),
+  );
 }
 
 /** Call it before servers get the accounts of the backup, which lack the later revocations of a space that lives there. */
@@ -87,46 +138,6 @@ export async function begunStreams(
   return begun;
 }
 
-async function loadStreams(
-  options: LoadOptions,
-  link: BackupLink,
-  manifest: Manifest,
-  restoring: Restoring,
-): Promise<void> {
-  const place = placeOf(options);
-  const begun = await begunStreams(link, place.space, restoring);
-  const loaded = restoring.loaded.filter((name) => begun.includes(name));
-  const total = manifest.streams.at(-1)?.to ?? 1;
-  keepRestoring(place, { ...restoring, loaded });
-  for (const { config, state, from, to, later } of manifest.streams) {
-    const stream = config.name;
-    try {
-      if (!loaded.includes(stream)) {
-        if (begun.includes(stream)) await link.api.streams.delete(stream);
-        const metadata = { ...config.metadata, [RESTORE_METADATA]: restoring.id };
-        const chunks = chunksOf(restorePath(place, 'backup'), from, to, (at) =>
-          options.progress(`loading ${stream}`, at / total),
-        );
-        await loadSnapshot(
-          link.connection,
-          { config: { ...config, metadata, num_replicas: options.replicas }, state },
-          chunks,
-        );
-        await storeLater(link, later);
-        loaded.push(stream);
-        keepRestoring(place, { ...restoring, loaded });
-      }
-      await awaitReplicas(link, stream);
-    } catch (error) {
-      throw new Plane3Error(
-        'restore.failed',
-        { stream, version: manifest.serverVersion, reason: messageOf(error) },
-        { cause: error },
-      );
-    }
-  }
-}
-
 async function storeLater({ api }: BackupLink, later: SavedStream['later']): Promise<void> {
   for (const message of later) {
     const header = headers();
@@ -135,7 +146,6 @@ async function storeLater({ api }: BackupLink, later: SavedStream['later']): Pro
   }
 }
 
-/** A snapshot is loaded into one node, from which the others catch up. */
 async function awaitReplicas({ api }: BackupLink, stream: string): Promise<void> {
   for (const deadline = performance.now() + CATCH_UP_MS; ; await pause(LOOK_AGAIN_MS)) {
     const behind = (await api.streams.info(stream)).cluster?.replicas?.find(({ current }) => !current);

@@ -1,6 +1,6 @@
 /** What a backup takes from a workspace, and how `cotal restore` makes a workspace of it. */
 import { randomUUID } from 'node:crypto';
-import { chmodSync, constants, copyFileSync, existsSync, mkdirSync } from 'node:fs';
+import { chmodSync, constants, copyFileSync, existsSync, mkdirSync, rmSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { z } from 'zod';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -63,6 +63,12 @@ export const readRestoring = (place: Place): Restoring | undefined =>
   readJsonFile(restorePath(place, 'json'), restoringSchema);
 export const keepRestoring = (place: Place, restoring: Restoring): void =>
   keep(restorePath(place, 'json'), JSON.stringify(restoring));
+
+export function forgetRestoring(place: Place): void {
+  for (const part of ['json', 'backup'] as const) rmSync(restorePath(place, part), { force: true });
+  const folder = dirname(restorePath(place, 'json'));
+  syncFolders(folder, folder);
+}
 
 /**
  * Writes keys, credentials and settings, and leaves a copy of the backup for `up`. It can be repeated after a kill.

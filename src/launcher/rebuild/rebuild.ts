@@ -1,15 +1,12 @@
-/**
- * The step of `cotal up` that brings back lost streams, buckets and consumers. An empty replacement would mislead the
- * daemon: a missing copy means "confirmed", and a missing membership "remove its posts". So the daemon is stopped
- * first, and the content is rebuilt from what is left. After a kill, the next `up` repeats all steps.
- */
-
+/** Binds the machine `rebuild` to a store and its workspace. */
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { bucketStream, buckets, FANOUT_CONSUMER, streams } from '../../domain/wire/subjects.ts';
+import { type RefilledPart, rebuildMachine } from '../../machines/launcher/rebuild.machine.ts';
 import { clearStopped, isStopped } from '../../services/local/process-record.ts';
 import { askLiveness } from '../../services/nats/rails/liveness.ts';
 import type { Journal } from '../../services/ports.ts';
+import { Steps } from '../steps.ts';
 import { stopOf } from '../stopper.ts';
 import {
   completeAgents,
@@ -40,24 +37,95 @@ export interface RebuildOptions extends StoreAccess {
 const ASK_DAEMONS_MS = 250;
 const ofBucket = (bucket: string): string => `stream ${bucketStream(bucket)}`;
 
-export function createOrRebuild(options: RebuildOptions): Promise<void> {
+export const createOrRebuild = (options: RebuildOptions): Promise<void> =>
+  withStore(options, (store) => rebuild(store, options));
+
+function rebuild(store: Store, options: RebuildOptions): Promise<void> {
   const { journal } = options;
-  return withStore(options, async (store) => {
-    const { rebuilding, lost } = readLosses(store);
-    const parts = [...new Set([...(rebuilding?.parts ?? []), ...(await lostParts(store, options))])];
-    if (parts.length === 0) return options.create();
-    await options.confirm?.();
-    const at = rebuilding?.at ?? Date.now();
-    keepLosses(store, { version: 1, lost, rebuilding: { parts, at } });
-    journal.tell('up.rebuilding', { parts: parts.join(', ') });
-    await stopWriters(store, options);
-    await options.create();
-    for await (const [part, what] of rebuild(store, new Set(parts), at)) {
-      journal.tell('up.lost', { part, what });
-      lost.push({ part, what, at: Date.now() });
-    }
-    keepLosses(store, { version: 1, lost });
-  });
+  const [stream, bucket] = [streams(store.space), buckets(store.space)];
+  const named: Record<RefilledPart, string> = {
+    auth: ofBucket(bucket.auth),
+    acl: ofBucket(bucket.acl),
+    chat: `stream ${stream.chat}`,
+    fanout: `consumer ${FANOUT_CONSUMER} on ${stream.chat}`,
+    members: ofBucket(bucket.members),
+    dlv: `stream ${stream.dlv}`,
+    inbox: `stream ${stream.inbox}`,
+  };
+  const withoutSource: [string, string][] = [
+    [ofBucket(bucket.channels), 'the classes and descriptions of channels; all are durable until "cotal channel set"'],
+    [`stream ${stream.timers}`, 'all armed timers'],
+    [`stream ${stream.timerRequests}`, 'timers that were requested and not yet armed'],
+  ];
+  const { rebuilding, lost } = readLosses(store);
+  let parts: string[] = [];
+  let at = 0;
+  const isLost = (part: RefilledPart): boolean => parts.includes(named[part]);
+  const lostForGood = (part: string, what: string): void => {
+    journal.tell('up.lost', { part, what });
+    lost.push({ part, what, at: Date.now() });
+  };
+  const steps = new Steps();
+  return steps.run(
+    rebuildMachine.provide({
+      actors: {
+        survey: steps.ask(async () => {
+          parts = [...new Set([...(rebuilding?.parts ?? []), ...(await lostParts(store, options))])];
+          if (parts.length === 0) return { type: 'store.whole' };
+          return { type: 'store.damaged', lost: (Object.keys(named) as RefilledPart[]).filter(isLost) };
+        }),
+        create: steps.do(() => options.create()),
+        confirmLoss: steps.do(() => options.confirm?.()),
+        recordLoss: steps.do(() => {
+          at = rebuilding?.at ?? Date.now();
+          keepLosses(store, { version: 1, lost, rebuilding: { parts, at } });
+          journal.tell('up.rebuilding', { parts: parts.join(', ') });
+        }),
+        stopWriters: steps.do(() => stopWriters(store, options)),
+        restoreLifecycles: steps.do(async () => {
+          const unknown = (await restoreLifecycles(store)).join(', ');
+          lostForGood(
+            named.auth,
+            'the records of sessions, of retired agents (they stay revoked) and of agents without a credential in this workspace',
+          );
+          if (unknown) lostForGood(named.auth, `the keys of ${unknown}, who can no longer be changed or retired`);
+        }),
+        restoreGrants: steps.do(async () => {
+          const unknown = (await restoreGrants(store)).join(', ');
+          if (unknown) lostForGood(named.acl, `the permissions of ${unknown}; retire and add them again`);
+        }),
+        lowerCursors: steps.do(async () => {
+          await lowerCursors(store, at);
+          lostForGood(
+            named.chat,
+            'the history of the channels or its end, and posts that were not yet copied for their members',
+          );
+        }),
+        resumeWriter: steps.do(() => resumeWriter(store)),
+        restoreMemberships: steps.do(async () => {
+          await restoreMemberships(store);
+          lostForGood(
+            named.members,
+            'memberships that had no pending post and were not made with "cotal join"; these agents have to join again',
+          );
+        }),
+        resetMarks: steps.do(() => resetMarks(store, 'lost')),
+        restoreEntries: steps.do(async () => {
+          await restoreEntries(store);
+          const { messages, last_seq } = await store.state(stream.chat);
+          if (isLost('chat') || messages < last_seq)
+            lostForGood(named.inbox, 'pending posts that were neither in DLV nor in the history of their channel');
+        }),
+        restoreConsumers: steps.do(async () =>
+          restoreConsumers(store, await (isLost('dlv') ? grantedMembers(store) : completeAgents(store))),
+        ),
+        finish: steps.do(() => {
+          for (const [part, what] of withoutSource) if (parts.includes(part)) lostForGood(part, what);
+          keepLosses(store, { version: 1, lost });
+        }),
+      },
+    }),
+  );
 }
 
 async function lostParts(store: Store, { missing, wasCreated, journal }: RebuildOptions): Promise<string[]> {
@@ -91,49 +159,4 @@ async function stopWriters({ root, space, manager }: Store, { numbers, journal }
     timeoutMs: ASK_DAEMONS_MS,
   });
   if (others.length > 0) throw new Plane3Error('up.rebuild-served', { space });
-}
-
-/** Each step may need the results of those before it. Yields what is lost for good, with its part. */
-async function* rebuild(store: Store, parts: ReadonlySet<string>, at: number): AsyncGenerator<[string, string]> {
-  const [stream, bucket] = [streams(store.space), buckets(store.space)];
-  const [chat, inbox, dlv] = [`stream ${stream.chat}`, `stream ${stream.inbox}`, `stream ${stream.dlv}`];
-  const [auth, acl, members] = [ofBucket(bucket.auth), ofBucket(bucket.acl), ofBucket(bucket.members)];
-  if (parts.has(auth)) {
-    const unknown = await restoreLifecycles(store);
-    yield [
-      auth,
-      'the records of sessions, of retired agents (they stay revoked) and of agents without a credential in this workspace',
-    ];
-    if (unknown.length > 0) yield [auth, `the keys of ${unknown.join(', ')}, who can no longer be changed or retired`];
-  }
-  if (parts.has(acl)) {
-    const unknown = await restoreGrants(store);
-    if (unknown.length > 0) yield [acl, `the permissions of ${unknown.join(', ')}; retire and add them again`];
-  }
-  if (parts.has(chat)) {
-    await lowerCursors(store, at);
-    yield [chat, 'the history of the channels or its end, and posts that were not yet copied for their members'];
-  }
-  if (parts.has(chat) || parts.has(`consumer ${FANOUT_CONSUMER} on ${stream.chat}`)) await resumeWriter(store);
-  if (parts.has(members)) {
-    await restoreMemberships(store);
-    yield [
-      members,
-      'memberships that had no pending post and were not made with "cotal join"; these agents have to join again',
-    ];
-  }
-  if (parts.has(dlv)) await resetMarks(store, 'lost');
-  if (parts.has(inbox)) {
-    await restoreEntries(store);
-    const { messages, last_seq } = await store.state(stream.chat);
-    if (parts.has(chat) || messages < last_seq)
-      yield [inbox, 'pending posts that were neither in DLV nor in the history of their channel'];
-  }
-  await restoreConsumers(store, await (parts.has(dlv) ? grantedMembers(store) : completeAgents(store)));
-  const withoutSource: [string, string][] = [
-    [ofBucket(bucket.channels), 'the classes and descriptions of channels; all are durable until "cotal channel set"'],
-    [`stream ${stream.timers}`, 'all armed timers'],
-    [`stream ${stream.timerRequests}`, 'timers that were requested and not yet armed'],
-  ];
-  yield* withoutSource.filter(([part]) => parts.has(part));
 }

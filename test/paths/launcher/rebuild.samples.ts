@@ -1,0 +1,61 @@
+import { rebuildMachine } from '../../../src/machines/launcher/rebuild.machine.ts';
+import { samplesOf } from '../../support/paths/samples.ts';
+import { done, ending, inOrder } from './steps.ts';
+
+/** In the order in which they need each other. */
+const REFILLS = {
+  auth: 'restoreLifecycles',
+  acl: 'restoreGrants',
+  chat: 'lowerCursors',
+  fanout: 'resumeWriter',
+  members: 'restoreMemberships',
+  dlv: 'resetMarks',
+  inbox: 'restoreEntries',
+};
+const PARTS = Object.keys(REFILLS);
+const BEFORE = ['confirmLoss', 'recordLoss', 'stopWriters', 'create'];
+const STEPS = ['complete', ...BEFORE, ...Object.values(REFILLS), 'restoreConsumers', 'finish'];
+
+export const samples = samplesOf(rebuildMachine, {
+  inputs: { rebuild: undefined },
+  events: [],
+  answers: {
+    survey: [
+      { type: 'store.whole' },
+      ...[[], ['chat'], ['fanout', 'inbox'], PARTS.toReversed()].map((lost) => ({ type: 'store.damaged', lost })),
+    ],
+    ...Object.fromEntries(STEPS.map((effect) => [effect, done])),
+  },
+  clamp: ({ lost }) => ({ lost: lost.join() }),
+  happy: ['Surveying', 'Confirming', 'Recording', 'Stopping', 'Creating', 'RestoringConsumers', 'Finishing', 'Rebuilt'],
+  promises: [
+    {
+      clause: 'RB1',
+      says: 'a store that has lost nothing is only completed',
+      when: (step) => step.heard('store.whole'),
+      holds: (step) => step.started('complete') !== undefined || 'it is not',
+    },
+    {
+      clause: 'RB2',
+      says: 'a loss is confirmed first',
+      when: (step) => step.heard('store.damaged'),
+      holds: (step) =>
+        (step.started('confirmLoss') !== undefined && String(step.after.context.lost) === String(step.fact.lost)) ||
+        'it is not',
+    },
+    ...inOrder('RB2', BEFORE),
+    {
+      clause: 'RB3',
+      says: 'the first part that is still lost is refilled next, the writer after CHAT, and the consumers last',
+      when: (step) => step.heard('step.done') && ['create', ...Object.values(REFILLS)].includes(String(step.from)),
+      holds: (step) => {
+        const left = step.before.context.lost.filter((part) => REFILLS[part] !== step.from);
+        if (String(step.after.context.lost) !== String(left)) return 'other parts are left';
+        const next = step.from === 'lowerCursors' ? 'fanout' : PARTS.find((part) => left.includes(part));
+        return step.started(next ? REFILLS[next] : 'restoreConsumers') !== undefined || `${next} is not next`;
+      },
+    },
+    ...inOrder('RB4', ['restoreConsumers', 'finish']),
+    ...ending('RB4', { complete: 'Whole', finish: 'Rebuilt' }),
+  ],
+});

@@ -1,0 +1,50 @@
+import { restoreMachine } from '../../../src/machines/launcher/restore.machine.ts';
+import { samplesOf } from '../../support/paths/samples.ts';
+import { done, ending, inOrder } from './steps.ts';
+
+const surveyed = (...states: string[]) => ({
+  type: 'streams.surveyed',
+  streams: states.map((state, nth) => ({ name: `S${nth}`, state })),
+});
+const FIRST_STEP = { absent: 'loadStream', begun: 'deleteStream', whole: 'awaitReplicas' };
+const NEXT_STEP = { deleteStream: 'loadStream', loadStream: 'noteWhole', noteWhole: 'awaitReplicas' };
+
+export const samples = samplesOf(restoreMachine, {
+  inputs: { restore: undefined },
+  events: [],
+  answers: {
+    survey: [surveyed('absent', 'absent'), surveyed('whole', 'begun'), surveyed('begun', 'whole')],
+    deleteStream: done,
+    loadStream: done,
+    noteWhole: done,
+    awaitReplicas: done,
+    createRest: done,
+    placeConsumers: done,
+    finish: done,
+  },
+  clamp: ({ streams }) => ({ streams: streams.map(({ state }) => state).join() }),
+  happy: ['Surveying', 'Loading', 'Noting', 'Replicating', 'Creating', 'Placing', 'Finishing', 'Restored'],
+  promises: [
+    {
+      clause: 'RS1',
+      says: 'the next stream is deleted if it was begun, loaded if it is absent, and left if it is whole',
+      when: (step) => step.heard('streams.surveyed') || (step.from === 'awaitReplicas' && step.heard('step.done')),
+      holds: (step) => {
+        const left = step.from === 'survey' ? step.fact.streams : step.before.context.streams.slice(1);
+        const [next] = left;
+        if (JSON.stringify(step.after.context.streams) !== JSON.stringify(left)) return 'other streams are left';
+        if (next === undefined) return step.started('createRest') !== undefined || 'the rest is not created';
+        return step.started(FIRST_STEP[next.state])?.name === next.name || `not for ${next.state}`;
+      },
+    },
+    {
+      clause: 'RS2',
+      says: 'a stream is deleted, loaded, noted and replicated, in this order',
+      when: (step) => step.heard('step.done') && String(step.from) in NEXT_STEP,
+      holds: (step) =>
+        step.started(NEXT_STEP[step.from])?.name === step.before.context.streams[0]?.name || `after ${step.from}`,
+    },
+    ...inOrder('RS3', ['createRest', 'placeConsumers', 'finish']),
+    ...ending('RS4', { finish: 'Restored' }),
+  ],
+});
