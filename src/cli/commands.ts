@@ -84,14 +84,16 @@ const agents: readonly CommandEntry[] = [
 
 const posts: readonly CommandEntry[] = [
   { name: 'post', summary: 'post to a channel', load: () => import('./post.ts') },
+  { name: 'ask', summary: 'post a question and print the first reply', load: () => import('./ask.ts') },
   { name: 'inbox', summary: 'print the pending posts of an agent and confirm them', load: () => import('./inbox.ts') },
   { name: 'mcp', summary: 'let an AI application read and post as an agent, over MCP', load: () => import('./mcp.ts') },
   { name: 'pending', summary: 'show how many posts are pending for each agent', load: () => import('./pending.ts') },
   {
     name: 'timer',
-    summary: 'set and list workflow timers',
+    summary: 'set, await and list workflow timers',
     commands: [
       { name: 'arm', summary: 'set a timer', load: () => import('./timer-arm.ts') },
+      { name: 'wait', summary: 'wait until a timer has fired', load: () => import('./timer-wait.ts') },
       { name: 'list', summary: 'list all timers', load: () => import('./timer-list.ts') },
     ],
   },

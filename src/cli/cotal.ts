@@ -14,7 +14,7 @@ async function main(argv: readonly string[]): Promise<number> {
   addCommands(program, frame);
   checkValues(program, frame.warn);
   try {
-    checkVersionFlag(program, argv, commandIn(argv, commands)[0] === 'post');
+    checkVersionFlag(program, argv, ['post', 'ask'].includes(commandIn(argv, commands)[0] ?? ''));
     await program.parseAsync(argv[0] === 'help' ? [...argv.slice(1), '--help'] : [...argv], { from: 'user' });
     return frame.code;
   } catch (error) {

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { filled, urls } from './flags.ts';
 
 /** These say who acts, on what, or when. Other options may be repeated, as by a wrapper that sets defaults. */
-const ONLY_ONCE = ['--as', '--id', '--file', '--at', '--in', '--class', '--step', '--snapshot'];
+const ONLY_ONCE = ['--as', '--id', '--reply-to', '--file', '--at', '--in', '--class', '--step', '--snapshot'];
 
 export const DASH_HINT = 'a text that starts with a dash goes last, after "--"';
 

@@ -12,7 +12,8 @@ export type ExitCode = 0 | 1 | 2 | 64;
 export function tellFailure(error: unknown, out: Output, command: string): number {
   if (error instanceof CommanderError) {
     if (error.exitCode === 0) return 0;
-    const hint = error.code === 'commander.unknownOption' && command === 'cotal post' ? `; ${DASH_HINT}` : '';
+    const hint =
+      error.code === 'commander.unknownOption' && ['cotal post', 'cotal ask'].includes(command) ? `; ${DASH_HINT}` : '';
     return tellFailure(
       new Plane3Error('cli.usage', { reason: usageOf(error) + hint, command }, { cause: error }),
       out,

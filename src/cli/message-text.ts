@@ -23,9 +23,17 @@ export const lineOf = ({ message, channel, seq, durable, redelivered }: ShownPos
 export function textOf(out: Output, { message, channel, seq, durable }: ShownPost): string {
   const place = `${channel}${seq === null ? '' : ` #${seq}`}${durable ? '' : ' (live)'}`;
   const mentions = message.mentions?.length ? ` → ${plain(message.mentions.join(', '))}` : '';
-  const head = `${out.paint('dim', place)} ${out.paint('bold', plain(message.from.id))}${mentions}`;
+  const head = `${out.paint('dim', place)} ${out.paint('bold', plain(message.from.id))}${mentions}${threadOf(message)}`;
   // Further lines are set off, so that none can pass for a post of somebody else.
   return `${head}: ${message.parts.map(partText).join(' ')}`.replaceAll('\n', '\n  │ ');
+}
+
+/** The ids are quoted, because their sender may have put anything into them. */
+function threadOf({ replyTo, contextId }: Message): string {
+  const notes = Object.entries({ 'reply to': replyTo, context: contextId }).flatMap(([name, id]) =>
+    id ? [`${name} ${plain(JSON.stringify(id))}`] : [],
+  );
+  return notes.length === 0 ? '' : ` (${notes.join(', ')})`;
 }
 
 function partText(part: Part): string {
@@ -36,7 +44,7 @@ function partText(part: Part): string {
 }
 
 /** Removes escape sequences and control characters that a terminal would act on. */
-const plain = (text: string): string =>
+export const plain = (text: string): string =>
   stripVTControlCharacters(text)
     .replace(/\r\n?|[\u2028\u2029]/g, '\n')
     .replace(/(?![\t\n])\p{Cc}/gu, '�');

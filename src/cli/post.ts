@@ -2,7 +2,8 @@
 
 import { readFileSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
-import type { DeliveryTier } from '../client/client.ts';
+import type { Command } from 'commander';
+import type { DeliveryTier, PostRequest } from '../client/client.ts';
 import { postWarnings } from '../client/post-warnings.ts';
 import { mentionsIn } from '../domain/client/mentions.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
@@ -10,33 +11,56 @@ import { typedChannel } from '../domain/names.ts';
 import { decodeText } from '../services/local/files.ts';
 import { asAgent } from './as-agent.ts';
 import { optionWords } from './doubtful.ts';
-import { names } from './flags.ts';
+import { filled, names } from './flags.ts';
 import { type Define, examples } from './frame.ts';
 
-interface Options {
+export interface PostOptions {
   readonly as: string;
   readonly mention?: readonly string[];
   readonly file?: string;
   readonly id?: string;
+  readonly replyTo?: string;
+  readonly contextId?: string;
 }
 
-export const define: Define = (command, frame) => {
+/** The text and the options that `cotal ask` has too. */
+export const withPostOptions = (command: Command): Command =>
   command
-    .argument('<channel>', 'the channel', typedChannel)
     .argument('[text]', 'the text to post; - reads it from stdin')
     .requiredOption('--as <name>', 'the agent that posts')
     .option('--mention <names>', 'agents to mention, separated by commas; @name in the text does the same', names)
     .option('--file <file>', 'post the text of this file')
+    .option('--reply-to <id>', 'id of the post that this one answers', filled('--reply-to'))
+    .option('--context-id <id>', 'a name that the posts of one conversation share', filled('--context-id'));
+
+export async function requestOf(
+  command: string,
+  channel: string,
+  typed: string | undefined,
+  { mention = [], file, id, replyTo, contextId }: PostOptions,
+): Promise<PostRequest> {
+  const text = await textToPost(command, typed, file);
+  const mentions = [...mention, ...mentionsIn(text)];
+  return {
+    channel,
+    text,
+    mentions,
+    ...(id !== undefined && { id }),
+    ...(replyTo && { replyTo }),
+    ...(contextId && { contextId }),
+  };
+}
+
+export const define: Define = (command, frame) => {
+  withPostOptions(command.argument('<channel>', 'the channel', typedChannel))
     .option('--id <id>', 'id of the post; a repeat within two hours is not stored again (default: random)')
     .action(
-      frame.action<[channel: string, text: string | undefined, options: Options]>(
+      frame.action<[channel: string, text: string | undefined, options: PostOptions]>(
         async (call, channel, typed, options) => {
-          const { as, mention = [], id, file } = options;
           const { out } = call;
-          const text = await textToPost(typed, file);
-          const mentions = [...mention, ...mentionsIn(text)];
-          const { warnings, ...posted } = await asAgent(call, as, async (agent) => {
-            const posted = await agent.post({ channel, text, mentions, ...(id === undefined ? {} : { id }) });
+          const request = await requestOf('cotal post', channel, typed, options);
+          const { warnings, ...posted } = await asAgent(call, options.as, async (agent) => {
+            const posted = await agent.post(request);
             return { ...posted, warnings: await postWarnings(agent, channel, posted) };
           });
           const isDoubtful = warnings.length > 0;
@@ -62,15 +86,16 @@ export const define: Define = (command, frame) => {
     command,
     'cotal post team.general "the build is green" --as alice',
     'cotal post team.general "look at this" --as alice --mention bob,carol --id build-17',
+    'cotal post team.general "yes, merge it" --as bob --reply-to review-17',
     'cotal post team.general --file report.md --as alice',
     'cotal post team.general --as alice -- "- a text that starts with a dash"',
   );
 };
 
 /** The argument, or the text of stdin or a file without its last line end. After `--`, a dash is only a dash. */
-async function textToPost(typed: string | undefined, file: string | undefined): Promise<string> {
+async function textToPost(command: string, typed: string | undefined, file: string | undefined): Promise<string> {
   const refuse = (reason: string): never => {
-    throw new Plane3Error('cli.usage', { reason, command: 'cotal post' });
+    throw new Plane3Error('cli.usage', { reason, command });
   };
   if ((typed === undefined) === (file === undefined)) refuse('give one of: a text, - for stdin, or --file');
   if (typed !== undefined && !(typed === '-' && optionWords(process.argv).includes('-'))) return typed;

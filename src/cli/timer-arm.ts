@@ -1,5 +1,6 @@
 /** `cotal timer arm`: requests a workflow timer, and says whether the daemon has set it. */
 import { setTimeout as pause } from 'node:timers/promises';
+import type { Command } from 'commander';
 import { inboxPrefix } from '../domain/auth/permissions.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { isTimerToken, LATEST_DEADLINE_MS, type Timer, type TimerName } from '../domain/timers/timers.ts';
@@ -10,17 +11,19 @@ import { duration, whole } from './flags.ts';
 import { type Define, examples } from './frame.ts';
 import { withRights } from './open-mesh.ts';
 
-interface Options {
+export interface NameOptions {
   readonly endpoint: string;
   readonly instance: string;
   readonly epoch: string;
+}
+interface Options extends NameOptions {
   readonly generation: number;
   readonly at?: number;
   readonly in?: number;
   readonly wait: number;
 }
 const LOOK_MS = 50;
-const CENTURY_MS = 36_500 * 86_400_000;
+export const CENTURY_MS = 36_500 * 86_400_000;
 
 const token = (name: string) => (text: string) => {
   if (isTimerToken(text)) return text;
@@ -34,12 +37,15 @@ function moment(text: string): number {
   throw new Plane3Error('timer.deadline', { input: text, reason, latest: new Date(LATEST_DEADLINE_MS).toISOString() });
 }
 
-export const define: Define = (command, frame) => {
+export const withTimerName = (command: Command): Command =>
   command
     .argument('<timer>', 'name of the timer', token('the timer'))
     .requiredOption('--endpoint <token>', 'endpoint that runs the workflow', token('--endpoint'))
     .requiredOption('--instance <token>', 'instance of the endpoint', token('--instance'))
-    .requiredOption('--epoch <token>', 'epoch of the instance', token('--epoch'))
+    .requiredOption('--epoch <token>', 'epoch of the instance', token('--epoch'));
+
+export const define: Define = (command, frame) => {
+  withTimerName(command)
     .option(
       '--generation <n>',
       'a timer with a higher generation replaces the current one',

@@ -24,6 +24,7 @@ import { type Grant, readGrant } from '../domain/client/agent-identity.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { logCatalogue, operatorLine } from '../domain/log-events/catalogue.ts';
 import { type Member, memberKey, parseChannel, principalOf } from '../domain/names.ts';
+import type { Message } from '../domain/wire/message.ts';
 import type { ArgsOf, DataOf, DeliveryOp } from '../domain/wire/rail.ts';
 import { chatOfChannel, chatSubject } from '../domain/wire/subjects.ts';
 import { clientMachine } from '../machines/client/client.machine.ts';
@@ -41,6 +42,7 @@ import { type AgentOptions, whoIs } from './options.ts';
 import { PlaneWatch } from './plane-watch.ts';
 import { type Posted, type PostRequest, post } from './posting.ts';
 import { Presence } from './presence.ts';
+import { type AskOptions, Question } from './question.ts';
 import type { Reading } from './read-loop.ts';
 import { Receiver, type Surfaced } from './receiver.ts';
 import { RouteWatch } from './route-watch.ts';
@@ -55,6 +57,7 @@ export type { Left, Standing } from './memberships.ts';
 export type { AgentOptions } from './options.ts';
 export type { WatchIntervals } from './plane-watch.ts';
 export type { Posted, PostRequest } from './posting.ts';
+export type { AskOptions } from './question.ts';
 export type { Source, Surfaced } from './receiver.ts';
 export type { DeliveryTier } from './tiers.ts';
 export type { Batch, Grant, Journal, TakeOptions };
@@ -284,6 +287,32 @@ export class Agent {
     const renewing = this.#link.renewFor('pub', chatSubject(space, principal, request.channel));
     if (renewing !== undefined) await renewing;
     return post({ secret, patienceMs, broker, space, principal, name, tiers: this.#tiers, open }, request);
+  }
+
+  /**
+   * Posts a question and returns the first post of another agent on that channel whose `replyTo` is its id. It needs no
+   * membership and pulls nothing, so it works inside a handler, and a member still gets the reply in its inbox. With the
+   * same `id` it waits again without asking twice.
+   * @throws Plane3Error `ask.timeout`, whose `facts.id` is that id; `ask.denied` if the agent may not read the channel;
+   *   `ask.deaf`, `ask.wait`, and as `post`.
+   */
+  async ask(request: PostRequest, options: AskOptions = {}): Promise<Message> {
+    this.#mustBeOpen();
+    return new Question(this, this.#link, request).reply(options);
+  }
+
+  /**
+   * A page of the posts that have this id or reply to it, oldest first, from the whole history of the channel.
+   * @param page `after`: a sequence, or as the last page answered.
+   * @throws as `history`.
+   */
+  thread(channel: string, id: string, page: { after?: number } = {}): Promise<DataOf<'readThread'>> {
+    return this.#ask('readThread', { channel: parseChannel(channel), id, ...page });
+  }
+
+  /** The other members of the channels that this agent has joined. @throws as `memberships`. */
+  async members(): Promise<DataOf<'channelMembers'>['channels']> {
+    return (await this.#ask('channelMembers', {})).channels;
   }
 
   /**

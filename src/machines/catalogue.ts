@@ -2,6 +2,7 @@ import type { AnyStateMachine } from 'xstate';
 import { clientMachine } from './client/client.machine.ts';
 import { connectionMachine } from './client/connection.machine.ts';
 import { durableMembershipMachine } from './client/durable-membership.machine.ts';
+import { questionMachine } from './client/question.machine.ts';
 import { readingMachine } from './client/reading.machine.ts';
 import { brokerWatchMachine } from './daemon/broker-watch.machine.ts';
 import { credentialMachine } from './daemon/credential.machine.ts';
@@ -57,7 +58,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
   reader: [readerMachine, laneMachine, inventoryMachine],
   registry: [registryMachine, membershipMachine],
   timers: [timerWriterMachine],
-  client: [clientMachine, connectionMachine, readingMachine, durableMembershipMachine],
+  client: [clientMachine, connectionMachine, readingMachine, durableMembershipMachine, questionMachine],
   manager: [
     managerMachine,
     attachMachine,

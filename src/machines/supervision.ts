@@ -136,6 +136,7 @@ export const supervision: readonly Root[] = [
     about: 'keeps a provider connected',
   },
   { name: 'repair-run', runsIn: 'cotal repair', restart: 'never', about: 'one step of a repair' },
+  { name: 'question', runsIn: 'an agent', restart: 'per-item', per: 'ask', about: 'asks, and waits for a reply' },
   {
     name: 'client',
     runsIn: 'an agent',

@@ -1,4 +1,6 @@
+import { once } from 'node:events';
 import { expect, it, onTestFinished } from 'vitest';
+import { firedTimer } from '../../src/domain/timers/timers.ts';
 import { cotalOf } from '../support/cli.ts';
 import { startInProcess } from '../support/delivery/daemon.ts';
 import { startMesh } from '../support/mesh.ts';
@@ -43,4 +45,29 @@ it('cotal timer arms and lists, says when no writer has taken the request, and r
     deadline: Date.UTC(2200, 0, 31, 11),
   });
   expect(listed.at(-1)).toMatchObject({ waiting: 0 });
+});
+
+it('cotal timer wait sees a fire, also an earlier one or after a restart, and takes no old generation for the new', async () => {
+  const mesh = await startMesh();
+  onTestFinished(() => mesh.dispose());
+  const cotal = cotalOf(mesh);
+  onTestFinished(() => cotal.dispose());
+  const WAIT = ARM.with(1, 'wait');
+  const waiting = cotal.start(...WAIT);
+  await once(waiting.child.stderr, 'data');
+  await mesh.killBroker();
+  await mesh.startBroker();
+  const daemon = await startInProcess(mesh);
+  const { deadline } = (await cotal.run(...ARM, '--in', '300')).last();
+  expect((await waiting.ended).last()).toEqual({ timerId: 'pause1', generation: 1, deadline, state: 'fired' });
+  expect(await cotal.run(...WAIT, '--wait', '0')).toMatchObject({ code: 0 });
+  await daemon.stop();
+  await cotal.run(...ARM, '--in', '1d', '--generation', '2', '--wait', '0');
+  const [newest, first] = await Promise.all([
+    cotal.run(...WAIT, '--wait', '0'),
+    cotal.run(...WAIT, '--generation', '1'),
+  ]);
+  expect([newest.code, newest.stderr, first.code]).toEqual([124, expect.stringContaining('is requested'), 0]);
+  const timer = { v: 1, timerId: 'pause1', generation: 1, deadline: 0 } as const;
+  expect(firedTimer({ isRequested: false, armed: { ...timer, generation: 2 }, fired: timer })).toBeUndefined();
 });

@@ -11,6 +11,7 @@ import { launcherErrors } from './launcher.ts';
 import { linkErrors } from './link.ts';
 import { nameErrors } from './names.ts';
 import { providerErrors } from './provider.ts';
+import { questionErrors } from './questions.ts';
 import { repairErrors } from './repair.ts';
 import { timerErrors } from './timers.ts';
 
@@ -23,6 +24,7 @@ export const errorCatalogue = {
   ...launcherErrors,
   ...clusterErrors,
   ...clientErrors,
+  ...questionErrors,
   ...cliErrors,
   ...providerErrors,
   ...inspectorErrors,

@@ -25,6 +25,12 @@ export const timerErrors = defineErrors({
     template: 'cannot request the timer {timerId}: {reason}',
     help: 'Check the mesh with "cotal doctor", then try again.',
   },
+  'timer.timeout': {
+    kind: 'retry',
+    exit: 124,
+    template: 'waited {seconds} s in vain: {timerId} {state}',
+    help: 'Nothing was changed. "cotal timer list" shows all timers.',
+  },
   'timer.list': {
     kind: 'retry',
     template: 'cannot list the timers: {reason}',

@@ -130,6 +130,7 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   closed: 'name',
   channels: 'name',
   follow: 'name',
+  named: 'name',
 
   // Launcher and stop.
   name: 'name',

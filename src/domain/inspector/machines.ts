@@ -131,6 +131,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   connection: { shown: [] },
   reading: { shown: ['connected', 'follow', 'failures', 'why'] },
   'durable-membership': { shown: ['channel', 'backstop', 'asked', 'failures', 'why', 'dropped'] },
+  question: { shown: ['named', 'waitMs'] },
   'provider-link': {
     shown: ['failures', 'unauthorized', 'end', 'failure', 'guidanceMs', 'waitMs'],
     hidden: { tokenRereads: 'only a limit, but no field with "token" in its name is shown' },

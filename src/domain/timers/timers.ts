@@ -111,5 +111,18 @@ export function planTimer(timer: Timer, { armed, fired }: StoredTimer): TimerPla
   return { kind: 'arm', expect: armed?.seq ?? 0 };
 }
 
+/** `isRequested`: a request for the timer waits for a daemon. */
+export interface TimerStanding {
+  readonly isRequested: boolean;
+  readonly armed: Timer | undefined;
+  readonly fired: Timer | undefined;
+}
+
+/** The timer that has fired, if it is of this generation or a higher one. Default: if no newer one is on its way. */
+export function firedTimer({ isRequested, armed, fired }: TimerStanding, generation?: number): Timer | undefined {
+  if (generation === undefined && isRequested) return undefined;
+  return (fired?.generation ?? 0) >= (generation ?? armed?.generation ?? 1) ? fired : undefined;
+}
+
 /** Schedule in the broker's format. Precise to the millisecond, so that nothing fires early. */
 export const scheduleOf = ({ deadline }: Timer): string => `@at ${new Date(deadline).toISOString()}`;

@@ -81,6 +81,25 @@ export const deliveryOps = {
       omitted: z.array(z.object({ seq: sequenceSchema, bytes: z.int() })).optional(),
     }),
   },
+  /** A page of the posts of a channel that have this id or reply to it, oldest first. */
+  readThread: {
+    args: z.strictObject({ channel: channelSchema, id: z.string(), after: sequenceSchema.optional() }),
+    data: z.object({
+      items: z.array(z.object({ seq: sequenceSchema, msg: messageSchema })),
+      /** Where the next page begins. A page may be empty although there are `more`. */
+      after: sequenceSchema,
+      more: z.boolean(),
+      /** A post that fits into no reply. */
+      omitted: z.array(z.object({ seq: sequenceSchema, bytes: z.int() })).optional(),
+    }),
+  },
+  /** The other members of the caller's channels. `others` has the first of `count` principals. */
+  channelMembers: {
+    args: z.strictObject({}),
+    data: z.object({
+      channels: z.array(z.object({ channel: channelSchema, others: z.array(z.string()), count: z.int().min(0) })),
+    }),
+  },
   /** How the posts of a channel reach the caller now. It grants nothing; a client decides by it what still surfaces. */
   channelRoute: {
     args: z.strictObject({ channel: channelSchema, lifecycleUid: uidSchema }),
@@ -189,7 +208,13 @@ export type DataOf<O extends DeliveryOp | AdminOp> = O extends DeliveryOp
     : never;
 
 /** Operations of agents that read posts from the store, so that their cost grows with the size of the posts. */
-const STORE_READS: readonly DeliveryOp[] = ['readHistory', 'postRecipients', 'pendingCount', 'peekPending'];
+const STORE_READS: readonly DeliveryOp[] = [
+  'readHistory',
+  'readThread',
+  'postRecipients',
+  'pendingCount',
+  'peekPending',
+];
 
 /** The operation of a request that was not checked yet, if it is such a read. */
 export function storeReadOf(body: unknown): DeliveryOp | undefined {

@@ -20,7 +20,9 @@ import { memberRowKey } from '../../domain/wire/subjects.ts';
 import type { Posts, RailRequest, StoredPost } from '../ports.ts';
 import { type OwedPorts, owedTo, owedToAll } from '../reader/owed-answers.ts';
 import { peekPending } from '../reader/peek.ts';
+import { channelMembers } from './channel-members.ts';
 import { readHistory } from './history.ts';
+import { readThread } from './thread.ts';
 
 /**
  * Carries out the joins and leaves of each principal in the order in which it asked for them, separately for each
@@ -148,6 +150,19 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       if (lifecycle === 'silent') return 'silent';
       if (!mayRead(lifecycle.acl, channel)) throw new Plane3Error('rail.not-readable', { principal, channel });
       return readHistory(ports, { channel, limit, maxPayload: ports.maxPayload() });
+    },
+
+    readThread: async ({ principal, args }) => {
+      const { channel } = args;
+      const lifecycle = await lifecycleOf(principal);
+      if (lifecycle === 'silent') return 'silent';
+      if (!mayRead(lifecycle.acl, channel)) throw new Plane3Error('rail.not-readable', { principal, channel });
+      return readThread(ports, args);
+    },
+
+    channelMembers: async ({ principal }) => {
+      const lifecycle = await lifecycleOf(principal);
+      return lifecycle === 'silent' ? 'silent' : channelMembers(index, lifecycle);
     },
 
     channelRoute: async ({ principal, args: { channel, lifecycleUid } }) => {

@@ -5,6 +5,7 @@ import {
   readTimerSubject,
   type Timer,
   type TimerName,
+  type TimerStanding,
   timerBody,
   timerSubject,
   timerSubjects,
@@ -52,6 +53,22 @@ export class Timers {
       if (read.kind === 'found' && (readTimer(read.message.data)?.generation ?? 0) >= generation) return state;
     }
     return undefined;
+  }
+
+  /** Reads in the order in which a timer passes through the streams, so that it is not missed between them. */
+  async standingOf(name: TimerName): Promise<({ kind: 'read' } & TimerStanding) | Refused | Denied | Silent> {
+    const { timers, timerRequests } = streams(this.#space);
+    const asked = timerSubject(this.#space, name, 'schedule');
+    const requests = await new StreamStore(this.#broker, timerRequests).subjects(asked);
+    if (requests.kind !== 'read') return requests;
+    const store = new StreamStore(this.#broker, timers);
+    const found: (Timer | undefined)[] = [];
+    for (const verb of ['armed', 'fire'] as const) {
+      const read = await store.last(timerSubject(this.#space, name, verb));
+      if (read.kind !== 'found' && read.kind !== 'absent') return read;
+      found.push(read.kind === 'found' ? readTimer(read.message.data) : undefined);
+    }
+    return { kind: 'read', isRequested: requests.subjects.size > 0, armed: found[0], fired: found[1] };
   }
 
   /** All timers that are armed or have fired. `waiting`: the number of requests that nobody has processed yet. */

@@ -105,6 +105,12 @@ export function memoryPosts(wire: Wire): Posts {
         return { kind: 'read' };
       }),
 
+    page: ({ channel, after }) =>
+      wire.look('posts.page', () => {
+        const { kept, pending } = chat.page({ filter: chatOfChannel(space, channel), after, limit: PAGE });
+        return { kind: 'read', posts: kept.map(asPost), more: pending > 0 };
+      }),
+
     fullSubjects: () =>
       wire.look('posts.fullSubjects', () => {
         const full = [...chat.subjects('>')].filter(([, count]) => chat.perSubject > 0 && count >= chat.perSubject);

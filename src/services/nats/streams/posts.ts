@@ -136,6 +136,12 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
     newest: ({ channel, limit }, take) =>
       readNewestFirst(store, { filter: chatOfChannel(space, channel), limit }, (message) => take(asPost(message))),
 
+    async page({ channel, after }) {
+      const page = await store.page({ filter: chatOfChannel(space, channel), after, limit: PAGE });
+      if (page.kind !== 'read') return page;
+      return { kind: 'read', posts: page.messages.map(asPost), more: page.pending > 0 && page.messages.length > 0 };
+    },
+
     async fullSubjects() {
       const read = await store.subjects(`cotal.${space}.chat.>`);
       if (read.kind !== 'read') return silence(read);

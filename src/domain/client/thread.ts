@@ -1,0 +1,44 @@
+/**
+ * A question and the posts that name its id. Senders choose their ids, so another agent may have asked with the same
+ * one: a reply that mentions that agent, and not the asker, is meant for it.
+ */
+import { mentionName } from '../names.ts';
+import { type Message, mentionsOf } from '../wire/message.ts';
+
+export const isInThread = ({ id, replyTo }: Message, of: string): boolean => id === of || replyTo === of;
+
+/** The name by which a principal is mentioned. */
+export const nameOf = (principal: string): string => mentionName(principal.slice(principal.indexOf('.') + 1));
+
+export class Thread {
+  /** Sequence of the asker's question; null on an open mesh, and undefined while none is known. */
+  seq: number | null | undefined;
+  readonly #id: string;
+  readonly #asker: string;
+  readonly #rivals = new Set<string>();
+  readonly #replies: { readonly message: Message; readonly seq: number }[] = [];
+
+  constructor(id: string, asker: string) {
+    this.#id = id;
+    this.#asker = asker;
+  }
+
+  /** @param seq Undefined for a live post, which is newer than the history. */
+  add(message: Message, seq?: number): void {
+    const isOwn = message.from.id === this.#asker;
+    if (message.replyTo === this.#id) {
+      if (!isOwn) this.#replies.push({ message, seq: seq ?? Number.MAX_SAFE_INTEGER });
+    } else if (message.id === this.#id && !isOwn) this.#rivals.add(nameOf(message.from.id));
+    if (message.id === this.#id && isOwn) this.seq ??= seq;
+  }
+
+  get firstReply(): Message | undefined {
+    return this.#replies
+      .toSorted((a, b) => a.seq - b.seq)
+      .find(({ message, seq }) => seq > (this.seq ?? 0) && this.#isForAsker(mentionsOf(message)))?.message;
+  }
+
+  #isForAsker(mentions: readonly string[]): boolean {
+    return mentions.includes(nameOf(this.#asker)) || !mentions.some((name) => this.#rivals.has(name));
+  }
+}

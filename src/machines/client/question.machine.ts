@@ -1,0 +1,90 @@
+/**
+ * question: one call of `agent.ask()`, from the question to its first reply.
+ *
+ *   K1  it listens before it asks, so a reply is never too quick; an agent that may not listen does not ask
+ *   K2  a question whose id the caller chose is looked for first, and not asked again if the history has it
+ *   K3  the history is read at intervals, because live posts are lost with a connection
+ *   K4  it times out only after a last look at the history
+ *   K5  it ends as answered only with a reply, and fails if it can no longer listen
+ */
+import { raise, setup } from 'xstate';
+import {
+  answerOf,
+  callbackEffect,
+  type EffectFailed,
+  ignoreLateErrors,
+  promiseEffect,
+  raiseOutcome,
+  toEffectFailed,
+} from '../effects.ts';
+
+export type HeardFact = { type: 'live.bound' } | { type: 'live.lost' } | { type: 'reply.found' };
+export type AskedFact = { type: 'question.stored' };
+/** `missing` also if the history cannot be read. */
+export type RecallFact = AskedFact | { type: 'question.missing' };
+export type LookFact = { type: 'reply.found' } | { type: 'reply.missing' };
+export type QuestionEvent = HeardFact | RecallFact | LookFact | EffectFailed;
+
+export interface QuestionContext {
+  /** The caller chose the id. */
+  readonly named: boolean;
+  readonly waitMs: number;
+}
+
+const question = setup({
+  types: { context: {} as QuestionContext, input: {} as QuestionContext, events: {} as QuestionEvent },
+  actors: {
+    hearReplies: callbackEffect<HeardFact, undefined>('hearReplies'),
+    recallQuestion: promiseEffect<RecallFact, undefined>('recallQuestion'),
+    postQuestion: promiseEffect<AskedFact, undefined>('postQuestion'),
+    findReply: promiseEffect<LookFact, undefined>('findReply'),
+  },
+  actions: { told: raise(answerOf<QuestionEvent>()), faulted: raise(toEffectFailed) },
+  guards: { isNamed: ({ context }) => context.named },
+  delays: { deadline: ({ context }) => context.waitMs, lookAgain: 3_000 },
+});
+
+export const questionMachine = question.createMachine({
+  id: 'question',
+  context: ({ input }) => input,
+  initial: 'Open',
+  on: { ...ignoreLateErrors },
+  states: {
+    Open: {
+      invoke: { id: 'hearReplies', src: 'hearReplies', onError: { actions: 'faulted' } },
+      initial: 'Subscribing',
+      states: {
+        Subscribing: { on: { 'live.bound': [{ guard: 'isNamed', target: 'Recalling' }, { target: 'Posting' }] } },
+        Recalling: {
+          description: 'The broker recognizes an id for two hours only.',
+          invoke: { id: 'recallQuestion', src: 'recallQuestion', ...raiseOutcome },
+          on: { 'question.stored': 'Waiting', 'question.missing': 'Posting' },
+        },
+        Posting: {
+          invoke: { id: 'postQuestion', src: 'postQuestion', ...raiseOutcome },
+          on: { 'question.stored': 'Waiting' },
+        },
+        Waiting: {
+          initial: 'Looking',
+          states: {
+            Looking: {
+              invoke: { id: 'findReply', src: 'findReply', ...raiseOutcome },
+              on: { 'reply.missing': 'Resting' },
+            },
+            Resting: { after: { lookAgain: 'Looking' } },
+          },
+          after: { deadline: 'Overdue' },
+          on: { 'reply.found': '#question.Answered' },
+        },
+        Overdue: {
+          invoke: { id: 'lastLook', src: 'findReply', ...raiseOutcome },
+          on: { 'reply.found': '#question.Answered', 'reply.missing': '#question.TimedOut' },
+        },
+      },
+      on: { 'live.lost': 'Failed', 'effect.failed': 'Failed' },
+    },
+    Answered: { type: 'final' },
+    TimedOut: { type: 'final' },
+    Failed: { type: 'final' },
+  },
+});

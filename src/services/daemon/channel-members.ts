@@ -1,0 +1,30 @@
+/** Tells an agent who else is a member of its channels. Of other channels it learns nothing. */
+import { type Member, memberKey, principalOf } from '../../domain/names.ts';
+import type { DataOf } from '../../domain/wire/rail.ts';
+import { type AclState, mayRead } from '../../domain/wire/rows.ts';
+import type { RoutingIndex } from '../../domain/writer/routing.ts';
+
+/** Names in one reply. The channels share them, and each has at least one. */
+const MOST_NAMES = 2_000;
+
+export function channelMembers(
+  index: Pick<RoutingIndex, 'memberships' | 'acl'>,
+  caller: { member: Member; acl: AclState },
+): DataOf<'channelMembers'> {
+  const own = memberKey(caller.member);
+  const open = [...index.memberships()].filter(({ row }) => row.state !== 'left');
+  const joined = open.filter(({ channel, member }) => memberKey(member) === own && mayRead(caller.acl, channel));
+  const others = new Map(joined.map(({ channel }): [string, string[]] => [channel, []]));
+  for (const { channel, member } of open) {
+    const [names, acl] = [others.get(channel), index.acl(member)];
+    if (names && acl && memberKey(member) !== own && mayRead(acl, channel)) names.push(principalOf(member));
+  }
+  const each = Math.ceil(MOST_NAMES / others.size);
+  return {
+    channels: [...others].map(([channel, names]) => ({
+      channel,
+      others: names.sort().slice(0, each),
+      count: names.length,
+    })),
+  };
+}

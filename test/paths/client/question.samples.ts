@@ -1,0 +1,79 @@
+import { questionMachine } from '../../../src/machines/client/question.machine.ts';
+import { samplesOf } from '../../support/paths/samples.ts';
+
+const looks = [{ type: 'reply.found' }, { type: 'reply.missing' }];
+
+export const samples = samplesOf(questionMachine, {
+  inputs: { random: { named: false, waitMs: 60_000 }, named: { named: true, waitMs: 60_000 } },
+  events: [{ type: 'live.bound' }, { type: 'live.lost' }, { type: 'reply.found' }],
+  answers: {
+    recallQuestion: [{ type: 'question.stored' }, { type: 'question.missing' }],
+    postQuestion: [{ type: 'question.stored' }],
+    findReply: looks,
+    lastLook: looks,
+  },
+  clamp: ({ named }) => ({ named }),
+  bounded: { 'Open.Subscribing': 'the subscription is confirmed or lost with the next ping' },
+  happy: ['Open.Subscribing', 'Open.Posting', 'Open.Waiting.Looking', 'Open.Waiting.Resting', 'Answered'],
+  promises: [
+    {
+      clause: 'K1',
+      says: 'it begins by subscribing, and listens to the end',
+      when: ({ after }) => after.status === 'active',
+      holds: ({ before, after }) =>
+        (after.running('hearReplies') && (before.begun || after.is('Open.Subscribing'))) || 'a reply can be missed',
+    },
+    {
+      clause: 'K2',
+      says: 'once it listens, it looks for a named question and posts any other; a named one only if that is missing',
+      when: ({ before }) => before.begun,
+      holds: ({ before, heard, started }) => {
+        const isBound = before.is('Open.Subscribing') && heard('live.bound');
+        const { named } = before.context;
+        return (
+          ((started('recallQuestion') !== undefined) === (isBound && named) &&
+            (started('postQuestion') !== undefined) === ((isBound && !named) || heard('question.missing'))) ||
+          'it asks twice, too early or never'
+        );
+      },
+    },
+    {
+      clause: 'K3',
+      says: 'with a stored question the wait begins, and the history is read',
+      when: (step) => step.heard('question.stored'),
+      holds: (step) => (step.armed('deadline') && step.started('findReply') !== undefined) || 'it does not wait',
+    },
+    {
+      clause: 'K3',
+      says: 'a look that finds nothing is repeated after a pause, within the same deadline',
+      when: (step) => (step.from === 'findReply' && step.heard('reply.missing')) || step.elapsed === 'lookAgain',
+      holds: (step) =>
+        (!step.armed('deadline') &&
+          (step.elapsed === undefined ? step.armed('lookAgain') : step.started('findReply') !== undefined)) ||
+        'a missed reply is never found',
+    },
+    {
+      clause: 'K4',
+      says: 'the deadline starts the last look, and only that times out',
+      when: ({ before }) => before.is('Open'),
+      holds: (step) =>
+        ((step.started('lastLook') !== undefined) === (step.elapsed === 'deadline') &&
+          step.after.is('TimedOut') === (step.from === 'lastLook' && step.heard('reply.missing'))) ||
+        'it gives up too early, or never',
+    },
+    {
+      clause: 'K5',
+      says: 'it is answered exactly by a reply to a stored question',
+      when: ({ before }) => before.is('Open'),
+      holds: ({ before, after, heard }) =>
+        after.is('Answered') === (heard('reply.found') && (before.is('Open.Waiting') || before.is('Open.Overdue'))) ||
+        'the reply is dropped or made up',
+    },
+    {
+      clause: 'K5',
+      says: 'it fails exactly when it cannot listen, or an effect fails',
+      when: ({ before }) => before.is('Open'),
+      holds: ({ after, heard }) => after.is('Failed') === heard('live.lost', 'effect.failed') || 'it waits in vain',
+    },
+  ],
+});
