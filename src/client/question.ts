@@ -5,13 +5,13 @@ import { isInThread, Thread } from '../domain/client/thread.ts';
 import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
 import { parseChannel } from '../domain/names.ts';
 import { type Message, readPost } from '../domain/wire/message.ts';
+import type { DataOf } from '../domain/wire/rail.ts';
 import { chatOfChannel } from '../domain/wire/subjects.ts';
 import { type HeardFact, type LookFact, questionMachine } from '../machines/client/question.machine.ts';
 import { ask, listen } from '../services/bind-effects.ts';
 import { watchOf } from '../services/nats/connection/connection-watch.ts';
 import { listen as subscribe } from '../services/nats/connection/listening.ts';
 import type { Stoppable } from '../services/ports.ts';
-import type { Agent } from './client.ts';
 import type { Link } from './link.ts';
 import type { Posted, PostRequest } from './posting.ts';
 
@@ -24,11 +24,20 @@ export interface AskOptions {
   readonly onAsked?: (question: Posted) => void;
 }
 
+/** What a question needs of its agent. */
+interface Asker {
+  readonly space: string;
+  readonly principal: string;
+  readonly open: boolean;
+  post(request: PostRequest): Promise<Posted>;
+  thread(channel: string, id: string, page: { after: number }): Promise<DataOf<'readThread'>>;
+}
+
 /** A longer timer would fire at once. */
 const LONGEST_WAIT_MS = 2 ** 31 - 1;
 
 export class Question {
-  readonly #agent: Agent;
+  readonly #agent: Asker;
   readonly #link: Link;
   readonly #request: PostRequest;
   readonly #channel: string;
@@ -41,7 +50,7 @@ export class Question {
   #isOmitted = false;
   #failure: unknown;
 
-  constructor(agent: Agent, link: Link, request: PostRequest) {
+  constructor(agent: Asker, link: Link, request: PostRequest) {
     this.#agent = agent;
     this.#link = link;
     this.#request = request;
