@@ -51,7 +51,7 @@ export const groups: readonly Group[] = [
     needs: [programs('git', 'openssl', 'prlimit')],
     files: [
       'cli/{deliver,down,elsewhere,heal,instants,life,lost-files,lost-store,manager,provider,readers,repair,unknown,up}',
-      'cli/{secrets,test-run,timer,usual-bounds,verbs}',
+      'cli/{secrets,test-run,timer,usual-bounds,verbs,work}',
       'integration/client/slow',
       'integration/daemon/{broker,broker-store,credential,instants,many-spaces,silent-server,sweep}',
       'integration/manager/{eviction,killed,process,renewal}',

@@ -86,6 +86,7 @@ const posts: readonly CommandEntry[] = [
   { name: 'post', summary: 'post to a channel', load: () => import('./post.ts') },
   { name: 'ask', summary: 'post a question and print the first reply', load: () => import('./ask.ts') },
   { name: 'inbox', summary: 'print the pending posts of an agent and confirm them', load: () => import('./inbox.ts') },
+  { name: 'work', summary: 'run a command for each post of an agent', load: () => import('./work.ts') },
   { name: 'mcp', summary: 'let an AI application read and post as an agent, over MCP', load: () => import('./mcp.ts') },
   { name: 'pending', summary: 'show how many posts are pending for each agent', load: () => import('./pending.ts') },
   {

@@ -43,6 +43,8 @@ export interface PostRequest {
   readonly id?: string;
   readonly replyTo?: string;
   readonly contextId?: string;
+  /** How many replies of workers led to this post, including itself. */
+  readonly hops?: number;
 }
 
 export interface Posted {
@@ -142,6 +144,7 @@ const requestSchema = z.object({
   text: z.string().optional(),
   parts: z.array(z.unknown()).nullish(),
   mentions: z.array(z.string()).nullish(),
+  hops: z.int().min(0).optional(),
 });
 
 function messageOf({ space, principal, name }: PostingSetting, request: PostRequest): Message {
@@ -156,7 +159,7 @@ function messageOf({ space, principal, name }: PostingSetting, request: PostRequ
     const invalid = errorOfPart(part);
     return invalid === undefined ? part : refuse(`parts.${at}: ${firstIssue(invalid)}`);
   });
-  const { text = '', id = randomUUID(), replyTo, contextId } = request;
+  const { text = '', id = randomUUID(), replyTo, contextId, hops } = request;
   const parts = [...(text === '' ? [] : [{ kind: 'text' as const, text }]), ...given];
   const mentions = [...new Set((request.mentions ?? []).map(mentioned).filter((each) => each !== ''))];
   if (parts.length === 0) refuse('it is empty');
@@ -170,6 +173,7 @@ function messageOf({ space, principal, name }: PostingSetting, request: PostRequ
     parts,
     ...(replyTo === undefined ? {} : { replyTo }),
     ...(contextId === undefined ? {} : { contextId }),
+    ...(hops === undefined ? {} : { hops }),
   });
   return parsed.success ? parsed.data : refuse(firstIssue(parsed.error));
 }

@@ -38,6 +38,7 @@ import { readerMachine } from './reader/reader.machine.ts';
 import { membershipMachine } from './registry/membership.machine.ts';
 import { registryMachine } from './registry/registry.machine.ts';
 import { timerWriterMachine } from './timers/timer-writer.machine.ts';
+import { workerMachine } from './work/worker.machine.ts';
 import { fanoutMachine } from './writer/fanout.machine.ts';
 
 /**
@@ -74,6 +75,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
   launcher: [launcherMachine, childMachine, stopMachine, restoreMachine, rebuildMachine],
   provider: [providerLinkMachine, providerSocketMachine, providerAgentMachine, reaperMachine, repairRunMachine],
   inspector: [doorMachine],
+  work: [workerMachine],
 };
 
 /**

@@ -135,6 +135,7 @@ export const supervision: readonly Root[] = [
     per: 'hosted node',
     about: 'keeps a provider connected',
   },
+  { name: 'worker', runsIn: 'cotal work', restart: 'never', about: 'runs a command for each post' },
   { name: 'repair-run', runsIn: 'cotal repair', restart: 'never', about: 'one step of a repair' },
   { name: 'question', runsIn: 'an agent', restart: 'per-item', per: 'ask', about: 'asks, and waits for a reply' },
   {

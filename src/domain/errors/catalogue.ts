@@ -14,6 +14,7 @@ import { providerErrors } from './provider.ts';
 import { questionErrors } from './questions.ts';
 import { repairErrors } from './repair.ts';
 import { timerErrors } from './timers.ts';
+import { workErrors } from './work.ts';
 
 /** Every error that plane3 can report, by code. */
 export const errorCatalogue = {
@@ -26,6 +27,7 @@ export const errorCatalogue = {
   ...clientErrors,
   ...questionErrors,
   ...cliErrors,
+  ...workErrors,
   ...providerErrors,
   ...inspectorErrors,
   ...linkErrors,

@@ -132,6 +132,13 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   follow: 'name',
   named: 'name',
 
+  // Worker.
+  timeoutMs: 'name',
+  graceMs: 'name',
+  pauseMs: 'name',
+  streak: 'name',
+  isStopping: 'name',
+
   // Launcher and stop.
   name: 'name',
   names: 'text',

@@ -129,6 +129,12 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   // Client and provider plane.
   client: { shown: ['channels', 'closed'] },
   connection: { shown: [] },
+  worker: {
+    shown: [
+      ...['attempts', 'timeoutMs', 'graceMs', 'backOffMs', 'pauseMs', 'remaining'],
+      ...['failures', 'retries', 'streak', 'cause', 'isStopping'],
+    ],
+  },
   reading: { shown: ['connected', 'follow', 'failures', 'why'] },
   'durable-membership': { shown: ['channel', 'backstop', 'asked', 'failures', 'why', 'dropped'] },
   question: { shown: ['named', 'waitMs'] },

@@ -1,0 +1,37 @@
+/** What a command is told about its post. All of it is the sender's text, except for sender, channel and sequence. */
+import { createHash } from 'node:crypto';
+import type { Surfaced } from '../client/client.ts';
+import { hopsOf } from '../domain/client/reply.ts';
+
+export const INPUTS = ['text', 'json'] as const;
+
+const LONGEST_VALUE = 200;
+
+/** The text with a line end; a part that is no text is a line of JSON. */
+export function stdinOf({ message, channel, seq }: Surfaced, input: (typeof INPUTS)[number]): string {
+  const text =
+    input === 'json'
+      ? JSON.stringify({ ...message, channel, seq })
+      : message.parts.map((part) => (part.kind === 'text' ? part.text : JSON.stringify(part))).join('\n');
+  return text.endsWith('\n') ? text : `${text}\n`;
+}
+
+/** One word that is neither an option nor a path: percent-encoded, or a digest if that is too long for a file name. */
+function safeWord(text: string): string {
+  const word = text.replace(/^[.-]|[^\w.:@-]+/g, (unsafe) =>
+    Buffer.from(unsafe).toString('hex').toUpperCase().replace(/../g, '%$&'),
+  );
+  return word.length <= LONGEST_VALUE ? word : `sha256:${createHash('sha256').update(text).digest('hex')}`;
+}
+
+/** Every variable is set, so that none is inherited from a worker further up. */
+export const variablesOf = ({ message, channel, seq }: Surfaced, attempt: number): Record<string, string> => ({
+  COTAL_FROM: message.from.id,
+  COTAL_CHANNEL: channel,
+  COTAL_SEQ: String(seq),
+  COTAL_ID: safeWord(message.id),
+  COTAL_REPLY_TO: safeWord(message.replyTo ?? ''),
+  COTAL_CONTEXT_ID: safeWord(message.contextId ?? ''),
+  COTAL_HOPS: String(hopsOf(message)),
+  COTAL_ATTEMPT: String(attempt),
+});

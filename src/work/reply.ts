@@ -1,0 +1,55 @@
+/** The reply to a post, made of a command's stdout. */
+import { createHash } from 'node:crypto';
+import type { Agent, Message, PostRequest, Surfaced } from '../client/client.ts';
+import { hopsOf } from '../domain/client/reply.ts';
+
+/** As JSON, with the ids that it repeats. The rest of the broker's 1 MiB is for the envelopes. */
+export const REPLY_BYTES = 1_000_000;
+export const TOO_MUCH = `its output exceeds the ${REPLY_BYTES} bytes of a reply`;
+
+/** The same for every run. A sender may use an id again after two hours, or give none, so time and sequence count too. */
+function replyId({ message: { from, channel, id, ts }, seq }: Surfaced): string {
+  const identity = JSON.stringify([from.id, channel, id, ts, id === '' ? seq : 0]);
+  return `re-${createHash('sha256').update(identity).digest('base64url').slice(0, 32)}`;
+}
+
+/** Undefined if there is nothing to say. */
+export function replyOf(
+  post: Surfaced,
+  stdout: Uint8Array,
+  mostHops: number,
+): PostRequest | { unfit: string } | undefined {
+  const { id, from, contextId } = post.message;
+  const text = textIn(stdout)?.replace(/\r?\n$/, '');
+  if (text === undefined) return { unfit: 'its output is not text in UTF-8' };
+  if (text.trim() === '') return undefined;
+  const hops = hopsOf(post.message) + 1;
+  if (hops > mostHops) return { unfit: `its reply would be hop ${hops} of at most ${mostHops}` };
+  const request: PostRequest = {
+    channel: post.channel,
+    id: replyId(post),
+    text,
+    hops,
+    // On a live channel, only a mention is kept for an asker who is away.
+    mentions: from.id.split('.').slice(1),
+    ...(id !== '' && { replyTo: id }),
+    ...(contextId !== undefined && { contextId }),
+  };
+  return Buffer.byteLength(JSON.stringify(request)) > REPLY_BYTES ? { unfit: TOO_MUCH } : request;
+}
+
+function textIn(bytes: Uint8Array): string | undefined {
+  try {
+    return new TextDecoder('utf-8', { fatal: true }).decode(bytes);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Whether the channel's history has this agent's reply. @throws as `Agent.history`. */
+export async function isAnswered(agent: Agent, post: Surfaced): Promise<boolean> {
+  const id = replyId(post);
+  const isOurs = (message: Message): boolean => message.id === id && message.from.id === agent.principal;
+  const { items } = await agent.history(post.channel, { limit: 200 });
+  return items.some(({ msg }) => isOurs(msg));
+}

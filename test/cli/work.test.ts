@@ -1,0 +1,186 @@
+/** `cotal work` with real commands. */
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { textOf } from '../../src/client/client.ts';
+import { replyOf } from '../../src/work/reply.ts';
+import { untilHandedOff } from '../support/agents.ts';
+import { RunningMesh } from '../support/running-mesh.ts';
+import { until } from '../support/until.ts';
+import { runs } from '../support/workstation.ts';
+
+const mesh = new RunningMesh();
+const { ws } = mesh;
+const here = { cwd: ws.root };
+const read = (name: string): string =>
+  existsSync(join(ws.root, name)) ? readFileSync(join(ws.root, name), 'utf8') : '';
+
+/** A member of `team.<name>` to which these texts or requests were posted. */
+async function member(name: string, ...posts: (string | object)[]) {
+  const channel = `team.${name}`;
+  const [agent, sender] = [await mesh.member(name, channel), await mesh.member(`to_${name}`)];
+  const post = (each: string | object) =>
+    sender.post({ channel, ...(typeof each === 'string' ? { text: each } : each) });
+  for (const each of posts) await post(each);
+  await untilHandedOff(agent, posts.length);
+  const replies = async () =>
+    (await sender.history(channel)).items.map(({ msg }) => msg).filter(({ from }) => from.id === agent.principal);
+  return { agent, post, replies };
+}
+
+const words = (name: string, options: string, script: string) => [
+  'work',
+  '--as',
+  name,
+  '--json',
+  ...options.split(' '),
+  '--',
+  'sh',
+  '-c',
+  script,
+];
+
+async function worked(name: string, options: string, script: string) {
+  const { code, stdout, stderr } = await ws.run(words(name, options, script), here);
+  expect(code, stderr).toBe(0);
+  return stdout
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line));
+}
+
+it('replies with stdout, and no id or text reaches a shell, a path or an option', async () => {
+  const id = "-../$(touch x) 'é\0\n";
+  const { agent, replies } = await member(
+    'ann',
+    { text: '$(touch x); grüß', id, contextId: 'c-1', parts: [{ kind: 'data', data: [1] }] },
+    { text: 'long', id: 'x'.repeat(200_000) },
+    'quiet',
+  );
+  const script = 'text=$(cat); [ "$text" = quiet ] || echo "$COTAL_FROM $COTAL_CHANNEL $COTAL_ID $COTAL_ATTEMPT $text"';
+  await worked('ann', '--reply --limit 3', script);
+  const [first, second, ...others] = await replies();
+  expect(textOf(first)).toBe(
+    'local.to_ann team.ann %2D..%2F%24%28touch%20x%29%20%27%C3%A9%00%0A 1 $(touch x); grüß\n{"kind":"data","data":[1]}',
+  );
+  expect(first).toMatchObject({ replyTo: id, contextId: 'c-1', hops: 1, mentions: ['to_ann'] });
+  expect(textOf(second)).toMatch(/ sha256:[0-9a-f]{64} 1 long$/);
+  expect([others, existsSync(join(ws.root, 'x'))]).toEqual([[], false]);
+  await untilHandedOff(agent, 0);
+});
+
+it('repeats a run in place, counts only failed runs, and parks at the last attempt or at exit 65', async () => {
+  await member('bea', 'flaky', 'broken', 'wrong', 'good');
+  const script = `read text; echo $text >> bea; case $text in
+    flaky) n=$(wc -l < bea); [ $n -gt 3 ] || exit 75; [ $n -gt 4 ];;
+    broken) echo "no luck" >&2; exit 3;;
+    wrong) exit 65;;
+  esac`;
+  const outcomes = await worked('bea', '--attempts 2 --backoff 1ms --limit 4', script);
+  expect(read('bea')).toBe(`${'flaky\n'.repeat(5)}broken\nbroken\nwrong\ngood\n`);
+  expect(outcomes.map(({ outcome, attempt }) => `${outcome} ${attempt}`)).toEqual([
+    ...['deferred 1', 'deferred 1', 'deferred 1', 'failed 1', 'confirmed 2'],
+    ...['failed 1', 'parked 2', 'parked 1', 'confirmed 1'],
+  ]);
+});
+
+it('parks a post whose output cannot be a reply, and does not wait for an endless one', async () => {
+  const { replies } = await member(
+    'cid',
+    'endless',
+    'quotes',
+    'binary',
+    { text: 'far', hops: 2 },
+    { text: 'near', hops: 1 },
+  );
+  const script = `read text; case $text in
+    endless) yes;; quotes) yes '"' | head -c 900000;; binary) printf '\\377';; *) head -c 900000 /dev/zero | tr '\\0' x;;
+  esac`;
+  const outcomes = await worked('cid', '--reply --max-hops 2 --limit 5', script);
+  expect(outcomes.map(({ outcome, reason }) => `${outcome}: ${reason}`)).toEqual([
+    'parked: its output exceeds the 1000000 bytes of a reply',
+    'parked: its output exceeds the 1000000 bytes of a reply',
+    'parked: its output is not text in UTF-8',
+    'parked: its reply would be hop 3 of at most 2',
+    'confirmed: undefined',
+  ]);
+  expect((await replies()).map((reply) => [textOf(reply).length, reply.hops])).toEqual([[900_000, 2]]);
+});
+
+it('a time-out ends the whole process group, and a child that keeps the pipes delays nothing', async () => {
+  const { replies } = await member('dan', 'hang', 'leave');
+  const script = `read text; if [ $text = hang ]; then (trap '' TERM; exec sleep 600) & echo $! > dan; wait;
+    else (while echo >&2; do sleep 1; done) & echo done; fi`;
+  const outcomes = await worked('dan', '--reply --timeout 1s --grace 50ms --attempts 1 --limit 2', script);
+  expect(outcomes).toMatchObject([{ outcome: 'parked', reason: 'no exit within 1000 ms' }, { outcome: 'confirmed' }]);
+  expect(read('dan')).toMatch(/^\d+\n$/);
+  await until(() => !runs(Number(read('dan'))), 'the child that ignores TERM runs');
+  expect((await replies()).map(textOf)).toEqual(['done']);
+});
+
+it('a stop ends the command and gives the post back, even if the command then exits 0', async () => {
+  const { agent } = await member('eve', 'first', 'second');
+  const worker = ws.start(words('eve', '--input json', "trap 'exit 0' TERM; cat > eve; sleep 600 & wait"), here);
+  await until(() => read('eve').endsWith('\n'), worker.stderr);
+  worker.kill('SIGINT');
+  expect(await worker.ended).toEqual({ code: 0, signal: null });
+  const { posts } = await agent.take({ waitMs: 30_000 });
+  expect(posts.map(({ message, attempt }) => `${textOf(message)} ${attempt}`)).toEqual(['first 2', 'second 1']);
+  expect(JSON.parse(read('eve'))).toEqual({ ...posts[0]?.message, seq: posts[0]?.seq });
+});
+
+it('a post whose reply is in the history is confirmed without another run', async () => {
+  const { agent } = await member('fay', 'question');
+  const { posts, giveBack } = await agent.take();
+  await agent.post(replyOf(posts[0], Buffer.from('stored before a crash'), 8));
+  await giveBack();
+  expect(await worked('fay', '--reply --limit 1', 'touch fay')).toMatchObject([{ outcome: 'confirmed' }]);
+  expect(existsSync(join(ws.root, 'fay'))).toBe(false);
+});
+
+it('a post that was withdrawn while it waited for its next run is not run again', async () => {
+  const { agent } = await member('gus', 'secret');
+  const script = 'echo run >> gus; while [ ! -e gus-left ]; do sleep 0.05; done; exit 75';
+  const outcomes = worked('gus', '--backoff 1ms --limit 1', script);
+  await until(() => read('gus') !== '', 'no run');
+  await agent.leave('team.gus');
+  writeFileSync(join(ws.root, 'gus-left'), '');
+  expect(await outcomes).toMatchObject([{ outcome: 'deferred' }, { outcome: 'withdrawn' }]);
+  expect(read('gus')).toBe('run\n');
+});
+
+it('three failing posts in a row pause the worker, and the others stay pending', async () => {
+  const { agent } = await member('hal', '1', '2', '3', '4');
+  const worker = ws.start(words('hal', '--attempts 1 --pause 1h', 'cat >> hal; exit 1'), here);
+  await ws.said(worker, '3 posts in a row have failed; pausing for 3600 s');
+  const { posts } = await agent.take({ waitMs: 30_000 });
+  expect([read('hal'), posts.map(({ message }) => textOf(message))]).toEqual(['1\n2\n3\n', ['4']]);
+  worker.kill('SIGTERM');
+  expect(await worker.ended).toEqual({ code: 0, signal: null });
+});
+
+it('a command that does not exist, or one without "--", is refused before a post is taken', async () => {
+  const { agent } = await member('ida', 'kept');
+  const missing = await ws.run(['work', '--as', 'ida', '--', 'cat -n'], here);
+  expect([missing.code, missing.stderr]).toEqual([
+    1,
+    expect.stringContaining('cannot run "cat -n": it is not on PATH'),
+  ]);
+  const doubtful = await ws.run(['work', '--as', 'ida', 'cat', '--json'], here);
+  expect([doubtful.code, doubtful.stderr]).toEqual([64, expect.stringContaining('after "--"')]);
+  expect(await agent.deliveredCount()).toBe(0);
+});
+
+it('outlives a restart of the mesh during a run, and answers once', async () => {
+  const { post, replies } = await member('jon', 'before');
+  const script = 'cat | tee -a jon; while [ ! -e jon-down ]; do sleep 0.05; done';
+  const worker = ws.start(words('jon', '--reply --limit 2', script), here);
+  await until(() => read('jon') !== '', worker.stderr);
+  await ws.run(['down']);
+  writeFileSync(join(ws.root, 'jon-down'), '');
+  await ws.said(worker, 'waits: ');
+  await ws.run(['up', '--detach', '--port', new URL(mesh.url).port]);
+  await until(() => post({ text: 'after', id: 'after' }).catch(() => false), 'the sender is not back');
+  expect(await worker.ended).toEqual({ code: 0, signal: null });
+  expect([read('jon'), (await replies()).map(textOf)]).toEqual(['before\nafter\n', ['before', 'after']]);
+});

@@ -1,0 +1,226 @@
+import type { ContextFrom } from 'xstate';
+import { workerMachine } from '../../../src/machines/work/worker.machine.ts';
+import { samplesOf } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/seen.ts';
+
+type WorkerStep = Step<ContextFrom<typeof workerMachine>>;
+
+const facts = (...types: string[]) => types.map((type) => ({ type }));
+const times = { timeoutMs: 60_000, graceMs: 5_000, backOffMs: 1_000, pauseMs: 60_000 };
+const ASKED = { Checking: 'checkPost', Replying: 'postReply', Confirming: 'confirmPost', Parking: 'parkPost' };
+
+const starts = (step: WorkerStep, id: string): boolean => step.started(id) !== undefined;
+const isStop = (step: WorkerStep): boolean => step.heard('stop.requested') && step.before.status === 'active';
+const isFault = (step: WorkerStep): boolean => step.heard('effect.failed') && step.from !== 'terminateGroup';
+/** The run was cut short for this cause, and is over now. */
+const hasEnded = (step: WorkerStep, cause: string): boolean =>
+  step.heard('group.gone') && step.before.context.cause === cause && !step.before.context.isStopping;
+const hasFailed = (step: WorkerStep): boolean => step.heard('run.failed') || hasEnded(step, 'timeout');
+const isSpent = (step: WorkerStep): boolean =>
+  hasFailed(step) && step.before.context.failures + 1 >= step.before.context.attempts;
+const isFirstAsk = (step: WorkerStep): boolean => step.before.begun && step.elapsed !== 'askAgain';
+const told = ({ effects }: WorkerStep, name: string) =>
+  effects.find((effect) => effect.kind === 'act' && effect.action === name)?.params;
+const restOf = ({ effects }: WorkerStep) =>
+  effects.find((effect) => effect.kind === 'arm' && effect.timer.includes('.rest.'))?.ms;
+
+export const samples = samplesOf(workerMachine, {
+  inputs: {
+    endless: { ...times, attempts: 2, remaining: null },
+    'one post': { ...times, attempts: 1, remaining: 1 },
+  },
+  events: [{ type: 'stop.requested' }],
+  answers: {
+    takePost: facts('post.taken'),
+    checkPost: facts('post.due', 'post.answered', 'post.withdrawn', 'mesh.stalled'),
+    runCommand: facts('run.succeeded', 'run.failed', 'run.deferred', 'run.rejected', 'run.overflowed'),
+    terminateGroup: facts('group.gone'),
+    killGroup: facts('group.gone'),
+    postReply: facts('reply.settled', 'reply.unfit', 'reply.denied', 'mesh.stalled'),
+    confirmPost: facts('post.settled', 'mesh.stalled'),
+    parkPost: facts('post.settled', 'mesh.stalled'),
+    releasePost: facts('post.released'),
+  },
+  clamp: ({ remaining, failures, streak, cause, isStopping }) => ({
+    remaining,
+    failures,
+    streak: Math.min(streak, 3),
+    isTimedOut: cause === 'timeout',
+    isStopping,
+  }),
+  happy: [
+    'Waiting',
+    'Checking.Asking',
+    'Running',
+    'Replying.Asking',
+    'Confirming.Asking',
+    'post.settled → Releasing',
+    'Waiting',
+  ],
+  promises: [
+    {
+      clause: 'J1',
+      says: 'the reply is posted exactly after a run that succeeded',
+      when: isFirstAsk,
+      holds: (step) => starts(step, 'postReply') === step.heard('run.succeeded') || 'it is posted, or lost',
+    },
+    {
+      clause: 'J1',
+      says: 'a post is confirmed exactly when its reply is stored or found',
+      when: isFirstAsk,
+      holds: (step) =>
+        starts(step, 'confirmPost') === step.heard('reply.settled', 'post.answered') || 'it is too early, or never',
+    },
+    {
+      clause: 'J1',
+      says: 'a post is checked when it is taken and after each rest, and the check knows of earlier runs',
+      when: (step) => step.heard('post.taken') || (step.elapsed === 'rest' && step.before.is('Resting')),
+      holds: (step) =>
+        (starts(step, 'checkPost') && step.started('checkPost')?.retries > 0 === step.before.is('Resting')) ||
+        'it runs unchecked',
+    },
+    {
+      clause: 'J1',
+      says: 'the command runs exactly for a post that is due, unless the worker stops, and is told its attempt',
+      when: () => true,
+      holds: (step) =>
+        step.started('runCommand')?.attempts ===
+          (step.heard('post.due') && !step.before.context.isStopping ? step.before.context.failures + 1 : undefined) ||
+        'it runs without a reason, or not at all',
+    },
+    {
+      clause: 'J2',
+      says: 'a post is released exactly when it is settled or withdrawn, or the worker has to end and nothing is under way',
+      when: ({ before }) => before.begun && before.status === 'active' && !before.is('Releasing'),
+      holds: (step) => {
+        const { before } = step;
+        const isIdle = ['Waiting', 'Resting', ...Object.keys(ASKED).map((state) => `${state}.Stalled`)].some(before.is);
+        const isDue =
+          step.heard('post.settled', 'post.withdrawn') ||
+          isFault(step) ||
+          (isStop(step) && isIdle) ||
+          (before.context.isStopping && step.heard('post.due', 'mesh.stalled', 'group.gone'));
+        return starts(step, 'releasePost') === isDue || 'a later post overtakes it, or it is kept for ever';
+      },
+    },
+    {
+      clause: 'J2',
+      says: 'a post is taken at the start, after a pause, and after the last one unless the worker ends or pauses',
+      when: () => true,
+      holds: (step) => {
+        const { isStopping, remaining, streak } = step.after.context;
+        const isDue =
+          !step.before.begun ||
+          (step.before.is('Paused') && step.elapsed === 'rest') ||
+          (step.heard('post.released') && !isStopping && remaining !== 0 && streak < 3);
+        return starts(step, 'takePost') === isDue || 'it has two posts, or none';
+      },
+    },
+    {
+      clause: 'J2',
+      says: 'each post counts toward the limit, and begins without failures',
+      when: (step) => step.heard('post.taken'),
+      holds: ({ before, after: { context } }) =>
+        (context.remaining === (before.context.remaining && before.context.remaining - 1) && context.failures === 0) ||
+        'it is counted wrongly',
+    },
+    {
+      clause: 'J3',
+      says: 'a failed run or a time-out counts, and nothing else',
+      when: ({ before, after }) => before.begun && after.context.failures >= before.context.failures,
+      holds: (step) =>
+        step.after.context.failures === step.before.context.failures + Number(hasFailed(step)) || 'it miscounts',
+    },
+    {
+      clause: 'J3',
+      says: 'a post is parked exactly after its last attempt, a rejection, or output that cannot be posted',
+      when: isFirstAsk,
+      holds: (step) =>
+        starts(step, 'parkPost') ===
+          (isSpent(step) || hasEnded(step, 'overflow') || step.heard('run.rejected', 'reply.unfit', 'reply.denied')) ||
+        'it is parked too early, or blocks the others',
+    },
+    {
+      clause: 'J3',
+      says: 'any other run that did not succeed is repeated after a wait that doubles and is told',
+      when: (step) => step.heard('run.deferred') || (hasFailed(step) && !isSpent(step)),
+      holds: (step) => {
+        const { streak, retries } = step.before.context;
+        const waitMs = restOf(step);
+        const isRight = streak < 3 ? waitMs === Math.min(1_000 * 2 ** retries, 300_000) : waitMs >= times.pauseMs;
+        return (isRight && told(step, 'tellRest')?.waitMs === waitMs) || `it waits ${waitMs} ms`;
+      },
+    },
+    {
+      clause: 'J4',
+      says: 'posts that used up their attempts or may not be answered are counted until one is confirmed',
+      when: ({ before }) => before.begun,
+      holds: (step) => {
+        const isConfirmed = step.from === 'confirmPost' && step.heard('post.settled');
+        const streak = step.before.context.streak + Number(isSpent(step) || step.heard('reply.denied'));
+        return step.after.context.streak === (isConfirmed ? 0 : streak) || 'it miscounts';
+      },
+    },
+    {
+      clause: 'J4',
+      says: 'from the third of them on it pauses, and says so',
+      when: (step) => step.heard('post.released') && step.after.status === 'active' && step.after.context.streak >= 3,
+      holds: (step) =>
+        (restOf(step) >= times.pauseMs && told(step, 'tellPause')?.waitMs === restOf(step)) || 'it parks the inbox',
+    },
+    {
+      clause: 'J5',
+      says: 'a time-out, too much output or a stop sends TERM, with a deadline',
+      when: (step) =>
+        step.before.is('Running') && (step.elapsed === 'timeout' || isStop(step) || step.heard('run.overflowed')),
+      holds: (step) =>
+        (step.started('terminateGroup')?.cause === (step.elapsed ?? (isStop(step) ? 'stop' : 'overflow')) &&
+          step.armed('grace')) ||
+        'the command goes on',
+    },
+    {
+      clause: 'J5',
+      says: 'every run has a time-out',
+      when: (step) => starts(step, 'runCommand'),
+      holds: (step) => step.armed('timeout') || 'it may hang for ever',
+    },
+    {
+      clause: 'J5',
+      says: 'KILL follows exactly if TERM did not end the group',
+      when: () => true,
+      holds: (step) =>
+        starts(step, 'killGroup') ===
+          (step.elapsed === 'grace' || (step.from === 'terminateGroup' && step.heard('effect.failed'))) ||
+        'it comes too early, or never',
+    },
+    {
+      clause: 'J6',
+      says: 'a stop or a fault is remembered',
+      when: (step) => step.before.begun && step.after.status === 'active',
+      holds: (step) =>
+        step.after.context.isStopping === (step.before.context.isStopping || isStop(step) || isFault(step)) ||
+        'the worker goes on',
+    },
+    {
+      clause: 'J6',
+      says: 'it ends exactly when it has no post, and was stopped, has failed or is at its limit',
+      when: ({ before }) => before.begun && before.status === 'active',
+      holds: (step) => {
+        const { isStopping, remaining } = step.before.context;
+        const isDue =
+          (step.from === 'releasePost' && (isStopping || remaining === 0 || isFault(step))) ||
+          (step.before.is('Paused') && isStop(step));
+        return (step.after.status === 'done') === isDue || 'it is too early, or never';
+      },
+    },
+    {
+      clause: 'J7',
+      says: 'what stalls is asked again after a wait',
+      when: (step) => (step.heard('mesh.stalled') && !step.before.context.isStopping) || step.elapsed === 'askAgain',
+      holds: (step) => {
+        const [state, effect] = Object.entries(ASKED).find(([name]) => step.before.is(name)) ?? [];
+        return (step.after.is(state) && (step.elapsed ? starts(step, effect) : step.armed('askAgain'))) || 'it is lost';
+      },
+    },
+  ],
+});
