@@ -23,7 +23,7 @@ import { processRecord } from './services/local/process-record.ts';
 import { GatedBroker } from './services/nats/connection/gated-broker.ts';
 import { natsDeliveryPorts } from './services/nats/delivery-ports.ts';
 import { answerLiveness, type ResponderState } from './services/nats/rails/liveness.ts';
-import { natsLeaseRows } from './services/nats/rows/lease-rows.ts';
+import { type KnownFormat, natsLeaseRows } from './services/nats/rows/lease-rows.ts';
 import { type Owed, readOwed } from './services/nats/streams/entries.ts';
 import { Sweeper } from './services/nats/system/sweep.ts';
 import type { Clock, Journal, SecretStore, Silent, Stoppable } from './services/ports.ts';
@@ -114,6 +114,7 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
     ...renewal.handlers(() => actor.system.get('credential')),
   };
   let period: { serving: ServingPeriod; gate: PeriodGate } | undefined;
+  const known: KnownFormat = {};
   let unsettled: Unsettled | undefined;
   let disarm: () => void = () => {};
 
@@ -162,6 +163,7 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
         batchSize: numbers.batchSize,
         inventoryFrom: numbers.inventoryFrom,
         quota,
+        format: () => known.format ?? 1,
         clock,
         journal,
         tally,
@@ -200,6 +202,7 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
           const gate = () => (start.connections.isUp() ? undefined : 'the connection is down');
           return natsLeaseRows({
             space,
+            known,
             broker: new GatedBroker({ connection, inboxPrefix, gate, timeoutMs: numbers.effectTimeoutMs }),
           });
         },

@@ -42,11 +42,10 @@ import { connectOnce } from '../services/nats/connection/connect.ts';
 import { dialError } from '../services/nats/connection/dial-error.ts';
 import { parseDriverError, whyOf, wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
 import { ELECTIONS_MS, patiently, repeated } from '../services/nats/connection/elections.ts';
-import { compareStore, type ProvisionOutcome, provision, updateStore } from '../services/nats/streams/provision.ts';
+import { compareStore, type ProvisionOutcome, provision } from '../services/nats/streams/provision.ts';
 import { pushAccounts } from '../services/nats/system/claims.ts';
 import { askStoreHealth } from '../services/nats/system/store-health.ts';
 import type { Journal } from '../services/ports.ts';
-import { withBackupLink } from './backup/access.ts';
 import { loadBackup, refuseOccupied } from './backup/load.ts';
 import { brokerOfRoot } from './broker-of-root.ts';
 import { admitServers } from './cluster/admit.ts';
@@ -57,6 +56,7 @@ import { createOrRebuild } from './rebuild/rebuild.ts';
 import type { StoreAccess } from './rebuild/store.ts';
 import { dependantsOf } from './stopper.ts';
 import { moveToTwoAccounts } from './two-accounts.ts';
+import { updateSpace } from './update-space.ts';
 
 export interface MeshOptions {
   readonly root: string;
@@ -256,8 +256,7 @@ export class Mesh {
         });
         if (seen.kind === 'failed') return this.#mustBeReady({ ...seen, created: [] });
         if (seen.differences.length > 0) return this.#mustBeReady({ ...seen, kind: 'differs' });
-        if (seen.outdated.length > 0)
-          this.#mustBeReady(await withBackupLink(store, ({ api }) => updateStore(api, seen.outdated)));
+        if (seen.outdated.length > 0) this.#mustBeReady(await updateSpace(store, seen.outdated));
         await createOrRebuild({
           ...{ ...store, numbers, missing: seen.missing },
           wasCreated: Object.hasOwn(readSettings(root)?.spaces ?? {}, space),

@@ -10,9 +10,11 @@ import type { Instant } from '../domain/daemon/lease.ts';
 import type { LogFacts, LogName } from '../domain/log-events/catalogue.ts';
 import type { StoreIdentity } from '../domain/manager/store-proof.ts';
 import type { Member } from '../domain/names.ts';
+import type { BodyPart, HeldSpan } from '../domain/wire/body.ts';
 import type { Entry } from '../domain/wire/entry.ts';
 import type { RailReply } from '../domain/wire/rail.ts';
 import type { AclState, ChannelRow, FloorRow, Grant, LaneMark, LeaseRow, MemberRow } from '../domain/wire/rows.ts';
+import type { HeldBody } from '../domain/wire/stored.ts';
 import type { RailName } from '../domain/wire/subjects.ts';
 
 /** The monotonic clock and the wall clock of the process. */
@@ -137,6 +139,8 @@ export interface EntryToStore {
   /** The decoded envelope of `data`, for lanes that take the entry on without reading it back. */
   readonly entry: Entry;
   readonly post: Uint8Array;
+  /** The post is worth storing once. All its entries have the same object. */
+  readonly large?: Pick<HeldBody, 'sender' | 'sha256'>;
 }
 
 export type StoreOutcome =
@@ -153,8 +157,9 @@ export interface HeldEntry {
    */
   readonly entry: Entry | undefined;
   readonly why?: string;
-  /** The original JSON of the post, byte for byte; empty if the message is foreign. */
+  /** The original JSON of the post, byte for byte; empty if the message is foreign, or has a `body`. */
   readonly post: Uint8Array;
+  readonly body?: HeldBody;
 }
 
 /** How many messages a store has for each member, by `owner.actor.uid`. */
@@ -163,6 +168,8 @@ export interface Counts {
   readonly counts: ReadonlyMap<string, number>;
   /** Subjects that name no member. The daemon never writes to them. */
   readonly foreign: readonly string[];
+  /** Set if the store has bodies. */
+  readonly hasBodies?: true;
   /** Highest sequence that the store has assigned. */
   readonly lastSeq: number;
 }
@@ -176,6 +183,8 @@ interface MemberMessages {
     member: Member;
     channel?: string;
     upTo: number;
+    /** The sequences that this removes, if the caller knows them. */
+    seqs?: readonly number[];
   }): Promise<{ kind: 'removed'; count: number } | Refused | Denied | Silent>;
   counts(of: { member?: Member }): Promise<Counts | Silent>;
   /** Removes the messages on subjects that name no member, up to a sequence. */
@@ -199,7 +208,7 @@ export interface PageOfAll<T> {
 /** The pending entries (INBOX). */
 export interface Entries extends MemberMessages {
   /** Stores all entries or none. A few with ids, each of another member, may also be stored in part. */
-  storeAll(of: { entries: readonly EntryToStore[] }): Promise<StoreOutcome>;
+  storeAll(of: { entries: readonly (EntryToStore | BodyPart)[] }): Promise<StoreOutcome>;
   /**
    * Stores entries one by one, pipelined; a duplicate counts as stored. `known`: indexes of the duplicates. `refused`:
    * entries that the broker does not accept, with the error code.
@@ -226,6 +235,12 @@ export interface Entries extends MemberMessages {
     seqs: readonly number[];
   }): Promise<{ kind: 'read'; entries: HeldEntry[]; readTo: number } | { kind: 'given-anew' } | Silent>;
   pageOfAll(of: { after: number; limit: number }): Promise<PageOfAll<HeldEntry> | Silent>;
+  /** Reads the bodies at these sequences (ascending). Those that are gone or damaged are left out. */
+  bodies(of: { seqs: readonly number[] }): Promise<{ kind: 'read'; bodies: Map<number, Uint8Array> } | Silent>;
+  /** A page of the spans above a sequence, ascending. */
+  spans(of: { after: number; limit: number }): Promise<{ kind: 'read'; spans: HeldSpan[]; more: boolean } | Silent>;
+  /** Whether any member has an entry with after < seq ≤ upTo, or may yet get one. */
+  anyBetween(of: { after: number; upTo: number }): Promise<{ kind: 'read'; isAny: boolean } | Silent>;
 }
 
 /** A copy as stored in DLV. */

@@ -101,7 +101,7 @@ describe('cotal deliver', () => {
     const creds = await credentialWithout('$KV.cotal_delivery_main.');
     const ran = await ws.run([...DELIVER, '--creds', creds]);
     expect(ran.code).toBe(1);
-    expect(ran.stderr).toContain('✗ delivery: publish on $KV.cotal_delivery_main.lease.0 was denied');
+    expect(ran.stderr).toContain('✗ delivery: publish on $KV.cotal_delivery_main.lease.2 was denied');
     expect(ran.stderr).not.toContain('held');
     expect(ws.recorded('delivery')).toBeUndefined();
   });

@@ -2,6 +2,7 @@
 
 import { type Member, memberKey } from '../../src/domain/names.ts';
 import { encodeEntry } from '../../src/domain/wire/entry.ts';
+import { FORMAT } from '../../src/domain/wire/format.ts';
 import { buckets, keySubject } from '../../src/domain/wire/subjects.ts';
 import { type PeriodNews, ServingPeriod } from '../../src/services/daemon/period.ts';
 import type { EntryToStore } from '../../src/services/ports.ts';
@@ -40,6 +41,7 @@ export function bench(
     window?: number;
     batchSize?: number;
     quota?: number;
+    format?: number;
     inventoryFrom?: number;
     maxPayload?: number;
     pace?: Pace;
@@ -89,6 +91,7 @@ export function bench(
           window: of.window ?? 256,
           batchSize: of.batchSize ?? 1_000,
           quota: of.quota ?? 1_000,
+          format: () => of.format ?? FORMAT,
           inventoryFrom: of.inventoryFrom ?? 100,
           clock,
           journal,

@@ -127,6 +127,11 @@ export const deliveryEvents = defineEvents({
     level: 'warn',
     meaning: 'The broker refused a hand-off. It is repeated, at growing intervals, until it succeeds.',
   },
+  'entry.bodiless': {
+    level: 'error',
+    line: '! delivery: the post of pending entry {seq} is gone from the store and from the history, and cannot be delivered',
+    meaning: 'The body of a large post was damaged or removed. The entry is removed.',
+  },
   'entry.oversize': {
     level: 'warn',
     line: '! delivery: removed an entry of {member}: its copy would have {bytes} bytes, more than max_payload ({limit})',

@@ -118,6 +118,16 @@ export const launcherEvents = defineEvents({
     line: '• up: {recorded} also has a space {space}; commands in {root} use this mesh',
     meaning: 'Each workspace reaches its own mesh. A daemon in a workspace without one dials the mesh started last.',
   },
+  'up.format-raised': {
+    level: 'warn',
+    line: '! up: space {space} now has store format {format}: standby daemons of older releases can no longer take over, and must be upgraded',
+    meaning: 'The store of an earlier release was upgraded. That release can no longer serve it.',
+  },
+  'up.format-waits': {
+    level: 'warn',
+    line: '! up: a daemon of an older release holds the lease of space {space}, so the store keeps its old format; stop that daemon, upgrade every standby, and run "cotal up" again',
+    meaning: 'Until the format is raised, large posts are stored once for each member.',
+  },
   'up.old-broker': {
     level: 'warn',
     line: '! up: {risk}',

@@ -4,7 +4,8 @@ import { readMemberSubject } from './subjects.ts';
 
 /**
  * An entry: one post that one member has not confirmed, `{msg, channel, seq, reason, generation}`. The post is carried
- * byte by byte; on the way only the envelope after it is read.
+ * byte by byte; on the way only the envelope after it is read. In place of `msg`, an entry may have `body`, which
+ * refers to a post that is stored once (`body.ts`).
  */
 
 export const WRITER_HEADER = 'Plane3-Writer';
@@ -24,6 +25,14 @@ export interface Entry {
   readonly generation: number;
 }
 
+/** `back`: how many sequences the body is before the entry. `sha256`: of the body, in base64url. */
+export interface Reference {
+  readonly back: number;
+  readonly bytes: number;
+  readonly sender: string;
+  readonly sha256: string;
+}
+
 /** Why a message in INBOX or DLV was not written by us. */
 export type ForeignKind =
   | 'foreign-subject'
@@ -34,8 +43,8 @@ export type ForeignKind =
   | 'not-a-copy'
   | 'foreign-channel';
 export type Foreign = { kind: 'foreign'; why: ForeignKind };
-/** `post`: the post's JSON, exactly as it was posted. */
-export type ReadEntry = { kind: 'entry'; member: Member; entry: Entry; post: Uint8Array } | Foreign;
+/** `post`: the post's JSON, exactly as it was posted; empty if the entry has a `body`. */
+export type ReadEntry = { kind: 'entry'; member: Member; entry: Entry; post: Uint8Array; body?: Reference } | Foreign;
 
 /** A header's value by name; "" if it is absent. */
 export type HeaderLookup = (name: string) => string;
@@ -43,6 +52,8 @@ export type HeaderLookup = (name: string) => string;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 const HEAD = encoder.encode('{"msg":');
+const REFERENCE_HEAD = encoder.encode('{"body":');
+const REFERENCE = /^\{"back":(\d{1,9}),"bytes":(\d{1,10}),"sender":"([\w.]+)","sha256":"([\w-]{43})"\}$/;
 const TAIL =
   /,"channel":"([A-Za-z0-9_.-]+)","seq":(\d{1,16}),"reason":"(durable-channel|live-mention)","generation":(\d{1,9})\}$/;
 /** Longest possible envelope: a channel of 4096 characters and the other fields. */
@@ -55,6 +66,9 @@ const tailOf = ({ channel, seq, reason, generation }: Entry): string =>
 export const encodeEntry = (post: Uint8Array, entry: Entry): Uint8Array =>
   joined([HEAD, post, encoder.encode(tailOf(entry))]);
 
+export const encodeReference = ({ back, bytes, sender, sha256 }: Reference, entry: Entry): Uint8Array =>
+  joined([REFERENCE_HEAD, encoder.encode(JSON.stringify({ back, bytes, sender, sha256 }) + tailOf(entry))]);
+
 /** Reads an entry as the writer encodes it. Anything else on the subject is foreign. */
 export function readEntry(space: string, subject: string, header: HeaderLookup, data: Uint8Array): ReadEntry {
   const foreign = (why: ForeignKind): Foreign => ({ kind: 'foreign', why });
@@ -63,14 +77,23 @@ export function readEntry(space: string, subject: string, header: HeaderLookup, 
   if (header(WRITER_HEADER) === '') return foreign('no-writer');
   if (header(MEMBER_HEADER) !== memberKey(place.member)) return foreign('foreign-member');
   const tail = TAIL.exec(decoder.decode(data.subarray(Math.max(0, data.length - TAIL_BYTES))));
-  if (tail === null || !startsWith(data, HEAD)) return foreign('not-an-entry');
+  if (tail === null) return foreign('not-an-entry');
   const [text, channel = '', seq, reason, generation] = tail;
+  const entry = { channel, seq: Number(seq), reason: reason as EntryReason, generation: Number(generation) };
+  if (startsWith(data, REFERENCE_HEAD)) {
+    const found = REFERENCE.exec(decoder.decode(data.subarray(REFERENCE_HEAD.length, data.length - text.length)));
+    if (found === null) return foreign('not-an-entry');
+    if (channel !== place.channel) return foreign('foreign-channel');
+    const [, back, bytes, sender = '', sha256 = ''] = found;
+    const body = { back: Number(back), bytes: Number(bytes), sender, sha256 };
+    return { kind: 'entry', member: place.member, entry, post: new Uint8Array(), body };
+  }
+  if (!startsWith(data, HEAD)) return foreign('not-an-entry');
   const post = data.subarray(HEAD.length, data.length - text.length);
   const message = readJson(post);
   if (message === undefined) return foreign('not-json');
   if (!isChannel(channel) || channel !== place.channel || channelOf(message) !== channel)
     return foreign('foreign-channel');
-  const entry = { channel, seq: Number(seq), reason: reason as EntryReason, generation: Number(generation) };
   return { kind: 'entry', member: place.member, entry, post };
 }
 

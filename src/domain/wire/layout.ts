@@ -7,6 +7,7 @@
 import { numbers } from '../daemon/numbers.ts';
 import type { Member } from '../names.ts';
 import { type Difference, describeDifference } from './differences.ts';
+import { FORMAT, formatOf, formatSubject, leaseFence } from './format.ts';
 import {
   bucketStream,
   buckets,
@@ -40,6 +41,7 @@ export const ENTRY_IDS_MS: number = 3 * 60_000;
 export interface StreamLayout {
   readonly name: string;
   readonly subjects: string[];
+  readonly subject_transform?: { readonly src: string; readonly dest: string };
   readonly retention: 'limits' | 'workqueue';
   readonly storage: 'file' | 'memory';
   readonly discard: 'old' | 'new';
@@ -136,7 +138,7 @@ export function streamLayouts(options: LayoutOptions): StreamLayout[] {
     {
       ...common,
       name: name.inbox,
-      subjects: [`cotal.${space}.dinbox.>`],
+      subjects: [`cotal.${space}.dinbox.>`, formatSubject(space)],
       duplicate_window: ENTRY_IDS_MS * MILLISECOND,
       metadata: { [QUOTA_METADATA]: String(quota) },
     },
@@ -156,14 +158,24 @@ export function streamLayouts(options: LayoutOptions): StreamLayout[] {
     kept(bucket.members),
     kept(bucket.acl),
     kept(bucket.lanes),
-    ageing(bucket.delivery, leaseTtlMs * MILLISECOND, true),
+    ageing(bucket.delivery, leaseTtlMs * MILLISECOND, true, leaseFence(bucket.delivery)),
     ageing(bucket.manager, MANAGER_TTL_MS * MILLISECOND, true),
     kept(bucket.auth, { allow_direct: false }),
   ];
 }
 
-/** Whether the store has the value of version 0.1.0. That works too, and `cotal up` replaces it. */
-export const isOutdated = ({ of, field, have }: Difference): boolean =>
+/** The format that a stream has, if that is the difference. */
+export function formatIn({ of, field, have }: Difference): number | undefined {
+  if (!/^stream (INBOX|KV_cotal_delivery)_/.test(of)) return undefined;
+  if (field === 'subject_transform') return formatOf([(have as { src?: string }).src ?? '']);
+  return field === 'subjects' ? formatOf(have as string[]) : undefined;
+}
+
+/** Whether the store has the value of an earlier version. That works too, and `cotal up` replaces it. */
+export const isOutdated = (difference: Difference): boolean =>
+  (formatIn(difference) ?? FORMAT) < FORMAT || hasFirstWindow(difference);
+
+const hasFirstWindow = ({ of, field, have }: Difference): boolean =>
   field === 'duplicate_window' &&
   ((of.startsWith('stream CHAT_') && have === 2 * MINUTE) || (of.startsWith('stream INBOX_') && have === 2 * HOUR));
 
@@ -174,6 +186,8 @@ export const isOutdated = ({ of, field, have }: Difference): boolean =>
 export function wordsOfDifference(difference: Difference): string {
   const { of, field, have, wanted } = difference;
   const is = (option: string) => `${option} is ${have}, not ${wanted}`;
+  const format = formatIn(difference) ?? FORMAT;
+  if (format > FORMAT) return `its store has format ${format} of a later release, and this one knows only ${FORMAT}`;
   if (field === 'num_replicas') return is('--replicas');
   if (field === `metadata ${QUOTA_METADATA}`) return is('--quota');
   if (field === 'max_msgs_per_subject' && of.startsWith('stream CHAT_')) return is('--history');

@@ -166,6 +166,8 @@ export const leaseRowSchema = z.looseObject({
   ready: z.boolean(),
   proofKey: z.string(),
   proofAttestation: z.string(),
+  /** The newest format that the holder knows (`format.ts`); absent: 1. */
+  format: z.int().optional(),
 });
 export type LeaseRow = z.infer<typeof leaseRowSchema>;
 

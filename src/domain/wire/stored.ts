@@ -4,7 +4,7 @@
 
 import { isSameMember, type Member, readMember } from '../names.ts';
 import { readEnvelope } from './copy.ts';
-import { type Entry, type HeaderLookup, readEntry } from './entry.ts';
+import { type Entry, type HeaderLookup, type Reference, readEntry } from './entry.ts';
 
 /** A stored message. `storedAt`: milliseconds by the broker's clock. */
 export interface StoredMessage {
@@ -29,12 +29,16 @@ export function heldByAll<M extends { readonly subject: string }, T>(
   return all;
 }
 
+/** Where an entry's post is. `seq`: of the body in INBOX. */
+export type HeldBody = Omit<Reference, 'back'> & { readonly seq: number };
+
 interface Held {
   readonly seq: number;
   readonly storedAt: number;
   readonly entry: Entry | undefined;
   readonly why?: string;
   readonly post: Uint8Array;
+  readonly body?: HeldBody;
 }
 
 /** An entry of this member. If the message is not one, `entry` is undefined and `why` says why. */
@@ -42,7 +46,10 @@ export function heldEntry(space: string, member: Member, message: StoredMessage)
   const { seq, storedAt, subject, data, header } = message;
   const read = readEntry(space, subject, header, data);
   if (read.kind === 'entry' && isSameMember(read.member, member)) {
-    return { seq, storedAt, entry: read.entry, post: read.post };
+    const held = { seq, storedAt, entry: read.entry, post: read.post };
+    if (read.body === undefined) return held;
+    const { back, ...body } = read.body;
+    return { ...held, body: { ...body, seq: seq - back } };
   }
   const why = read.kind === 'foreign' ? read.why : 'foreign-member';
   return { seq, storedAt, entry: undefined, why, post: new Uint8Array() };

@@ -18,6 +18,14 @@ export const copySubject = (space: string, member: Member, channel: string): str
   `cotal.${space}.dlv.${memberKey(member)}.${channel}`;
 export const copiesOf = (space: string, member: Member): string => `cotal.${space}.dlv.${memberKey(member)}.>`;
 
+/** The subjects of all entries, without bodies and spans. */
+export const allEntries = (space: string): string => `cotal.${space}.dinbox.*.*.*.>`;
+/** Subject of all bodies, or of all spans (`body.ts`). */
+export const partSubject = (space: string, part: 'body' | 'span'): string => `cotal.${space}.dinbox.=${part}`;
+/** Whether it is one of our subjects in INBOX or DLV that hold nothing pending. */
+export const isKeptApart = (subject: string): boolean =>
+  /^cotal\.[^.]+\.(?:dlv\.=barrier$|dinbox\.=(?:body$|span$|parked\.))/.test(subject);
+
 /** Subject of messages that only take up a sequence of DLV and are removed again (`services/nats/streams/write-fence.ts`). */
 export const barrierSubject = (space: string): string => `cotal.${space}.dlv.=barrier`;
 

@@ -3,7 +3,6 @@
  * whatever could not be checked, so nothing passes without an answer.
  */
 import type { NatsConnection } from '@nats-io/nats-core';
-import { z } from 'zod';
 import { standingProfiles, whyStale } from '../../domain/auth/credential-plan.ts';
 import type { Profile } from '../../domain/auth/profiles.ts';
 import { describeError } from '../../domain/errors/catalogue.ts';
@@ -24,6 +23,7 @@ import { connectOnce } from '../../services/nats/connection/connect.ts';
 import { parseDriverError, whyOf, wordsOfFailure } from '../../services/nats/connection/driver-errors.ts';
 import { requestOnRail } from '../../services/nats/rails/rail-client.ts';
 import { lookAtLease, lookAtPlane } from '../../services/nats/rails/serving-probe.ts';
+import { owedQuery, owedSchema } from '../../services/nats/streams/entries.ts';
 import { isLeaderless } from '../../services/nats/streams/leaderless.ts';
 import { brokerOfRoot } from '../broker-of-root.ts';
 import { findCredential } from '../credentials.ts';
@@ -262,16 +262,18 @@ async function railFact(
   }
 }
 
-const stateSchema = z.object({ state: z.object({ messages: z.number(), first_ts: z.string() }) });
-
 async function owedFact(connection: NatsConnection, space: string): Promise<Fact> {
   try {
-    const reply = await connection.request(`$JS.API.STREAM.INFO.${streams(space).inbox}`, '', { timeout: ASK_MS });
+    const reply = await connection.request(
+      `$JS.API.STREAM.INFO.${streams(space).inbox}`,
+      JSON.stringify(owedQuery(space)),
+      { timeout: ASK_MS },
+    );
     const json = readJson(reply.data);
     if (isLeaderless(json)) return fact('delivery.owed', null, null, 'unknown: the store has no leader');
-    const info = shaped(stateSchema, json);
+    const info = shaped(owedSchema, json);
     if (info === undefined) return fact('delivery.owed', null, null, 'unknown: the reply of the store is invalid');
-    const { messages, first_ts } = info.state;
+    const { messages, first_ts } = info;
     const oldestAgeMs = messages === 0 ? null : Math.max(0, Date.now() - Date.parse(first_ts));
     const words =
       oldestAgeMs === null

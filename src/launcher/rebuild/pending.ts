@@ -17,6 +17,7 @@ import { JoinedChannels } from '../../services/local/joined-channels.ts';
 import { writeRow } from '../../services/nats/rows/rows.ts';
 import type { EntryToStore } from '../../services/ports.ts';
 import { entriesOf } from '../../services/writer/route-post.ts';
+import { storeEntries } from '../../services/writer/store-entries.ts';
 import { grantedMembers } from './agents.ts';
 import { must, PRINCIPAL, type Store } from './store.ts';
 
@@ -150,7 +151,7 @@ export async function restoreEntries(store: Store): Promise<void> {
   let bytes = 0;
   const flush = async (): Promise<void> => {
     bytes = 0;
-    if (entries.length > 0) must(await store.entries.storeEach({ entries: entries.splice(0) }), 'stored');
+    if (entries.length > 0) must(await storeEntries(store.entries, entries.splice(0)), 'stored');
   };
   // The broker forgets ids sooner than a rebuild may end, or be repeated.
   const known = new Set<string>();

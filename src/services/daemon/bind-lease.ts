@@ -1,6 +1,7 @@
 /** Binds the lease machine to the lease row, and tells the fence about successful renewals. */
 import { type Claimant, isOurs } from '../../domain/daemon/lease.ts';
 import type { Numbers } from '../../domain/daemon/numbers.ts';
+import { FORMAT } from '../../domain/wire/format.ts';
 import type { LeaseRow } from '../../domain/wire/rows.ts';
 import { type InquiryFact, leaseMachine } from '../../machines/daemon/lease.machine.ts';
 import { ask, listen } from '../bind-effects.ts';
@@ -25,7 +26,15 @@ export function bindLease({ rows, fence, clock, numbers, proof }: LeaseServices)
   const rowOf = (us: Claimant, ready: boolean): LeaseRow => {
     const now = clock.now().wallMs;
     acquiredAt ||= now;
-    return { holder: us.holder, incarnation: us.incarnation, since: acquiredAt, acquiredAt, ready, ...proof() };
+    return {
+      holder: us.holder,
+      incarnation: us.incarnation,
+      since: acquiredAt,
+      acquiredAt,
+      ready,
+      format: FORMAT,
+      ...proof(),
+    };
   };
   /**
    * The broker removes an expired row up to two seconds late, after its own start for example. That is waited for. The

@@ -16,6 +16,7 @@ import { LaneStates } from '../reader/lane-states.ts';
 import { LaneWork } from '../reader/lane-work.ts';
 import { rankMembers } from '../reader/owed-answers.ts';
 import { type ReviewOf, Reviews } from '../reader/reviews.ts';
+import { SpentBodies } from '../reader/spent-bodies.ts';
 import { Survey } from '../reader/survey.ts';
 import { Withdrawals } from '../reader/withdrawals.ts';
 import { MembershipWork } from '../registry/membership-work.ts';
@@ -36,6 +37,8 @@ export interface PeriodSetting {
   readonly window: number;
   readonly batchSize: number;
   readonly quota: number;
+  /** Of the store (`src/domain/wire/format.ts`). Nothing of a later format may be written. */
+  format(): number;
   /** If at least this many members need a new lane, both stores are read once for all of them. */
   readonly inventoryFrom: number;
   readonly clock: Clock;
@@ -81,7 +84,9 @@ export class ServingPeriod {
     tell: (news: PeriodNews) => void;
     unsettled?: Unsettled;
   }) {
-    const { ports, setting } = of;
+    const { setting } = of;
+    const bodies = new SpentBodies({ entries: of.ports.entries, journal: setting.journal });
+    const ports = { ...of.ports, entries: bodies.entries };
     // Work that outlives the period must not ask anything of the next one.
     const tell = (news: PeriodNews) => {
       if (!this.#isOver) of.tell(news);
@@ -108,7 +113,7 @@ export class ServingPeriod {
       of.unsettled,
     );
     const passedOver = (member: string) => void this.#review(member, { again: true });
-    this.survey = new Survey({ ...shared, isLiving, passedOver });
+    this.survey = new Survey({ ...shared, isLiving, passedOver, bodies });
     this.memberships = new MembershipWork({
       ...shared,
       copier: this.copier,

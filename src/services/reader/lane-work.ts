@@ -10,12 +10,13 @@ import type { Clock, Copies, Entries, HeldEntry, Journal, Rows, Silent } from '.
 import type { Tally } from '../tally.ts';
 import { asJudged, memberOf, openJudge } from './authorize.ts';
 import { readBacklog, toCopy } from './backlog.ts';
+import { type BodyPorts, postBytes, withPosts } from './bodies.ts';
 import type { Inventory } from './inventory.ts';
 import { type HowSettled, type LaneState, NO_BATCH } from './lane-state.ts';
 import type { LaneStates } from './lane-states.ts';
 import { Upcoming } from './upcoming.ts';
 
-export interface LanePorts {
+export interface LanePorts extends BodyPorts {
   readonly entries: Entries;
   readonly copies: Copies;
   readonly rows: Rows;
@@ -26,6 +27,9 @@ export interface LanePorts {
   readonly window: number;
   maxPayload(): number;
 }
+
+/** Bodies that a lane reads for one batch. */
+const LOADED_BYTES = 4 * 1024 * 1024;
 
 const SILENT = { type: 'broker.silent' } as const;
 const RETIRED = { type: 'lifecycle.retired' } as const;
@@ -149,8 +153,11 @@ export class LaneWork {
     const member = memberOf(key);
     const lane = this.#laneStates.of(key);
     lane.lookAgain();
-    const page = await this.#next(member, lane);
-    if (page.kind === 'silent') return SILENT;
+    const next = await this.#next(member, lane);
+    if (next.kind === 'silent') return SILENT;
+    const loaded = await withPosts(this.#ports, next.entries);
+    if (loaded.kind === 'silent') return SILENT;
+    const page = { ...next, ...loaded };
     const last = page.entries.at(-1)?.seq;
     if (last === undefined) return { type: 'batch.empty', met: waiting } as const;
     const copied = new Set([...lane.awaiting.values(), ...lane.settled]);
@@ -203,14 +210,20 @@ export class LaneWork {
         lane.forgetUpcoming();
         break;
       }
-      upcoming.dropTo(read.readTo);
+      const fitting = this.#fitting(read.entries);
+      const beyond = read.entries[fitting.length];
+      upcoming.dropTo(beyond === undefined ? read.readTo : beyond.seq - 1);
       const more = upcoming.size > 0 || !upcoming.isAll;
-      if (read.entries.length > 0) return { kind: 'read', entries: read.entries, more };
+      if (read.entries.length > 0) return { kind: 'read', entries: fitting, more };
     }
     if (lane.upcoming.isAll) return { kind: 'read', entries: [], more: false };
     lane.heard = [];
     const after = Math.max(lane.after, lane.upcoming.knownTo);
-    const page = await entries.page({ member, after, limit });
+    let page: Next | Silent = await entries.page({ member, after, limit });
+    if (page.kind === 'read') {
+      const fitting = this.#fitting(page.entries);
+      page = { kind: 'read', entries: fitting, more: page.more || fitting.length < page.entries.length };
+    }
     if (page.kind === 'read' && !page.more && lane.heard !== undefined) {
       const last = page.entries.at(-1)?.seq ?? after;
       lane.upcoming = new Upcoming(lane.heard, Number.POSITIVE_INFINITY);
@@ -218,6 +231,16 @@ export class LaneWork {
     }
     lane.heard = undefined;
     return page;
+  }
+
+  /** The first entries, as many as one batch may have. */
+  #fitting(entries: readonly HeldEntry[]): readonly HeldEntry[] {
+    let loaded = 0;
+    for (const [i, held] of entries.entries()) {
+      if (loaded >= LOADED_BYTES) return entries.slice(0, i);
+      if (held.body !== undefined) loaded += postBytes(held);
+    }
+    return entries;
   }
 
   /** Reads entries that are known by sequence. Those that were removed in the meantime are left out. */
@@ -242,7 +265,8 @@ export class LaneWork {
     if (verdict === 'refuse') tally.add('entries.refused');
     if (verdict !== 'foreign') return;
     const why = held.why ?? 'unknown';
-    if (tally.get('entries.foreign', why) === 0) journal.tell('entry.foreign', { store: 'INBOX', why });
+    if (why === 'no-body') journal.tell('entry.bodiless', { seq: held.seq });
+    else if (tally.get('entries.foreign', why) === 0) journal.tell('entry.foreign', { store: 'INBOX', why });
     tally.add('entries.foreign', why);
   }
 

@@ -11,6 +11,7 @@ import type { Copies, DurablePlace, Entries, HeldCopy, Journal, Silent, StoreOut
 import type { Tally } from '../tally.ts';
 import { memberOf } from './authorize.ts';
 import { toCopy } from './backlog.ts';
+import { type BodyPorts, withPosts } from './bodies.ts';
 import type { LaneState } from './lane-state.ts';
 
 /** Consumers that one survey checks. The next surveys check the others. */
@@ -65,7 +66,7 @@ export interface HandOffAgain {
 }
 
 export async function handOffAgain(
-  ports: { entries: Entries; copies: Copies; journal: Journal; tally: Tally },
+  ports: BodyPorts & { entries: Entries; copies: Copies; journal: Journal; tally: Tally },
   { key, member, lane }: { key: string; member: Member; lane: LaneState },
 ): Promise<HandOffAgain | Silent> {
   const { entries, copies, journal, tally } = ports;
@@ -82,7 +83,12 @@ export async function handOffAgain(
   const again = [];
   for (const page of pages) {
     if (page.kind === 'silent') return page;
-    again.push(...page.entries.filter(({ seq }) => wanted.has(seq)).flatMap(toCopy));
+    const whole = await withPosts(
+      ports,
+      page.entries.filter(({ seq }) => wanted.has(seq)),
+    );
+    if (whole.kind === 'silent') return whole;
+    again.push(...whole.entries.flatMap(toCopy));
   }
   const stored: StoreOutcome =
     again.length === 0

@@ -8,13 +8,14 @@ import { messageSchema, readJson, shaped } from '../../domain/wire/message.ts';
 import { type DataOf, REPLY_FRAME } from '../../domain/wire/rail.ts';
 import type { HeldEntry } from '../ports.ts';
 import { openJudge } from './authorize.ts';
+import { type BodyPorts, postBytes, withPosts } from './bodies.ts';
 import type { OwedPorts } from './owed-answers.ts';
 
 type Page = DataOf<'peekPending'>;
 
 /** Up to `limit` pending posts above the sequence `after`, as far as they fit into `maxPayload` bytes. */
 export async function peekPending(
-  ports: OwedPorts,
+  ports: OwedPorts & BodyPorts,
   member: Member,
   { after, limit, maxPayload }: { after: number; limit: number; maxPayload: number },
 ): Promise<Page | 'silent'> {
@@ -25,6 +26,18 @@ export async function peekPending(
   if (read.entries.length === 0) return page;
   const pending = await stillPending(ports, member, read.entries);
   if (pending === 'silent') return 'silent';
+  let wanted = 0;
+  const fitting = read.entries.filter((held) => {
+    const isFitting = wanted <= maxPayload;
+    if (pending.has(held.seq)) wanted += postBytes(held);
+    return isFitting;
+  });
+  page.more ||= fitting.length < read.entries.length;
+  const whole = await withPosts(
+    ports,
+    fitting.map(({ body, ...held }) => (body && pending.has(held.seq) ? { ...held, body } : held)),
+  );
+  if (whole.kind === 'silent') return 'silent';
   const judge = await openJudge(
     ports.rows,
     member,
@@ -32,7 +45,7 @@ export async function peekPending(
   );
   if (judge.kind === 'silent') return 'silent';
   let room = maxPayload - REPLY_FRAME;
-  for (const { seq, entry, post } of read.entries.map(judge.placed)) {
+  for (const { seq, entry, post } of whole.entries.map(judge.placed)) {
     const isShown = entry !== undefined && pending.has(seq) && judge.disposition(entry).kind === 'release';
     const msg = isShown ? shaped(messageSchema, readJson(post)) : undefined;
     if (entry !== undefined && msg !== undefined) {

@@ -36,7 +36,7 @@ export async function removeSettled(
   const isPurge = low.length > 1 && owed.total <= LOOKED_AT * (low.length - 1);
   const steps = isPurge
     ? [
-        { seqs: low, remove: () => entries.purge({ member: memberOf(key), upTo: Math.max(...low) }) },
+        { seqs: low, remove: () => entries.purge({ member: memberOf(key), upTo: Math.max(...low), seqs: low }) },
         ...singly(lane.settled.filter((seq) => seq > upTo)),
       ]
     : singly(lane.settled);

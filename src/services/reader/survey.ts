@@ -5,6 +5,7 @@
 import type { Copies, Entries, Journal } from '../ports.ts';
 import type { Tally } from '../tally.ts';
 import { Suspicions } from './passed-over.ts';
+import type { SpentBodies } from './spent-bodies.ts';
 
 export interface SurveyPorts {
   readonly entries: Entries;
@@ -18,6 +19,7 @@ export interface SurveyPorts {
   readonly inventoryFrom: number;
   /** Whether the member has a lane. */
   readonly isLiving: (member: string) => boolean;
+  readonly bodies: Pick<SpentBodies, 'survey'>;
   /** The member's consumer has passed over copies: the member's lane has to check them. */
   readonly passedOver: (member: string) => void;
 }
@@ -53,6 +55,7 @@ export class Survey {
     if (owed.kind === 'silent' || held.kind === 'silent') return { type: 'broker.silent' } as const;
     await this.#removeForeign('INBOX', entries, owed);
     await this.#removeForeign('DLV', copies, held);
+    this.#ports.bodies.survey({ all, isAny: owed.hasBodies === true });
     const named: { key: string; owed: number; messages: number }[] = [];
     const behind = new Set<string>();
     const sent = new Map<string, string>();

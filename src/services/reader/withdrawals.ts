@@ -7,12 +7,13 @@ import type { Copies, Entries, HeldCopy, Journal, Rows } from '../ports.ts';
 import type { Tally } from '../tally.ts';
 import type { OwedCounts } from '../writer/owed.ts';
 import { asJudged, memberOf, openJudge } from './authorize.ts';
+import type { BodyPorts } from './bodies.ts';
 import type { LaneStates } from './lane-states.ts';
 import { handOffAgain } from './passed-over.ts';
 import type { ReviewRequest, Reviews } from './reviews.ts';
 import { removeSettled } from './settled-entries.ts';
 
-export interface WithdrawalPorts {
+export interface WithdrawalPorts extends BodyPorts {
   readonly entries: Entries;
   readonly copies: Copies;
   readonly rows: Rows;

@@ -2,11 +2,11 @@
  * Stores entries for rounds and catch-ups, and tells lanes about them. Lanes that are up to date then need not read
  * them.
  */
-import { inBatches } from '../../domain/wire/batches.ts';
 import type { Clock, Entries, EntryToStore, Journal } from '../ports.ts';
 import type { LaneWork } from '../reader/lane-work.ts';
 import type { Tally } from '../tally.ts';
 import type { OwedCounts } from './owed.ts';
+import { batchesOf, storeEntries, type ToStore } from './store-entries.ts';
 import type { StoredBefore } from './stored-before.ts';
 
 /** Tracks for which members entries are being stored, and whether several calls store entries of the same member. */
@@ -91,15 +91,16 @@ export class Copier {
    * Stores the entries in atomic batches. A duplicate id, or any other problem with one entry, rejects the whole batch.
    */
   async storeAll(entries: readonly EntryToStore[]) {
-    for (const part of inBatches(entries, this.#ports.batchSize, ({ data }) => data.length)) {
+    for (const batch of batchesOf(entries, this.#ports.batchSize)) {
+      const part = batch.filter((each) => 'key' in each);
       this.#storing.begin(part);
-      const outcome = await this.#ports.entries.storeAll({ entries: part });
+      const outcome = await this.#ports.entries.storeAll({ entries: batch });
       const alone = this.#storing.end(part);
       if (outcome.kind !== 'stored') {
         this.#forgetUpcoming(part);
         return outcome;
       }
-      this.#offer(part, outcome.lastSeq - part.length + 1, alone);
+      this.#offer(batch, outcome.lastSeq - batch.length + 1, alone);
       this.#count(part);
     }
     return { kind: 'stored' } as const;
@@ -110,7 +111,7 @@ export class Copier {
    */
   async storeEach(entries: readonly EntryToStore[]) {
     this.#storing.begin(entries);
-    const outcome = await this.#ports.entries.storeEach({ entries });
+    const outcome = await storeEntries(this.#ports.entries, entries, this.#ports.batchSize);
     this.#storing.end(entries);
     this.#forgetUpcoming(entries);
     if (outcome.kind !== 'stored') return outcome;
@@ -135,10 +136,12 @@ export class Copier {
    * member below. This is uncertain if a round and a catch-up store for the same member at the same time, or if
    * somebody else has written to INBOX. The lanes then read the store.
    */
-  #offer(entries: readonly EntryToStore[], firstSeq: number, alone: ReadonlySet<string>): void {
+  #offer(entries: readonly ToStore[], firstSeq: number, alone: ReadonlySet<string>): void {
     const storedAt = this.#ports.clock.now().wallMs;
     if (!this.#own.follow({ first: firstSeq, count: entries.length })) this.#ports.lanes.forgetAllUpcoming(firstSeq);
-    for (const [i, { key, entry, post }] of entries.entries()) {
+    for (const [i, each] of entries.entries()) {
+      if ('part' in each) continue;
+      const { key, entry, post } = each;
       if (alone.has(key)) this.#ports.lanes.offer(key, { seq: firstSeq + i, storedAt, entry, post });
       else this.#ports.lanes.forgetUpcoming(key);
     }

@@ -1,5 +1,6 @@
 /** Turns one post into the entries of those who are entitled to it. */
 import { createHash } from 'node:crypto';
+import { INLINE_BYTES } from '../../domain/wire/body.ts';
 import { carriedSize, encodeEntry, entryIdentity } from '../../domain/wire/entry.ts';
 import { type Message, readPost } from '../../domain/wire/message.ts';
 import type { RoutingIndex, Target } from '../../domain/writer/routing.ts';
@@ -18,6 +19,8 @@ export interface RoutingPorts {
   readonly journal: Journal;
   readonly tally: Tally;
   readonly quota: number;
+  /** Of the store (`src/domain/wire/format.ts`). */
+  format(): number;
   /** How many of the member's entries only wait for their removal. */
   settled(member: string): number;
   /** Largest message that the broker accepts, in bytes. */
@@ -62,7 +65,7 @@ export function routePost(ports: RoutingPorts, post: StoredPost, namedTo: number
     };
     return { entries: [], remarks: [...remarks, { say }] };
   }
-  const entryFor = entriesOf({ seq: post.seq, data, message });
+  const entryFor = entriesOf({ seq: post.seq, data, message, isInline: ports.format() < 2 });
   const entries: EntryToStore[] = [];
   for (const target of route.targets) {
     const over = ports.owed.of(target.key) - ports.quota;
@@ -81,21 +84,25 @@ export function routePost(ports: RoutingPorts, post: StoredPost, namedTo: number
 
 type Body = Pick<EntryToStore, 'entry' | 'data' | 'post'>;
 
-const sha256 = (data: string | Uint8Array): string => createHash('sha256').update(data).digest('base64url');
+export const sha256 = (data: string | Uint8Array): string => createHash('sha256').update(data).digest('base64url');
 
 /** Makes the entries of one post. They share what is the same for several members. */
 export function entriesOf({
   seq,
   data,
   message,
+  isInline = false,
 }: {
   seq: number;
   data: Uint8Array;
   message: Message;
+  /** Every entry carries the post, however large it is. */
+  isInline?: boolean;
 }): (target: Target) => EntryToStore {
   const { channel, id, from } = message;
   const bodies = new Map<string, Body>();
   let digest: string | undefined;
+  let large: EntryToStore['large'];
   return ({ member, key, generation, reason }) => {
     const form = `${generation}/${reason}`;
     let body = bodies.get(form);
@@ -106,7 +113,8 @@ export function entriesOf({
       bodies.set(form, body);
     }
     digest ??= sha256(data);
+    if (!isInline && data.length > INLINE_BYTES) large ??= { sender: from.id, sha256: digest };
     const identity = entryIdentity({ sender: from.id, channel, id, digest, member, generation });
-    return { member, key, channel, id: identity && sha256(identity), ...body };
+    return { member, key, channel, id: identity && sha256(identity), ...body, ...(large && { large }) };
   };
 }

@@ -2,9 +2,9 @@
  * The entries that an interrupted round or catch-up has stored. The broker knows their ids for a few minutes, so after a
  * longer outage they have to be read (docs/decisions/ids.md). A damaged entry is stored again.
  */
-import { createHash } from 'node:crypto';
 import { type Member, memberKey } from '../../domain/names.ts';
 import type { Entries, EntryToStore, HeldEntry, Posts, Rows, Silent } from '../ports.ts';
+import { sha256 } from './route-post.ts';
 
 const PAGE = 256;
 /** How many sequences are read at most, since a start waits for it. */
@@ -17,8 +17,8 @@ const READ = { kind: 'read' } as const;
 const unlessDamaged = (page: Silent): Read => ('damaged' in page ? READ : page);
 
 /** With the post's bytes, because a CHAT that has lost its end assigns the same sequences again. */
-const printOf = (key: string, { entry, post }: Pick<HeldEntry, 'entry' | 'post'>): string =>
-  createHash('sha256').update(`${key} ${entry?.seq} ${entry?.generation} `).update(post).digest('base64');
+const printOf = (key: string, { entry, post }: Pick<HeldEntry, 'entry' | 'post'>, digest = sha256(post)): string =>
+  sha256(`${key} ${entry?.seq} ${entry?.generation} ${digest}`);
 
 export class StoredBefore {
   /** The sequence of each entry's post, by the entry's print. */
@@ -67,11 +67,11 @@ export class StoredBefore {
 
   #add(key: string, held: HeldEntry, floor: number): void {
     if (held.entry === undefined || held.entry.seq <= floor) return;
-    this.#posts.set(printOf(key, held), held.entry.seq);
+    this.#posts.set(printOf(key, held, held.body?.sha256), held.entry.seq);
     this.#lastPost = Math.max(this.#lastPost, held.entry.seq);
   }
 
   has(wanted: EntryToStore): boolean {
-    return wanted.entry.seq <= this.#lastPost && this.#posts.has(printOf(wanted.key, wanted));
+    return wanted.entry.seq <= this.#lastPost && this.#posts.has(printOf(wanted.key, wanted, wanted.large?.sha256));
   }
 }

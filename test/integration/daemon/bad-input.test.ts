@@ -1,6 +1,7 @@
 /** What a daemon meets that nobody should have made: a lease row of any kind, a bucket for it, and a clock that jumps. */
 import { jetstreamManager, type StreamConfig } from '@nats-io/jetstream';
 import { describe, it, type TestContext } from 'vitest';
+import { LEASE_WRITE_KEY } from '../../../src/domain/wire/format.ts';
 import { bucketStream, buckets, LEASE_KEY } from '../../../src/domain/wire/subjects.ts';
 import { systemClock } from '../../../src/services/local/clock.ts';
 import { readRow, writeRow } from '../../../src/services/nats/rows/rows.ts';
@@ -52,7 +53,7 @@ describe.concurrent('a lease row', () => {
       const mesh = await open(context);
       const connection = await mesh.connect('delivery');
       const address = { connection, bucket: buckets(mesh.space).delivery, key: LEASE_KEY };
-      const written = await writeRow({ ...address, value });
+      const written = await writeRow({ ...address, key: LEASE_WRITE_KEY, value });
       const refused = await daemonOf(mesh, context);
       const { end, message, code } = await refused.ended;
       expect([end, code]).toEqual(['lease-refused', 1]);

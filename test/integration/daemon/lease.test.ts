@@ -1,6 +1,7 @@
 import { encodeUser } from '@nats-io/jwt';
 import { afterEach, describe, expect, it } from 'vitest';
 import { permissionsOf } from '../../../src/domain/auth/permissions.ts';
+import { LEASE_WRITE_KEY } from '../../../src/domain/wire/format.ts';
 import { buckets, FANOUT_CONSUMER, keySubject, LEASE_KEY, streams } from '../../../src/domain/wire/subjects.ts';
 import { createDaemon } from '../../../src/main.ts';
 import { credsText, newPair } from '../../../src/services/credential.ts';
@@ -108,7 +109,7 @@ describe('the lease: one daemon serves a space', () => {
   it('a write that the credential may not make is a denial with subject and operation, never another holder (LSE-03)', async () => {
     const mesh = await open();
     const pair = newPair('user');
-    const subject = keySubject(buckets(mesh.space).delivery, LEASE_KEY);
+    const subject = keySubject(buckets(mesh.space).delivery, LEASE_WRITE_KEY);
     const rights = permissionsOf({ profile: 'delivery', space: mesh.space }, pair.publicKey);
     const publish = rights.publish.filter((line) => line !== keySubject(buckets(mesh.space).delivery, 'lease.*'));
     const jwt = await encodeUser(
@@ -181,7 +182,7 @@ describe('the lease: one daemon serves a space', () => {
       proofKey: '',
       proofAttestation: '',
     };
-    const written = await writeRow({ ...address, value: theirs });
+    const written = await writeRow({ ...address, key: LEASE_WRITE_KEY, value: theirs });
     expect(await running.ended).toMatchObject({ end: 'lease-taken', code: 1 });
     const after = await readRow(address);
     expect(after).toMatchObject({ kind: 'found', revision: written.kind === 'stored' ? written.revision : 0 });
@@ -194,7 +195,7 @@ describe('the lease: one daemon serves a space', () => {
     await deleteRow({
       connection: await mesh.connect('delivery'),
       bucket: buckets(mesh.space).delivery,
-      key: LEASE_KEY,
+      key: LEASE_WRITE_KEY,
     });
     await until(
       () => running.journal.count('daemon.quiesced') === 1,

@@ -50,7 +50,7 @@ describe.each([10071, 10164])('a lost compare-and-set with the number %i', (numb
   });
   const lease = () => {
     const broker = new GatedBroker({ connection, inboxPrefix: '_INBOX', gate: () => undefined, timeoutMs: 2_000 });
-    return natsLeaseRows({ broker, space: mesh.space });
+    return natsLeaseRows({ broker, space: mesh.space, known: { format: 2, isCertain: true } });
   };
   const address = () => ({ connection, bucket: buckets(mesh.space).delivery, key: LEASE_KEY });
 

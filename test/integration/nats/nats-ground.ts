@@ -3,6 +3,7 @@ import { jetstream, jetstreamManager } from '@nats-io/jetstream';
 import { createInbox, headers, type NatsConnection } from '@nats-io/nats-core';
 import { inboxPrefix } from '../../../src/domain/auth/permissions.ts';
 import { type Member, memberKey } from '../../../src/domain/names.ts';
+import { LEASE_WRITE_KEY } from '../../../src/domain/wire/format.ts';
 import {
   buckets,
   chatSubject,
@@ -144,7 +145,7 @@ export async function natsGround(): Promise<NatsGround> {
       const as = bucket === 'channels' ? provisioner : bucket === 'delivery' ? writer : manager;
       const data = row === undefined ? new Uint8Array() : new TextEncoder().encode(JSON.stringify(row));
       const marker: Record<string, string> = row === undefined ? { 'KV-Operation': 'DEL' } : {};
-      return publish(as, keySubject(name, key), data, marker);
+      return publish(as, keySubject(name, bucket === 'delivery' ? LEASE_WRITE_KEY : key), data, marker);
     },
     take: async (member, limit) => {
       const agent = agents.get(memberKey(member));

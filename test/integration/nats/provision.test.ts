@@ -3,6 +3,7 @@ import { Kvm } from '@nats-io/kv';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { afterEach, describe, expect, it } from 'vitest';
 import { describeDifference } from '../../../src/domain/wire/differences.ts';
+import { LEASE_WRITE_KEY } from '../../../src/domain/wire/format.ts';
 import { standingConsumers, streamLayouts } from '../../../src/domain/wire/layout.ts';
 import { buckets, LEASE_KEY, streams } from '../../../src/domain/wire/subjects.ts';
 import { makeDeliveryDurable, newUid } from '../../../src/manager/lifecycle.ts';
@@ -149,7 +150,7 @@ describe('the store of a space', () => {
     const watching = (async () => {
       for await (const change of watch) seen.push(change.operation);
     })();
-    const row = { connection, bucket, key: LEASE_KEY };
+    const row = { connection, bucket, key: LEASE_WRITE_KEY };
     await writeRow({ ...row, value: { holder: 'local.one' }, expect: 0 });
     await until(
       () => seen.length === 2,
@@ -159,7 +160,7 @@ describe('the store of a space', () => {
     watch.stop();
     await watching;
 
-    const gone = await readRow(row);
+    const gone = await readRow({ ...row, key: LEASE_KEY });
     expect(gone).toMatchObject({ kind: 'absent', revision: 2 });
     const revision = gone.kind === 'absent' ? gone.revision : -1;
     const claims = await Promise.all(

@@ -1,6 +1,7 @@
 /** Lives of a daemon that are recorded: by the tests, and by `npm run generate -- golden` for test/golden. */
 import { join } from 'node:path';
-import { buckets, LEASE_KEY } from '../../../src/domain/wire/subjects.ts';
+import { LEASE_WRITE_KEY } from '../../../src/domain/wire/format.ts';
+import { buckets } from '../../../src/domain/wire/subjects.ts';
 import { type Watch, watchProcess } from '../../../src/inspector/watch.ts';
 import { createDaemon, type DeliveryDaemon } from '../../../src/main.ts';
 import { writeRow } from '../../../src/services/nats/rows/rows.ts';
@@ -68,7 +69,7 @@ export const histories: Readonly<Record<string, (of: Living) => Promise<void>>> 
     const connection = await mesh.connect('delivery');
     const other = { holder: 'local.other', incarnation: 'other', since: 1, acquiredAt: 1, ready: true };
     await writeRow({
-      ...{ connection, bucket: buckets(mesh.space).delivery, key: LEASE_KEY },
+      ...{ connection, bucket: buckets(mesh.space).delivery, key: LEASE_WRITE_KEY },
       value: { ...other, proofKey: '', proofAttestation: '' },
     });
     await until(

@@ -2,7 +2,8 @@
 import type { NatsConnection } from '@nats-io/nats-core';
 import { endpointLedgerKey } from '../../../src/domain/manager/auth-rows.ts';
 import { type ManagerNumbers, managerNumbers } from '../../../src/domain/manager/manager-numbers.ts';
-import { buckets, LEASE_KEY, railSubjects } from '../../../src/domain/wire/subjects.ts';
+import { LEASE_WRITE_KEY } from '../../../src/domain/wire/format.ts';
+import { buckets, railSubjects } from '../../../src/domain/wire/subjects.ts';
 import { ManagerRows, type Written } from '../../../src/manager/auth-rows.ts';
 import { type EmbeddedPorts, managerPorts } from '../../../src/manager/embed.ts';
 import { revoker } from '../../../src/manager/revoker.ts';
@@ -108,7 +109,7 @@ export async function fakeHolder(
   const at = Date.now();
   const value = { ...holder, since: at, acquiredAt: at, ready: true, ...proof.row(credential), ...row };
   const connection = await mesh.connect('delivery');
-  const written = await writeRow({ connection, bucket: buckets(space).delivery, key: LEASE_KEY, value });
+  const written = await writeRow({ connection, bucket: buckets(space).delivery, key: LEASE_WRITE_KEY, value });
   if (written.kind !== 'stored') throw new Error(JSON.stringify(written));
   const store = fsStore({ root, space });
   return fakeDaemon(mesh, (asked, nth) =>

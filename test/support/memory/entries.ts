@@ -1,9 +1,10 @@
 /** The port `Entries` in memory. */
 
 import { covers, memberKey } from '../../../src/domain/names.ts';
+import { type BodyPart, heldSpan, partHeaders } from '../../../src/domain/wire/body.ts';
 import { MEMBER_HEADER, WRITER_HEADER } from '../../../src/domain/wire/entry.ts';
 import { heldEntry } from '../../../src/domain/wire/stored.ts';
-import { entriesOf, entrySubject } from '../../../src/domain/wire/subjects.ts';
+import { allEntries, entriesOf, entrySubject, partSubject } from '../../../src/domain/wire/subjects.ts';
 import type { Entries, EntryToStore } from '../../../src/services/ports.ts';
 import {
   counts,
@@ -27,8 +28,12 @@ export function memoryEntries({ wire, incarnation }: { wire: Wire; incarnation: 
     headers: { [WRITER_HEADER]: incarnation, [MEMBER_HEADER]: memberKey(member) },
     ...(id === undefined ? {} : { msgId: id }),
   });
+  const message = (each: EntryToStore | BodyPart): ToKeep =>
+    'part' in each
+      ? { subject: partSubject(space, each.part), data: each.data, headers: partHeaders(each, incarnation) }
+      : outgoing(each);
   return {
-    storeAll: ({ entries }) => storeAll(store, entries.map(outgoing)),
+    storeAll: ({ entries }) => storeAll(store, entries.map(message)),
     async storeEach({ entries }) {
       const outcome = await wire.ask('entries.storeEach', () => {
         const known: number[] = [];
@@ -56,6 +61,21 @@ export function memoryEntries({ wire, incarnation }: { wire: Wire; incarnation: 
         return { kind: 'read', entries, readTo: seqs.at(-1) ?? 0 };
       }),
     pageOfAll: (of) => pageOfAll(store, of, (member, each) => heldEntry(space, member, each)),
+    bodies: ({ seqs }) =>
+      wire.look('entries.bodies', () => {
+        const kept = seqs.flatMap((seq) => inbox.get(seq) ?? []);
+        return { kind: 'read', bodies: new Map(kept.map(({ seq, data }) => [seq, data])) };
+      }),
+    spans: ({ after, limit }) =>
+      wire.look('entries.spans', () => {
+        const { kept, pending } = inbox.page({ filter: partSubject(space, 'span'), after, limit });
+        return { kind: 'read', spans: kept.map(heldSpan), more: pending > 0 };
+      }),
+    anyBetween: ({ after, upTo }) =>
+      wire.look('entries.anyBetween', () => {
+        const { kept } = inbox.page({ filter: allEntries(space), after, limit: 1 });
+        return { kind: 'read', isAny: inbox.lastSeq < upTo || kept.some(({ seq }) => seq <= upTo) };
+      }),
     remove: ({ seqs }) => removeSeqs(store, seqs),
     purge: (of) => purge(store, of),
     counts: (of) => counts(store, of),

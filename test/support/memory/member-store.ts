@@ -2,7 +2,13 @@
 
 import { type Member, memberKey } from '../../../src/domain/names.ts';
 import { heldByAll } from '../../../src/domain/wire/stored.ts';
-import { everybodys, readMemberSubject } from '../../../src/domain/wire/subjects.ts';
+import {
+  allEntries,
+  everybodys,
+  isKeptApart,
+  partSubject,
+  readMemberSubject,
+} from '../../../src/domain/wire/subjects.ts';
 import type { Counts, Denied, PageOfAll, Refused, Silent, StoreOutcome } from '../../../src/services/ports.ts';
 import type { Kept, MemoryStream, ToKeep } from './stream.ts';
 import type { Wire } from './wire.ts';
@@ -69,13 +75,14 @@ export const counts = (
     for (const [subject, count] of stream.subjects(filter)) {
       const place = readMemberSubject(space, family, subject);
       if (place === undefined) {
-        foreign.push(subject);
+        if (!isKeptApart(subject)) foreign.push(subject);
         continue;
       }
       const key = memberKey(place.member);
       found.set(key, (found.get(key) ?? 0) + count);
     }
-    return { kind: 'read', counts: found, foreign, lastSeq: stream.lastSeq };
+    const hasBodies = member === undefined && new Map(stream.subjects(partSubject(space, 'span'))).size > 0;
+    return { kind: 'read', counts: found, foreign, lastSeq: stream.lastSeq, ...(hasBodies && { hasBodies }) };
   });
 
 export const pageOfAll = <T>(
@@ -84,7 +91,13 @@ export const pageOfAll = <T>(
   held: (member: Member, message: Kept) => T,
 ): Promise<PageOfAll<T> | Silent> =>
   wire.look(`${port}.pageOfAll`, () => {
-    const { kept, pending } = stream.page({ filter: everybodys(wire.broker.space, family), after, limit });
+    const { space } = wire.broker;
+    const hasBodies = new Map(stream.subjects(partSubject(space, 'span'))).size > 0;
+    const { kept, pending } = stream.page({
+      filter: hasBodies ? allEntries(space) : everybodys(space, family),
+      after,
+      limit,
+    });
     return { kind: 'read', held: heldByAll(kept, held), upTo: kept.at(-1)?.seq ?? after, more: pending > 0 };
   });
 

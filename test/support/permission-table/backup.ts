@@ -11,12 +11,13 @@ const whole = (stream: string) => [
 export const backup: Part = {
   publish: [
     ['saving and loading streams', () => ['CHAT_main', 'INBOX_main', 'EPT_REQ_main', ...KEYED].flatMap(whole)],
+    ['raising the format', () => ['INFO', 'UPDATE'].map((verb) => api(`STREAM.${verb}.${kvStream('delivery')}`))],
     ['reading what changed meanwhile', () => KEYED.map(byLeader)],
     ['storing that again', () => [...ROWS.map((bucket) => kv(bucket, 'a.b')), 'cotal.main.ept.flow.i1.3.pause.armed']],
   ],
   subscribe: [],
   neverPublish: [
-    ['other streams', () => ['DLV_main', 'CHAT_other', kvStream('delivery')].flatMap(whole)],
+    ['other streams', () => ['DLV_main', 'CHAT_other', kvStream('manager')].flatMap(whole)],
     ['posts and leases', () => ['cotal.main.chat.local.backup.team', kv('delivery', 'lease.0')]],
   ],
   neverSubscribe: [['anything', () => ['cotal.main.>', '>']]],

@@ -1,7 +1,9 @@
 /** One delivery daemon over the memory broker: the machines and the work as they are, put together as in src/main.ts. */
+
 import { type Actor, createActor } from 'xstate';
 import { releaseLimit } from '../../../src/domain/daemon/lease.ts';
 import { numbers as defaults, type Numbers } from '../../../src/domain/daemon/numbers.ts';
+import { FORMAT } from '../../../src/domain/wire/format.ts';
 import type { ConnectionFact } from '../../../src/machines/daemon/broker-watch.machine.ts';
 import type { systemMachine } from '../../../src/machines/daemon/system.machine.ts';
 import type { TimerWriterFact } from '../../../src/machines/timers/timer-writer.machine.ts';
@@ -168,6 +170,7 @@ export class MemoryDaemon {
         writerIdentity: `local.delivery/${incarnation}`,
         window: this.#numbers.windowSize,
         batchSize: this.#numbers.batchSize,
+        format: () => FORMAT,
         inventoryFrom: this.#numbers.inventoryFrom,
         quota: this.#numbers.quota,
         clock: time.clock,

@@ -46,7 +46,7 @@ it('an entry that is not confirmed stays, with those around it gone', async () =
   const { confirm, left, purge, remove } = await handedOff({ copies: 6 });
   expect(await confirm(1, 2, 4, 6)).toEqual({ type: 'entries.removed', met: 4 });
   expect(await left()).toEqual([3, 5]);
-  expect(purge.mock.calls).toEqual([[{ member: ann, upTo: 2 }]]);
+  expect(purge.mock.calls).toEqual([[{ member: ann, upTo: 2, seqs: [1, 2] }]]);
   expect(remove.mock.calls).toEqual([[{ seqs: [4, 6] }]]);
 });
 
@@ -104,5 +104,5 @@ it('a leave counts what was owed, though what was confirmed of the same channel 
   const answer = serving.memberships.withdraw(`ops/${key}`, 0);
   expect(await serving.withdrawals.review(key, 1)).toMatchObject({ type: 'copies.withdrawn', copies: 2 });
   expect(await answer).toMatchObject({ dropped: 3 });
-  expect([await left(), purge.mock.calls[0]]).toEqual([[], [{ member: ann, upTo: 2 }]]);
+  expect([await left(), purge.mock.calls[0]]).toEqual([[], [{ member: ann, upTo: 2, seqs: [1, 2] }]]);
 });

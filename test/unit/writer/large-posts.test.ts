@@ -2,7 +2,7 @@
 import { expect, it, vi } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
 import { BATCH_BYTES } from '../../../src/domain/wire/batches.ts';
-import { buckets, chatSubject, keySubject, memberRowKey } from '../../../src/domain/wire/subjects.ts';
+import { buckets, chatSubject, keySubject, memberRowKey, partSubject } from '../../../src/domain/wire/subjects.ts';
 import { encodeRow } from '../../support/memory/rows.ts';
 import type { MemoryStream } from '../../support/memory/stream.ts';
 import { bench, memberNamed, SPACE } from '../../support/period.ts';
@@ -20,8 +20,8 @@ function largestOf(stream: MemoryStream): () => number {
 }
 
 /** A writer that has received this many posts on a channel with this many members. */
-async function writing(of: { posts: number; members: number }) {
-  const world = bench();
+async function writing(of: { posts: number; members: number; format?: number; batchSize?: number }) {
+  const world = bench(of);
   const members = Array.from({ length: of.members }, (_, i) => memberNamed(`m${i}`));
   for (const member of members) {
     world.grant(member);
@@ -31,7 +31,8 @@ async function writing(of: { posts: number; members: number }) {
       data: encodeRow({ ...row, joinCursor: 0, generation: 1, writerIdentity: 'w', updatedAt: 1 }),
     });
   }
-  const { fanout, lanes } = await world.period();
+  const serving = await world.period();
+  const { fanout, lanes } = serving;
   await fanout.open();
   fanout.hear({ waiting: () => {}, lost: () => {} });
   const subject = chatSubject(SPACE, 'local.bob', 'ops');
@@ -46,11 +47,23 @@ async function writing(of: { posts: number; members: number }) {
       await fanout.settle();
     }
   };
-  return { ...world, fanout, lanes, copyAll, keys: members.map(memberKey) };
+  /** The member's lane hands off all that it may. */
+  const handOff = async (key: string, { lanes } = serving) => {
+    await lanes.recover(key);
+    while ((await lanes.authorize(key, 1)).type === 'batch.authorized') {
+      await lanes.handOff(key);
+      await lanes.markHandedOff(key);
+    }
+  };
+  const on = (stream: MemoryStream, filter: string) => stream.page({ filter, after: 0, limit: 1_000 }).kept;
+  const bodies = () => on(world.broker.inbox, partSubject(SPACE, 'body'));
+  const copies = () =>
+    on(world.broker.dlv, '>').map(({ data }) => JSON.parse(Buffer.from(data).toString()).msg.id.trim());
+  return { ...world, serving, fanout, lanes, copyAll, handOff, bodies, copies, members, keys: members.map(memberKey) };
 }
 
-it('one that many members get is stored in several batches', async () => {
-  const { broker, copyAll } = await writing({ posts: 1, members: 18 });
+it('in a store of format 1, one that many members get is stored in several batches', async () => {
+  const { broker, copyAll } = await writing({ posts: 1, members: 18, format: 1 });
   const largest = largestOf(broker.inbox);
   expect(await copyAll()).toBe(1);
   expect(broker.inbox.size).toBe(18);
@@ -58,7 +71,7 @@ it('one that many members get is stored in several batches', async () => {
 });
 
 it('its entries are counted once each, also if only some of the batches are stored at first', async () => {
-  const { fanout, faults, tally } = await writing({ posts: 1, members: 18 });
+  const { fanout, faults, tally } = await writing({ posts: 1, members: 18, format: 1 });
   await fanout.route();
   const answer = faults.hold('entries.storeAll', 1);
   faults.silent('entries.storeAll', 1);
@@ -83,4 +96,65 @@ it('many for one member are copied in several rounds, and handed off in several 
   }
   expect(broker.dlv.size).toBe(18);
   expect(largest()).toBeLessThanOrEqual(BATCH_BYTES);
+});
+
+it('has one body in each batch of its entries, and a later daemon hands off the whole post', async () => {
+  const { copyAll, bodies, handOff, copies, keys, period } = await writing({ posts: 2, members: 9, batchSize: 7 });
+  await copyAll();
+  expect(bodies()).toHaveLength(4);
+  const later = await period();
+  for (const key of keys) await handOff(key, later);
+  expect(copies()).toEqual(keys.flatMap(() => ['0', '1']));
+});
+
+it('is not stored again after its answer was lost', async () => {
+  const { fanout, faults, broker, copyAll } = await writing({ posts: 1, members: 5 });
+  await fanout.route();
+  faults.loseAnswer('entries.storeAll', 1);
+  expect(await fanout.storeRound()).toMatchObject({ kind: 'silent' });
+  await copyAll();
+  expect(broker.inbox.size).toBe(7);
+});
+
+it('is not stored for each member when a catch-up was first for one of them', async () => {
+  const { fanout, serving, broker, bodies, handOff, copies, keys } = await writing({ posts: 1, members: 16 });
+  await serving.memberships.catchUp(`ops/${keys[5]}`, 0);
+  await fanout.route();
+  expect(await fanout.storeRound()).toEqual({ kind: 'duplicate' });
+  expect(await fanout.storeEach()).toEqual({ kind: 'stored' });
+  const large = broker.inbox.page({ filter: '>', after: 0, limit: 99 }).kept.filter(({ data }) => data.length > 2_048);
+  expect([bodies().length, large.length]).toEqual([3, 5]);
+  for (const key of keys) await handOff(key);
+  expect(copies()).toHaveLength(16);
+});
+
+it('loses its body with its last entry, and not before', async () => {
+  const { serving, broker, copyAll, bodies, members } = await writing({ posts: 2, members: 2 });
+  await copyAll();
+  const { entries } = serving.ports;
+  await entries.remove({ seqs: [3, 7, 8] });
+  await until(() => broker.inbox.size === 3, 'the second body and its span are removed');
+  expect(bodies().map(({ seq }) => seq)).toEqual([1]);
+  for (const member of members) await entries.purge({ member, channel: 'ops', upTo: 8 });
+  await until(() => broker.inbox.size === 0, 'the first body is removed');
+});
+
+it('loses a body that a crash has left behind at the next start, also without an answer at first', async () => {
+  const { broker, faults, copyAll, bodies, period } = await writing({ posts: 3, members: 2 });
+  await copyAll();
+  for (const seq of [3, 4, 9, 11, 12]) broker.inbox.remove(seq);
+  const { survey } = await period();
+  faults.silent('entries.anyBetween', 1);
+  await until(async () => (await survey.make({ all: false })) && broker.inbox.size === 4, 'only one post is left');
+  expect(bodies().map(({ seq }) => seq)).toEqual([5]);
+});
+
+it('comes from the history if its body is lost, and blocks no later post if that is lost too', async () => {
+  const { broker, journal, copyAll, handOff, copies, keys, period } = await writing({ posts: 3, members: 2 });
+  await copyAll();
+  for (const seq of [1, 5]) broker.inbox.remove(seq);
+  broker.chat.remove(2);
+  await handOff(keys[0] ?? '', await period());
+  expect(copies()).toEqual(['0', '2']);
+  expect(journal.told('entry.bodiless')).toHaveLength(1);
 });

@@ -3,15 +3,25 @@
  * there is a connection.
  */
 
+import { z } from 'zod';
+import { FORMAT, formatOf, leaseKeyOf } from '../../../domain/wire/format.ts';
 import { readJson, shaped } from '../../../domain/wire/message.ts';
 import { isMarker, leaseRowSchema } from '../../../domain/wire/rows.ts';
 import { bucketStream, buckets, keySubject, LEASE_KEY } from '../../../domain/wire/subjects.ts';
-import type { LeaseRows } from '../../ports.ts';
-import type { GatedBroker } from '../connection/gated-broker.ts';
+import type { Denied, LeaseRows, Silent } from '../../ports.ts';
+import { type GatedBroker, silence } from '../connection/gated-broker.ts';
+import type { Outgoing } from '../streams/batch.ts';
 import { StreamStore } from '../streams/stream-store.ts';
 import { watchBucket } from './bucket-watch.ts';
 
 const encoder = new TextEncoder();
+const infoSchema = z.object({ config: z.object({ subjects: z.array(z.string()) }) });
+
+/** The format in which the lease was last written. `isCertain`: no write has failed since. */
+export interface KnownFormat {
+  format?: number;
+  isCertain?: boolean;
+}
 
 /** @param of `broker`: its gate must check the connection only. */
 export function natsLeaseRows(of: {
@@ -19,8 +29,9 @@ export function natsLeaseRows(of: {
   space: string;
   /** Whose lease it is. Default: the delivery daemon's. */
   whose?: 'delivery' | 'manager';
+  known?: KnownFormat;
 }): LeaseRows {
-  const { broker, space, whose = 'delivery' } = of;
+  const { broker, space, whose = 'delivery', known = {} } = of;
   const bucket = buckets(space)[whose];
   const subject = keySubject(bucket, LEASE_KEY);
   const store = new StreamStore(broker, bucketStream(bucket));
@@ -28,6 +39,38 @@ export function natsLeaseRows(of: {
   const markerRevision = async (): Promise<number> => {
     const last = await store.lastAlone(subject);
     return last.kind === 'found' && isMarker(last.message.header) ? last.message.seq : 0;
+  };
+  const readFormat = async (): Promise<number | Denied | Silent> => {
+    if (whose === 'manager') return 1;
+    if (known.isCertain && known.format !== undefined) return known.format;
+    const info = await broker.api(`STREAM.INFO.${store.stream}`, {}, infoSchema);
+    if (info.kind !== 'reply') return info.kind === 'denied' ? info : silence(info);
+    return formatOf(info.value.config.subjects);
+  };
+  /** Writes through the fence of the store's format (`src/domain/wire/format.ts`). */
+  const guarded = async (
+    { data, headers }: Pick<Outgoing, 'data' | 'headers'>,
+    expectLastSubjectSeq: number,
+  ): ReturnType<GatedBroker['guarded']> => {
+    const wasCertain = known.isCertain;
+    const format = await readFormat();
+    if (typeof format !== 'number') return format;
+    const to = keySubject(bucket, leaseKeyOf(format));
+    if (format > FORMAT) {
+      const why = `the store has format ${format}, and this release knows only ${FORMAT}: upgrade it`;
+      return { kind: 'denied', operation: 'publish', subject: `${to} (${why})` } as const;
+    }
+    const outcome = await broker.guarded({
+      subject: to,
+      data,
+      headers: { ...headers, ...(to !== subject && { 'Nats-Expected-Last-Subject-Sequence-Subject': subject }) },
+      expectLastSubjectSeq,
+    });
+    known.isCertain = outcome.kind === 'stored';
+    if (known.isCertain) known.format = format;
+    // The format may have been raised since the last write.
+    const isUnheard = outcome.kind === 'silent' && outcome.why === 'no-responders';
+    return wasCertain && isUnheard ? guarded({ data, ...(headers && { headers }) }, expectLastSubjectSeq) : outcome;
   };
   return {
     async read() {
@@ -45,20 +88,11 @@ export function natsLeaseRows(of: {
 
     async write({ row, revision }) {
       const expect = revision === 0 ? await markerRevision() : revision;
-      return broker.guarded({
-        subject,
-        data: encoder.encode(JSON.stringify(row)),
-        expectLastSubjectSeq: expect,
-      });
+      return guarded({ data: encoder.encode(JSON.stringify(row)) }, expect);
     },
 
     async remove({ revision }) {
-      const outcome = await broker.guarded({
-        subject,
-        data: new Uint8Array(),
-        headers: { 'KV-Operation': 'DEL' },
-        expectLastSubjectSeq: revision,
-      });
+      const outcome = await guarded({ data: new Uint8Array(), headers: { 'KV-Operation': 'DEL' } }, revision);
       return outcome.kind === 'stored' ? { kind: 'removed' } : outcome;
     },
 

@@ -2,19 +2,23 @@
 
 import { z } from 'zod';
 import { covers, type Member, memberKey } from '../../../domain/names.ts';
+import { type BodyPart, heldSpan, partHeaders } from '../../../domain/wire/body.ts';
 import { MEMBER_HEADER, WRITER_HEADER } from '../../../domain/wire/entry.ts';
 import { heldByAll, heldEntry, type StoredMessage } from '../../../domain/wire/stored.ts';
 import {
-  barrierSubject,
+  allEntries,
   entriesOf,
   entrySubject,
   everybodys,
+  isKeptApart,
+  partSubject,
   readMemberSubject,
   streams,
 } from '../../../domain/wire/subjects.ts';
 import type { Counts, Entries, EntryToStore, PageOfAll, Silent, StoreOutcome } from '../../ports.ts';
 import { type GatedBroker, notStored, silence } from '../connection/gated-broker.ts';
 import type { EachOutcome, Outgoing } from './batch.ts';
+import type { Page } from './direct-get.ts';
 import { StreamStore } from './stream-store.ts';
 import { SIDE_BY_SIDE } from './write-fence.ts';
 
@@ -34,17 +38,22 @@ export function natsEntries({
     headers: { [WRITER_HEADER]: incarnation, [MEMBER_HEADER]: key },
     ...(id === undefined ? {} : { msgId: id }),
   });
+  const message = (each: EntryToStore | BodyPart): Outgoing =>
+    'part' in each
+      ? { subject: partSubject(space, each.part), data: each.data, headers: partHeaders(each, incarnation) }
+      : outgoing(each);
+  /** Pages of all members leave out the bodies, once one was met. */
+  let filter = '>';
   return {
     async storeAll({ entries }) {
       // Setting up a batch takes the broker longer than a few single messages. If only some of those are stored, their
       // ids make it safe to store all again, and no member's order depends on which.
-      const areFew =
-        entries.length > 1 && entries.length <= SIDE_BY_SIDE && entries.every(({ id }) => id !== undefined);
+      const areFew = entries.length > 1 && entries.length <= SIDE_BY_SIDE && entries.every(hasId);
       if (areFew && new Set(entries.map(({ key }) => key)).size === entries.length) {
         const each = await broker.each(entries.map(outgoing));
         return Array.isArray(each) ? together(each) : each;
       }
-      const outcome = await broker.batch(entries.map(outgoing));
+      const outcome = await broker.batch(entries.map(message));
       return outcome.kind === 'stored' || outcome.kind === 'duplicate' || outcome.kind === 'silent'
         ? outcome
         : notStored(outcome);
@@ -83,7 +92,39 @@ export function natsEntries({
       return { kind: 'read', entries: messages.map((message) => heldEntry(space, member, message)), readTo };
     },
     async pageOfAll(of) {
-      return pageOfAll(store, of, (member, message) => heldEntry(space, member, message));
+      let page = await store.page({ ...of, filter });
+      if (page.kind === 'read' && page.messages.some(({ subject }) => isPart(space, subject))) {
+        filter = allEntries(space);
+        page = await store.page({ ...of, filter });
+      }
+      return ofAll(page, of.after, (member, message) => heldEntry(space, member, message));
+    },
+    async bodies({ seqs }) {
+      const bodies = new Map<number, Uint8Array>();
+      for (let left = seqs; left.length > 0; ) {
+        const read = await store.at({ filter: partSubject(space, 'body'), seqs: left });
+        if (read.kind === 'silent' && 'damaged' in read) break;
+        if (read.kind === 'silent') return read;
+        for (const { seq, data } of read.messages) if (left.includes(seq)) bodies.set(seq, data);
+        left = left.filter((seq) => seq > read.readTo);
+      }
+      return { kind: 'read', bodies };
+    },
+    async spans({ after, limit }) {
+      const page = await store.page({ filter: partSubject(space, 'span'), after, limit });
+      return page.kind === 'read' ? { kind: 'read', spans: page.messages.map(heldSpan), more: page.pending > 0 } : page;
+    },
+    async anyBetween({ after, upTo }) {
+      const next = async () => store.page({ filter: allEntries(space), after, limit: 1 });
+      let page = await next();
+      // Nothing follows at all, as while the broker is still storing the batch.
+      if (page.kind === 'read' && page.messages.length === 0) {
+        const info = await store.info();
+        if (info.kind !== 'reply') return silence(info);
+        if (info.value.state.last_seq < upTo) return { kind: 'read', isAny: true };
+        page = await next();
+      }
+      return page.kind === 'read' ? { kind: 'read', isAny: page.messages.some(({ seq }) => seq <= upTo) } : page;
     },
     remove: ({ seqs }) => store.remove(seqs),
     purge: ({ member, channel, upTo }) =>
@@ -95,6 +136,10 @@ export function natsEntries({
     removeForeign: ({ subjects, upTo }) => removeSubjects(store, subjects, upTo),
   };
 }
+
+const hasId = (each: EntryToStore | BodyPart): each is EntryToStore => 'id' in each && each.id !== undefined;
+const isPart = (space: string, subject: string): boolean =>
+  subject === partSubject(space, 'body') || subject === partSubject(space, 'span');
 
 /** `duplicate` unless the messages were stored one after the other: their sequences then have to be read. */
 function together(outcomes: readonly EachOutcome[]): StoreOutcome {
@@ -114,7 +159,14 @@ export async function pageOfAll<T>(
   held: (member: Member, message: StoredMessage) => T,
 ): Promise<PageOfAll<T> | Silent> {
   // With any narrower filter, the broker compares the subjects of a whole block for each page.
-  const page = await store.page({ filter: '>', after, limit });
+  return ofAll(await store.page({ filter: '>', after, limit }), after, held);
+}
+
+function ofAll<T>(
+  page: Page | Silent,
+  after: number,
+  held: (member: Member, message: StoredMessage) => T,
+): PageOfAll<T> | Silent {
   if (page.kind === 'silent') return page;
   const { messages, pending } = page;
   return {
@@ -145,13 +197,19 @@ export async function countsOf(
   for (const [subject, count] of read.subjects) {
     const place = readMemberSubject(space, family, subject);
     if (place === undefined) {
-      if (subject !== barrierSubject(space)) foreign.push(subject);
+      if (!isKeptApart(subject)) foreign.push(subject);
       continue;
     }
     const key = memberKey(place.member);
     counts.set(key, (counts.get(key) ?? 0) + count);
   }
-  return { kind: 'read', counts, foreign, lastSeq: read.lastSeq };
+  return {
+    kind: 'read',
+    counts,
+    foreign,
+    lastSeq: read.lastSeq,
+    ...(read.subjects.has(partSubject(space, 'span')) && { hasBodies: true }),
+  };
 }
 
 export async function removeSubjects(store: StreamStore, subjects: readonly string[], upTo: number) {
@@ -162,9 +220,20 @@ export async function removeSubjects(store: StreamStore, subjects: readonly stri
   return { kind: 'removed' } as const;
 }
 
-/** How many entries are pending for all members together. Takes one request, whatever the backlog. */
-
-const schema = z.object({ state: z.object({ messages: z.number(), first_ts: z.string() }) });
+/** Asks the info of INBOX also for the number of bodies and spans, which `owedSchema` leaves out of its `messages`. */
+export const owedQuery = (space: string): object => ({ subjects_filter: `cotal.${space}.dinbox.*` });
+export const owedSchema = z
+  .object({
+    state: z.object({
+      messages: z.number(),
+      first_ts: z.string(),
+      subjects: z.record(z.string(), z.number()).optional(),
+    }),
+  })
+  .transform(({ state: { messages, first_ts, subjects = {} } }) => ({
+    messages: Object.values(subjects).reduce((left, count) => left - count, messages),
+    first_ts,
+  }));
 
 export interface Owed {
   readonly entries: number;
@@ -172,10 +241,10 @@ export interface Owed {
   readonly oldestAgeMs: number;
 }
 
-/** Undefined if the broker does not answer. */
+/** How many entries are pending for all members together, with one request. Undefined if the broker does not answer. */
 export async function readOwed(of: { broker: GatedBroker; space: string; wallMs: number }): Promise<Owed | undefined> {
-  const info = await of.broker.api(`STREAM.INFO.${streams(of.space).inbox}`, {}, schema);
+  const info = await of.broker.api(`STREAM.INFO.${streams(of.space).inbox}`, owedQuery(of.space), owedSchema);
   if (info.kind !== 'reply') return undefined;
-  const { messages, first_ts } = info.value.state;
+  const { messages, first_ts } = info.value;
   return { entries: messages, oldestAgeMs: messages === 0 ? 0 : Math.max(0, of.wallMs - Date.parse(first_ts)) };
 }

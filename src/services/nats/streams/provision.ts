@@ -65,9 +65,11 @@ export async function updateStore(
   { streams }: JetStreamManager,
   outdated: readonly Difference[],
 ): Promise<ProvisionOutcome> {
-  for (const { of, field, wanted } of outdated) {
+  for (const of of new Set(outdated.map((each) => each.of))) {
+    // In one update: a subject of the lease must never be open without its transform.
+    const fields = outdated.filter((each) => each.of === of).map(({ field, wanted }) => [field, wanted]);
     try {
-      await streams.update(of.replace('stream ', ''), { [field]: wanted });
+      await streams.update(of.replace('stream ', ''), Object.fromEntries(fields));
     } catch (error) {
       return { kind: 'failed', what: of, failure: parseDriverError(error), created: [] };
     }
