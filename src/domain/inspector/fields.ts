@@ -27,6 +27,7 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   end: 'name',
   mode: 'name',
   failures: 'name',
+  misses: 'name',
   message: 'text',
   reason: 'text',
   why: 'text',

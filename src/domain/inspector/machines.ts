@@ -23,7 +23,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   credential: {
     shown: ['connection', 'backstopMs', 'failures', 'waitMs', 'since', 'backstopWaitMs', 'asked', 'later'],
   },
-  lease: { shown: ['holder', 'incarnation', 'standby', 'revision', 'waitsFor'] },
+  lease: { shown: ['holder', 'incarnation', 'standby', 'revision', 'waitsFor', 'misses'] },
   fanout: { shown: ['waiting', 'failures', 'posts'] },
   reader: {
     shown: [

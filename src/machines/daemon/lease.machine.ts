@@ -10,8 +10,10 @@
  *
  * L4 is the fence that stops a paused process when it wakes up. It is checked before every effect (`domain/daemon/lease.ts`).
  */
+
 import { assign, raise, sendParent, setup } from 'xstate';
 import type { Claimant } from '../../domain/daemon/lease.ts';
+import { backOff } from '../../domain/pacing.ts';
 import {
   answerOf,
   callbackEffect,
@@ -87,6 +89,8 @@ export interface LeaseContext extends LeaseInput {
   readonly revision: number;
   /** For a standby: the holder that was last reported as the one it waits for. */
   readonly waitsFor: string;
+  /** Unanswered writes and lost watches since the row was last watched. From the second on, a pause comes first. */
+  readonly misses: number;
 }
 
 const lease = setup({
@@ -103,6 +107,8 @@ const lease = setup({
     faulted: raise(toEffectFailed),
     keepRevision: assign((_, row: { revision: number }) => ({ revision: row.revision })),
     keepRival: assign((_, rival: Rival) => ({ waitsFor: nameOf(rival) })),
+    countMiss: assign(({ context }) => ({ misses: context.misses + 1 })),
+    forgetMisses: assign({ misses: 0 }),
     report: sendParent((_, report: LeaseReport) => report),
     /** Reports the rival or denial of a fact under the given name. */
     reportAs: sendParent(
@@ -114,9 +120,16 @@ const lease = setup({
       context.standby && context.revision === 0 && context.waitsFor !== nameOf(rival),
     isStandby: ({ context }) => context.standby && context.revision === 0,
     wasHeld: ({ context }) => context.revision > 0,
+    hasMissed: ({ context }) => context.misses > 0,
     isNews: ({ context }, row: { revision: number }) => row.revision > context.revision,
   },
-  delays: { renewEvery: 10_000, askAgain: 500, standbyProbe: 1_000, claimGrace: 2_000, releaseGrace: 11_000 },
+  delays: {
+    renewEvery: 10_000,
+    askAgain: ({ context }) => backOff(context.misses - 1, 500, 1_000),
+    standbyProbe: 1_000,
+    claimGrace: 2_000,
+    releaseGrace: 11_000,
+  },
 });
 
 const keeping = <const Target extends string>(target: Target) =>
@@ -134,12 +147,18 @@ const standsBy = [
 ] as const;
 const doubt = (why: string) =>
   ({ target: '#lease.Doubtful', actions: { type: 'report', params: { type: 'lease.doubted', why } } }) as const;
+/** During an election reads are answered and writes fail at once, which would make a busy loop. */
+const miss = <const Actions extends readonly unknown[]>(...actions: Actions) =>
+  [
+    { guard: 'hasMissed', target: '#lease.Doubtful.Resting', actions: ['countMiss', ...actions] },
+    { target: '#lease.Doubtful', actions: ['countMiss', ...actions] },
+  ] as const;
 const asReady = ({ context }: { context: LeaseContext }) => ({ ...context, ready: true });
 const asNotReady = ({ context }: { context: LeaseContext }) => ({ ...context, ready: false });
 
 export const leaseMachine = lease.createMachine({
   id: 'lease',
-  context: ({ input }) => ({ ...input, revision: 0, waitsFor: '' }),
+  context: ({ input }) => ({ ...input, revision: 0, waitsFor: '', misses: 0 }),
   initial: 'Claiming',
   on: { ...ignoreLateErrors },
   states: {
@@ -156,7 +175,7 @@ export const leaseMachine = lease.createMachine({
               ...standsBy,
               { target: '#lease.Refused', actions: passedAs('lease.refused') },
             ],
-            'write.unanswered': '#lease.Doubtful',
+            'write.unanswered': miss(),
             'effect.failed': '#lease.Doubtful.Resting',
             'stop.requested': 'Unwanted',
           },
@@ -235,13 +254,13 @@ export const leaseMachine = lease.createMachine({
               on: {
                 /** The service started again; the row already says ready. */
                 'service.ready': { actions: { type: 'report', params: { type: 'lease.ready' } } },
-                'watch.bound': { actions: { type: 'report', params: { type: 'lease.watched' } } },
+                'watch.bound': { actions: ['forgetMisses', { type: 'report', params: { type: 'lease.watched' } }] },
                 'row.foreign': {
                   guard: { type: 'isNews', params: fact },
                   ...doubt('another writer was seen on the row'),
                 },
                 'row.gone': { guard: { type: 'isNews', params: fact }, ...doubt('the row is gone') },
-                'watch.lost': doubt('the watch of the row was lost'),
+                'watch.lost': miss(doubt('the watch of the row was lost').actions),
               },
             },
           },
@@ -249,7 +268,7 @@ export const leaseMachine = lease.createMachine({
       },
       on: {
         'write.conflicted': doubt('a renewal met another revision'),
-        'write.unanswered': doubt('a renewal was not answered'),
+        'write.unanswered': miss(doubt('a renewal was not answered').actions),
         'write.denied': { target: 'Denied', actions: passedAs('lease.denied') },
         'effect.failed': {
           target: 'Doubtful.Resting',

@@ -2,6 +2,9 @@ import type { ContextFrom } from 'xstate';
 import type { leaseMachine } from '../../../src/machines/daemon/lease.machine.ts';
 import type { PathPromise } from '../../support/paths/samples.ts';
 
+const isMiss = (step) =>
+  step.heard('write.unanswered', 'watch.lost') && !step.before.is('Doubtful') && step.after.is('Doubtful');
+
 /** L3: doubting. */
 export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = [
   {
@@ -52,8 +55,28 @@ export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L3',
+    says: 'a second unanswered write or lost watch, as during an election, is followed by a pause',
+    when: (step) => isMiss(step) && step.before.context.misses > 0,
+    holds: (step) => (step.armed('askAgain') && step.started('inquireLease') === undefined) || 'it spins',
+  },
+  {
+    clause: 'L3',
+    says: 'unanswered writes and lost watches are counted until the row is watched again',
+    when: () => true,
+    holds: (step) => {
+      const misses = step.before.context?.misses ?? 0;
+      const expected = step.reported('lease.watched') === undefined ? misses + Number(isMiss(step)) : 0;
+      return step.after.context.misses === expected || 'the count is wrong';
+    },
+  },
+  {
+    clause: 'L3',
     says: 'otherwise the row is read at once',
-    when: ({ before, after, fact }) => !before.is('Doubtful') && after.is('Doubtful') && fact.type !== 'effect.failed',
+    when: (step) =>
+      !step.before.is('Doubtful') &&
+      step.after.is('Doubtful') &&
+      !step.heard('effect.failed') &&
+      !(isMiss(step) && step.before.context.misses > 0),
     holds: (step) => step.started('inquireLease') !== undefined || 'the question waits',
   },
   {

@@ -44,7 +44,7 @@ export const samples = samplesOf(leaseMachine, {
     ],
     releaseLease: [{ type: 'row.released' }, { type: 'write.unanswered' }, { type: 'write.conflicted' }],
   },
-  clamp: ({ standby, revision, waitsFor }) => ({ standby, held: revision > 0, waitsFor }),
+  clamp: ({ standby, revision, waitsFor, misses }) => ({ standby, held: revision > 0, waitsFor, missed: misses > 0 }),
   happy: ['Claiming.Wanted', 'Held.NotReady.Resting', 'Held.Ready.Declaring', 'Held.Ready.Serving.Resting'],
   promises: [...claiming, ...doubting, ...ending],
 });
