@@ -59,12 +59,25 @@ const checksumOf = (sums: string, file: string): string | undefined =>
     ?.toLowerCase();
 
 async function download(url: string, what: string): Promise<Uint8Array> {
+  // Node's own fetch ignores HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
+  const { EnvHttpProxyAgent, fetch } = await import('undici');
+  let dispatcher: InstanceType<typeof EnvHttpProxyAgent> | undefined;
   try {
-    const answer = await fetch(url, { signal: AbortSignal.timeout(120_000) });
+    dispatcher = new EnvHttpProxyAgent({ httpProxy: proxyFor('http'), httpsProxy: proxyFor('https') });
+    const answer = await fetch(url, { dispatcher, signal: AbortSignal.timeout(120_000) });
     if (!answer.ok) throw new Error(`answer ${answer.status}`);
     return new Uint8Array(await answer.arrayBuffer());
   } catch (error) {
     const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
     throw new Error(`${what} could not be downloaded: ${cause instanceof Error ? cause.message : String(cause)}`);
+  } finally {
+    await dispatcher?.destroy();
   }
+}
+
+/** As curl reads these variables: `ALL_PROXY` stands in for both, and `host:port` needs no scheme. Empty for none. */
+function proxyFor(scheme: 'http' | 'https'): string {
+  const names = [`${scheme}_proxy`, 'all_proxy'].flatMap((name) => [name, name.toUpperCase()]);
+  const proxy = names.map((name) => process.env[name]?.trim()).find(Boolean) ?? '';
+  return proxy === '' || proxy.includes('://') ? proxy : `http://${proxy}`;
 }

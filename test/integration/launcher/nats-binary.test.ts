@@ -1,7 +1,11 @@
+import { once } from 'node:events';
 import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { pipeline } from 'node:stream';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { NATS_SERVER_RECOMMENDED as RELEASE } from '../../../src/domain/launcher/versions.ts';
 import { findNatsServer, type SearchOptions } from '../../../src/services/local/nats-binary.ts';
 import { mirrorIn } from '../../../src/services/local/nats-debian.ts';
@@ -81,6 +85,30 @@ describe('the search for a nats-server', () => {
     });
     expect(lines[0]).toContain('downloading nats-server');
     expect((await search({ sources: ['home'] })).path).toBe(fetched.path);
+  });
+
+  it.each([
+    [{ HTTP_PROXY: 'http://PROXY' }, true],
+    [{ all_proxy: 'PROXY' }, true],
+    [{ http_proxy: 'http://PROXY', NO_PROXY: 'example.com, 127.0.0.1' }, false],
+  ])('with %j, a download goes through the proxy: %s', async (variables, isProxied) => {
+    const { name, archive, sha } = releaseFiles();
+    const releases = await serveRelease({ SHA256SUMS: `${sha}  ${name}\n`, [name]: archive });
+    const tunnels = [];
+    const proxy = createServer().on('connect', ({ url }, socket) => {
+      tunnels.push(`http://${url}`);
+      socket.write('HTTP/1.1 200 OK\r\n\r\n');
+      pipeline(socket, connect(Number(new URL(releases).port), '127.0.0.1'), socket, () => {});
+    });
+    await once(proxy.listen(0, '127.0.0.1'), 'listening');
+    onTestFinished(() => void proxy.close());
+    onTestFinished(() => void vi.unstubAllEnvs());
+    for (const key of Object.keys(process.env).filter((key) => /_proxy$/i.test(key))) vi.stubEnv(key, undefined);
+    for (const [key, value] of Object.entries(variables)) {
+      vi.stubEnv(key, value.replace('PROXY', `127.0.0.1:${proxy.address().port}`));
+    }
+    expect((await search({ sources: ['release'], releases })).source).toBe('release');
+    expect(tunnels).toEqual(isProxied ? [releases, releases] : []);
   });
 
   it('prefers a download to older ones on PATH and in the home, and downloads once', async () => {
