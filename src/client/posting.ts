@@ -112,7 +112,13 @@ async function publish(setting: PostingSetting, message: Message): Promise<Poste
     });
     return { id, seq: null, duplicate: false, delivery: 'live' };
   }
-  const reading = carriedSize(data, channel) <= broker.maxPayload ? setting.tiers.of(channel) : undefined;
+  const reading = setting.tiers.of(channel);
+  const envelope = carriedSize(data, channel) - data.length;
+  // Subscribers alone can get a post that leaves no room for the envelope of a copy.
+  if (data.length + envelope > broker.maxPayload && (message.mentions || (await reading.tier) !== 'live')) {
+    const reason = `it has ${data.length} bytes, and max_payload leaves ${broker.maxPayload - envelope} for a post that is copied`;
+    throw new Plane3Error('post.refused', { channel, reason });
+  }
   const [outcome, delivery] = await Promise.all([
     publishOne({
       connection: broker.connection,
@@ -120,12 +126,12 @@ async function publish(setting: PostingSetting, message: Message): Promise<Poste
       timeoutMs: broker.timeoutMs,
       request: postRequest(broker, streams(space).chat),
     }),
-    reading?.tier ?? ('live' as const),
+    reading.tier,
   ]);
   switch (outcome.kind) {
     case 'stored':
     case 'duplicate':
-      if (reading !== undefined) setting.tiers.offer(reading);
+      setting.tiers.offer(reading);
       return { id, seq: outcome.seq, duplicate: outcome.kind === 'duplicate', delivery };
     case 'denied':
       throw new Plane3Error('post.denied', { member: principal, channel, subject: outcome.subject });

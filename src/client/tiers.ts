@@ -6,8 +6,7 @@ import type { PlaneRows } from '../services/nats/rows/plane-rows.ts';
  *
  *   durable   a daemon is ready: every member gets a copy, redelivered until it is confirmed
  *   queued    no daemon is ready: the copies are made once there is one
- *   live      the channel is live, or the post is too large to copy: only current subscribers get it
- *             (on a live channel also the agents that it mentions)
+ *   live      the channel is live: only current subscribers get it, and the agents that it mentions
  *   unknown   the lease row or the channel row could not be read
  */
 export type DeliveryTier = 'durable' | 'queued' | 'live' | 'unknown';

@@ -30,14 +30,18 @@ export class InvalidPosts {
 
   /** Logs a mistake unless its sender has made it within the last hour. */
   note({ why, sender, reason }: Poison, seq: number): void {
+    if (this.count({ sender, reason }, seq)) this.#ports.journal.tell('post.poison', { why, seq, sender, reason });
+  }
+
+  /** Keeps a mistake for `doctor`. True if its sender has not made it within the last hour. */
+  count({ sender, reason }: Pick<InvalidPost, 'sender' | 'reason'>, seq: number): boolean {
     const [key, last] = [mistakeOf({ sender, reason }), this.#ports.clock.now().wallMs];
     const before = this.#records.get(key);
-    if (before === undefined || last - before.last > INVALID_NEWS_MS)
-      this.#ports.journal.tell('post.poison', { why, seq, sender, reason });
     this.#records.delete(key);
     this.#records.set(key, { sender, reason, count: (before?.count ?? 0) + 1, lastSeq: seq, last });
     for (const oldest of [...this.#records.keys()].slice(0, -KEPT)) this.#records.delete(oldest);
     this.#isUnsaved = true;
+    return before === undefined || last - before.last > INVALID_NEWS_MS;
   }
 
   get records(): InvalidPost[] {

@@ -61,6 +61,10 @@ export function routePost(ports: RoutingPorts, post: StoredPost, namedTo: number
   if (route.targets.length > 0 && size > limit) {
     const say = () => {
       tally.add('posts.oversize');
+      ports.invalid.count(
+        { sender, reason: `larger than the ${limit - size + data.length} bytes that can be copied` },
+        post.seq,
+      );
       journal.tell('post.oversize', { seq: post.seq, sender, channel, bytes: size, limit });
     };
     return { entries: [], remarks: [...remarks, { say }] };

@@ -122,12 +122,14 @@ describe('a membership', () => {
 
   it('surfaces a post that is too large for a copy live, though it has no id or a copy is preferred', async () => {
     await ground.serve();
-    const alice = await ground.connect(await ground.add('alice'));
+    const stock = await ground.mesh.connect((await ground.add('alice')).credential);
     const bob = await ground.connect(await ground.add('bob'), { preferDurableMs: 600_000 });
     await joinDurably(bob, CHANNEL);
+    const [space, from] = [ground.mesh.space, { id: 'local.alice', name: 'alice' }];
     const text = 'x'.repeat(1_048_576 - 1_500);
     for (const id of ['', 'large']) {
-      expect(await alice.post({ channel: CHANNEL, text, id })).toMatchObject({ delivery: 'live' });
+      const post = { id, ts: 1, space, channel: CHANNEL, from, parts: [{ kind: 'text', text }] };
+      await stock.request(`cotal.${space}.chat.${from.id}.${CHANNEL}`, JSON.stringify(post), { timeout: 30_000 });
       expect(await readAll(bob, { limit: 1, idleMs: 30_000 })).toMatchObject([{ source: 'live', message: { id } }]);
     }
   });

@@ -27,9 +27,16 @@ describe('posting', () => {
     expect((await alice.post({ channel: CHANNEL, text: 'daemon' })).delivery).toBe('durable');
     await ground.setClass('team.live', 'live');
     expect((await alice.post({ channel: 'team.live', text: 'live' })).delivery).toBe('live');
-    // Too large for an entry with its envelope, and still a post: only who is subscribed gets it.
-    const large = 'x'.repeat(1_048_576 - 1_500);
-    expect((await alice.post({ channel: CHANNEL, text: large })).delivery).toBe('live');
+  });
+
+  it('refuses a post that leaves no room for the envelope of a copy, unless it needs no copy', async () => {
+    const alice = await ground.connect(await ground.add('alice'));
+    await ground.setClass('team.live', 'live');
+    const text = 'x'.repeat(1_048_576 - 1_500);
+    const refusal = { code: 'post.refused', message: expect.stringMatching(/has 1047\d+ bytes.*leaves 10470\d+ for/) };
+    await expect(alice.post({ channel: CHANNEL, text })).rejects.toMatchObject(refusal);
+    await expect(alice.post({ channel: 'team.live', text, mentions: ['bob'] })).rejects.toMatchObject(refusal);
+    expect(await alice.post({ channel: 'team.live', text })).toMatchObject({ delivery: 'live', seq: 1 });
   });
 
   it('recognizes a post that is sent again with the same id, and never two without an id', async () => {

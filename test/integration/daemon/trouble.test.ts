@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
-import { buckets, keySubject, streams } from '../../../src/domain/wire/subjects.ts';
+import { buckets, keySubject, railSubject, streams } from '../../../src/domain/wire/subjects.ts';
 import { GatedBroker } from '../../../src/services/nats/connection/gated-broker.ts';
+import { requestOnRail } from '../../../src/services/nats/rails/rail-client.ts';
 import { texts } from '../../support/delivery/agent.ts';
 import { addRows, hasMark, owedTo, PATIENCE, retire } from '../../support/delivery/store.ts';
 import { deliverySuite } from '../../support/delivery/suite.ts';
@@ -162,6 +163,11 @@ describe('trouble in the store and with members', () => {
     expect(line).toMatch(
       /^! delivery: post 1 of \w+\.alice\w* on team\.general was not copied: with its envelope it has \d+ bytes, more than max_payload \(1048576\)$/,
     );
+    const [connection, principal] = [await suite.mesh.connect('manager'), 'local.manager'];
+    const subject = railSubject(suite.mesh.space, 'delivery-admin', principal);
+    const owed = await requestOnRail({ connection, subject, principal, op: 'owed', args: {}, timeoutMs: 30_000 });
+    const { invalid } = owed.json().data;
+    expect(invalid).toMatchObject([{ sender: alice.principal, lastSeq: 1, reason: expect.stringMatching(/^larger/) }]);
   });
 
   it('ten small posts come through beside one that is as large as may be (RDR-15)', async () => {
