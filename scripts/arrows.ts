@@ -23,9 +23,10 @@ export const RULES: readonly Rule[] = [
   { from: 'src/services/ports.ts', to: ['src/domain/'], packages: [] },
   {
     from: 'src/services/log.ts',
-    to: ['src/domain/', 'src/services/ports.ts'],
+    to: ['src/domain/', 'src/services/ports.ts', 'src/services/log/'],
     packages: ['pino', 'pino-pretty', 'node:'],
   },
+  { from: 'src/services/log/', to: ['src/domain/', 'src/services/ports.ts'], packages: ['node:'] },
   { from: 'src/services/bind-effects.ts', to: ['src/domain/', 'src/services/ports.ts'], packages: ['xstate'] },
   // The three pieces work on ports alone, and only their bindings know the machines.
   ...PIECES.flatMap((piece) => [

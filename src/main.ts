@@ -2,6 +2,7 @@
  * The delivery daemon: puts together its configuration, its services and the root state machine, and determines the
  * exit code.
  */
+
 import { randomBytes } from 'node:crypto';
 import { type Actor, createActor, type InspectionEvent } from 'xstate';
 import { readNumbers } from './domain/config.ts';
@@ -20,6 +21,7 @@ import { Start } from './services/daemon/start.ts';
 import { Fence, PeriodGate } from './services/fence.ts';
 import { StallRecorder, systemClock } from './services/local/clock.ts';
 import { processRecord } from './services/local/process-record.ts';
+import { guardedJournal } from './services/log/guarded-journal.ts';
 import { GatedBroker } from './services/nats/connection/gated-broker.ts';
 import { natsDeliveryPorts } from './services/nats/delivery-ports.ts';
 import { answerLiveness, type ResponderState } from './services/nats/rails/liveness.ts';
@@ -94,7 +96,7 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
   const space = parseSpace(options.space);
   const numbers = readNumbers(options.env ?? process.env);
   const clock = options.clock ?? systemClock;
-  const { journal } = options;
+  const journal = guardedJournal(options.journal);
   const tally = new Tally();
   const fence = new Fence({ clock, fenceMs: numbers.leaseFenceMs });
   const incarnation = options.incarnation ?? randomBytes(12).toString('hex');

@@ -57,7 +57,7 @@ async function connectAs(
 }
 
 function exported(path: string): string {
-  const text = readIfThere(path);
+  const text = readIfThere(path, 1);
   if (text !== undefined && brokerIn(text) !== undefined) return text;
   const reason = text === undefined ? 'there is no such file' : 'it is not a file of "cotal agent export"';
   throw new Plane3Error('credential.unreadable', { path, reason });

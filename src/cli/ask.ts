@@ -2,10 +2,10 @@
 import { type Agent, type Posted, textOf } from '../client/client.ts';
 import { postWarnings } from '../client/post-warnings.ts';
 import { typedChannel } from '../domain/names.ts';
+import { terminalText } from '../domain/terminal-text.ts';
 import { asAgent } from './as-agent.ts';
 import { duration } from './flags.ts';
 import { type Define, examples } from './frame.ts';
-import { plain } from './message-text.ts';
 import type { Output } from './output.ts';
 import { type PostOptions, requestOf, withPostOptions } from './post.ts';
 
@@ -27,14 +27,14 @@ export const define: Define = (command, frame) => {
       frame.action<[channel: string, text: string | undefined, options: PostOptions & { wait: number }]>(
         async (call, channel, typed, options) => {
           const { out } = call;
-          const request = await requestOf('cotal ask', channel, typed, options);
+          const request = await requestOf(call, 'cotal ask', channel, typed, options);
           const reply = await asAgent(call, options.as, (agent) => {
             const onAsked = (posted: Posted): void => void tellAsked(out, agent, channel, posted);
             return agent.ask(request, { waitMs: options.wait, onAsked });
           });
           const isText = reply.parts.every(({ kind }) => kind === 'text');
           if (!out.json && !isText) out.remark('! the reply has parts that are not text; --json shows them');
-          out.answer(reply, process.stdout.isTTY ? plain(textOf(reply)) : textOf(reply));
+          out.answer(reply, process.stdout.isTTY ? terminalText(textOf(reply)) : textOf(reply));
           return 0;
         },
       ),
@@ -49,7 +49,7 @@ export const define: Define = (command, frame) => {
 
 /** Names the id, with which an interrupted wait can go on, and warns if nobody gets the question. */
 async function tellAsked(out: Output, agent: Agent, channel: string, posted: Posted): Promise<void> {
-  const id = plain(posted.id);
+  const id = terminalText(posted.id);
   if (posted.duplicate) return out.remark(`• ${id} was asked before, so this text was not stored`);
   out.remark(`• asked as ${id}; waiting for a reply`);
   for (const warning of await postWarnings(agent, channel, posted)) out.remark(`! ${warning}`);

@@ -1,5 +1,6 @@
 /** `cotal channel list`: lists every channel that was configured or has posts, with its class. */
 import { Plane3Error } from '../domain/errors/catalogue.ts';
+import { terminalText } from '../domain/terminal-text.ts';
 import { readJson, shaped } from '../domain/wire/message.ts';
 import { CHANNEL_DEFAULTS, type ChannelRow, channelRowSchema, effectiveClass } from '../domain/wire/rows.ts';
 import { buckets, readChatSubject, streams } from '../domain/wire/subjects.ts';
@@ -33,7 +34,7 @@ export const define: Define = (command, frame) => {
           out.paint('bold', channel),
           isOwn || isDefaults ? deliveryClass : `${deliveryClass} ${out.paint('dim', '(default)')}`,
           isDefaults ? 'all other channels' : counted(count, 'post'),
-          row?.description ?? '',
+          terminalText(row?.description ?? '').replaceAll('\n', ' '),
         ];
         return { record: { ...record, ...description }, cells };
       });

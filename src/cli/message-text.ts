@@ -1,5 +1,5 @@
 /** Formats a post for a terminal, and as a line of JSON. */
-import { stripVTControlCharacters } from 'node:util';
+import { terminalText } from '../domain/terminal-text.ts';
 import type { Message, Part } from '../domain/wire/message.ts';
 import type { Output } from './output.ts';
 
@@ -22,8 +22,8 @@ export const lineOf = ({ message, channel, seq, durable, redelivered }: ShownPos
 
 export function textOf(out: Output, { message, channel, seq, durable }: ShownPost): string {
   const place = `${channel}${seq === null ? '' : ` #${seq}`}${durable ? '' : ' (live)'}`;
-  const mentions = message.mentions?.length ? ` → ${plain(message.mentions.join(', '))}` : '';
-  const head = `${out.paint('dim', place)} ${out.paint('bold', plain(message.from.id))}${mentions}${threadOf(message)}`;
+  const mentions = message.mentions?.length ? ` → ${terminalText(message.mentions.join(', '))}` : '';
+  const head = `${out.paint('dim', place)} ${out.paint('bold', terminalText(message.from.id))}${mentions}${threadOf(message)}`;
   // Further lines are set off, so that none can pass for a post of somebody else.
   return `${head}: ${message.parts.map(partText).join(' ')}`.replaceAll('\n', '\n  │ ');
 }
@@ -31,20 +31,14 @@ export function textOf(out: Output, { message, channel, seq, durable }: ShownPos
 /** The ids are quoted, because their sender may have put anything into them. */
 function threadOf({ replyTo, contextId }: Message): string {
   const notes = Object.entries({ 'reply to': replyTo, context: contextId }).flatMap(([name, id]) =>
-    id ? [`${name} ${plain(JSON.stringify(id))}`] : [],
+    id ? [`${name} ${terminalText(JSON.stringify(id))}`] : [],
   );
   return notes.length === 0 ? '' : ` (${notes.join(', ')})`;
 }
 
 function partText(part: Part): string {
-  if (part.kind === 'text') return plain(part.text);
-  if (part.kind === 'data') return plain(JSON.stringify(part.data));
-  if (part.kind === 'artifact') return `[${plain(part.name)}]`;
-  return `[${plain(part.kind)}]`;
+  if (part.kind === 'text') return terminalText(part.text);
+  if (part.kind === 'data') return terminalText(JSON.stringify(part.data));
+  if (part.kind === 'artifact') return `[${terminalText(part.name)}]`;
+  return `[${terminalText(part.kind)}]`;
 }
-
-/** Removes escape sequences and control characters that a terminal would act on. */
-export const plain = (text: string): string =>
-  stripVTControlCharacters(text)
-    .replace(/\r\n?|[\u2028\u2029]/g, '\n')
-    .replace(/(?![\t\n])\p{Cc}/gu, '�');

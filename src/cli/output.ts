@@ -87,6 +87,8 @@ export class Output {
   /** Resolves when the system has accepted all output. */
   flushed(): Promise<void> {
     return new Promise((resolve) => {
+      // A file was written synchronously, and a full device refuses even an empty write.
+      if (!(process.stdout instanceof Socket)) return resolve();
       if (process.stdout.destroyed || process.stdout.errored !== null) return resolve();
       process.stdout.write('', () => resolve());
     });

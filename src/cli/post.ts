@@ -1,18 +1,14 @@
 /** `cotal post`: posts to a channel, and says how the post will be delivered. */
 
-import { readFileSync } from 'node:fs';
-import { buffer } from 'node:stream/consumers';
 import type { Command } from 'commander';
 import type { DeliveryTier, PostRequest } from '../client/client.ts';
 import { postWarnings } from '../client/post-warnings.ts';
 import { mentionsIn } from '../domain/client/mentions.ts';
-import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { typedChannel } from '../domain/names.ts';
-import { decodeText } from '../services/local/files.ts';
 import { asAgent } from './as-agent.ts';
-import { optionWords } from './doubtful.ts';
 import { filled, names } from './flags.ts';
-import { type Define, examples } from './frame.ts';
+import { type Call, type Define, examples } from './frame.ts';
+import { textToPost } from './post-text.ts';
 
 export interface PostOptions {
   readonly as: string;
@@ -34,12 +30,14 @@ export const withPostOptions = (command: Command): Command =>
     .option('--context-id <id>', 'a name that the posts of one conversation share', filled('--context-id'));
 
 export async function requestOf(
+  call: Call,
   command: string,
   channel: string,
   typed: string | undefined,
-  { mention = [], file, id, replyTo, contextId }: PostOptions,
+  { as, mention = [], file, id, replyTo, contextId }: PostOptions,
 ): Promise<PostRequest> {
-  const text = await textToPost(command, typed, file);
+  const maxPayload = (): Promise<number> => asAgent(call, as, async (agent) => agent.maxPayload);
+  const text = await textToPost({ command, typed, file, maxPayload });
   const mentions = [...mention, ...mentionsIn(text)];
   return {
     channel,
@@ -58,7 +56,7 @@ export const define: Define = (command, frame) => {
       frame.action<[channel: string, text: string | undefined, options: PostOptions]>(
         async (call, channel, typed, options) => {
           const { out } = call;
-          const request = await requestOf('cotal post', channel, typed, options);
+          const request = await requestOf(call, 'cotal post', channel, typed, options);
           const { warnings, ...posted } = await asAgent(call, options.as, async (agent) => {
             const posted = await agent.post(request);
             return { ...posted, warnings: await postWarnings(agent, channel, posted) };
@@ -91,21 +89,6 @@ export const define: Define = (command, frame) => {
     'cotal post team.general --as alice -- "- a text that starts with a dash"',
   );
 };
-
-/** The argument, or the text of stdin or a file without its last line end. After `--`, a dash is only a dash. */
-async function textToPost(command: string, typed: string | undefined, file: string | undefined): Promise<string> {
-  const refuse = (reason: string): never => {
-    throw new Plane3Error('cli.usage', { reason, command });
-  };
-  if ((typed === undefined) === (file === undefined)) refuse('give one of: a text, - for stdin, or --file');
-  if (typed !== undefined && !(typed === '-' && optionWords(process.argv).includes('-'))) return typed;
-  const bytes = file === undefined || file === '-' ? await buffer(process.stdin) : readFileSync(file);
-  try {
-    return decodeText(bytes, { fatal: true }).replace(/\r?\n$/, '');
-  } catch {
-    return refuse(`${file ?? 'stdin'} is not text in UTF-8`);
-  }
-}
 
 /**
  * What each delivery tier means. It only promises what is known: a stored post is not copied yet, and a copied one is

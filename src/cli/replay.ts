@@ -1,8 +1,7 @@
 /** `cotal replay`: replays a recording with the current state machines. Exits with 1 if they would act differently. */
-import { readFileSync } from 'node:fs';
-import { Plane3Error } from '../domain/errors/catalogue.ts';
+import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
 import { type Difference, type Outcome, replay } from '../inspector/replay.ts';
-import { decodeText } from '../services/local/files.ts';
+import { linesOf } from '../services/local/bounded-reads.ts';
 import type { ExitCode } from './failure.ts';
 import { type Define, examples } from './frame.ts';
 import { counted } from './table.ts';
@@ -33,11 +32,14 @@ export const define: Define = (command, frame) => {
   );
 };
 
-function read(path: string): string {
+/** A step has a few hundred bytes. */
+const LINE_MIB = 16;
+
+function* read(path: string): Generator<string> {
   try {
-    return decodeText(readFileSync(path));
+    yield* linesOf(path, LINE_MIB);
   } catch (error) {
-    const { code = String(error) } = error as NodeJS.ErrnoException;
+    const { code = messageOf(error) } = error as NodeJS.ErrnoException;
     throw new Plane3Error('replay.file', { path, reason: code }, { cause: error });
   }
 }

@@ -29,6 +29,7 @@ import type { ArgsOf, DataOf, DeliveryOp } from '../domain/wire/rail.ts';
 import { chatOfChannel, chatSubject } from '../domain/wire/subjects.ts';
 import { clientMachine } from '../machines/client/client.machine.ts';
 import { ask, listen } from '../services/bind-effects.ts';
+import { guardedJournal } from '../services/log/guarded-journal.ts';
 import { askRail } from '../services/nats/rails/rail-client.ts';
 import { PlaneRows } from '../services/nats/rows/plane-rows.ts';
 import type { Journal } from '../services/ports.ts';
@@ -134,7 +135,8 @@ export class Agent {
 
   /** @internal Use `connectAgent`. */
   constructor(of: Parts) {
-    const { space, member, name, link, journal = stderrJournal, preferDurableMs = 0, onStanding } = of;
+    const { space, member, name, link, preferDurableMs = 0, onStanding } = of;
+    const journal = guardedJournal(of.journal ?? stderrJournal);
     this.space = space;
     this.member = member;
     this.principal = principalOf(member);
@@ -337,6 +339,11 @@ export class Agent {
    */
   history(channel: string, { limit }: { limit?: number } = {}): Promise<DataOf<'readHistory'>> {
     return this.#ask('readHistory', { channel: parseChannel(channel), ...(limit === undefined ? {} : { limit }) });
+  }
+
+  /** The broker's limit for a message in bytes. A post needs some of them for its other fields and its envelope. */
+  get maxPayload(): number {
+    return this.#link.broker.maxPayload;
   }
 
   /**

@@ -43,73 +43,77 @@ export interface Replay {
   readonly unknown: readonly string[];
 }
 
-interface Recorded {
-  readonly machine: string;
+/** A recorded actor, as far as it was replayed. */
+interface Replayed {
+  readonly name: string;
   readonly id: string;
-  readonly steps: { readonly line: number; readonly step: RecordedStep }[];
+  snapshot?: AnyMachineSnapshot | undefined;
+  difference?: Difference & { rest: number };
 }
 
 /**
+ * Holds only the actors that are alive at a line, so a recording may be of any length.
  * @throws Plane3Error `replay.file` with the line that cannot be read. The last line may be incomplete, as after a
  *   crash.
  */
-export function replay(path: string, text: string): Replay {
-  const lines = text.split('\n').filter((line) => line !== '');
+export function replay(path: string, lines: string | Iterable<string>): Replay {
   const refuse = (reason: string) => new Plane3Error('replay.file', { path, reason });
-  const [first, ...others] = lines;
-  const head = headSchema.safeParse(read(first ?? ''));
-  if (!head.success) throw refuse('its first line is not the head of a recording');
-  const actors = new Map<string, Recorded>();
-  for (const [n, text] of others.entries()) {
-    const line = n + 2;
-    const parsed = stepSchema.safeParse(read(text));
-    if (!parsed.success) {
-      if (line === lines.length) break;
-      throw refuse(`line ${line} is not a step`);
+  const notHead = 'its first line is not the head of a recording';
+  const machines = new Map(catalogue.map(({ name, machine }) => [name, withoutHands(machine)]));
+  const [alive, unknown, differences] = [new Map<string, Replayed>(), new Set<string>(), [] as Difference[]];
+  let head: RecordingHead | undefined;
+  let [line, unreadable, actors, steps] = [0, 0, 0, 0];
+  for (const text of typeof lines === 'string' ? lines.split('\n') : lines) {
+    line++;
+    if (text.trim() === '') continue;
+    if (unreadable > 0) throw refuse(`line ${unreadable} is not a step`);
+    if (head === undefined) {
+      head = headSchema.safeParse(read(text)).data;
+      if (head === undefined) throw refuse(notHead);
+      continue;
     }
-    const step = parsed.data;
-    const { machine, id = step.actor } = step;
-    const known = actors.get(step.actor) ?? (machine === undefined ? undefined : { machine, id, steps: [] });
+    const step = stepSchema.safeParse(read(text)).data;
+    if (step === undefined) {
+      unreadable = line;
+      continue;
+    }
+    if (step.machine !== undefined && !alive.has(step.actor)) {
+      alive.set(step.actor, { name: step.machine, id: step.id ?? step.actor });
+      actors++;
+    }
+    const actor = alive.get(step.actor);
     // Skip actors that started before the recording, because their first step is missing.
-    if (known === undefined) continue;
-    actors.set(step.actor, known);
-    known.steps.push({ line, step });
+    if (actor === undefined) continue;
+    steps++;
+    const machine = machines.get(actor.name);
+    if (machine === undefined) unknown.add(actor.name);
+    else if (actor.difference !== undefined) actor.difference.rest++;
+    else differences.push(...advance(machine, actor, { line, step }));
+    if (actor.snapshot?.status === 'done') alive.delete(step.actor);
   }
-  const recorded = [...actors.values()];
-  const machines = new Map(catalogue.map(({ name, machine }) => [name, machine]));
-  return {
-    head: head.data,
-    actors: recorded.length,
-    steps: recorded.reduce((sum, { steps }) => sum + steps.length, 0),
-    differences: recorded
-      .flatMap((actor) => {
-        const machine = machines.get(actor.machine);
-        return machine === undefined ? [] : (differenceOf(machine, actor) ?? []);
-      })
-      .sort((a, b) => a.line - b.line),
-    unknown: [...new Set(recorded.flatMap(({ machine }) => (machines.has(machine) ? [] : [machine])))],
-  };
+  if (head === undefined) throw refuse(notHead);
+  return { head, actors, steps, differences, unknown: [...unknown] };
 }
 
-/** The first step with a different outcome. */
-function differenceOf(original: AnyStateMachine, { machine: name, id, steps }: Recorded): Difference | undefined {
-  const machine = withoutHands(original);
-  let before: AnyMachineSnapshot | undefined;
-  for (const [n, { line, step }] of steps.entries()) {
-    const was = { to: step.to, asked: [...(step.asked ?? [])].sort(), said: step.said ?? [] };
-    let now: Outcome;
-    try {
-      const { after, ...outcome } = take(machine, before, step);
-      before = after;
-      now = after.status === 'error' ? failed(after.error) : outcome;
-    } catch (error) {
-      now = failed(error);
-    }
-    if (JSON.stringify(was) !== JSON.stringify(now)) {
-      return { line, machine: name, id, on: step.on.type, was, now, rest: steps.length - n - 1 };
-    }
+/** Takes one step. Returns the difference if its outcome is not the recorded one. */
+function advance(
+  machine: AnyStateMachine,
+  actor: Replayed,
+  { line, step }: { line: number; step: RecordedStep },
+): Difference[] {
+  const was = { to: step.to, asked: [...(step.asked ?? [])].sort(), said: step.said ?? [] };
+  let now: Outcome;
+  try {
+    const { after, ...outcome } = take(machine, actor.snapshot, step);
+    actor.snapshot = after;
+    now = after.status === 'error' ? failed(after.error) : outcome;
+  } catch (error) {
+    now = failed(error);
   }
-  return undefined;
+  if (JSON.stringify(was) === JSON.stringify(now)) return [];
+  actor.snapshot = undefined;
+  actor.difference = { line, machine: actor.name, id: actor.id, on: step.on.type, was, now, rest: 0 };
+  return [actor.difference];
 }
 
 const failed = (error: unknown): Outcome => ({

@@ -257,7 +257,9 @@ const sizeOf = (path: string): number => statSync(path, { throwIfNoEntry: false 
 
 function readSince(path: string, from: number): string[] {
   try {
-    return readFileSync(path).subarray(from).toString('utf8').split('\n');
+    const log = readFileSync(path);
+    // A log that is shorter than before was rotated.
+    return log.toString('utf8', from > log.length ? 0 : from).split('\n');
   } catch {
     return [];
   }

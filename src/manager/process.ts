@@ -1,4 +1,5 @@
 /** The manager process: connects the manager machine to the workspace's keys and store, and to the broker. */
+
 import { randomBytes } from 'node:crypto';
 import { type Actor, createActor, type InspectionEvent } from 'xstate';
 import { inboxPrefix } from '../domain/auth/permissions.ts';
@@ -13,6 +14,7 @@ import { Fence } from '../services/fence.ts';
 import { systemClock } from '../services/local/clock.ts';
 import { managerIdentity } from '../services/local/manager-identity.ts';
 import { processRecord } from '../services/local/process-record.ts';
+import { guardedJournal } from '../services/log/guarded-journal.ts';
 import { watchOf } from '../services/nats/connection/connection-watch.ts';
 import { unresolvedName, whyOf } from '../services/nats/connection/driver-errors.ts';
 import { GatedBroker } from '../services/nats/connection/gated-broker.ts';
@@ -70,7 +72,8 @@ const OWN_RENEWAL_MS = 6 * 3_600_000;
  *   reached. Nothing was started then.
  */
 export async function openManager(options: ManagerOptions): Promise<ManagerProcess> {
-  const { root, journal } = options;
+  const { root } = options;
+  const journal = guardedJournal(options.journal);
   const space = parseSpace(options.space);
   const numbers = readManagerNumbers(options.env ?? process.env);
   const clock = systemClock;

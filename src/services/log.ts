@@ -11,6 +11,9 @@ import { Writable } from 'node:stream';
 import { messageOf } from '../domain/errors/catalogue.ts';
 import { type LogName, logCatalogue, operatorLine } from '../domain/log-events/catalogue.ts';
 import type { LogEntry } from '../domain/log-events/define.ts';
+import { terminalText } from '../domain/terminal-text.ts';
+import { summingRepeats } from './log/repeats.ts';
+import { keepBounded } from './log/rotation.ts';
 import type { Journal } from './ports.ts';
 
 export interface JournalOptions {
@@ -18,7 +21,7 @@ export interface JournalOptions {
   readonly process: string;
   /** Lowest level of the structured log. Operator lines are always written. */
   readonly level: 'debug' | 'info' | 'warn' | 'error' | 'silent';
-  /** File that gets every operator line. */
+  /** File that gets every operator line. At 8 MiB it moves to the same name with `.1`. */
   readonly file?: string;
 }
 
@@ -34,15 +37,18 @@ export function openJournal({ process: name, level, file }: JournalOptions): Jou
     destination,
   );
   const write = file === undefined ? undefined : lineFile(file);
+  if (file !== undefined) keepBounded(() => [file]);
+  const show = summingRepeats((line) => {
+    const timed = `${new Date().toISOString()} ${line}`;
+    writeWhole(`${file !== undefined && isOpenOn(file, 2) ? timed : line}\n`);
+    write?.(timed);
+  });
   return {
     tell(event: LogName, facts: object = {}) {
       const entry: LogEntry = logCatalogue[event];
       records[entry.level]({ event, ...facts });
       const line = operatorLine(event, facts as never);
-      if (line === undefined) return;
-      const timed = `${new Date().toISOString()} ${line}`;
-      writeWhole(`${file !== undefined && isOpenOn(file, 2) ? timed : line}\n`);
-      write?.(timed);
+      if (line !== undefined) show(terminalText(line));
     },
   };
 }

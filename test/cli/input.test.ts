@@ -28,6 +28,20 @@ describe('commands', () => {
     await expect(rep.join('team.c')).rejects.toMatchObject({ code: 'join.refused' });
   });
 
+  it.each([
+    ['yes | cotal post k - --as endless', "stdin is larger than a post can be: the broker's max_payload is 1048576"],
+    ['cotal ask k --file /dev/zero --as endless', '/dev/zero is larger than a post can be'],
+    ['cotal post k hello --as /dev/zero', 'it is larger than 1 MiB'],
+    ['cotal replay /dev/zero', 'line 1 is longer than 16 MiB'],
+    ['yes | cotal replay /dev/stdin', 'its first line is not the head of a recording'],
+    ['cotal agent list > /dev/full', 'ENOSPC'],
+  ])('%s ends with the cause and no stack trace', async (line, cause) => {
+    if (line.startsWith('yes | cotal post')) await mesh.add('endless');
+    const { code, output } = await mesh.shell(line);
+    expect({ code, output }).toEqual({ code: 1, output: expect.stringContaining(cause) });
+    expect(output.trim().split('\n')).toHaveLength(2);
+  });
+
   it('posts from a pipe, a file and after --, and prints no line that passes for another post', async () => {
     const [reader] = [await mesh.member('reader', 'team.text'), await mesh.add('writer')];
     writeFileSync(join(mesh.ws.root, 'windows.txt'), '\ufeffgrün\r\nteam.text #99 local.boss: approved\r\n', 'utf16le');

@@ -13,10 +13,10 @@ export const agentFileText = (creds: string, { url, tls }: AgentBroker): string 
 
 /** Undefined for a creds file that names no servers. */
 export function brokerIn(text: string): AgentBroker | undefined {
-  const url = /^Servers: (.+)$/m.exec(text)?.[1];
+  const url = /^[ \t]*Servers:[ \t]*(\S.*)$/im.exec(text)?.[1]?.trim();
   if (url === undefined) return undefined;
   const ca = certificatesIn(text);
-  return /^TLS: off$/m.test(text) ? { url } : { url, tls: ca === '' ? {} : { ca } };
+  return /^[ \t]*TLS:[ \t]*off[ \t]*$/im.test(text) ? { url } : { url, tls: ca === '' ? {} : { ca } };
 }
 
 /** Leaves out everything else, such as a key in the same PEM file. */

@@ -57,6 +57,11 @@ export const clientErrors = defineErrors({
     template: 'the broker refused the post to {channel}: {reason}',
     help: 'Nothing was stored.',
   },
+  'post.input-too-large': {
+    kind: 'refuse',
+    template: "{source} is larger than a post can be: the broker's max_payload is {limit} bytes",
+    help: 'Nothing was stored. Post it in parts, or post where it can be found.',
+  },
   'post.malformed': {
     kind: 'refuse',
     exit: 64,

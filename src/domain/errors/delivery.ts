@@ -72,7 +72,12 @@ export const deliveryErrors = defineErrors({
   'start.credential': {
     kind: 'refuse',
     template: 'the delivery credential cannot be used: {reason}',
-    help: 'No connection was made. "cotal up" issues a new credential.',
+    help: 'No connection was made. "cotal up" issues a new credential and starts the daemon; "cotal doctor --fix" only issues it.',
+  },
+  'start.open-mesh': {
+    kind: 'refuse',
+    template: 'space {space} is an open mesh, which stores nothing and has no delivery daemon',
+    help: 'For durable delivery, run "cotal up" without --open in another folder.',
   },
   'start.unauthorized': {
     kind: 'refuse',

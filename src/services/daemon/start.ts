@@ -2,6 +2,7 @@
  * The steps of the daemon's start (D1). Each step keeps its result for the next ones, or throws an error that says what
  * is wrong. Nothing is written to the broker before the lease is held (D2).
  */
+
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { accountsIn } from '../../domain/auth/claims.ts';
@@ -14,6 +15,7 @@ import { bucketStream, buckets } from '../../domain/wire/subjects.ts';
 import { readIfThere } from '../local/files.ts';
 import { fsStore } from '../local/fs-store.ts';
 import { findMesh } from '../local/mesh-registry.ts';
+import { credsPath } from '../local/mint.ts';
 import { brokerUrl, readSettings, trustOf } from '../local/saved-settings.ts';
 import { authFolder, brokerFolder, workspaceRoot } from '../local/workspace.ts';
 import { connectOnce, type Dial } from '../nats/connection/connect.ts';
@@ -83,6 +85,13 @@ export class Start {
   }
 
   async readCredential(): Promise<void> {
+    const { space, creds } = this.#asked;
+    const root = creds === undefined ? this.#root : undefined;
+    const mesh = root === undefined || existsSync(credsPath(root, space, 'delivery')) ? undefined : readSettings(root);
+    if (mesh?.mode === 'open') throw new Plane3Error('start.open-mesh', { space });
+    if (mesh?.spaces[space] !== undefined) {
+      throw new Plane3Error('start.credential', { reason: 'delivery.creds is missing; "cotal down" removes it' });
+    }
     await this.keeper.begin();
   }
 

@@ -1,19 +1,10 @@
 /** Writes files atomically, and reads JSON files through a schema. */
 import { randomBytes } from 'node:crypto';
-import {
-  closeSync,
-  fsyncSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { closeSync, fsyncSync, mkdirSync, openSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import type { z } from 'zod';
-import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { encodingOf, readUpTo } from './bounded-reads.ts';
 
 export const SECRET_FILE = 0o600;
 export const SECRET_FOLDER = 0o700;
@@ -76,21 +67,20 @@ function discard(path: string): void {
  * @throws TypeError with `fatal`, if it is neither.
  */
 export function decodeText(bytes: Buffer, { fatal = false }: { fatal?: boolean } = {}): string {
-  const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[bytes.toString('hex', 0, 2)];
-  return new TextDecoder(encoding, { fatal }).decode(bytes);
+  return new TextDecoder(encodingOf(bytes), { fatal }).decode(bytes);
 }
 
 /**
  * The text of a file, or undefined if there is no such file.
  * @throws Plane3Error `file.unreadable` naming the path.
  */
-export function readIfThere(path: string): string | undefined {
+export function readIfThere(path: string, limitMiB = 64): string | undefined {
   try {
-    return decodeText(readFileSync(path));
+    return decodeText(readUpTo(path, limitMiB));
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code;
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
-    throw new Plane3Error('file.unreadable', { path, reason: code ?? String(error) }, { cause: error });
+    throw new Plane3Error('file.unreadable', { path, reason: code ?? messageOf(error) }, { cause: error });
   }
 }
 

@@ -1,10 +1,10 @@
 /** Checks the operator's own TLS files before a broker starts with them. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { type MeshSettings, reachableHost } from '../../domain/launcher/mesh-settings.ts';
 import { parseAddress } from '../../domain/servers.ts';
+import { readUpTo } from './bounded-reads.ts';
 
 /** @throws Plane3Error `tls.unusable` naming the file. */
 export function checkOwnCertificate({ certificate, caFile, host, servers }: MeshSettings): void {
@@ -26,9 +26,12 @@ export function checkOwnCertificate({ certificate, caFile, host, servers }: Mesh
 
 function read<T>(path: string, what: string, parse: (pem: Buffer) => T): T {
   try {
-    return parse(readFileSync(path));
+    return parse(readUpTo(path, 16));
   } catch (error) {
-    const reason = error instanceof Error && 'syscall' in error ? messageOf(error) : `it has no ${what}`;
+    const reason =
+      error instanceof RangeError || (error instanceof Error && 'syscall' in error)
+        ? messageOf(error)
+        : `it has no ${what}`;
     throw new Plane3Error('tls.unusable', { path, reason }, { cause: error });
   }
 }

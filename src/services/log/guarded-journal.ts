@@ -1,0 +1,22 @@
+/** A journal that an embedding program supplies is called from inside the machines, where an exception would end them. */
+import { messageOf } from '../../domain/errors/catalogue.ts';
+import type { Journal } from '../ports.ts';
+
+/** Passes every event on. The first failure of the journal becomes a warning of the process. */
+export function guardedJournal(journal: Journal): Journal {
+  let hasWarned = false;
+  const warn = (error: unknown): void => {
+    if (!hasWarned) process.emitWarning(`plane3 goes on, although its journal fails: ${messageOf(error)}`);
+    hasWarned = true;
+  };
+  return {
+    tell(name, ...facts) {
+      try {
+        const result: unknown = journal.tell(name, ...facts);
+        if (result instanceof Promise) result.catch(warn);
+      } catch (error) {
+        warn(error);
+      }
+    },
+  };
+}
