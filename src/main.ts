@@ -15,6 +15,7 @@ import type { systemMachine } from './machines/daemon/system.machine.ts';
 import { adminHandlers, ProcessProof } from './services/daemon/admin-ops.ts';
 import { bindSystem, HOLDER, systemInput } from './services/daemon/bind-daemon.ts';
 import { CredentialRenewal } from './services/daemon/credential-renewal.ts';
+import { expiriesOf } from './services/daemon/expiries.ts';
 import { ServingPeriod } from './services/daemon/period.ts';
 import type { Handlers } from './services/daemon/rail-work.ts';
 import { Start } from './services/daemon/start.ts';
@@ -276,6 +277,7 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
       stalledMs: () => stalls.totalMs,
       owed,
       ranking: (search) => period?.serving.ranking(search),
+      expiries: () => expiriesOf(start),
       credentialExpiresAt: () => {
         const exp = period && start.keeper.current.claims.exp;
         return exp && exp * 1_000;

@@ -11,9 +11,14 @@ const mesh: readonly CommandEntry[] = [
   { name: 'doctor', summary: 'find problems, and say how to solve them', load: () => import('./doctor.ts') },
   {
     name: 'cluster',
-    summary: 'prepare other machines: the nodes of a cluster, and a standby daemon',
+    summary: 'prepare and replace other machines: the nodes of a cluster, and a standby daemon',
     commands: [
       { name: 'init', summary: 'write the configuration of each node', load: () => import('./cluster-init.ts') },
+      {
+        name: 'replace',
+        summary: 'give the streams of a lost node to a new one',
+        load: () => import('./cluster-replace.ts'),
+      },
       {
         name: 'standby',
         summary: 'write or renew the workspace of a standby daemon',

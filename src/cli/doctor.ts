@@ -11,7 +11,7 @@ import { askedOf, tellFacts } from './status.ts';
 export const define: Define = (command, frame) => {
   command.option(
     '--fix',
-    'repair what can be repaired automatically: stale process records and expired or missing credentials',
+    'repair what can be repaired automatically: stale process records, missing or expiring credentials, and an expiring certificate authority',
   );
   command.action(
     frame.action(async (call, { fix }: { fix?: boolean }) => {

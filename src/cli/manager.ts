@@ -77,6 +77,7 @@ export const define: Define = (command, frame) => {
           alive: () => manager.actor.getSnapshot().status === 'active',
           stalledMs: () => 0,
           owed: async () => undefined,
+          expiries: async () => manager.expiries(),
         });
         const stop = () => manager.stop(String(stopped.reason));
         stopped.addEventListener('abort', stop);

@@ -1,6 +1,6 @@
 /** The metrics of a process, collected on request from its counters, its state machines and the store. */
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
-import { type MetricEntry, type MetricName, metricOf, metrics } from '../domain/inspector/metrics.ts';
+import { type Expiry, type MetricEntry, type MetricName, metricOf, metrics } from '../domain/inspector/metrics.ts';
 import type { RankingAnswer } from '../domain/inspector/overview.ts';
 import { leavesOf } from './ring.ts';
 import type { Tap } from './tap.ts';
@@ -22,10 +22,13 @@ export interface Exhibit {
   ranking?(search: string): Promise<RankingAnswer> | undefined;
   /** Milliseconds since the epoch. */
   credentialExpiresAt?(): number | undefined;
+  expiries?(): Promise<readonly Expiry[]>;
 }
 
 /** The shortest interval between two reads of the store, however often metrics are requested. */
 const OWED_MS = 2_000;
+/** The same for what expires. */
+const EXPIRIES_MS = 30_000;
 
 export class Metrics {
   readonly #registry = new Registry();
@@ -33,6 +36,7 @@ export class Metrics {
   readonly #transitions = new Map<string, number>();
   #exhibit: Exhibit | undefined;
   #owed: { readonly at: number; readonly answer: ReturnType<Exhibit['owed']> } | undefined;
+  #expiries: { readonly at: number; readonly answer: Promise<readonly Expiry[]> } | undefined;
   readonly #metrics: ReadonlyMap<string, Counter | Gauge>;
 
   constructor(tap: Tap) {
@@ -62,7 +66,7 @@ export class Metrics {
 
   /** The metrics in the text format of Prometheus. */
   async text(): Promise<string> {
-    const owed = await this.#askOwed();
+    const [owed, expiries] = await Promise.all([this.#askOwed(), this.#askExpiries()]);
     for (const metric of this.#metrics.values()) metric.reset();
     for (const [count, value] of Object.entries(this.#exhibit?.counts() ?? {})) {
       const { name, labels } = metricOf(count);
@@ -76,6 +80,9 @@ export class Metrics {
     } else {
       this.#add('plane3_owed_entries', {}, owed.entries);
       this.#add('plane3_owed_oldest_age_seconds', {}, owed.oldestAgeMs / 1000);
+    }
+    for (const { kind, at, ...labels } of expiries) {
+      this.#add(`plane3_${kind}_expiry_seconds`, labels, Math.round((at - Date.now()) / 1000));
     }
     this.#addMachines();
     return this.#registry.metrics();
@@ -101,6 +108,18 @@ export class Metrics {
 
   #add(name: MetricName, labels: Record<string, string>, value: number): void {
     this.#metrics.get(name)?.inc(labels, value);
+  }
+
+  #askExpiries(): Promise<readonly Expiry[]> {
+    const now = performance.now();
+    if (this.#expiries !== undefined && now - this.#expiries.at <= EXPIRIES_MS) return this.#expiries.answer;
+    const answer = this.#exhibit?.expiries?.().catch(() => {
+      // The process is still starting.
+      this.#expiries = undefined;
+      return [];
+    });
+    this.#expiries = answer && { at: now, answer };
+    return answer ?? Promise.resolve([]);
   }
 
   /** Requests share the answer of the last read until it is too old. */

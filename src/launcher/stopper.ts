@@ -21,6 +21,7 @@ import {
 import { searchRuns } from '../services/local/process-search.ts';
 import { lookAt } from '../services/local/processes.ts';
 import { holderNow, type Reservation, reserve } from '../services/local/reservation.ts';
+import { isStandby } from '../services/local/saved-settings.ts';
 import type { Journal } from '../services/ports.ts';
 import { bindStop, type StopServices } from './bind-launcher.ts';
 import { brokerOfRoot } from './broker-of-root.ts';
@@ -80,7 +81,9 @@ export function stopper({ root, space, numbers, journal }: StopperOptions): Stop
     awaitDeath: (process, tell) => when(LOOK_AGAIN_MS, () => !isSame(process, lookAt(process.pid)), tell),
     removeTraces: ({ target, confirmed }) => {
       clearStale(name(target));
-      if (confirmed && target === 'delivery') rmSync(credsPath(root, space, target), { force: true });
+      // Nothing in the folder of a standby could issue it again.
+      if (confirmed && target === 'delivery' && !isStandby(root))
+        rmSync(credsPath(root, space, target), { force: true });
     },
   };
 }

@@ -114,7 +114,8 @@ export function createUp(options: UpOptions) {
         journal,
         plane,
         output: isForeground ? 'inherit' : 'log',
-        broker: () => ({ url: mesh.url, tls: mesh.settings.tls }),
+        // A node may have been replaced since the start.
+        broker: () => ({ url: readSettings(root)?.servers?.join() ?? mesh.url, tls: mesh.settings.tls }),
         brokerBefore: before && { url: brokerUrl(before), tls: before.tls },
         standby: options.standby === true,
         progress,

@@ -5,14 +5,16 @@ import { type Actor, createActor, type InspectionEvent } from 'xstate';
 import { inboxPrefix } from '../domain/auth/permissions.ts';
 import { readManagerNumbers } from '../domain/config.ts';
 import { messageOf } from '../domain/errors/catalogue.ts';
+import type { Expiry } from '../domain/inspector/metrics.ts';
 import { parseSpace } from '../domain/names.ts';
 import { type ManagerEnd, managerMachine } from '../machines/manager/manager.machine.ts';
 import { ask, listen } from '../services/bind-effects.ts';
 import { bindLease } from '../services/daemon/bind-lease.ts';
 import { onceResolved } from '../services/daemon/bind-name-wait.ts';
+import { credentialExpiry } from '../services/daemon/expiries.ts';
 import { Fence } from '../services/fence.ts';
 import { systemClock } from '../services/local/clock.ts';
-import { managerIdentity } from '../services/local/manager-identity.ts';
+import { KEPT_IDENTITIES, managerIdentity } from '../services/local/manager-identity.ts';
 import { processRecord } from '../services/local/process-record.ts';
 import { guardedJournal } from '../services/log/guarded-journal.ts';
 import { watchOf } from '../services/nats/connection/connection-watch.ts';
@@ -60,6 +62,8 @@ export interface ManagerEnded {
 
 export interface ManagerProcess {
   readonly actor: Actor<typeof managerMachine>;
+  /** Of its own credentials. */
+  expiries(): Expiry[];
   run(): Promise<ManagerEnded>;
   stop(signal: string): void;
 }
@@ -238,6 +242,10 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
   });
   return {
     actor,
+    expiries: () => [
+      ...credentialExpiry('manager', station.credential()),
+      ...KEPT_IDENTITIES.flatMap((name) => credentialExpiry(name, kept.get(name)?.presents.credential)),
+    ],
     stop: (signal) => {
       if (actor.getSnapshot().status === 'active') actor.send({ type: 'stop.requested', signal });
     },

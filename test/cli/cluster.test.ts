@@ -1,11 +1,14 @@
 /** One cluster with TLS, set up and used through public commands. The tests build on each other. */
-import { cpSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { cpSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { type Agent, connectAgent, textOf } from '../../src/client/client.ts';
 import { confirmLoss } from '../../src/launcher/cluster/leaders.ts';
+import { nodeCertificate } from '../../src/services/local/certificates.ts';
 import { readSettings } from '../../src/services/local/saved-settings.ts';
-import { startNodes, type TestNode } from '../support/nodes.ts';
+import { freeNodePorts } from '../../src/torture/brokers.ts';
+import { nodeAt, startNodes, type TestNode } from '../support/nodes.ts';
+import { Runbook } from '../support/runbook.ts';
 import { until } from '../support/until.ts';
 import { type Ran, Workstation } from '../support/workstation.ts';
 
@@ -77,11 +80,12 @@ it('makes nothing with fewer nodes than replicas, and the whole mesh with enough
   const up = await cotal('up', '-d', '--server', servers, '--replicas', '3', '--json');
   expect(up.json()).toMatchObject({ healthy: true, broker: { pid: null, url: servers, durability: 'relaxed' } });
   expect(await healthy()).toMatch(/3 of 3 answer[\s\S]*replicas of each: 3/);
+  await Promise.all(['alice', 'bob'].map(add));
+  await cotal('join', 'team', '--as', 'bob');
 });
 
 it('loses no post, agent or revocation while each node is killed in turn', { timeout: LONG_MS }, async () => {
-  await Promise.all(['alice', 'bob', 'temp0'].map(add));
-  await cotal('join', 'team', '--as', 'bob');
+  await add('temp0');
   const alice = await connect('alice');
   const posted: string[] = [];
   for (const [n, node] of nodes.entries()) {
@@ -124,8 +128,21 @@ it('keeps a standby without signing keys serving beyond its first credentials', 
   expect((await cotal('down')).stdout).toContain('the servers were left alone');
   await cotal('post', 'team', 'by the standby', '--as', 'alice');
   expect(await receive(await connect('bob'), 1)).toEqual(['by the standby']);
-  standby.kill('SIGTERM');
-  expect((await standby.ended).code).toBe(0);
+
+  const book = new Runbook('standby.md');
+  const there = await book.run('Check the standby', elsewhere);
+  expect(there.stdout).toMatch(new RegExp(`3 of 3 answer[^]*serving \\(pid ${standby.pid}\\)[^]*✓ certificate.nodes`));
+  const bare = await station.run(['up', '-d']);
+  expect([bare.code, bare.stderr]).toEqual([1, expect.stringContaining('another delivery daemon holds the lease')]);
+  const beside = await book.run('Start the main machine', station);
+  expect(beside.stdout).toMatch(/another daemon serves; standing by.*✓ delivery.process +standing by/s);
+  await book.run('Hand back', elsewhere);
+  expect([(await standby.ended).code, elsewhere.hasCredential(), book.left]).toEqual([0, true, []]);
+  await until(
+    () => station.recorded('delivery'),
+    () => station.log(),
+  );
+  await cotal('down');
 });
 
 it('remembers the servers, and takes neither an election nor an absent node for a loss', {
@@ -138,4 +155,53 @@ it('remembers the servers, and takes neither an election nor an absent node for 
   expect(stdout).toMatch(/✓ store\.lost/);
   const settings = readSettings(station.root) ?? expect.unreachable();
   await expect(confirmLoss({ root: station.root, space: 'main', settings }, [])).rejects.toThrow('only 2 of 3');
+});
+
+const addressOf = ({ url }: TestNode): string => url.replace('nats://', '');
+let lostNode: Runbook;
+
+it('works with a majority after those nodes were restarted too', { timeout: LONG_MS }, async () => {
+  const [lost, one, other] = nodes as [TestNode, TestNode, TestNode];
+  await Promise.all([cotal('down'), ...agents.map((agent) => agent.close())]);
+  await Promise.all(nodes.map((node) => node.kill()));
+  // One of them comes back with a certificate that has a week left.
+  vi.useFakeTimers({ toFake: ['Date'], now: Date.now() - 390 * 86_400_000 });
+  const old = await nodeCertificate({ root: station.root, host: '127.0.0.1' }).finally(() => vi.useRealTimers());
+  writeFileSync(join(one.folder, 'node.pem'), old.certificate);
+  writeFileSync(join(one.folder, 'node.key'), old.key);
+  await Promise.all([one.start(), other.start()]);
+  const addresses = { '10.0.0.1:4222': addressOf(one), '10.0.0.2:4222': addressOf(other) };
+  lostNode = new Runbook('lost-node.md', { ...addresses, '10.0.0.3:4222': addressOf(lost) });
+  const { stdout } = await lostNode.run('Work with a majority', station);
+  expect(stdout).toContain(`offline: ${lost.name}`);
+  expect(stdout).toMatch(new RegExp(`✗ certificate.nodes +expires at \\S+; to renew: ${one.name}\n`));
+});
+
+it('replaces a lost node, renews the certificates, and outlasts the loss of another node', {
+  timeout: LONG_MS,
+}, async () => {
+  const [lost, one, other] = nodes as [TestNode, TestNode, TestNode];
+  const [port] = await freeNodePorts(1);
+  const name = `127.0.0.1-${port}`;
+  const fresh = nodeAt({ name, url: `nats://127.0.0.1:${port}`, folder: join(station.folder, 'nodes', name) });
+  const values = { '10.0.0.4:4222': addressOf(fresh), '--out nodes': '--out ../nodes' };
+  await lostNode.run('Replace the node', station, { values });
+  await fresh.start();
+  const living = await station.run(['cluster', 'replace', other.url, fresh.url]);
+  expect([living.code, living.stderr]).toEqual([1, expect.stringContaining('it still answers')]);
+  // The `doctor` at its end fails on the old certificate alone.
+  const { stdout } = await lostNode.run('Replace the node', station, { values, code: 1 });
+  expect(stdout).toContain(`${addressOf(fresh)} has replaced ${addressOf(lost)}`);
+  expect(stdout.match(/^[✗?] \S+/gm), stdout).toEqual(['✗ certificate.nodes']);
+
+  const expiry = new Runbook('expiry.md', { '--out nodes': '--out ../nodes' });
+  await expiry.run('Certificates of the nodes', station);
+  await one.kill();
+  // The exported files have the old addresses, of which one answers.
+  await (await connect('alice')).post({ channel: 'team', text: 'without two of the first three' });
+  expect(await receive(await connect('bob'), 1)).toEqual(['without two of the first three']);
+  await one.start();
+  await healthy();
+  for (const heading of expiry.left) await expiry.run(heading, station);
+  expect(lostNode.left).toEqual([]);
 });

@@ -1,6 +1,7 @@
 /** `cotal up` after parts of a mesh were killed. The tests share one mesh and build on each other. */
 import { createServer } from 'node:net';
 import { afterAll, expect, it } from 'vitest';
+import { Runbook } from '../support/runbook.ts';
 import { until } from '../support/until.ts';
 import { runs, Workstation } from '../support/workstation.ts';
 
@@ -62,9 +63,8 @@ it('replaces the survivors when that port is taken', async () => {
 
 it('with --standby needs no second try after daemon and broker were killed', async () => {
   await kill('delivery', 'broker');
-  await up('--standby');
-  await until(
-    async () => (await station.run(['doctor'])).code === 0,
-    () => station.log(),
-  );
+  const book = new Runbook('killed-part.md');
+  await book.run('Start what is missing', station);
+  expect(book.left).toEqual([]);
+  expect(children()).toEqual([station.recorded('delivery'), station.recorded('manager')]);
 });

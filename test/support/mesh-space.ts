@@ -48,6 +48,7 @@ const principalOf: Record<Exclude<ProfileName, 'agent'>, string> = {
   evictor: 'local.evictor',
   claims: 'local.claims',
   health: 'local.health',
+  peers: 'local.peers',
   backup: 'local.backup',
   scheduler: 'local.scheduler',
 };
@@ -93,6 +94,7 @@ export function spaceOf(of: {
       case 'evictor':
       case 'claims':
       case 'health':
+      case 'peers':
         return { profile };
     }
   };

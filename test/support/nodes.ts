@@ -14,6 +14,24 @@ export interface TestNode {
   readonly folder: string;
   start(): Promise<void>;
   kill(): Promise<void>;
+  signal(signal: NodeJS.Signals): void;
+}
+type Place = Pick<TestNode, 'name' | 'url' | 'folder'>;
+
+export function nodeAt(node: Place): TestNode {
+  let child: ChildProcess;
+  return {
+    ...node,
+    start: async () => {
+      const { path } = await findNatsServer();
+      child = spawn(path, ['-c', 'nats.conf', '-l', join(node.folder, 'log')], { cwd: node.folder, stdio: 'ignore' });
+      await until(async () => 'line' in (await greetingOf(node.url, 5_000)), `${node.name} does not listen`);
+    },
+    kill: async () => {
+      if (child.kill('SIGKILL')) await once(child, 'exit');
+    },
+    signal: (signal) => void child.kill(signal),
+  };
 }
 
 /** `station.dispose` ends them. */
@@ -21,20 +39,7 @@ export async function startNodes(station: Workstation, words: readonly string[] 
   const addresses = (await freeNodePorts(count)).flatMap((port) => ['--node', `127.0.0.1:${port}`]);
   const init = await station.run(['cluster', 'init', ...addresses, '--out', 'nodes', '--json', ...words]);
   if (init.code !== 0) throw new Error(init.stdout + init.stderr);
-  const { path } = await findNatsServer();
-  const nodes = init.json<{ nodes: Pick<TestNode, 'name' | 'url' | 'folder'>[] }>().nodes.map((node): TestNode => {
-    let child: ChildProcess;
-    return {
-      ...node,
-      start: async () => {
-        child = spawn(path, ['-c', 'nats.conf', '-l', join(node.folder, 'log')], { cwd: node.folder, stdio: 'ignore' });
-        await until(async () => 'line' in (await greetingOf(node.url, 5_000)), `${node.name} does not listen`);
-      },
-      kill: async () => {
-        if (child.kill('SIGKILL')) await once(child, 'exit');
-      },
-    };
-  });
+  const nodes = init.json<{ nodes: Place[] }>().nodes.map(nodeAt);
   await Promise.all(nodes.map((node) => node.start()));
   return nodes;
 }

@@ -37,11 +37,15 @@ export function whyStale(found: FoundCredential, profile: Profile, asked: AskedO
   const account = { ...asked.accounts, system: asked.system }[accountOfProfile(profile.profile)];
   if (accountOf(claims) !== account) return 'of another account';
   if (!hasPermissionsOf(claims, profile)) return 'has outdated permissions';
-  const { exp, iat } = claims;
+  return whyEnding(claims, asked.nowMs, asked.least);
+}
+
+/** Says so if a credential has less than the share `least` of its lifetime left. */
+export function whyEnding({ exp, iat }: UserClaims, nowMs: number, least: number): string | undefined {
   if (exp === undefined) return undefined;
-  const left = exp * 1000 - asked.nowMs;
+  const left = exp * 1000 - nowMs;
   if (left <= 0) return `expired at ${new Date(exp * 1000).toISOString()}`;
-  return left < (exp - iat) * 1000 * asked.least ? `expires at ${new Date(exp * 1000).toISOString()}` : undefined;
+  return left < (exp - iat) * 1000 * least ? `expires at ${new Date(exp * 1000).toISOString()}` : undefined;
 }
 
 /** False for a credential that another version of plane3 issued, if the profile has changed since. */

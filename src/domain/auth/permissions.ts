@@ -69,11 +69,16 @@ function rightsOf(profile: Profile): Permissions {
     case 'backup':
       return backup(profile.space);
     case 'observer':
-      return { publish: eachAccount(profile.accounts).map(connectionsSubject), subscribe: [] };
+      return {
+        publish: [...eachAccount(profile.accounts).map(connectionsSubject), '$SYS.REQ.SERVER.PING.VARZ'],
+        subscribe: [],
+      };
     case 'evictor':
       return { publish: ['$SYS.REQ.SERVER.*.KICK'], subscribe: [] };
     case 'claims':
       return { publish: ['$SYS.REQ.CLAIMS.UPDATE'], subscribe: [] };
+    case 'peers':
+      return { publish: ['$JS.API.SERVER.REMOVE'], subscribe: [] };
     case 'health':
       return { publish: ['$SYS.REQ.SERVER.PING.HEALTHZ', '$SYS.REQ.SERVER.PING.JSZ'], subscribe: [] };
   }

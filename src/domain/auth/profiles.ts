@@ -14,6 +14,7 @@ export const PROFILES = [
   'evictor',
   'claims',
   'health',
+  'peers',
   'provisioner',
   'scheduler',
   'backup',
@@ -42,7 +43,7 @@ export type Profile =
     }
   /** `accounts`: those whose connections it may list. */
   | { readonly profile: 'observer'; readonly accounts: Accounts }
-  | { readonly profile: 'evictor' | 'claims' | 'health' };
+  | { readonly profile: 'evictor' | 'claims' | 'health' | 'peers' };
 
 const HOUR_S = 3600;
 const DAY_S = 24 * HOUR_S;
@@ -63,6 +64,7 @@ export const LIFE_S: Readonly<Record<ProfileName, number | undefined>> = {
   evictor: 30 * DAY_S,
   claims: 60,
   health: 60,
+  peers: 60,
   provisioner: 600,
   scheduler: 600,
   backup: DAY_S,
@@ -71,5 +73,5 @@ export const LIFE_S: Readonly<Record<ProfileName, number | undefined>> = {
 /** The account that users of this profile belong to. Whoever is not trusted is in that of the agents. */
 export function accountOfProfile(profile: ProfileName): keyof Accounts | 'system' {
   if (profile === 'agent' || profile === 'session') return 'agents';
-  return ['observer', 'evictor', 'claims', 'health'].includes(profile) ? 'system' : 'plane';
+  return ['observer', 'evictor', 'claims', 'health', 'peers'].includes(profile) ? 'system' : 'plane';
 }

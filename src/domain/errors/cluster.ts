@@ -34,6 +34,16 @@ export const clusterErrors = defineErrors({
     template: 'the cluster is not ready: {reason}',
     help: 'Nothing was changed. Check that all nodes run and reach each other on their route ports, then try again.',
   },
+  'cluster.replace': {
+    kind: 'refuse',
+    template: 'cannot replace node {node}: {reason}',
+    help: 'Nothing was changed. "cotal status" names the nodes; docs/runbooks/lost-node.md has the steps.',
+  },
+  'cluster.behind': {
+    kind: 'retry',
+    template: 'the lost node is removed, but {count} streams and consumers still lack a current replica',
+    help: 'The nodes go on copying. Keep all of them running, and repeat the command to wait for that.',
+  },
   'cluster.elsewhere': {
     kind: 'refuse',
     template: 'space {space} has its streams on another broker, not on {url}',

@@ -13,6 +13,11 @@ export interface MetricEntry {
   readonly unit?: 's' | 'short';
 }
 
+/** `at`: milliseconds since the epoch. */
+export type Expiry =
+  | { readonly kind: 'credential'; readonly name: string; readonly at: number }
+  | { readonly kind: 'certificate'; readonly name: string; readonly node: string; readonly at: number };
+
 const defineMetrics = <const T extends Record<string, MetricEntry>>(entries: T): T => entries;
 
 export const metrics = defineMetrics({
@@ -32,6 +37,20 @@ export const metrics = defineMetrics({
     kind: 'counter',
     help: 'Time during which this process did not get to run, measured by its own timers.',
     panel: 'Broker',
+    unit: 's',
+  },
+  plane3_credential_expiry_seconds: {
+    kind: 'gauge',
+    help: 'Time until a credential of this process expires.',
+    labels: ['name'],
+    panel: 'Credentials expire in',
+    unit: 's',
+  },
+  plane3_certificate_expiry_seconds: {
+    kind: 'gauge',
+    help: 'Time until a certificate expires: that of the authority, or what a server shows to clients or on routes. Absent for a server that does not answer.',
+    labels: ['name', 'node'],
+    panel: 'Certificates expire in',
     unit: 's',
   },
   plane3_owed_entries: {

@@ -101,6 +101,12 @@ export const buckets = (space: string) => ({
 });
 
 export const bucketStream = (bucket: string): string => `KV_${bucket}`;
+
+/**
+ * Whether a stream is the bucket of presence. Nothing may wait for that one: it is kept in memory, so restarted nodes elect
+ * no leader for it until all of them are back.
+ */
+export const isPresence = (stream: string): boolean => stream.startsWith('KV_cotal_presence_');
 export const keySubject = (bucket: string, key: string): string => `$KV.${bucket}.${key}`;
 
 export const FANOUT_CONSUMER = 'fanout';

@@ -1,7 +1,11 @@
+import type { NatsConnection } from '@nats-io/nats-core';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
+import { parseAddress } from '../../domain/servers.ts';
+import { isPresence } from '../../domain/wire/subjects.ts';
 import { accountsOf, operatorKeys, spaceKeys, spacesOf } from '../../services/local/auth-store.ts';
 import { mint } from '../../services/local/mint.ts';
+import { nodeName } from '../../services/local/node-folders.ts';
 import { trustOf } from '../../services/local/saved-settings.ts';
 import { connectOnce } from '../../services/nats/connection/connect.ts';
 import { dialError } from '../../services/nats/connection/dial-error.ts';
@@ -20,13 +24,24 @@ export const DIAL_MS = 3_000;
 export const STARTING_MS = 3_000;
 const FOREIGN = 'belongs to another operator: it does not accept the keys of this workspace';
 
-export async function nodesOf(
-  { root, space, settings }: Servers,
-  url = settings.servers?.join() ?? '',
-): Promise<Nodes> {
-  const operator = await operatorKeys({ root, create: false });
+/** @param durables Whether to ask for the replicas of durable consumers too. */
+export async function nodesOf(servers: Servers, url?: string, durables = false): Promise<Nodes> {
+  const { root, space, settings } = servers;
   const keys = spacesOf(root).includes(space) ? await spaceKeys({ root, space, create: false }) : undefined;
-  const credential = await mint({ operator }, { profile: { profile: 'health' }, name: 'local.health' });
+  const names = (settings.servers ?? []).map((each) => nodeName(parseAddress(each)));
+  const asked = { account: keys && accountsOf(keys).plane, names, durables };
+  return withSystem(servers, 'health', (connection) => askNodes(connection, asked), url);
+}
+
+/** Runs `work` on a connection of the system account. */
+export async function withSystem<T>(
+  { root, settings }: Servers,
+  profile: 'health' | 'peers',
+  work: (connection: NatsConnection) => Promise<T>,
+  url = settings.servers?.join() ?? '',
+): Promise<T> {
+  const operator = await operatorKeys({ root, create: false });
+  const credential = await mint({ operator }, { profile: { profile }, name: `local.${profile}` });
   const tls = trustOf(root, settings);
   const connection = await connectOnce({
     url,
@@ -38,7 +53,7 @@ export async function nodesOf(
     const isRefused = parseDriverError(error).kind === 'unauthorized';
     throw isRefused ? new Plane3Error('server.unfit', { url, reason: FOREIGN }) : dialError(url, error);
   });
-  return askNodes(connection, keys && accountsOf(keys).plane)
+  return work(connection)
     .catch((error: unknown) => {
       throw dialError(url, error);
     })
@@ -80,6 +95,6 @@ function whyUnled({ leader, replicas, answering, streams }: Nodes, isCreating: b
   if (leader === null) return 'its nodes have elected no leader';
   const current = replicas.filter(({ state }) => state === 'current');
   if (isCreating && current.length < answering.length) return 'a node is still catching up';
-  const leaderless = streams.find((stream) => stream.leader === null);
+  const leaderless = streams.find(({ name, leader }) => leader === null && !isPresence(name));
   return leaderless && `stream ${leaderless.name} has no leader`;
 }

@@ -1,6 +1,7 @@
 /** What to do about failed checks: one line for each, the first step first. */
 import { brokerLog } from '../../services/local/broker.ts';
 import { logPath } from '../../services/local/process-record.ts';
+import { isStandby } from '../../services/local/saved-settings.ts';
 import { lossesPath } from '../rebuild/losses.ts';
 import type { Fact, FactOptions } from './fact.ts';
 
@@ -13,14 +14,41 @@ interface Advice {
 
 const FIX = 'issue the credentials again with "cotal doctor --fix"';
 
+const RENEW_NODES =
+  'renew the certificates in the workspace with "cotal cluster init --out nodes", copy the files, and restart one node at a time (docs/runbooks/expiry.md)';
+const NODES: Advice = {
+  about: /^cluster\./,
+  say: 'start the nodes that do not answer: "nats-server -c nats.conf" in their folders; an election takes up to 10 s; for one that is lost for good, see docs/runbooks/lost-node.md',
+};
+
+const FOR_STANDBY: readonly Advice[] = [
+  { about: /^certificate\.nodes$/, after: /^credential\./, say: RENEW_NODES },
+  NODES,
+  {
+    about: /^(credential\.|certificate\.authority$)/,
+    say: 'write this folder again in the workspace, with "cotal cluster standby", and copy it here',
+  },
+  { about: /^delivery\.(process|lease)$/, say: 'unless it is running, start the daemon: "cotal deliver --standby"' },
+];
+
 const adviceAt = ({ root, space }: FactOptions): readonly Advice[] => {
   const log = (what: 'delivery' | 'manager') => logPath({ root, what, space });
   return [
     { about: /^broker\.process$/, say: 'start the mesh with "cotal up"' },
     {
-      about: /^cluster\./,
-      say: 'start the nodes that do not answer: "nats-server -c nats.conf" in their folders; an election takes up to 10 s',
+      about: /^certificate\.authority$/,
+      say: 'renew the authority: that of the workspace with "cotal doctor --fix", your own in the file of --tls-ca (docs/runbooks/expiry.md)',
     },
+    {
+      about: /^certificate\.server$/,
+      after: /^broker\.(process|answers)$/,
+      say: 'renew the certificate with "cotal down" and "cotal up"; if it is your own, replace its files first',
+    },
+    {
+      about: /^certificate\.nodes$/,
+      say: RENEW_NODES,
+    },
+    NODES,
     {
       about: /^broker\.answers$/,
       after: /^(broker\.process|cluster\.nodes)$/,
@@ -57,7 +85,7 @@ const adviceAt = ({ root, space }: FactOptions): readonly Advice[] => {
     {
       about: /^delivery\.process$/,
       after: /^broker\.process$/,
-      say: `start the delivery daemon with "cotal up"; if it ended by itself, the reason is in ${log('delivery')}`,
+      say: `start the delivery daemon with "cotal up" (after a crash, or while a standby serves: "cotal up --standby"); if it ended by itself, the reason is in ${log('delivery')}`,
     },
     {
       about: /^delivery\.(lease|responder|rail)$/,
@@ -101,7 +129,7 @@ export function adviceFor(facts: readonly Fact[], place: FactOptions): string[] 
   const isFalse = facts.some(({ ok }) => ok === false);
   const wrong = facts.filter(({ ok }) => (isFalse ? ok === false : ok === null));
   const concerns = (about: RegExp | undefined) => about !== undefined && wrong.some(({ name }) => about.test(name));
-  return adviceAt(place)
+  return (isStandby(place.root) ? FOR_STANDBY : adviceAt(place))
     .filter(({ about, after }) => concerns(about) && !concerns(after))
     .map(({ say }) => say)
     .filter((say, nth, all) => all.indexOf(say) === nth);

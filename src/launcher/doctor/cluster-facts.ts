@@ -1,5 +1,6 @@
 /** Checks of servers that `cotal up` does not start: which nodes answer, and how far their replicas are. */
 import { messageOf } from '../../domain/errors/catalogue.ts';
+import { isPresence } from '../../domain/wire/subjects.ts';
 import type { Nodes } from '../../services/nats/system/nodes.ts';
 import { nodesOf, type Servers } from '../cluster/leaders.ts';
 import { type Fact, fact } from './fact.ts';
@@ -33,9 +34,9 @@ function nodesFact({ size, leader, answering, replicas }: Nodes): Fact {
 export function replicasFact({ streams }: Nodes): Fact {
   const name = 'cluster.replicas';
   if (streams.length === 0) return fact(name, null, streams, 'unknown: no node reports a stream');
-  const notes = streams.flatMap(({ leader, replicas }) =>
+  const notes = streams.flatMap(({ name, leader, replicas }) =>
     leader === null
-      ? 'without a leader'
+      ? `without a leader${isPresence(name) ? ' (presence, which nothing waits for)' : ''}`
       : replicas.flatMap(({ node, state }) => (state === 'current' ? [] : `${state} on ${node}`)),
   );
   const counted = [...new Set(notes)].map((note) => `${notes.filter((each) => each === note).length} ${note}`);

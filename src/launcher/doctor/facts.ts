@@ -17,8 +17,9 @@ import { accountsOf, type MeshKeys, meshKeys } from '../../services/local/auth-s
 import { portsOf } from '../../services/local/broker.ts';
 import { credsPath, mint } from '../../services/local/mint.ts';
 import { isStopped, knownProcesses, unrecordedProcesses } from '../../services/local/process-record.ts';
+import { lookAt } from '../../services/local/processes.ts';
 import { holderNow } from '../../services/local/reservation.ts';
-import { brokerUrl, readSettings, trustOf } from '../../services/local/saved-settings.ts';
+import { brokerUrl, isStandby, readSettings, trustOf } from '../../services/local/saved-settings.ts';
 import { connectOnce } from '../../services/nats/connection/connect.ts';
 import { parseDriverError, whyOf, wordsOfFailure } from '../../services/nats/connection/driver-errors.ts';
 import { requestOnRail } from '../../services/nats/rails/rail-client.ts';
@@ -30,9 +31,11 @@ import { findCredential } from '../credentials.ts';
 import { lossFacts } from '../rebuild/losses.ts';
 import { accountsFact } from '../two-accounts.ts';
 import { clusterFacts } from './cluster-facts.ts';
+import { certificateFacts, credentialFact, LEAST_LEFT } from './expiry-facts.ts';
 import { type Fact, type FactOptions, fact, type Opened } from './fact.ts';
 import { leaseFact } from './lease-fact.ts';
 import { recordFact } from './record-fact.ts';
+import { standbyFacts } from './standby-facts.ts';
 import { layoutFact, shortfallFacts, spaceFact, writesFact } from './store-facts.ts';
 
 const PRINCIPAL = 'local.doctor';
@@ -42,6 +45,7 @@ const ASK_MS = 2_000;
 export async function factsOf(options: FactOptions): Promise<Fact[]> {
   const { root, space } = options;
   const settings = readSettings(root);
+  if (settings && isStandby(root)) return standbyFacts(options, settings, (each) => owedFact(each, space));
   const running = brokerOfRoot(root);
   const recorded = recordFact({ root, space, isUp: running !== undefined });
   const own =
@@ -101,6 +105,14 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
       connectOnce({ url: address ?? '', name: 'doctor', timeoutMs: ASK_MS, credential, ...(tls && { tls }) });
     facts.push(...(await lossFacts(options, canAsk && keys ? { root, keys, dial, timeoutMs: ASK_MS } : undefined)));
     facts.push(accountsFact(keys), ...credentialFacts(options, keys));
+    if (settings && keys && address) {
+      const observer = {
+        profile: { profile: 'observer', accounts: accountsOf(keys.space) },
+        name: PRINCIPAL,
+        lifeS: LIFE_S,
+      } as const;
+      facts.push(...(await certificateFacts(root, settings, async () => dial(await mint(keys, observer)))));
+    }
     return facts;
   } finally {
     if (typeof opened !== 'string') await opened.connection.close();
@@ -166,6 +178,14 @@ function processFacts({ root, space }: FactOptions, what: RecordedProcess): Fact
       ),
     ];
   }
+  const waiting = record.kind === 'running' ? undefined : starting.find(standsBy);
+  const upFacts = up === undefined ? [] : [fact('up.process', true, { pid: up }, `"cotal up" is running (pid ${up})`)];
+  if (what === 'delivery' && waiting !== undefined) {
+    return [
+      fact('delivery.process', true, { pid: waiting, standby: true }, `standing by (pid ${waiting})`),
+      ...upFacts,
+    ];
+  }
   const words =
     record.kind === 'running'
       ? `running (pid ${record.pid})`
@@ -183,8 +203,13 @@ function processFacts({ root, space }: FactOptions, what: RecordedProcess): Fact
         : { record: record.kind, starting, ...(record.kind === 'stale' ? { reason: record.reason } : {}) },
       starting.length === 0 ? words : `${words}; starting: ${starting.join(', ')}`,
     ),
-    ...(up === undefined ? [] : [fact('up.process', true, { pid: up }, `"cotal up" is running (pid ${up})`)]),
+    ...upFacts,
   ];
+}
+
+function standsBy(pid: number): boolean {
+  const seen = lookAt(pid);
+  return seen.kind === 'alive' && seen.argv?.includes('--standby') === true;
 }
 
 /** Facts that need an answer from the broker. */
@@ -291,21 +316,13 @@ function credentialFacts({ root, space }: FactOptions, keys: MeshKeys | undefine
     return names.map((name) => fact(`credential.${name}`, null, null, 'unknown: this workspace has no keys'));
   const accounts = accountsOf(keys.space);
   const profiles = standingProfiles({ space, accounts });
-  const nowMs = Date.now();
-  const asked = { accounts, system: keys.operator.system.publicKey, nowMs, least: 0 };
+  const asked = { accounts, system: keys.operator.system.publicKey, nowMs: Date.now(), least: LEAST_LEFT };
   return names.map((name) => {
     const { found } = findCredential(credsPath(root, space, name));
-    const why = whyStale(found, profiles[name], asked);
-    const { exp, iat } = found.kind === 'found' ? found.claims : { exp: undefined, iat: undefined };
-    const value = {
-      ageMs: iat === undefined ? null : nowMs - iat * 1000,
-      expiresAt: exp === undefined ? null : new Date(exp * 1000).toISOString(),
-    };
-    return fact(
-      `credential.${name}`,
-      why === undefined,
-      value,
-      why ?? (value.expiresAt === null ? 'valid' : `valid until ${value.expiresAt}`),
+    return credentialFact(
+      name,
+      found.kind === 'found' ? found.claims : undefined,
+      whyStale(found, profiles[name], asked),
     );
   });
 }

@@ -1,12 +1,13 @@
 /**
- * The repairs of `cotal doctor --fix`: corrects process records, and issues missing or expiring credentials.
+ * The repairs of `cotal doctor --fix`: corrects process records, and issues missing or expiring credentials and the certificate authority.
  * Starts and stops nothing.
  */
 import { existsSync } from 'node:fs';
 import { meshKeys } from '../../services/local/auth-store.ts';
+import { renewAuthority } from '../../services/local/certificates.ts';
 import { credsPath, keepCreds, mint } from '../../services/local/mint.ts';
 import { clearStale, knownProcesses, restoreRecord } from '../../services/local/process-record.ts';
-import { readSettings } from '../../services/local/saved-settings.ts';
+import { isStandby, readSettings } from '../../services/local/saved-settings.ts';
 import type { Journal } from '../../services/ports.ts';
 import { keepCredentials } from '../credentials.ts';
 
@@ -21,7 +22,12 @@ export async function repair({ root, space }: { root: string; space: string }): 
     clearStale(name);
     done.push(`removed the stale process record of ${what} (${record.reason})`);
   }
-  if (readSettings(root)?.mode !== 'auth') return done;
+  if (readSettings(root)?.mode !== 'auth' || isStandby(root)) return done;
+  const oldEnd = (await renewAuthority(root))?.toISOString();
+  if (oldEnd)
+    done.push(
+      `renewed the certificate authority; before ${oldEnd}, write the files of nodes, standbys and exported agents again`,
+    );
   const journal: Journal = { tell: () => {} };
   const keys = await meshKeys({ root, space, create: false });
   const made = await keepCredentials({ root, keys, journal });

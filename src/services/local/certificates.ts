@@ -16,7 +16,9 @@ const DAY_MS = 86_400_000;
 const AUTHORITY_DAYS = 3_650;
 const SERVER_DAYS = 397;
 /** `cotal up` replaces a server certificate that expires in fewer days than this. */
-const RENEW_DAYS = 30;
+export const RENEW_DAYS = 30;
+/** The authority is renewed so early that no server certificate outlives it. */
+export const AUTHORITY_RENEW_DAYS = SERVER_DAYS + RENEW_DAYS;
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 
 interface Authority {
@@ -60,11 +62,47 @@ const keep = (path: string, text: string): void => writeAtomic(path, text, SECRE
 async function keepAuthority(certFile: string, keyFile: string): Promise<Authority> {
   const [certificate, key] = [readIfThere(certFile), readIfThere(keyFile)];
   if (certificate !== undefined && key !== undefined) return { certificate, key };
-  const x509 = await library();
   const keys = await webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']);
+  const name = `CN=plane3 mesh ${hostname()} ${serial().slice(0, 8)}`;
+  const authority = { certificate: await signAuthority(name, keys), key: await pemOf(keys.privateKey) };
+  keep(keyFile, authority.key);
+  keep(certFile, authority.certificate);
+  return authority;
+}
+
+/**
+ * Gives the workspace's authority a new lifetime if it is about to expire, and returns the end of the old one then. Name and
+ * key stay, so that until that day the old certificate and the new one verify the same servers.
+ */
+export async function renewAuthority(root: string): Promise<Date | undefined> {
+  const [certificate, key] = [readIfThere(authorityPath(root)), readIfThere(join(folderOf(root), 'ca.key'))];
+  if (certificate === undefined || key === undefined) return undefined;
+  if (Date.parse(new NodeCertificate(certificate).validTo) - Date.now() > AUTHORITY_RENEW_DAYS * DAY_MS)
+    return undefined;
+  const old = new (await library()).X509Certificate(certificate);
+  const keys = {
+    privateKey: await webcrypto.subtle.importKey('pkcs8', derOf(key), ALGORITHM, false, ['sign']),
+    publicKey: await webcrypto.subtle.importKey('spki', old.publicKey.rawData, ALGORITHM, true, ['verify']),
+  };
+  keep(authorityPath(root), await signAuthority(old.subject, keys));
+  return old.notAfter;
+}
+
+/** From when to when the first certificate of a file is valid, in milliseconds since the epoch; undefined if it has none. */
+export function lifeOf(path: string): { from: number; to: number } | undefined {
+  try {
+    const { validFrom, validTo } = new NodeCertificate(readIfThere(path) ?? '');
+    return { from: Date.parse(validFrom), to: Date.parse(validTo) };
+  } catch {
+    return undefined;
+  }
+}
+
+async function signAuthority(name: string, keys: webcrypto.CryptoKeyPair): Promise<string> {
+  const x509 = await library();
   const made = await x509.X509CertificateGenerator.createSelfSigned({
     serialNumber: serial(),
-    name: `CN=plane3 mesh ${hostname()} ${serial().slice(0, 8)}`,
+    name,
     notBefore: new Date(Date.now() - DAY_MS),
     notAfter: new Date(Date.now() + AUTHORITY_DAYS * DAY_MS),
     signingAlgorithm: ALGORITHM,
@@ -75,10 +113,7 @@ async function keepAuthority(certFile: string, keyFile: string): Promise<Authori
       await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
     ],
   });
-  const authority = { certificate: `${made.toString('pem')}\n`, key: await pemOf(keys.privateKey) };
-  keep(keyFile, authority.key);
-  keep(certFile, authority.certificate);
-  return authority;
+  return `${made.toString('pem')}\n`;
 }
 
 async function signServer(authority: Authority, names: Names): Promise<Authority> {

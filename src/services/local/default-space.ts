@@ -1,12 +1,22 @@
 /** The space of a command that names none: the only one of the workspace, otherwise `main`. */
 import { spacesOf } from './auth-store.ts';
+import { namesIn } from './files.ts';
 import { listMeshes } from './mesh-registry.ts';
 import { realFolder } from './processes.ts';
+import { cotalFolder } from './workspace.ts';
 
 export function defaultSpace(root: string): string {
   const recorded = listMeshes().flatMap((entry) =>
     entry.kind === 'mesh' && realFolder(entry.record.root) === realFolder(root) ? [entry.record.space] : [],
   );
-  const [only, ...others] = new Set([...spacesOf(root), ...recorded]);
+  const known = [...spacesOf(root), ...recorded];
+  const [only, ...others] = new Set(known.length > 0 ? known : credited(root));
   return only !== undefined && others.length === 0 ? only : 'main';
 }
+
+/** The spaces with a folder of credentials, which is all that a standby has of one. */
+const credited = (root: string): string[] =>
+  namesIn(cotalFolder(root)).flatMap((name) => {
+    const [, key] = /^space\.([0-9a-f]+)$/.exec(name) ?? [];
+    return key === undefined ? [] : Buffer.from(key, 'hex').toString('utf8');
+  });

@@ -36,7 +36,7 @@ export interface ClusterPlan {
   readonly clientsMove?: boolean;
 }
 
-const nameOf = ({ name, host, port }: ClusterNode): string => name ?? `${host.replaceAll(':', '_')}-${port}`;
+export const nodeName = ({ name, host, port }: ClusterNode): string => name ?? `${host.replaceAll(':', '_')}-${port}`;
 const routeOf = ({ host, port }: HostPort): HostPort => ({ host, port: port + ROUTE_OFFSET });
 
 /** @throws Plane3Error `cluster.node` before anything is written. */
@@ -47,7 +47,7 @@ export async function initCluster(plan: ClusterPlan): Promise<{ name: string; ur
     if (reason !== undefined) throw new Plane3Error('cluster.node', { node: addressText(node), reason });
   }
   const write = (node: ClusterNode, file: string, text: string): void =>
-    writeAtomic(join(out, nameOf(node), file), text, SECRET_FILE, SECRET_FOLDER);
+    writeAtomic(join(out, nodeName(node), file), text, SECRET_FILE, SECRET_FOLDER);
   for (const node of nodes) write(node, '.gitignore', '*\n');
   const { operator } = await meshKeys({ ...plan, create: true });
   hideFromGit(root);
@@ -61,7 +61,7 @@ export async function initCluster(plan: ClusterPlan): Promise<{ name: string; ur
     write(node, TLS_FILES.certFile, certificate);
     write(node, TLS_FILES.keyFile, key);
     const cluster = {
-      ...{ serverName: nameOf(node), port: routeOf(node).port, password, tls: TLS_FILES, clientsMove },
+      ...{ serverName: nodeName(node), port: routeOf(node).port, password, tls: TLS_FILES, clientsMove },
       routes: via ?? nodes.map(routeOf),
       // An unusable address, so that nobody finds a way around the proxies.
       ...(via && { advertise: '127.0.0.1:1' }),
@@ -69,7 +69,7 @@ export async function initCluster(plan: ClusterPlan): Promise<{ name: string; ur
     const settings = { host, port, durability, auth: { operator, spaces }, ...(plan.tls && { tls: TLS_FILES }) };
     write(node, NODE_CONFIG, renderConfig({ root, ...settings, ...(nodes.length > 1 && { cluster }) }, '.'));
   }
-  return nodes.map((node) => ({ name: nameOf(node), url: urlOf(node), folder: join(out, nameOf(node)) }));
+  return nodes.map((node) => ({ name: nodeName(node), url: urlOf(node), folder: join(out, nodeName(node)) }));
 }
 
 async function whyUnusable(node: ClusterNode, { root, out, nodes }: ClusterPlan): Promise<string | undefined> {
@@ -79,7 +79,7 @@ async function whyUnusable(node: ClusterNode, { root, out, nodes }: ClusterPlan)
   if (beside.includes(node.port)) return 'it is named twice';
   if (route > 65_535) return `its route port, ${route}, is above 65535`;
   if (beside.includes(route)) return `its route port, ${route}, is the port of another node`;
-  const path = join(out, nameOf(node), NODE_CONFIG);
+  const path = join(out, nodeName(node), NODE_CONFIG);
   const before = readIfThere(path);
   if (before === undefined) return undefined;
   const isOurs =

@@ -5,13 +5,24 @@ import { join } from 'node:path';
 import { type MeshSettings, reachableHost, settingsSchema } from '../../domain/launcher/mesh-settings.ts';
 import { authorityPath } from './certificates.ts';
 import { readJsonFile, writeAtomic } from './files.ts';
-import { brokerFolder } from './workspace.ts';
+import { authFolder, brokerFolder } from './workspace.ts';
 
 const settingsPath = (root: string): string => join(brokerFolder(root), 'mesh.json');
 export const readSettings = (root: string): MeshSettings | undefined =>
   readJsonFile(settingsPath(root), settingsSchema);
 export const saveSettings = (root: string, settings: MeshSettings): void =>
   writeAtomic(settingsPath(root), `${JSON.stringify(settings, undefined, 2)}\n`);
+
+/** Whether `cotal cluster standby` has written this workspace: it has servers, but neither keys nor a manager. */
+export function isStandby(root: string): boolean {
+  try {
+    const settings = existsSync(authFolder(root)) ? undefined : readSettings(root);
+    return settings?.servers !== undefined && settings.managers === undefined;
+  } catch {
+    // A mesh with damaged settings can still be stopped.
+    return false;
+  }
+}
 
 /** Where clients on this machine reach the broker. */
 export const brokerUrl = ({ servers, host, port }: MeshSettings): string =>

@@ -2,8 +2,10 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { keepCertificates } from '../../../src/services/local/certificates.ts';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { settingsSchema } from '../../../src/domain/launcher/mesh-settings.ts';
+import { certificateFacts } from '../../../src/launcher/doctor/expiry-facts.ts';
+import { keepCertificates, renewAuthority } from '../../../src/services/local/certificates.ts';
 
 let root: string;
 beforeEach(() => {
@@ -28,4 +30,20 @@ describe('the certificate of a server', () => {
     const key = createPrivateKey(readFileSync(keyFile));
     expect(new X509Certificate(readFileSync(certFile)).checkPrivateKey(key)).toBe(true);
   });
+});
+
+it('an authority near its end fails its check, and once renewed, verifies the same servers as before', async () => {
+  vi.useFakeTimers({ toFake: ['Date'], now: Date.now() - 3_300 * 86_400_000 });
+  const { caFile } = await keepCertificates({ root, host: '127.0.0.1' }).finally(() => vi.useRealTimers());
+  const old = new X509Certificate(readFileSync(caFile));
+  const tls = { version: 1, mode: 'auth', host: 'localhost', port: 1, durability: 'strict', tls: true, spaces: {} };
+  const check = () => certificateFacts(root, settingsSchema.parse(tls), () => Promise.reject(new Error('it is down')));
+  expect(await check()).toMatchObject([{ name: 'certificate.authority', ok: false }, { ok: null }]);
+  expect(await renewAuthority(root)).toEqual(new Date(old.validTo));
+  expect(await check()).toMatchObject([{ name: 'certificate.authority', ok: true }, { ok: null }]);
+  expect(await renewAuthority(root)).toBeUndefined();
+  const server = new X509Certificate(readFileSync((await keepCertificates({ root, host: '127.0.0.1' })).certFile));
+  for (const authority of [old, new X509Certificate(readFileSync(caFile))]) {
+    expect(server.checkIssued(authority) && server.verify(authority.publicKey)).toBe(true);
+  }
 });

@@ -6,6 +6,7 @@ export const observer: Part = {
       'connections of both accounts',
       (facts) => [`$SYS.REQ.ACCOUNT.${facts.planeAccount}.CONNZ`, `$SYS.REQ.ACCOUNT.${facts.account}.CONNZ`],
     ],
+    ['when the certificates of the servers expire', () => ['$SYS.REQ.SERVER.PING.VARZ']],
   ],
   subscribe: [],
   neverPublish: [
@@ -49,6 +50,15 @@ export const claims: Part = {
       'deleting, listing, everything else',
       () => ['$SYS.REQ.CLAIMS.DELETE', '$SYS.REQ.CLAIMS.LIST', '$SYS.REQ.SERVER.X.KICK'],
     ],
+  ],
+  neverSubscribe: [['events of the server', () => ['$SYS.>', '>']]],
+};
+
+export const peers: Part = {
+  publish: [['removing a node', () => ['$JS.API.SERVER.REMOVE']]],
+  subscribe: [],
+  neverPublish: [
+    ['everything else', () => ['$JS.API.META.LEADER.STEPDOWN', '$SYS.REQ.CLAIMS.UPDATE', '$SYS.REQ.SERVER.X.KICK']],
   ],
   neverSubscribe: [['events of the server', () => ['$SYS.>', '>']]],
 };

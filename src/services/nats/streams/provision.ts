@@ -12,6 +12,7 @@ import {
   standingConsumers,
   streamLayouts,
 } from '../../../domain/wire/layout.ts';
+import { isPresence } from '../../../domain/wire/subjects.ts';
 import {
   CONSUMER_NOT_FOUND,
   type DriverFailure,
@@ -31,6 +32,8 @@ export type ProvisionOutcome =
 interface Piece {
   readonly what: string;
   readonly wanted: object;
+  /** Whether it is left out when it cannot be read. */
+  readonly mayBeSilent?: boolean;
   look(): Promise<object | undefined>;
   make(): Promise<object>;
 }
@@ -84,6 +87,7 @@ async function piecesOf(asked: Asked, timeoutMs: number): Promise<Piece[][]> {
     (wanted): Piece => ({
       what: `stream ${wanted.name}`,
       wanted,
+      mayBeSilent: isPresence(wanted.name) && connection.info?.cluster !== undefined,
       look: async () => (await unless([STREAM_NOT_FOUND], () => manager.streams.info(wanted.name)))?.config,
       make: async () => (await manager.streams.add(wanted)).config,
     }),
@@ -117,6 +121,7 @@ async function look(
   const missing: Piece[] = [];
   const differences: Difference[] = [];
   for (const { piece, result } of seen) {
+    if ('failure' in result && piece.mayBeSilent) continue;
     if ('failure' in result) return { kind: 'failed', what: piece.what, failure: result.failure };
     if (result.config === undefined) missing.push(piece);
     else differences.push(...differencesOf(piece.what, result.config, piece.wanted));

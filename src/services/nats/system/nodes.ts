@@ -1,13 +1,20 @@
 /** Asks all nodes of a broker about themselves and the replicas of an account's streams. A single server is one node. */
+import { createHash } from 'node:crypto';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { z } from 'zod';
 import { readJson, shaped } from '../../../domain/wire/message.ts';
+import { whyOf } from '../connection/driver-errors.ts';
 
 const groupSchema = z.object({
   leader: z.string().optional(),
-  replicas: z.array(z.object({ name: z.string(), current: z.boolean() })).default([]),
+  replicas: z.array(z.object({ name: z.string(), current: z.boolean(), peer: z.string().optional() })).default([]),
 });
-const streamSchema = z.object({ name: z.string(), cluster: groupSchema.optional() });
+const assetSchema = z.object({ name: z.string(), cluster: groupSchema.optional() });
+const streamSchema = assetSchema.extend({
+  consumer_detail: z
+    .array(assetSchema.extend({ config: z.object({ durable_name: z.string().optional() }).optional() }))
+    .optional(),
+});
 const reportSchema = z.object({
   server: z.object({ name: z.string(), id: z.string() }),
   data: z.object({
@@ -22,7 +29,12 @@ export interface Replicated {
   /** Null unless a node says that it leads. The others keep naming a dead leader for some seconds. */
   readonly leader: string | null;
   /** As the leader knows them, itself included. */
-  readonly replicas: readonly { readonly node: string; readonly state: 'current' | 'catching up' | 'offline' }[];
+  readonly replicas: readonly {
+    readonly node: string;
+    /** JetStream's id of the node. */
+    readonly peer: string;
+    readonly state: 'current' | 'catching up' | 'offline';
+  }[];
 }
 
 /** `leader` and `replicas` are those of the cluster's own metadata. */
@@ -31,15 +43,30 @@ export interface Nodes extends Replicated {
   readonly answering: readonly { readonly name: string; readonly id: string }[];
   /** Whether every answering node syncs each write to its disk. */
   readonly isStrict: boolean;
-  /** The streams that any answering node has. */
-  readonly streams: readonly (Replicated & { readonly name: string })[];
+  /** The streams that any answering node has. `durables`: its durable consumers, if they were asked for. */
+  readonly streams: readonly (Replicated & { readonly name: string; readonly durables?: readonly Replicated[] })[];
 }
 
 const ANSWERS_MS = 1_500;
 
-/** @param connection With the permissions of the health profile. */
-export async function askNodes(connection: NatsConnection, account?: string): Promise<Nodes> {
-  const question = JSON.stringify(account === undefined ? {} : { account, streams: true });
+const ID_DIGITS = '0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';
+
+/** The id that JetStream derives from the name of a server. After a restart, it is all that the others know of a dead one. */
+export const peerIdOf = (name: string): string =>
+  [...createHash('sha256').update(name).digest().subarray(0, 8)]
+    .map((byte) => ID_DIGITS[byte % ID_DIGITS.length])
+    .join('');
+
+/**
+ * @param connection With the permissions of the health profile.
+ * @param asked `names`: those that the nodes are expected to have.
+ */
+export async function askNodes(
+  connection: NatsConnection,
+  { account, names, durables }: { account?: string | undefined; names?: readonly string[]; durables?: boolean } = {},
+): Promise<Nodes> {
+  const details = { account, streams: true, ...(durables && { consumer: true, config: true }) };
+  const question = JSON.stringify(account === undefined ? {} : details);
   const replies: unknown[] = [];
   for await (const { data } of await connection.requestMany('$SYS.REQ.SERVER.PING.JSZ', question, {
     maxWait: ANSWERS_MS,
@@ -48,12 +75,13 @@ export async function askNodes(connection: NatsConnection, account?: string): Pr
     const { answering, size } = readNodes(replies);
     if (answering.length >= Math.max(size, connection.info?.connect_urls?.length ?? 0)) break;
   }
-  return readNodes(replies);
+  return readNodes(replies, names);
 }
 
-export function readNodes(replies: readonly unknown[]): Nodes {
+export function readNodes(replies: readonly unknown[], names: readonly string[] = []): Nodes {
   const reports = replies.flatMap((reply) => shaped(reportSchema, reply) ?? []);
   const answering = reports.map(({ server }) => server).sort((a, b) => a.name.localeCompare(b.name));
+  const named = new Map(names.map((name) => [peerIdOf(name), name]));
   const streamsOf = ({ data }: Report) => data.account_details.flatMap(({ stream_detail }) => stream_detail);
   const replicated = (groupOf: (report: Report) => z.infer<typeof groupSchema> | undefined): Replicated => {
     const leading = reports.find((each) => !each.data.meta_cluster || groupOf(each)?.leader === each.server.name);
@@ -61,11 +89,26 @@ export function readNodes(replies: readonly unknown[]): Nodes {
     const leader = leading.server.name;
     return {
       leader,
-      replicas: [{ name: leader, current: true }, ...(groupOf(leading)?.replicas ?? [])].map(({ name, current }) => ({
-        node: name,
-        state: answering.every((each) => each.name !== name) ? 'offline' : current ? 'current' : 'catching up',
-      })),
+      replicas: [{ name: leader, current: true, peer: undefined }, ...(groupOf(leading)?.replicas ?? [])].map(
+        ({ name, current, peer = peerIdOf(name) }) => ({
+          node: named.get(peer) ?? name,
+          peer,
+          state: answering.every((each) => each.name !== name) ? 'offline' : current ? 'current' : 'catching up',
+        }),
+      ),
     };
+  };
+  const withDurables = (name: string): { durables?: Replicated[] } => {
+    const all = new Map(
+      reports.map((report) => {
+        const details = streamsOf(report).find((each) => each.name === name)?.consumer_detail ?? [];
+        return [report, new Map(details.flatMap((each) => (each.config?.durable_name ? [[each.name, each]] : [])))];
+      }),
+    );
+    const durables = [...new Set([...all.values()].flatMap((each) => [...each.keys()]))].map((durable) =>
+      replicated((report) => all.get(report)?.get(durable)?.cluster),
+    );
+    return durables.length === 0 ? {} : { durables };
   };
   return {
     ...replicated(({ data }) => data.meta_cluster),
@@ -75,6 +118,25 @@ export function readNodes(replies: readonly unknown[]): Nodes {
     streams: [...new Set(reports.flatMap(streamsOf).map(({ name }) => name))].sort().map((name) => ({
       name,
       ...replicated((report) => streamsOf(report).find((each) => each.name === name)?.cluster),
+      ...withDurables(name),
     })),
   };
+}
+
+const removalSchema = z.object({ error: z.object({ description: z.string() }).optional() });
+const REMOVAL_MS = 5_000;
+
+/**
+ * Removes a peer from the cluster, whose leader then gives its replicas to other nodes. Returns why that failed.
+ * @param connection With the permissions of the peers profile.
+ */
+export async function removePeer(connection: NatsConnection, peer: string): Promise<string | undefined> {
+  try {
+    const question = JSON.stringify({ peer_id: peer });
+    const { data } = await connection.request('$JS.API.SERVER.REMOVE', question, { timeout: REMOVAL_MS });
+    const answer = shaped(removalSchema, readJson(data));
+    return answer === undefined ? 'its leader gave an invalid answer' : answer.error?.description;
+  } catch (error) {
+    return `its leader did not answer: ${whyOf(error)}`;
+  }
 }
