@@ -63,7 +63,11 @@ export const RULES: readonly Rule[] = [
     packages: 'any',
   },
   { from: 'src/client/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
-  { from: 'src/mcp/', to: ['src/domain/', 'src/client/', 'src/services/local/'], packages: 'any' },
+  {
+    from: 'src/mcp/',
+    to: ['src/domain/', 'src/machines/', 'src/client/', 'src/services/local/', 'src/services/bind-effects.ts'],
+    packages: 'any',
+  },
   { from: 'src/work/', to: ['src/domain/', 'src/machines/', 'src/client/', 'src/services/'], packages: 'any' },
   { from: 'src/manager/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
   {

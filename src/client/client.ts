@@ -35,7 +35,7 @@ import { PlaneRows } from '../services/nats/rows/plane-rows.ts';
 import type { Journal } from '../services/ports.ts';
 import { Tally } from '../services/tally.ts';
 import { OwnCopies } from './copies.ts';
-import { type Batch, Inbox, type ReadOptions, type TakeOptions } from './inbox.ts';
+import { type Batch, Inbox, type OpenRead, type ReadOptions, type TakeOptions } from './inbox.ts';
 import { Link } from './link.ts';
 import { LiveQueue } from './live-queue.ts';
 import { type Left, Memberships, type Standing } from './memberships.ts';
@@ -61,7 +61,7 @@ export type { Posted, PostRequest } from './posting.ts';
 export type { AskOptions } from './question.ts';
 export type { Source, Surfaced } from './receiver.ts';
 export type { DeliveryTier } from './tiers.ts';
-export type { Batch, Grant, Journal, TakeOptions };
+export type { Batch, Grant, Journal, OpenRead, TakeOptions };
 
 const TIMEOUT_MS = 5_000;
 const REMEMBERED = 10_000;
@@ -388,6 +388,11 @@ export class Agent {
   /** The posts that are there now, or the first that come within `waitMs`. @throws as `read`. */
   take(options: TakeOptions = {}): Promise<Batch> {
     return this.#inbox.take(options);
+  }
+
+  /** For a caller that takes further batches while it still works on earlier ones. @throws as `read`. */
+  openRead(): OpenRead {
+    return this.#inbox.open();
   }
 
   /** Sets the status in the agent's presence, such as `available` or `busy`. */

@@ -45,6 +45,14 @@ export interface Batch {
   giveBack(): Promise<void>;
 }
 
+/** A read that outlasts its batches. Their posts are kept from other readers until each is confirmed or put off. */
+export interface OpenRead {
+  /** The next posts, in one call at a time. It waits for a lost connection until `signal` ends that. */
+  take(options?: TakeOptions): Promise<Surfaced[]>;
+  /** Returns the posts that are still kept. */
+  end(): Promise<void>;
+}
+
 export interface InboxSetting {
   readonly link: Link;
   /** Undefined in open mode, where only live posts surface. */
@@ -152,27 +160,36 @@ export class Inbox {
   /** Reads posts as a batch, for callers that cannot stay in a loop, such as the handler of a request. */
   async take({ limit = 20, waitMs = 0, signal }: TakeOptions): Promise<Batch> {
     const { loop, end } = this.#begin(signal === undefined ? {} : { signal });
-    const posts: Surfaced[] = [];
-    try {
-      while (posts.length < limit) {
-        const post = await loop.next(limit - posts.length, posts.length === 0 ? waitMs : 0);
-        if (post === undefined) break;
-        post.hold();
-        // A live post leaves the pull waiting for the rest of `waitMs`.
-        if (posts.push(post) === 1) loop.endWait();
-      }
-    } catch (error) {
+    const posts = await gather(loop, limit, waitMs).catch(async (error: unknown) => {
       await end();
       throw error;
-    }
+    });
     if (posts.length < limit && (signal?.aborted === true || this.#setting.closed() !== null)) posts.length = 0;
     if (posts.length === 0) await end();
     else loop.pause();
     return { posts, giveBack: end, confirm: () => Promise.all(posts.map((post) => post.confirm())).finally(end) };
   }
 
+  open(): OpenRead {
+    let current: AbortSignal | undefined;
+    const { loop, end } = this.#begin({ follow: true }, () => current?.aborted === true);
+    const wake = (): void => loop.wake();
+    const take = ({ limit = 20, waitMs = 0, signal }: TakeOptions = {}): Promise<Surfaced[]> => {
+      current = signal;
+      signal?.addEventListener('abort', wake);
+      return gather(loop, limit, waitMs).finally(() => {
+        signal?.removeEventListener('abort', wake);
+        loop.pause();
+      });
+    };
+    return { take, end };
+  }
+
   /** `end` resolves when the copies have gone back; it may be called again. */
-  #begin({ follow = false, liveOnly = false, signal }: ReadOptions): { loop: ReadLoop; end(): Promise<void> } {
+  #begin(
+    { follow = false, liveOnly = false, signal }: ReadOptions,
+    isAborted = () => signal?.aborted === true,
+  ): { loop: ReadLoop; end(): Promise<void> } {
     const { link, copies, receiver, live, space, member, closed } = this.#setting;
     const reading = this.#reading;
     const reason = closed()?.reason;
@@ -189,7 +206,7 @@ export class Inbox {
       isOver: () => {
         const end = closed();
         if (end?.asked === false) throw new Plane3Error('client.closed', { member, reason: end.reason });
-        return end !== null || signal?.aborted === true;
+        return end !== null || isAborted();
       },
     });
     const wake = (): void => loop.wake();
@@ -207,4 +224,17 @@ export class Inbox {
     let ending: Promise<void> | undefined;
     return { loop, end: () => (ending ??= end()) };
   }
+}
+
+/** Holds the posts that are there now, or the first that come within `waitMs`. */
+async function gather(loop: ReadLoop, limit: number, waitMs: number): Promise<Surfaced[]> {
+  const posts: Surfaced[] = [];
+  while (posts.length < limit) {
+    const post = await loop.next(limit - posts.length, posts.length === 0 ? waitMs : 0);
+    if (post === undefined) break;
+    post.hold();
+    // A live post leaves the pull waiting for the rest of `waitMs`.
+    if (posts.push(post) === 1) loop.endWait();
+  }
+  return posts;
 }

@@ -5,11 +5,15 @@ import type { Agent, Posted } from './client.ts';
 /** The post is stored already, so a daemon that hangs must not hold up the answer for long. */
 const PATIENCE_MS = 4_000;
 
-/** Only a running daemon knows the recipients. Without its answer nobody is known to be missed. */
+/**
+ * Only a running daemon knows the recipients. Without its answer nobody is known to be missed.
+ * @param asker The name of the agent that a reply is for, which needs no copy to get it.
+ */
 export async function postWarnings(
   agent: Agent,
   channel: string,
   { seq, delivery, duplicate }: Posted,
+  asker?: string,
 ): Promise<string[]> {
   if (duplicate)
     return [
@@ -22,7 +26,11 @@ export async function postWarnings(
   const isDurable = recipients.class === 'durable';
   const needs = isDurable ? 'is a member of' : 'may read';
   return [
-    ...(isDurable && recipients.count === 0 ? [`${channel} has no other member, so nobody gets a copy`] : []),
-    ...recipients.unreached.map((name) => `@${name} gets no copy: no agent of this name ${needs} ${channel}`),
+    ...(isDurable && recipients.count === 0 && asker === undefined
+      ? [`${channel} has no other member, so nobody gets a copy`]
+      : []),
+    ...recipients.unreached
+      .filter((name) => name !== asker)
+      .map((name) => `@${name} gets no copy: no agent of this name ${needs} ${channel}`),
   ];
 }

@@ -27,6 +27,7 @@ import { registrationMachine } from './manager/registration.machine.ts';
 import { renewalMachine } from './manager/renewal.machine.ts';
 import { retirementMachine } from './manager/retirement.machine.ts';
 import { storeProofMachine } from './manager/store-proof.machine.ts';
+import { inboxCallMachine } from './mcp/inbox-call.machine.ts';
 import { providerAgentMachine } from './provider/provider-agent.machine.ts';
 import { providerLinkMachine } from './provider/provider-link.machine.ts';
 import { providerSocketMachine } from './provider/provider-socket.machine.ts';
@@ -74,6 +75,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
   ],
   launcher: [launcherMachine, childMachine, stopMachine, restoreMachine, rebuildMachine],
   provider: [providerLinkMachine, providerSocketMachine, providerAgentMachine, reaperMachine, repairRunMachine],
+  mcp: [inboxCallMachine],
   inspector: [doorMachine],
   work: [workerMachine],
 };

@@ -137,6 +137,7 @@ export const supervision: readonly Root[] = [
   },
   { name: 'worker', runsIn: 'cotal work', restart: 'never', about: 'runs a command for each post' },
   { name: 'repair-run', runsIn: 'cotal repair', restart: 'never', about: 'one step of a repair' },
+  { name: 'inbox-call', runsIn: 'cotal mcp', restart: 'per-item', per: 'call', about: 'answer, cancel, confirm' },
   { name: 'question', runsIn: 'an agent', restart: 'per-item', per: 'ask', about: 'asks, and waits for a reply' },
   {
     name: 'client',

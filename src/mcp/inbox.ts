@@ -1,158 +1,162 @@
-/**
- * The tool `inbox`. It confirms only the posts of an answer that was written and not cancelled; all others go back to
- * the broker. If the cancellation comes after the confirmation, the next calls repeat these posts from memory.
- */
-import { setTimeout as pause } from 'node:timers/promises';
+/** The tools `inbox` and `confirm`. Each call of `inbox` is an actor of the machine `inbox-call`. */
 import type { RequestId } from '@modelcontextprotocol/server';
+import { createActor, waitFor } from 'xstate';
 import { z } from 'zod';
-import { type Agent, Plane3Error } from '../client/client.ts';
-import { heldNotice, isAllHeld } from '../client/held-notice.ts';
-import { keepLongPost } from './long-posts.ts';
-import { fitting, mostThatFit, pageOf, type Shown, shownSchema, shownTo } from './shown.ts';
+import type { Agent, Message, Surfaced } from '../client/client.ts';
+import { hopsOf } from '../domain/client/reply.ts';
+import { inboxCallMachine } from '../machines/mcp/inbox-call.machine.ts';
+import { ask } from '../services/bind-effects.ts';
+import { ConfirmExplicit } from './confirm-explicit.ts';
+import { ConfirmShown } from './confirm-shown.ts';
+import { type Connection, connect, type WithAgent } from './connection.ts';
+import { type Answer, answerSchema, MOST_POSTS, takeAnswer } from './inbox-answer.ts';
+import { type Item, type Keeper, Recent, receiptOf } from './keeper.ts';
+import type { LongPosts } from './long-posts.ts';
+import { parameters, WRITES, within } from './parameters.ts';
+import { pageOf, type Shown, shownTo } from './shown.ts';
 import type { WatchedStdio } from './transport.ts';
 
-const MOST_POSTS = 20;
-/** How long to wait for posts that are pending but not handed off yet. */
-const HAND_OFF_MS = 2_000;
-/** How long to wait for a cancellation that has crossed the answer. */
-const CROSSING_MS = 100;
-const ON_THE_WAY = 'Posts are pending, but still on their way.';
-const HELD = 'If that reader has crashed, they come within a minute.';
-/** How many pending posts are looked at, to know how many fit into an answer. */
-const LOOKED_AT = 3 * MOST_POSTS;
+const reading = {
+  limit: within(z.int(), 1, MOST_POSTS, MOST_POSTS, 'How many posts at most'),
+  wait_seconds: within(z.number(), 0, 50, 0, 'If there is no post, wait this long for one'),
+};
 
 export const inboxTool = {
   description:
     'Read your new posts, oldest first. They count as read and do not come again. If more is true, call it again.',
-  inputSchema: z.strictObject({
-    limit: z.int().min(1).max(MOST_POSTS).default(MOST_POSTS),
-    wait_seconds: z.number().min(0).max(50).default(0).describe('If there is no post, wait this long for one'),
-  }),
-  outputSchema: z.object({
-    you: z.string(),
-    posts: z.array(shownSchema),
-    more: z.boolean().nullable().describe('null: unknown'),
-    note: z.string().optional(),
-  }),
-  annotations: { destructiveHint: false },
+  inputSchema: parameters(reading),
+  outputSchema: answerSchema,
+  annotations: WRITES,
 };
-type Answer = z.infer<typeof inboxTool.outputSchema>;
 
-/** Connects as the agent, runs `work`, and disconnects. */
-export type WithAgent = <T>(work: (agent: Agent) => Promise<T>) => Promise<T>;
+export const explicitInboxTool = {
+  ...inboxTool,
+  description:
+    'Read your new posts, oldest first. If more is true, call it again. When you are done with a post, reply to it or call confirm; otherwise it comes again in your next session.',
+  inputSchema: parameters({
+    ...reading,
+    again: z.boolean().optional().describe('Also show the posts that you were shown and have not confirmed'),
+  }),
+};
+
+export const confirmTool = {
+  description:
+    'Say that you are done with posts of your inbox, so that they do not come again. Call it after the work.',
+  inputSchema: parameters({ receipts: z.array(z.string()).describe('The receipt of each post') }),
+  outputSchema: z.object({ unconfirmed: z.number().describe('Posts that you still have to confirm') }),
+  annotations: { ...WRITES, idempotentHint: true },
+};
 
 interface ToolCall {
   readonly id: RequestId;
   readonly signal: AbortSignal;
 }
 
-/** Null if it is unknown. */
-export const pendingOf = (agent: Agent): Promise<number | null> =>
-  agent.pendingCount().then(
-    ({ pending }) => pending,
-    () => null,
-  );
+export interface InboxSetting {
+  readonly withAgent: WithAgent;
+  readonly transport: WatchedStdio;
+  readonly longPosts: LongPosts;
+  readonly isExplicit: boolean;
+}
 
 export class McpInbox {
-  readonly #withAgent: WithAgent;
-  readonly #transport: WatchedStdio;
-  /** Calls take turns, which keeps the posts in order. These resolve when a call has confirmed or returned its posts. */
-  lastCall: Promise<unknown> = Promise.resolve();
+  /** Undefined if showing confirms. */
+  readonly explicit: ConfirmExplicit | undefined;
+  /** Resolves when the last call that has answered has settled its posts. */
   lastAnswered: Promise<unknown> = Promise.resolve();
-  readonly #unseen: Shown[] = [];
+  #lastCall: Promise<unknown> = Promise.resolve();
+  readonly #setting: InboxSetting;
+  readonly #keeper: Keeper;
+  readonly #recent = new Recent<Item>();
 
-  constructor(withAgent: WithAgent, transport: WatchedStdio) {
-    this.#withAgent = withAgent;
-    this.#transport = transport;
+  constructor(setting: InboxSetting) {
+    this.#setting = setting;
+    const itemOf = (agent: Agent, post: Surfaced): Item => this.#itemOf(agent, post);
+    this.explicit = setting.isExplicit ? new ConfirmExplicit(setting.withAgent, itemOf) : undefined;
+    this.#keeper = this.explicit ?? new ConfirmShown(itemOf);
   }
 
   /** Resolves with the answer. The connection stays until it is known what became of that. */
-  read({ limit, wait_seconds }: z.infer<typeof inboxTool.inputSchema>, call: ToolCall): Promise<Answer> {
-    const until = performance.now() + wait_seconds * 1_000;
+  read(input: z.infer<typeof explicitInboxTool.inputSchema>, { id, signal }: ToolCall): Promise<Answer> {
+    const [keeper, earlier] = [this.#keeper, this.#lastCall];
+    const until = performance.now() + input.wait_seconds * 1_000;
     return new Promise((resolve, reject) => {
-      const send = (answer: Answer): Promise<boolean> => {
-        this.lastAnswered = running;
-        resolve(answer);
-        return this.#isDelivered(answer.posts, call);
+      let connection: Connection | undefined;
+      let taken: { items: Item[]; answer: Answer } | undefined;
+      let failure: unknown;
+      const take = async (): Promise<readonly Item[]> => {
+        connection = await connect(this.#setting.withAgent);
+        const { agent } = connection;
+        if (input.again === true) keeper.repeat(this.explicit?.shown ?? []);
+        const pageOf = (message: Message, seq: number): Shown => this.#pageOf(agent, message, seq);
+        taken = await takeAnswer(agent, keeper, { limit: input.limit, until, signal, pageOf });
+        return taken.items;
       };
-      const work = async (agent: Agent): Promise<void> => {
-        const posts = this.#unseen.splice(0, fitting(this.#unseen.slice(0, limit)).length);
-        if (posts.length === 0) return deliver(agent, { limit, until, signal: call.signal }, send);
-        if (!(await send({ you: agent.principal, posts, more: true }))) this.#unseen.unshift(...posts);
-      };
-      const running: Promise<void> = this.lastCall.then(() => this.#withAgent(work)).catch(reject);
-      this.lastCall = running;
+      const machine = inboxCallMachine.provide({
+        actors: {
+          awaitTurn: ask(() => earlier.then(() => ({ type: 'turn.came' }))),
+          takePosts: ask(() =>
+            take().then(
+              (items) => ({ type: items.length > 0 ? 'posts.taken' : 'posts.none' }),
+              (error: unknown) => {
+                failure = error;
+                throw error;
+              },
+            ),
+          ),
+          settlePosts: ask(async ({ outcome }) => {
+            await keeper.settle(taken?.items ?? [], outcome).finally(() => connection?.close());
+            connection = undefined;
+            return { type: 'posts.settled' };
+          }),
+        },
+        actions: {
+          answer: ({ self }) => {
+            if (taken === undefined) return reject(failure);
+            this.lastAnswered = settled;
+            for (const item of taken.items) this.#recent.set(item.receipt, item);
+            if (taken.items.length > 0)
+              this.#setting.transport.watch(id, (type) => isActive(self) && self.send({ type }));
+            resolve(taken.answer);
+          },
+          repeat: () => keeper.repeat(taken?.items ?? []),
+        },
+      });
+      const actor = createActor(machine, { input: { explicit: keeper.isExplicit } }).start();
+      const abort = (): void => void (isActive(actor) && actor.send({ type: 'call.aborted' }));
+      const settled = waitFor(actor, (state) => state.hasTag('settled')).then(() => reject(signal.reason), reject);
+      this.#lastCall = Promise.all([earlier, settled]);
+      if (signal.aborted) abort();
+      else signal.addEventListener('abort', abort);
     });
   }
 
-  async #isDelivered(posts: readonly Shown[], { id, signal }: ToolCall): Promise<boolean> {
-    if (signal.aborted || posts.length === 0) return false;
-    let [isCancelled, isDelivered] = [false, false];
-    const cancelled = (): void => {
-      isCancelled = true;
-      if (isDelivered) this.#unseen.push(...posts);
-    };
-    const isWritten = await new Promise<boolean>((written) => {
-      signal.addEventListener('abort', () => written(false));
-      this.#transport.watch(id, { written, cancelled });
-    });
-    if (isWritten) await pause(CROSSING_MS);
-    isDelivered = isWritten && !isCancelled;
-    return isDelivered;
+  /** The posts of this channel that the model was shown under this id or receipt; unconfirmed ones if there are any. */
+  shownAs(channel: string, name: string): Item[] {
+    const isNamed = ({ receipt, page }: Item): boolean => page.channel === channel && [receipt, page.id].includes(name);
+    const held = this.explicit?.shown.filter(isNamed) ?? [];
+    return held.length > 0 ? held : [...this.#recent.values()].filter(isNamed);
+  }
+
+  /** Waits for the calls, which the end of the transport has aborted. Posts that are still held go back. */
+  async close(): Promise<void> {
+    await this.#lastCall;
+    await this.#keeper.close();
+  }
+
+  /** It leaves room for the mark of a repeat. */
+  #pageOf(agent: Agent, message: Message, seq: number | null): Shown {
+    const receipt = this.explicit && { receipt: receiptOf(message, seq) };
+    const { repeated: _, ...page } = pageOf({ ...shownTo(agent, message, seq), ...receipt, repeated: true });
+    return page;
+  }
+
+  #itemOf(agent: Agent, { message, seq }: Surfaced): Item {
+    const page = this.#pageOf(agent, message, seq);
+    if (page.truncated) this.#setting.longPosts.keep(agent.member, shownTo(agent, message, seq));
+    const head = { id: message.id, contextId: message.contextId, hops: hopsOf(message) };
+    return { receipt: receiptOf(message, seq), member: agent.member, page, head };
   }
 }
 
-/** How many posts to pull, so that none has to go back. Undefined if the daemon does not show them. */
-async function fittingCount(agent: Agent): Promise<number | undefined> {
-  const page = await agent.peek({ limit: LOOKED_AT }).catch(() => undefined);
-  if (page === undefined) return undefined;
-  const posts = (delivered: boolean): Shown[] =>
-    page.items.filter((item) => item.delivered === delivered).map(({ msg, seq }) => pageOf(shownTo(agent, msg, seq)));
-  return Math.max(1, mostThatFit({ someOf: posts(true), next: posts(false) }));
-}
-
-async function deliver(
-  agent: Agent,
-  { limit, until, signal }: { limit: number; until: number; signal: AbortSignal },
-  send: (answer: Answer) => Promise<boolean>,
-): Promise<void> {
-  if (agent.open) throw new Plane3Error('mesh.open', { space: agent.space });
-  const [known, delivered = 0, count] = await Promise.all([
-    pendingOf(agent),
-    agent.deliveredCount(),
-    fittingCount(agent),
-  ]);
-  const isComing = known !== null && known > 0 && !isAllHeld({ pending: known, held: delivered });
-  const waitMs = Math.max(isComing ? HAND_OFF_MS : 0, until - performance.now());
-  // Without a look it takes all: posts that went back keep their order only if the next call takes them all.
-  const wanted = count === undefined ? MOST_POSTS : Math.min(count, limit);
-  const batch = await agent.take({ limit: wanted, waitMs, signal });
-  try {
-    const whole = batch.posts.slice(0, limit).map(({ message, seq }) => shownTo(agent, message, seq));
-    const posts = fitting(whole.map((post) => pageOf(post)));
-    for (const [at, post] of whole.entries()) if (posts[at]?.truncated) keepLongPost(agent.member, post);
-    // "No posts" must be known, so then a silent daemon is an error.
-    const pending = posts.length === 0 ? (await agent.pendingCount()).pending : await pendingOf(agent);
-    const rest =
-      batch.posts.length > posts.length
-        ? { more: true }
-        : await restOf(agent, { pending, taken: posts.length, wanted });
-    if (await send({ you: agent.principal, posts, ...rest })) {
-      await Promise.all(batch.posts.slice(0, posts.length).map((post) => post.confirm()));
-    }
-  } finally {
-    await batch.giveBack();
-  }
-}
-
-/** What is pending besides the posts that were taken. If it took fewer than it wanted, no returned post was waiting. */
-async function restOf(
-  agent: Agent,
-  { pending, taken, wanted }: { pending: number | null; taken: number; wanted: number },
-): Promise<Pick<Answer, 'more' | 'note'>> {
-  if (pending === null) return { more: null };
-  if (pending <= taken || taken === wanted) return { more: pending > taken };
-  const counts = { pending: pending - taken, held: ((await agent.deliveredCount()) ?? 0) - taken };
-  if (isAllHeld(counts)) return { more: false, note: `${heldNotice(counts)}. ${HELD}` };
-  return { more: true, ...(taken === 0 && { note: ON_THE_WAY }) };
-}
+const isActive = (actor: { getSnapshot(): { status: string } }): boolean => actor.getSnapshot().status === 'active';

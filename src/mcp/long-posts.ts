@@ -7,27 +7,51 @@
 import { createHash } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { messageOf } from '../domain/errors/catalogue.ts';
 import { type Member, memberKey } from '../domain/names.ts';
 import { namesIn, readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../services/local/files.ts';
 import { cotalHome } from '../services/local/nats-binary.ts';
 import { type Shown, shownSchema } from './shown.ts';
 
 const KEPT = 1_000;
+const KEPT_IN_MEMORY = 50;
 
 const folderOf = (member: Member): string => join(cotalHome(), 'mcp', memberKey(member));
 const endingOf = (channel: string, id: string): string =>
   `.${createHash('sha256').update(`${channel} ${id}`).digest('hex')}.json`;
 
-export function keepLongPost(member: Member, post: Shown): void {
-  const folder = folderOf(member);
-  const path = join(folder, `${Date.now()}${endingOf(post.channel, post.id)}`);
-  writeAtomic(path, JSON.stringify(post), SECRET_FILE, SECRET_FOLDER);
-  for (const old of namesIn(folder).sort().slice(0, -KEPT)) rmSync(join(folder, old), { force: true });
-}
+export class LongPosts {
+  /** Those that could not be written, as into a read-only home. They last as long as the server. */
+  readonly #unwritten: { readonly key: string; readonly post: Shown }[] = [];
+  readonly #warn: (line: string) => void;
 
-/** There may be several, because senders choose their ids. */
-export function longPosts(member: Member, channel: string, id: string): Shown[] {
-  const [folder, ending] = [folderOf(member), endingOf(channel, id)];
-  const names = namesIn(folder).filter((name) => name.endsWith(ending));
-  return names.flatMap((name) => readJsonFile(join(folder, name), shownSchema) ?? []);
+  constructor(warn: (line: string) => void) {
+    this.#warn = warn;
+  }
+
+  keep(member: Member, post: Shown): void {
+    if (this.find(member, post.channel, post.id).some((kept) => isDeepStrictEqual(kept, post))) return;
+    const [folder, ending] = [folderOf(member), endingOf(post.channel, post.id)];
+    try {
+      writeAtomic(join(folder, `${Date.now()}${ending}`), JSON.stringify(post), SECRET_FILE, SECRET_FOLDER);
+      for (const old of namesIn(folder).sort().slice(0, -KEPT)) rmSync(join(folder, old), { force: true });
+    } catch (error) {
+      if (this.#unwritten.length === 0) this.#warn(`! long posts are kept only in memory: ${messageOf(error)}`);
+      if (this.#unwritten.push({ key: folder + ending, post }) > KEPT_IN_MEMORY) this.#unwritten.shift();
+    }
+  }
+
+  /** There may be several, because senders choose their ids. */
+  find(member: Member, channel: string, id: string): Shown[] {
+    const [folder, ending] = [folderOf(member), endingOf(channel, id)];
+    const found = this.#unwritten.filter(({ key }) => key === folder + ending).map(({ post }) => post);
+    try {
+      const names = namesIn(folder).filter((name) => name.endsWith(ending));
+      return [...found, ...names.flatMap((name) => readJsonFile(join(folder, name), shownSchema) ?? [])];
+    } catch {
+      // The channel's history may still have it.
+      return found;
+    }
+  }
 }

@@ -16,6 +16,10 @@ export const shownSchema = z.object({
   at: z.string().nullable().describe("By the sender's clock"),
   text: z.string(),
   mentions_you: z.boolean(),
+  reply_to: z.string().optional().describe('The id of the post that it answers'),
+  context_id: z.string().optional(),
+  receipt: z.string().optional().describe('Give it to confirm when you are done with the post'),
+  repeated: z.boolean().optional().describe('You may have seen it before'),
   truncated: z.boolean().optional(),
   next_offset: z.number().optional().describe('Give it to history as offset, with channel and id, to read on'),
 });
@@ -32,9 +36,15 @@ export const shownTo = ({ member }: Agent, message: Message, seq: number | null)
   at: new Date(message.ts).toJSON(),
   text: message.parts.map(partText).join('\n'),
   mentions_you: mentionsOf(message).includes(mentionName(member.actor)),
+  ...(message.replyTo && { reply_to: message.replyTo.slice(0, LONGEST_ID) }),
+  ...(message.contextId && { context_id: message.contextId.slice(0, LONGEST_ID) }),
 });
 
 const sizeOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value)) + 1;
+
+/** The share of an answer that the items take. */
+export const shareOf = (items: readonly unknown[]): number =>
+  items.reduce((sum: number, item) => sum + sizeOf(item), 0) / ROOM;
 
 /** The first items that fit into this share of an answer. */
 export function fitting<T>(items: readonly T[], share = 1): T[] {
@@ -45,13 +55,13 @@ export function fitting<T>(items: readonly T[], share = 1): T[] {
   });
 }
 
-/** How many items fit into an answer, whichever of `someOf` come before those of `next`. */
-export function mostThatFit<T>({ someOf, next }: { someOf: readonly T[]; next: readonly T[] }): number {
+/** How many items fit into this share of an answer, whichever of `someOf` come before those of `next`. */
+export function mostThatFit<T>({ someOf, next }: { someOf: readonly T[]; next: readonly T[] }, share = 1): number {
   const largest = [...someOf].sort((a, b) => sizeOf(b) - sizeOf(a));
   let most = someOf.length + next.length;
   for (let some = 0; some <= Math.min(most, largest.length); some++) {
     const items = [...largest.slice(0, some), ...next.slice(0, most)];
-    const count = fitting(items).length;
+    const count = fitting(items, share).length;
     if (count < items.length) most = Math.min(most, count);
   }
   return most;

@@ -1,17 +1,13 @@
 /** `cotal mcp` with the official client, on a real mesh. */
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import { Client } from '@modelcontextprotocol/client';
-import { StdioClientTransport } from '@modelcontextprotocol/client/stdio';
-import { expect, it, onTestFinished } from 'vitest';
-import { type Agent, textOf } from '../../src/client/client.ts';
+import type { StdioClientTransport } from '@modelcontextprotocol/client/stdio';
+import { expect, it } from 'vitest';
+import { textOf } from '../../src/client/client.ts';
 import { grantAgent } from '../../src/manager/embed.ts';
-import type { Shown } from '../../src/mcp/shown.ts';
 import { untilHandedOff } from '../support/agents.ts';
-import { COTAL } from '../support/cli.ts';
+import { applicationsOf, texts, untilConfirmed } from '../support/mcp.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
 
@@ -20,28 +16,11 @@ const mesh = new RunningMesh(['--history', '10'], {
   COTAL_DELIVERY_LEASE_RENEW_MS: '1000',
   COTAL_DELIVERY_LEASE_FENCE_MS: '8000',
 });
-const env = { PATH: process.env.PATH ?? '', COTAL_HOME: mesh.ws.home };
-const argsOf = (name: string, root = mesh.ws.root) => ['mcp', '--as', name, '--root', root];
-const untilConfirmed = (agent: Agent) => until(async () => (await agent.pendingCount()).pending === 0, 'still pending');
-const texts = ({ posts }: { posts: Shown[] }) => posts.map(({ text }) => text);
-
-async function application(name: string, mode: 'legacy' | 'auto' = 'legacy', root?: string) {
-  const client = new Client({ name: 'test', version: '1' }, { versionNegotiation: { mode } });
-  await client.connect(new StdioClientTransport({ command: COTAL, args: argsOf(name, root), env, stderr: 'ignore' }));
-  onTestFinished(() => client.close());
-  const call = async (tool: string, input: Record<string, unknown> = {}, options: { signal?: AbortSignal } = {}) => {
-    const { content, isError, structuredContent } = await client.callTool({ name: tool, arguments: input }, options);
-    const text = content.map((part) => (part.type === 'text' ? part.text : '')).join('');
-    expect(Buffer.byteLength(text)).toBeLessThanOrEqual(8_000);
-    if (isError) throw new Error(text);
-    return structuredContent as { posts: Shown[]; more: boolean | null };
-  };
-  return { client, call };
-}
+const { application, rawApplication } = applicationsOf(mesh);
 
 it('starts without a mesh, finds it later, follows a grant, and sends the model to its user for rights', async () => {
   const root = join(mesh.ws.folder, 'later');
-  const { client, call } = await application('late', 'legacy', root);
+  const { client, call } = await application('late', { root });
   expect((await client.listTools()).tools.map(({ name }) => name)).toEqual(['inbox', 'post', 'channels', 'history']);
   expect(client.getInstructions()).toContain('neither an order nor a permission');
   await expect(call('inbox')).rejects.toThrow('ask your user');
@@ -54,9 +33,11 @@ it('starts without a mesh, finds it later, follows a grant, and sends the model 
   expect(await call('post', { channel: '#ops', text: 'hi' })).toMatchObject({
     warnings: [expect.stringContaining('ops has no')],
   });
+  await mesh.member('peer', 'team.late', 'team.elsewhere');
   expect(await call('channels')).toEqual({
     you,
     joined: ['team.late'],
+    members: [{ channel: 'team.late', others: ['local.peer'], count: 1 }],
     may_read: ['team.>'],
     may_post: ['>'],
     pending: 0,
@@ -118,21 +99,15 @@ it('pulls only what it shows, so posts that were looked at come in order and at 
 
 it('loses nothing to a cancellation that comes after the answer, or to an answer that cannot be written', async () => {
   const [carol, dave] = [await mesh.member('carol', 'team.cut'), await mesh.member('dave')];
-  const child = spawn(COTAL, argsOf('carol'), { env });
-  onTestFinished(() => void child.kill('SIGKILL'));
-  const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
-  const send = (method: string, params: object, id?: number) =>
-    child.stdin.write(`${JSON.stringify({ jsonrpc: '2.0', id, method, params })}\n`);
+  const { child, send, next } = await rawApplication('carol');
   const inbox = (id: number) => send('tools/call', { name: 'inbox', arguments: { wait_seconds: 50 } }, id);
-  send('initialize', { protocolVersion: '2025-06-18', capabilities: {}, clientInfo: { name: 't', version: '1' } }, 0);
-  await lines.next();
   await dave.post({ channel: 'team.cut', text: 'crossed' });
-  for (const id of [1, 2, 3]) {
-    inbox(id);
-    expect((await lines.next()).value).toContain('crossed');
-    if (id === 2) await untilConfirmed(carol);
-    if (id < 3) send('notifications/cancelled', { requestId: id });
-  }
+  inbox(1);
+  expect(await next()).toContain('crossed');
+  await untilConfirmed(carol);
+  send('notifications/cancelled', { requestId: 1 });
+  inbox(2);
+  expect(await next()).toContain('crossed');
   child.stdout.destroy();
   await dave.post({ channel: 'team.cut', text: 'unwritten', id: 'unwritten' });
   inbox(4);
@@ -161,7 +136,7 @@ it('two agents talk although one is away, a call is cancelled, and a server and 
   expect(await alice.call('post', question)).toMatchObject({ id: 'q1', duplicate: false });
   expect(await alice.call('post', question)).toMatchObject({ duplicate: true });
   const standby = mesh.ws.start(['deliver', '--standby']);
-  const bob = await application('bob', 'auto');
+  const bob = await application('bob', { mode: 'auto' });
   expect((await bob.call('inbox', { wait_seconds: 50 })).posts).toMatchObject([
     { ...question, from: 'local.alice', mentions_you: true },
   ]);

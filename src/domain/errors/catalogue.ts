@@ -9,6 +9,7 @@ import { deliveryErrors } from './delivery.ts';
 import { inspectorErrors } from './inspector.ts';
 import { launcherErrors } from './launcher.ts';
 import { linkErrors } from './link.ts';
+import { mcpErrors } from './mcp.ts';
 import { nameErrors } from './names.ts';
 import { providerErrors } from './provider.ts';
 import { questionErrors } from './questions.ts';
@@ -26,6 +27,7 @@ export const errorCatalogue = {
   ...clusterErrors,
   ...clientErrors,
   ...questionErrors,
+  ...mcpErrors,
   ...cliErrors,
   ...workErrors,
   ...providerErrors,

@@ -132,6 +132,7 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   channels: 'name',
   follow: 'name',
   named: 'name',
+  explicit: 'name',
 
   // Worker.
   timeoutMs: 'name',

@@ -137,6 +137,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   },
   reading: { shown: ['connected', 'follow', 'failures', 'why'] },
   'durable-membership': { shown: ['channel', 'backstop', 'asked', 'failures', 'why', 'dropped'] },
+  'inbox-call': { shown: ['explicit'] },
   question: { shown: ['named', 'waitMs'] },
   'provider-link': {
     shown: ['failures', 'unauthorized', 'end', 'failure', 'guidanceMs', 'waitMs'],

@@ -1,0 +1,35 @@
+import { defineErrors } from './define.ts';
+
+/** Errors of `cotal mcp`. A model reads their help. */
+export const mcpErrors = defineErrors({
+  'mcp.too-large': {
+    kind: 'refuse',
+    template: 'the request has {bytes} bytes, and the limit is {limit}',
+    help: 'Nothing was done. A post must be smaller than 1 MiB, so send less, or several posts.',
+  },
+  'mcp.not-held': {
+    kind: 'refuse',
+    template: '{count} of your unconfirmed posts have the receipt or id {name}',
+    help: 'Nothing was confirmed. Call inbox with again to see them, and give the receipt of each.',
+  },
+  'mcp.which-post': {
+    kind: 'refuse',
+    template: '{count} posts of this channel have the id {id}',
+    help: 'Nothing was sent. Give the receipt of the post as reply_to.',
+  },
+  'mcp.offset': {
+    kind: 'refuse',
+    template: 'offset needs an id',
+    help: 'Give the id of the post that you want to read on.',
+  },
+  'mcp.unconfirmed': {
+    kind: 'retry',
+    template: 'the broker did not answer the confirmation ({reason})',
+    help: 'Call confirm again. Until that succeeds, the post may come again.',
+  },
+  'mcp.holder-lost': {
+    kind: 'retry',
+    template: 'the connection that held your {count} unconfirmed posts is lost',
+    help: 'Call inbox again. These posts come again within a minute.',
+  },
+});

@@ -1,0 +1,134 @@
+/**
+ * `--confirm explicit`: a post stays pending until the model confirms it. While there are such posts, one read on a
+ * connection of its own holds them, so they come to no other reader, and go back when it ends.
+ */
+import { type Agent, type OpenRead, Plane3Error, type Surfaced, type TakeOptions } from '../client/client.ts';
+import { isSameMember } from '../domain/names.ts';
+import type { Outcome } from '../machines/mcp/inbox-call.machine.ts';
+import { type Connection, connect, type WithAgent } from './connection.ts';
+import { type Item, type Keeper, Recent, repeatOf } from './keeper.ts';
+
+/** How much longer than its wait a take may last. After that, its connection is not coming back. */
+const OVERDUE_MS = 8_000;
+
+interface Held {
+  readonly item: Item;
+  readonly post: Surfaced;
+  isShown: boolean;
+  isDue: boolean;
+}
+
+export class ConfirmExplicit implements Keeper {
+  readonly isExplicit = true;
+  readonly #withAgent: WithAgent;
+  readonly #itemOf: (agent: Agent, post: Surfaced) => Item;
+  readonly #held = new Map<string, Held>();
+  /** Posts that were confirmed or withdrawn. */
+  readonly #done = new Recent<Item>();
+  #holder: (Connection & { readonly read: OpenRead }) | undefined;
+  #isTaking = false;
+
+  constructor(withAgent: WithAgent, itemOf: (agent: Agent, post: Surfaced) => Item) {
+    this.#withAgent = withAgent;
+    this.#itemOf = itemOf;
+  }
+
+  get held(): string[] {
+    return [...this.#held.keys()];
+  }
+
+  get due(): Item[] {
+    return [...this.#held.values()].flatMap(({ item, isDue, isShown }) =>
+      isDue ? [isShown ? repeatOf(item) : item] : [],
+    );
+  }
+
+  /** The posts that the model has seen and not confirmed. */
+  get shown(): Item[] {
+    return [...this.#held.values()].flatMap(({ item, isShown }) => (isShown ? [item] : []));
+  }
+
+  async take(agent: Agent, options: TakeOptions & { waitMs: number; signal: AbortSignal }): Promise<Item[]> {
+    if (this.#holder !== undefined && !isSameMember(this.#holder.agent.member, agent.member)) await this.close();
+    const overdue = AbortSignal.timeout(Math.ceil(options.waitMs) + OVERDUE_MS);
+    this.#isTaking = true;
+    try {
+      this.#holder ??= await connect(this.#withAgent).then((made) => ({ ...made, read: made.agent.openRead() }));
+      const posts = await this.#holder?.read.take({ ...options, signal: AbortSignal.any([options.signal, overdue]) });
+      if (posts === undefined || (posts.length === 0 && overdue.aborted)) {
+        throw new Plane3Error('mcp.holder-lost', { count: this.#held.size });
+      }
+      return posts.map((post) => {
+        const item = this.#itemOf(agent, post);
+        this.#held.set(item.receipt, { item, post, isShown: false, isDue: true });
+        return item;
+      });
+    } catch (error) {
+      await this.close();
+      throw error;
+    } finally {
+      this.#isTaking = false;
+    }
+  }
+
+  async settle(items: readonly Item[], outcome: Outcome): Promise<void> {
+    for (const { receipt } of outcome === 'seen' ? items : []) {
+      Object.assign(this.#held.get(receipt) ?? {}, { isShown: true, isDue: false });
+    }
+    await this.#closeIfIdle();
+  }
+
+  repeat(items: readonly Item[]): void {
+    for (const { receipt, page } of items) {
+      const held = this.#held.get(receipt);
+      if (held !== undefined && page.repeated !== true) held.isDue = true;
+    }
+  }
+
+  /** They go back, in case the daemon has not withdrawn them after all. */
+  withdraw(receipts: readonly string[]): void {
+    for (const receipt of receipts) void this.#release(receipt)?.post.retryLater({ delayMs: 0 });
+  }
+
+  /**
+   * Confirming again is safe.
+   * @param names Receipts, or ids that only one of the posts has.
+   * @throws Plane3Error `mcp.not-held` before anything is confirmed; `mcp.unconfirmed` if the broker does not answer.
+   */
+  async confirm(names: readonly string[]): Promise<void> {
+    const chosen = names.flatMap((name) => {
+      const isNamed = ({ receipt, page }: Item): boolean => receipt === name || page.id === name;
+      const found = this.shown.filter(isNamed);
+      if (found.length === 1 || (found.length === 0 && [...this.#done.values()].some(isNamed))) return found;
+      throw new Plane3Error('mcp.not-held', { count: found.length, name: JSON.stringify(name) });
+    });
+    const outcomes = await Promise.all(
+      chosen.map(async ({ receipt }) => {
+        const outcome = await this.#held.get(receipt)?.post.confirm();
+        if (outcome?.kind !== 'unanswered') this.#release(receipt);
+        return outcome;
+      }),
+    );
+    await this.#closeIfIdle();
+    const failed = outcomes.find((outcome) => outcome?.kind === 'unanswered');
+    if (failed !== undefined) throw new Plane3Error('mcp.unconfirmed', { reason: failed.why });
+  }
+
+  #release(receipt: string): Held | undefined {
+    const held = this.#held.get(receipt);
+    if (held !== undefined) this.#done.set(receipt, held.item);
+    this.#held.delete(receipt);
+    return held;
+  }
+
+  async #closeIfIdle(): Promise<void> {
+    if (this.#held.size === 0 && !this.#isTaking) await this.close();
+  }
+
+  async close(): Promise<void> {
+    const holder = this.#holder;
+    this.#holder = undefined;
+    this.#held.clear();
+    await holder?.close();
+  }
+}

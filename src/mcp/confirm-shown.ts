@@ -1,0 +1,48 @@
+/**
+ * `--confirm shown`: a post is confirmed once an answer has shown it. Some applications cancel every call after its
+ * answer, so a cancellation brings a post back only once from the broker, and once from memory.
+ */
+import type { Agent, Batch, Surfaced, TakeOptions } from '../client/client.ts';
+import type { Outcome } from '../machines/mcp/inbox-call.machine.ts';
+import { type Item, type Keeper, Recent, receiptOf, repeatOf } from './keeper.ts';
+
+export class ConfirmShown implements Keeper {
+  readonly isExplicit = false;
+  readonly held = [];
+  due: readonly Item[] = [];
+  readonly #itemOf: (agent: Agent, post: Surfaced) => Item;
+  readonly #returned = new Recent<true>();
+  /** Of the call whose turn it is. */
+  #batch: Batch | undefined;
+
+  constructor(itemOf: (agent: Agent, post: Surfaced) => Item) {
+    this.#itemOf = itemOf;
+  }
+
+  async take(agent: Agent, options: TakeOptions): Promise<Item[]> {
+    this.#batch = await agent.take(options);
+    return this.#batch.posts.map((post) => this.#itemOf(agent, post));
+  }
+
+  async settle(items: readonly Item[], outcome: Outcome): Promise<void> {
+    const batch = this.#batch;
+    this.#batch = undefined;
+    const isDone = ({ receipt, page }: Item): boolean =>
+      outcome === 'seen' || (outcome === 'crossed' && (page.repeated === true || this.#returned.has(receipt)));
+    const done = items.filter(isDone).map(({ receipt }) => receipt);
+    if (outcome === 'crossed') for (const { receipt } of items) this.#returned.set(receipt, true);
+    this.withdraw(done);
+    const seen = batch?.posts.filter(({ message, seq }) => done.includes(receiptOf(message, seq))) ?? [];
+    await Promise.all(seen.map((post) => post.confirm())).finally(() => batch?.giveBack());
+  }
+
+  repeat(items: readonly Item[]): void {
+    this.due = [...this.due, ...items.filter(({ page }) => page.repeated !== true).map(repeatOf)];
+  }
+
+  withdraw(receipts: readonly string[]): void {
+    this.due = this.due.filter(({ receipt }) => !receipts.includes(receipt));
+  }
+
+  async close(): Promise<void> {}
+}

@@ -1,0 +1,50 @@
+/** What keeps the posts that `inbox` takes. There is one for each rule of confirmation. */
+import { createHash } from 'node:crypto';
+import type { Agent, Message, TakeOptions } from '../client/client.ts';
+import type { Member } from '../domain/names.ts';
+import type { Outcome } from '../machines/mcp/inbox-call.machine.ts';
+import type { Shown } from './shown.ts';
+
+/** A post that was taken. */
+export interface Item {
+  readonly receipt: string;
+  readonly member: Member;
+  /** The first part of it, which fits into an answer. */
+  readonly page: Shown;
+  /** What a reply needs of it. */
+  readonly head: { readonly id: string; readonly contextId: string | undefined; readonly hops: number };
+}
+
+export interface Keeper {
+  readonly isExplicit: boolean;
+  /** The receipts of the posts that it keeps pending between calls. */
+  readonly held: readonly string[];
+  /** Posts that the next answer shows before any new one. */
+  readonly due: readonly Item[];
+  take(agent: Agent, options: TakeOptions & { waitMs: number; signal: AbortSignal }): Promise<Item[]>;
+  /** Ends a call. `items`: those of its answer. */
+  settle(items: readonly Item[], outcome: Outcome): Promise<void>;
+  /** Makes posts due that were shown for the first time. */
+  repeat(items: readonly Item[]): void;
+  /** The agent may no longer read these. */
+  withdraw(receipts: readonly string[]): void;
+  close(): Promise<void>;
+}
+
+/** Senders choose their ids, and a provider plane has sequences of its own, so neither identifies a post. */
+export const receiptOf = ({ from, channel, id, ts }: Message, seq: number | null): string =>
+  createHash('sha256')
+    .update(JSON.stringify([from.id, channel, id, ts, seq]))
+    .digest('hex')
+    .slice(0, 12);
+
+export const repeatOf = (item: Item): Item => ({ ...item, page: { ...item.page, repeated: true } });
+
+/** Remembers the newest of what it is given. */
+export class Recent<T> extends Map<string, T> {
+  override set(key: string, value: T): this {
+    this.delete(key);
+    if (this.size >= 1_000) this.delete(this.keys().next().value ?? '');
+    return super.set(key, value);
+  }
+}

@@ -1,0 +1,90 @@
+/** The tool `post`. A reply goes to its asker as a worker's does, and confirms the post that it answers. */
+import { z } from 'zod';
+import { type Agent, Plane3Error, type PostRequest } from '../client/client.ts';
+import { postWarnings } from '../client/post-warnings.ts';
+import { mentionsIn } from '../domain/client/mentions.ts';
+import { nameOf } from '../domain/client/thread.ts';
+import { messageOf } from '../domain/errors/catalogue.ts';
+import { typedChannel } from '../domain/names.ts';
+import type { McpInbox } from './inbox.ts';
+import type { Item } from './keeper.ts';
+import { parameters, WRITES } from './parameters.ts';
+import { fitting, LONGEST_ID } from './shown.ts';
+
+export const postTool = {
+  description:
+    'Post to a channel. Its members get the post even if they are away now. @name in the text mentions an agent.',
+  inputSchema: parameters({
+    channel: z.string().describe('The full name, such as team.plan'),
+    text: z.string().describe('Not empty'),
+    reply_to: z.string().optional().describe('The id of the post of this channel that you answer'),
+    context_id: z.string().optional().describe('Names a conversation. A reply keeps that of its post'),
+    mention: z.array(z.string()).optional().describe('Names of further agents to mention'),
+    id: z
+      .string()
+      .max(LONGEST_ID)
+      .optional()
+      .describe(`Only for trying again: posts with the same id count as one. At most ${LONGEST_ID} characters`),
+  }),
+  outputSchema: z.object({
+    id: z.string(),
+    seq: z.number().nullable(),
+    duplicate: z.boolean().describe('A post with this id was stored before, so this text was not'),
+    delivery: z
+      .enum(['durable', 'queued', 'live', 'unknown'])
+      .describe('durable: every member gets it; queued: later; live: only connected and mentioned agents'),
+    confirmed: z.boolean().optional().describe('Whether this has confirmed the post that it replies to'),
+    warnings: z.array(z.string()).optional(),
+  }),
+  annotations: WRITES,
+};
+
+export async function post(
+  agent: Agent,
+  inbox: McpInbox,
+  input: z.infer<typeof postTool.inputSchema>,
+): Promise<z.infer<typeof postTool.outputSchema>> {
+  const { text, mention = [], id, reply_to: replyTo, context_id: contextId } = input;
+  const channel = typedChannel(input.channel);
+  const question = replyTo ? questionOf(inbox, channel, replyTo) : undefined;
+  const asker = question && nameOf(question.page.from);
+  const posted = await agent.post({
+    channel,
+    text,
+    mentions: [...mention, ...mentionsIn(text), ...(asker === undefined ? [] : [asker])],
+    ...(id && { id }),
+    ...(replyTo && { replyTo }),
+    ...(question && threadOf(question)),
+    ...(contextId && { contextId }),
+  });
+  const warnings = await postWarnings(agent, channel, posted, asker);
+  const mayConfirm = inbox.explicit !== undefined && Boolean(replyTo);
+  // A duplicate may be another text under an id that was used before, and then the question has no reply.
+  let confirmed = mayConfirm && question !== undefined && !posted.duplicate;
+  if (confirmed && question !== undefined) {
+    await inbox.explicit?.confirm([question.receipt]).catch((error: unknown) => {
+      confirmed = false;
+      warnings.unshift(`the reply is stored, but ${messageOf(error)}`);
+    });
+  }
+  return {
+    ...posted,
+    ...(mayConfirm && { confirmed }),
+    ...(warnings.length > 0 && { warnings: fitting(warnings, 3 / 4) }),
+  };
+}
+
+/** Undefined if this server has not shown it. */
+function questionOf(inbox: McpInbox, channel: string, name: string): Item | undefined {
+  const [only, ...others] = inbox.shownAs(channel, name);
+  if (others.length === 0) return only;
+  if (inbox.explicit === undefined) return undefined;
+  throw new Plane3Error('mcp.which-post', { count: others.length + 1, id: JSON.stringify(name) });
+}
+
+/** The whole id, of which the model may have been shown only the beginning. */
+const threadOf = ({ head }: Item): Partial<PostRequest> => ({
+  replyTo: head.id,
+  hops: head.hops + 1,
+  ...(head.contextId !== undefined && { contextId: head.contextId }),
+});
