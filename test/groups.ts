@@ -1,5 +1,5 @@
 /** Which tests `npm test` runs, and which only `npm run test:full`. A file belongs to the first group that names it. */
-import { chromium, disks, type Need, programs, registry, relayBrokers } from './support/needs.ts';
+import { chromium, disks, type Need, namespaces, programs, registry, relayBrokers } from './support/needs.ts';
 
 export interface Group {
   readonly name: string;
@@ -45,6 +45,7 @@ export const groups: readonly Group[] = [
     needs: [programs('git'), registry, chromium],
     files: ['cli/package', 'scripts/prepare'],
   },
+  { name: 'applications', long: true, needs: [registry, namespaces], files: ['applications/**/*'] },
   {
     name: 'slow',
     long: true,
@@ -52,6 +53,7 @@ export const groups: readonly Group[] = [
     files: [
       'cli/{deliver,down,elsewhere,heal,instants,life,lost-files,lost-store,manager,provider,readers,repair,unknown,up}',
       'cli/{secrets,test-run,timer,usual-bounds,verbs,work}',
+      'cli/mcp-confirm',
       'integration/client/slow',
       'integration/daemon/{broker,broker-store,credential,instants,many-spaces,silent-server,sweep}',
       'integration/manager/{eviction,killed,process,renewal}',

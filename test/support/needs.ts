@@ -48,3 +48,13 @@ export const registry: Need = {
     return status === 0 ? undefined : '"npm view xstate" failed';
   },
 };
+
+export const namespaces: Need = {
+  what: 'a network namespace of its own, with unshare, nsenter and ip',
+  lack: () => {
+    const works = spawnSync('unshare', ['-rn', 'ip', 'link', 'set', 'lo', 'up']).status === 0;
+    return (
+      programs('unshare', 'nsenter', 'ip').lack() ?? (works ? undefined : '"unshare -rn ip link set lo up" failed')
+    );
+  },
+};
