@@ -30,6 +30,7 @@ import { type KnownFormat, natsLeaseRows } from './services/nats/rows/lease-rows
 import { type Owed, readOwed } from './services/nats/streams/entries.ts';
 import { Sweeper } from './services/nats/system/sweep.ts';
 import type { Clock, Journal, SecretStore, Silent, Stoppable } from './services/ports.ts';
+import { readStoreSize } from './services/storage/store-size.ts';
 import { Tally } from './services/tally.ts';
 import { writeTimers } from './services/timers/timer-writer.ts';
 import type { Unsettled } from './services/writer/fanout-work.ts';
@@ -125,12 +126,12 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
   const responder = (): ResponderState =>
     period === undefined || !actor.getSnapshot().hasTag('serving') ? 'unbound' : fence.holds() ? 'bound' : 'stale';
   const why = (): string | undefined => actor.system.get('daemon')?.getSnapshot().context.why ?? undefined;
-  const owed = async (): Promise<Owed | undefined> => {
-    if (period === undefined) return undefined;
+  const gated = (): GatedBroker => {
     const { connection, inboxPrefix } = start.connections.current;
-    const broker = new GatedBroker({ connection, inboxPrefix, gate, timeoutMs: numbers.effectTimeoutMs });
-    return readOwed({ broker, space, wallMs: clock.now().wallMs });
+    return new GatedBroker({ connection, inboxPrefix, gate, timeoutMs: numbers.effectTimeoutMs });
   };
+  const owed = async (): Promise<Owed | undefined> =>
+    period && readOwed({ broker: gated(), space, wallMs: clock.now().wallMs });
 
   const record = () =>
     start.root === undefined ? undefined : processRecord({ root: start.root, what: 'delivery', space });
@@ -276,6 +277,7 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
       alive: () => actor.getSnapshot().status === 'active',
       stalledMs: () => stalls.totalMs,
       owed,
+      store: () => period && readStoreSize(gated(), space),
       ranking: (search) => period?.serving.ranking(search),
       expiries: () => expiriesOf(start),
       credentialExpiresAt: () => {

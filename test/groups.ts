@@ -60,6 +60,7 @@ export const groups: readonly Group[] = [
       'integration/nats/{broker-protocol,contract,damaged-store}',
       'integration/timers/timers',
       'integration/writer/{ids,watch-lost}',
+      'cli/{purge,store-limit}',
       'model/found',
       'released/mesh',
       'worker/acceptance-in-process',

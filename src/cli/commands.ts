@@ -26,6 +26,12 @@ const mesh: readonly CommandEntry[] = [
       },
     ],
   },
+  { name: 'usage', summary: 'show the stored bytes by channel and sender', load: () => import('./usage.ts') },
+  {
+    name: 'purge',
+    summary: 'remove the posts of a sender or a channel, or one post',
+    load: () => import('./purge.ts'),
+  },
   { name: 'backup', summary: 'save a running space in one file', load: () => import('./backup.ts') },
   { name: 'restore', summary: 'make a workspace from a backup', load: () => import('./restore.ts') },
   { name: 'deliver', summary: 'run only a delivery daemon, in the foreground', load: () => import('./deliver.ts') },

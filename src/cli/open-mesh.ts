@@ -24,7 +24,7 @@ export const CLI_PRINCIPAL = 'local.cli';
 /** Lifetime of a command's credential, in seconds. */
 const COMMAND_LIFE_S = 600;
 
-export type MintedProfile = 'manager' | 'operator' | 'provisioner' | 'observer' | 'scheduler';
+export type MintedProfile = 'manager' | 'operator' | 'provisioner' | 'observer' | 'scheduler' | 'storage';
 
 export interface Opened {
   readonly connection: NatsConnection;
@@ -42,6 +42,7 @@ export async function withRights<T>(
   place: Place,
   profile: MintedProfile,
   work: (opened: Opened) => Promise<T>,
+  lifeS: number = COMMAND_LIFE_S,
 ): Promise<T> {
   const address = brokerOf(place);
   if (isOpen(address)) throw new Plane3Error('mesh.open', { space: place.space });
@@ -49,7 +50,7 @@ export async function withRights<T>(
   const credential = await mint(keys, {
     profile: profileOf(profile, place, keys),
     name: CLI_PRINCIPAL,
-    lifeS: COMMAND_LIFE_S,
+    lifeS,
   });
   const connection = await dial(address, credential);
   try {
@@ -66,6 +67,7 @@ function profileOf(profile: MintedProfile, { space }: Place, keys: MeshKeys): Pr
       return { profile, space, principal: CLI_PRINCIPAL };
     case 'provisioner':
     case 'scheduler':
+    case 'storage':
       return { profile, space };
     case 'observer':
       return { profile, accounts: accountsOf(keys.space) };

@@ -14,9 +14,10 @@ import { filled, oneOf, portOf, urls, whole } from './flags.ts';
 import { type Define, examples } from './frame.ts';
 import { journalOf } from './journal.ts';
 import { Progress } from './progress.ts';
+import { addStoreFlags, type StoreFlags, storeLimitsOf } from './store-flags.ts';
 import { httpAddress, httpFlag, httpText, inspectFlag, inspectPort, watched } from './watching.ts';
 
-interface UpFlags {
+interface UpFlags extends StoreFlags {
   readonly detach?: boolean;
   readonly standby?: boolean;
   readonly open?: boolean;
@@ -75,7 +76,7 @@ export const define: Define = (command, frame) => {
       'serve metrics and health of the delivery daemon here; a port alone is for this machine only',
       httpAddress,
     );
-  command.action(
+  addStoreFlags(command).action(
     frame.action(async (call, flags: UpFlags): Promise<ExitCode> => {
       const { root, space } = call.placeToMake();
       const asked = askedOf(space, flags);
@@ -158,6 +159,7 @@ const askedOf = (space: string, flags: UpFlags): AskedSettings => {
       ...(replicas === undefined ? {} : { replicas }),
       ...(history === undefined ? {} : { history }),
       ...(quota === undefined ? {} : { quota }),
+      ...storeLimitsOf(flags),
     },
   };
 };

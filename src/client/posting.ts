@@ -1,6 +1,7 @@
 /**
  * Publishes posts. A post is stored before the call returns, and one that is sent again with the same id is recognized.
  */
+
 import { createHmac, randomUUID } from 'node:crypto';
 import { z } from 'zod';
 import { mentioned } from '../domain/client/mentions.ts';
@@ -21,6 +22,7 @@ import { whyOf } from '../services/nats/connection/driver-errors.ts';
 import { patiently } from '../services/nats/connection/elections.ts';
 import type { GatedBroker } from '../services/nats/connection/gated-broker.ts';
 import { publishOne } from '../services/nats/streams/batch.ts';
+import { withRoom } from './no-room.ts';
 import { postRequest } from './post-request.ts';
 import type { DeliveryTier, Tiers } from './tiers.ts';
 
@@ -120,12 +122,14 @@ async function publish(setting: PostingSetting, message: Message): Promise<Poste
     throw new Plane3Error('post.refused', { channel, reason });
   }
   const [outcome, delivery] = await Promise.all([
-    publishOne({
-      connection: broker.connection,
-      message: { subject, data, ...(msgId === undefined ? {} : { msgId }) },
-      timeoutMs: broker.timeoutMs,
-      request: postRequest(broker, streams(space).chat),
-    }),
+    withRoom({ broker, space, bytes: data.length + channel.length, mayRepeat: id !== '' }, () =>
+      publishOne({
+        connection: broker.connection,
+        message: { subject, data, ...(msgId === undefined ? {} : { msgId }) },
+        timeoutMs: broker.timeoutMs,
+        request: postRequest(broker, streams(space).chat),
+      }),
+    ),
     reading.tier,
   ]);
   switch (outcome.kind) {

@@ -1,7 +1,9 @@
 /** The metrics of a process, collected on request from its counters, its state machines and the store. */
+
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import { type Expiry, type MetricEntry, type MetricName, metricOf, metrics } from '../domain/inspector/metrics.ts';
 import type { RankingAnswer } from '../domain/inspector/overview.ts';
+import type { StoreSize } from '../services/storage/store-size.ts';
 import { leavesOf } from './ring.ts';
 import type { Tap } from './tap.ts';
 
@@ -18,6 +20,8 @@ export interface Exhibit {
   stalledMs(): number;
   /** The pending entries; undefined while the store cannot be read. */
   owed(): Promise<{ readonly entries: number; readonly oldestAgeMs: number } | undefined>;
+  /** Undefined unless it serves. */
+  store?(): Promise<StoreSize> | undefined;
   /** The members that are furthest behind, among those with this text in their name or channels; undefined unless it serves. */
   ranking?(search: string): Promise<RankingAnswer> | undefined;
   /** Milliseconds since the epoch. */
@@ -37,6 +41,7 @@ export class Metrics {
   #exhibit: Exhibit | undefined;
   #owed: { readonly at: number; readonly answer: ReturnType<Exhibit['owed']> } | undefined;
   #expiries: { readonly at: number; readonly answer: Promise<readonly Expiry[]> } | undefined;
+  #store: Promise<StoreSize | undefined> | undefined;
   readonly #metrics: ReadonlyMap<string, Counter | Gauge>;
 
   constructor(tap: Tap) {
@@ -67,6 +72,7 @@ export class Metrics {
   /** The metrics in the text format of Prometheus. */
   async text(): Promise<string> {
     const [owed, expiries] = await Promise.all([this.#askOwed(), this.#askExpiries()]);
+    const store = await this.#store;
     for (const metric of this.#metrics.values()) metric.reset();
     for (const [count, value] of Object.entries(this.#exhibit?.counts() ?? {})) {
       const { name, labels } = metricOf(count);
@@ -84,8 +90,20 @@ export class Metrics {
     for (const { kind, at, ...labels } of expiries) {
       this.#add(`plane3_${kind}_expiry_seconds`, labels, Math.round((at - Date.now()) / 1000));
     }
+    this.#addStore(store);
     this.#addMachines();
     return this.#registry.metrics();
+  }
+
+  #addStore(store: StoreSize | undefined): void {
+    for (const [part, bytes] of Object.entries(store?.bytes ?? {})) this.#add('plane3_store_bytes', { part }, bytes);
+    if (store?.notice === undefined) {
+      this.#metrics.get('plane3_store_capacity_bytes')?.remove();
+      this.#metrics.get('plane3_store_level')?.remove();
+    } else {
+      this.#add('plane3_store_capacity_bytes', {}, store.notice.capacity);
+      this.#add('plane3_store_level', {}, ['ok', 'low', 'full'].indexOf(store.notice.level));
+    }
   }
 
   #addMachines(): void {
@@ -129,6 +147,7 @@ export class Metrics {
     const now = performance.now();
     if (this.#owed === undefined || now - this.#owed.at > OWED_MS) {
       this.#owed = { at: now, answer: exhibit.owed().catch(() => undefined) };
+      this.#store = exhibit.store?.()?.catch(() => undefined);
     }
     return this.#owed.answer;
   }

@@ -2,6 +2,7 @@
  * The steps of `cotal up` that bring up the mesh: settings, broker, store, credentials, and the mesh registry of this
  * machine. Each step succeeds or throws an error that says what is wrong. Nothing that exists is changed silently.
  */
+
 import type { ChildProcess } from 'node:child_process';
 import type { NatsConnection } from '@nats-io/nats-core';
 import type { Numbers } from '../domain/daemon/numbers.ts';
@@ -52,6 +53,7 @@ import { admitServers } from './cluster/admit.ts';
 import { confirmLoss } from './cluster/leaders.ts';
 import { keepCredentials } from './credentials.ts';
 import { wordsOfStopped } from './doctor/store-facts.ts';
+import { limitStore } from './limit-store.ts';
 import { createOrRebuild } from './rebuild/rebuild.ts';
 import type { StoreAccess } from './rebuild/store.ts';
 import { dependantsOf } from './stopper.ts';
@@ -265,6 +267,7 @@ export class Mesh {
       });
     }
     saveSettings(root, this.settings);
+    if (keys !== undefined) await limitStore(this.#access(keys), journal);
   }
 
   #access(keys: MeshKeys): StoreAccess {

@@ -26,6 +26,7 @@ import { railWaitMachine } from './manager/rail-wait.machine.ts';
 import { registrationMachine } from './manager/registration.machine.ts';
 import { renewalMachine } from './manager/renewal.machine.ts';
 import { retirementMachine } from './manager/retirement.machine.ts';
+import { storeLimitMachine } from './manager/store-limit.machine.ts';
 import { storeProofMachine } from './manager/store-proof.machine.ts';
 import { inboxCallMachine } from './mcp/inbox-call.machine.ts';
 import { providerAgentMachine } from './provider/provider-agent.machine.ts';
@@ -71,6 +72,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
     registrationMachine,
     renewalMachine,
     retirementMachine,
+    storeLimitMachine,
     storeProofMachine,
   ],
   launcher: [launcherMachine, childMachine, stopMachine, restoreMachine, rebuildMachine],

@@ -94,6 +94,7 @@ export const supervision: readonly Root[] = [
         children: [{ name: 'eviction', restart: 'per-item', per: 'family', about: 'verifies that holders are gone' }],
       },
       { name: 'renewal', restart: 'always', about: 'signs standing credentials again' },
+      { name: 'store-limit', restart: 'always', about: 'refuses posts before the store is full' },
       { name: 'retirement', restart: 'per-item', per: 'lifecycle', about: 'retires an agent' },
       { name: 'attach', restart: 'per-item', per: 'session', about: 'the credential of a session' },
     ],

@@ -9,6 +9,7 @@
  *   await repairGate(ports, { endpoint: 'manager', instance }, { signal });
  *   await register(ports, { endpoint: 'manager', instance, incarnation }, { signal });
  */
+
 import { randomBytes } from 'node:crypto';
 import { createActor } from 'xstate';
 import { railWaitBounds } from '../domain/manager/manager-numbers.ts';
@@ -21,16 +22,18 @@ import type { RegistrationOutcome } from '../machines/manager/registration.machi
 import type { RetirementOutcome } from '../machines/manager/retirement.machine.ts';
 import type { ProofOutcome } from '../machines/manager/store-proof.machine.ts';
 import type { Credential } from '../services/credential.ts';
-import type { SecretStore } from '../services/ports.ts';
+import type { Journal, SecretStore } from '../services/ports.ts';
 import { type AttachPorts, bindAttach } from './bind-attach.ts';
 import { bindEviction, bindFamily, type Family } from './bind-family.ts';
 import { bindGateRepair, bindRegistration } from './bind-gate.ts';
 import { bindRailWait, bindStoreProof } from './bind-rail.ts';
 import { bindRenewal, type RenewalPorts } from './bind-renewal.ts';
 import { bindRetirement } from './bind-retirement.ts';
+import { bindStoreLimit } from './bind-store-limit.ts';
 import type { EmbeddedPorts, ManagerPorts } from './ports.ts';
 import { ADMIN_RAIL } from './rail-line.ts';
 import { type Cancellable, runToEnd } from './run.ts';
+import type { Workstation } from './workstation.ts';
 
 export { Plane3Error } from '../domain/errors/catalogue.ts';
 export { type ManagerNumbers, managerNumbers } from '../domain/manager/manager-numbers.ts';
@@ -166,6 +169,19 @@ export function renewCredentials(
 ): Promise<never> {
   const input = { ...railBounds(ports, waitMs), retryMs: ports.numbers.renewalRetryMs };
   return runToEnd(bindRenewal(ports), input, cancel) as Promise<never>;
+}
+
+/**
+ * Keeps the limit of the store at the room that is left, and ages out the history, by the settings of the workspace.
+ * The promise never resolves; it rejects with the signal's reason.
+ */
+export function keepStoreLimit(
+  station: Workstation,
+  { journal }: { journal: Journal },
+  cancel: Cancellable = {},
+): Promise<never> {
+  const { machine, close } = bindStoreLimit({ station, journal });
+  return runToEnd(machine, undefined as never, cancel).finally(close) as Promise<never>;
 }
 
 export interface Attached {

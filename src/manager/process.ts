@@ -25,6 +25,7 @@ import type { Journal, WritableStore } from '../services/ports.ts';
 import { bindGateRepair, bindRegistration } from './bind-gate.ts';
 import { bindStoreProof } from './bind-rail.ts';
 import { bindRenewal } from './bind-renewal.ts';
+import { bindStoreLimit } from './bind-store-limit.ts';
 import { clearingBounds, railBounds } from './embed.ts';
 import { KeptIdentities } from './kept-identities.ts';
 import { serveManagerRail } from './manager-rail.ts';
@@ -141,6 +142,8 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
     standing: options.store === undefined ? standing.standing : async () => [],
     isWanted: () => actor.getSnapshot().hasTag('serving') && !actor.getSnapshot().context.mayRenew,
   });
+  const gate = () => (fence.holds() ? undefined : 'the lease fence does not hold');
+  const storeLimit = bindStoreLimit({ station, journal, gate });
 
   const machine = managerMachine.provide({
     actors: {
@@ -166,6 +169,7 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
         journal,
         ...standing,
       }),
+      storeLimit: storeLimit.machine,
       openServices: ask(async (registered, signal) => {
         processEpoch = registered.processEpoch;
         try {
@@ -192,7 +196,7 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
       }),
       closeServices: ask(async () => {
         record.leave();
-        await kept.close();
+        await Promise.all([kept.close(), storeLimit.close()]);
         return { type: 'services.closed' };
       }),
       leaveBroker: ask(async () => {

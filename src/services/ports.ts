@@ -176,8 +176,8 @@ export interface Counts {
 
 /** What INBOX and DLV, the two stores of members' messages, have in common. */
 interface MemberMessages {
-  /** Removes messages by sequence. Messages that no longer exist count as removed. */
-  remove(of: { seqs: readonly number[] }): Promise<{ kind: 'removed' } | Refused | Denied | Silent>;
+  /** Removes messages by sequence. Messages that no longer exist count as removed. `erase`: overwrites them too. */
+  remove(of: { seqs: readonly number[]; erase?: boolean }): Promise<{ kind: 'removed' } | Refused | Denied | Silent>;
   /** Removes a member's messages up to a sequence, optionally of one channel only, and returns their number. */
   purge(of: {
     member: Member;

@@ -50,6 +50,7 @@ const principalOf: Record<Exclude<ProfileName, 'agent'>, string> = {
   health: 'local.health',
   peers: 'local.peers',
   backup: 'local.backup',
+  storage: 'local.storage',
   scheduler: 'local.scheduler',
 };
 
@@ -79,6 +80,7 @@ export function spaceOf(of: {
       case 'delivery':
       case 'provisioner':
       case 'backup':
+      case 'storage':
       case 'scheduler':
         return { profile, space };
       case 'manager':

@@ -68,6 +68,8 @@ function rightsOf(profile: Profile): Permissions {
       return scheduler(profile.space);
     case 'backup':
       return backup(profile.space);
+    case 'storage':
+      return storage(profile.space);
     case 'observer':
       return {
         publish: [...eachAccount(profile.accounts).map(connectionsSubject), '$SYS.REQ.SERVER.PING.VARZ'],
@@ -253,6 +255,21 @@ function backup(space: string): Permissions {
       ...keyed.map((name) => `${API}.STREAM.MSG.GET.${name}`),
       ...[channels, members, acl, auth].map((name) => keySubject(name, '>')),
       `cotal.${space}.ept.>`,
+    ],
+    subscribe: [],
+  };
+}
+
+/** Measures and limits the store, and removes posts. Entries and copies that a lane holds are left to the daemon. */
+function storage(space: string): Permissions {
+  const { chat, inbox, dlv } = streams(space);
+  return {
+    publish: [
+      ...[chat, inbox, dlv].flatMap((name) => [streamInfo(name), ...read(name)]),
+      streamInfo(bucketStream(buckets(space).members)),
+      consumer('INFO', chat, FANOUT_CONSUMER),
+      ...['UPDATE', 'PURGE', 'MSG.DELETE'].map((verb) => `${API}.STREAM.${verb}.${chat}`),
+      `${API}.STREAM.MSG.DELETE.${inbox}`,
     ],
     subscribe: [],
   };

@@ -18,12 +18,13 @@ export const PROFILES = [
   'provisioner',
   'scheduler',
   'backup',
+  'storage',
 ] as const;
 export type ProfileName = (typeof PROFILES)[number];
 
 /** A profile together with what its permissions depend on. */
 export type Profile =
-  | { readonly profile: 'delivery' | 'provisioner' | 'scheduler' | 'backup'; readonly space: string }
+  | { readonly profile: 'delivery' | 'provisioner' | 'scheduler' | 'backup' | 'storage'; readonly space: string }
   | {
       /**
        * `serve`: answers the manager's rail. `operator`: calls it. `session`: the holder that serves an attach session.
@@ -68,6 +69,7 @@ export const LIFE_S: Readonly<Record<ProfileName, number | undefined>> = {
   provisioner: 600,
   scheduler: 600,
   backup: DAY_S,
+  storage: DAY_S,
 };
 
 /** The account that users of this profile belong to. Whoever is not trusted is in that of the agents. */

@@ -14,6 +14,7 @@ import { nameErrors } from './names.ts';
 import { providerErrors } from './provider.ts';
 import { questionErrors } from './questions.ts';
 import { repairErrors } from './repair.ts';
+import { storageErrors } from './storage.ts';
 import { timerErrors } from './timers.ts';
 import { workErrors } from './work.ts';
 
@@ -34,6 +35,7 @@ export const errorCatalogue = {
   ...inspectorErrors,
   ...linkErrors,
   ...timerErrors,
+  ...storageErrors,
   ...repairErrors,
   ...backupErrors,
 } as const satisfies Record<string, ErrorEntry>;

@@ -213,6 +213,8 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   offered: 'name',
   passes: 'name',
   isDue: 'name',
+  isTight: 'name',
+  level: 'name',
   later: 'name',
   repair: 'fields',
   registration: 'fields',

@@ -90,6 +90,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
     ],
     hidden: { args: 'arguments of any request' },
   },
+  'store-limit': { shown: ['level', 'isTight', 'why'] },
   'store-proof': {
     shown: [...railed, 'answer', 'outcome'],
     hidden: { challenge: 'whoever knows it could answer for the store' },

@@ -10,7 +10,7 @@ export interface MetricEntry {
   readonly tally?: string;
   /** Dashboard panel that shows the metric. */
   readonly panel: string;
-  readonly unit?: 's' | 'short';
+  readonly unit?: 's' | 'short' | 'bytes';
 }
 
 /** `at`: milliseconds since the epoch. */
@@ -63,6 +63,24 @@ export const metrics = defineMetrics({
     help: 'Age of the oldest post that a member has not confirmed yet; 0 if there is none. Absent while the store does not answer.',
     panel: 'Oldest owed',
     unit: 's',
+  },
+  plane3_store_bytes: {
+    kind: 'gauge',
+    help: 'Bytes in the store: history, pending posts, and their copies. Absent while the store does not answer.',
+    labels: ['part'],
+    panel: 'Store',
+    unit: 'bytes',
+  },
+  plane3_store_capacity_bytes: {
+    kind: 'gauge',
+    help: 'Size of the store from which posts are refused, to within a tenth. Absent without a limit.',
+    panel: 'Store',
+    unit: 'bytes',
+  },
+  plane3_store_level: {
+    kind: 'gauge',
+    help: '0: the store has room. 1: it is close to its limit. 2: posts are refused. Absent without a limit.',
+    panel: 'Store level',
   },
   plane3_posts_total: {
     kind: 'counter',
@@ -117,6 +135,12 @@ export const metrics = defineMetrics({
     kind: 'counter',
     help: 'Entries dropped because the agent was retired.',
     tally: 'entries.retired',
+    panel: 'Withdrawn and refused',
+  },
+  plane3_entries_purged_total: {
+    kind: 'counter',
+    help: 'Entries dropped by `cotal purge`.',
+    tally: 'entries.purged',
     panel: 'Withdrawn and refused',
   },
   plane3_copies_refused_total: {

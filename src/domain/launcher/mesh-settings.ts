@@ -15,6 +15,9 @@ const layoutSchema = z.strictObject({
   replicas: z.int().min(1).max(5).exactOptional(),
   history: z.int().min(1).exactOptional(),
   quota: z.int().min(1).exactOptional(),
+  maxStore: z.int().min(0).exactOptional(),
+  reserve: z.int().min(0).exactOptional(),
+  retainMs: z.int().min(0).exactOptional(),
 });
 
 export const settingsSchema = z.strictObject({
@@ -104,7 +107,8 @@ export function refuseUnfitOptions(asked: AskedSettings, { servers, certificate,
     throw new Plane3Error('tls.unusable', { path: asked.caFile, reason: 'it needs --tls-cert or --server' });
   }
   const { host, port, durability } = asked;
-  const local = { host, port, durability, 'tls-cert': asked.certificate, open: mode === 'open' || undefined };
+  const { reserve } = asked.layout;
+  const local = { host, port, durability, reserve, 'tls-cert': asked.certificate, open: mode === 'open' || undefined };
   const [option] = Object.entries(local).find(([, value]) => value !== undefined) ?? [];
   if (option !== undefined) throw new Plane3Error('cluster.option', { option: `--${option}`, url: servers.join() });
 }

@@ -9,6 +9,9 @@ export const NATS_SERVER_RECOMMENDED = '2.15.1';
 /** Oldest nats-server that was seen to report in its health which streams it has stopped. */
 export const TELLS_STOPPED_STORES = '2.14.0';
 
+/** Oldest nats-server that was seen to keep the messages of a stream whose `max_bytes` is lowered below its size. */
+export const KEEPS_ABOVE_MAX_BYTES = '2.15.1';
+
 const numbersOf = (version: string): number[] => version.split('.').map(Number);
 
 /** Whether `version` is at least `need`. A pre-release suffix after `-` is ignored. */

@@ -133,6 +133,11 @@ export const launcherEvents = defineEvents({
     line: '! up: {risk}',
     meaning: 'The mesh runs on a nats-server that is supported, but older than the recommended one.',
   },
+  'up.no-room': {
+    level: 'warn',
+    line: '! up: {message}; see "cotal usage"',
+    meaning: 'The store is near or at its limit, or its limit could not be set.',
+  },
   'up.live-only': {
     level: 'info',
     line: '• up: open mesh: there is no delivery daemon, and agents get posts only while they are connected',

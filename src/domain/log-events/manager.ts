@@ -55,6 +55,17 @@ export const managerEvents = defineEvents({
     line: '! manager: credentials not renewed ({outcome}; due: {names}): {reason}',
     meaning: 'The manager tries again, at intervals of up to a minute, before the credentials expire.',
   },
+  'store.tight': {
+    level: 'warn',
+    line: '! manager: {message}; see "cotal usage"',
+    meaning: 'The store is near or at its limit. Reading, confirming, leaving, retiring and purging keep working.',
+  },
+  'store.roomy': { level: 'info', line: '✓ manager: {message}', meaning: 'The store is no longer near its limit.' },
+  'store.unlimited': {
+    level: 'warn',
+    line: '! manager: cannot adjust the limit of the store, so the last one stays: {message}',
+    meaning: 'The store could not be measured, limited or aged. The manager tries again every second.',
+  },
   'manager.asked': { level: 'info', meaning: 'A request to the manager was answered.' },
   'manager.rail-fault': { level: 'error', meaning: 'A request could not be answered because of an internal error.' },
   'manager.session-kept': {

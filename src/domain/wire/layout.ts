@@ -44,7 +44,8 @@ export interface StreamLayout {
   readonly subject_transform?: { readonly src: string; readonly dest: string };
   readonly retention: 'limits' | 'workqueue';
   readonly storage: 'file' | 'memory';
-  readonly discard: 'old' | 'new';
+  /** Not for CHAT: whoever sets its limit also sets this (`services/storage/store-limit.ts`). */
+  readonly discard?: 'old' | 'new';
   readonly num_replicas: number;
   readonly max_consumers: number;
   readonly max_msgs_per_subject: number;
@@ -86,7 +87,6 @@ const QUOTA_METADATA = 'plane3-quota';
 const plain = {
   retention: 'limits',
   storage: 'file',
-  discard: 'old',
   max_consumers: MAX_CONSUMERS,
   max_msgs_per_subject: -1,
   max_age: 0,

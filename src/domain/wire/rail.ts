@@ -6,7 +6,7 @@
 import { z } from 'zod';
 import { describeError, Plane3Error } from '../errors/catalogue.ts';
 import { storeIdentitySchema } from '../manager/store-proof.ts';
-import { channelSchema, principalSchema, sequenceSchema, uidSchema } from '../names.ts';
+import { channelSchema, principalSchema, readMember, sequenceSchema, uidSchema } from '../names.ts';
 import { firstIssue, messageSchema } from './message.ts';
 import { floorRowSchema, memberRowSchema, shortfallSchema } from './rows.ts';
 import type { RailName } from './subjects.ts';
@@ -32,6 +32,7 @@ export const REPLY_FRAME = 1_024;
 export const REQUEST_MAX = 65_536;
 const EVICTION_MAX = 256;
 export const OWED_MAX = 256;
+export const DROP_MAX = 1_000;
 
 const owedSchema = z.object({
   /** Entries that are neither confirmed nor given up, including those that were handed off. */
@@ -165,6 +166,22 @@ export const adminOps = {
   reauthorize: {
     args: z.strictObject({ principal: principalSchema, lifecycleUid: uidSchema }),
     data: z.object({ withdrawn: z.int().min(0), removed: z.int().min(0) }),
+  },
+  /**
+   * Removes entries of one member and channel, after their copies: all up to the sequence `upTo`, and `entries`, each
+   * named with the sequence of its post. `copies`: further sequences of DLV. `erase`: overwrites the bytes of those that
+   * are named. Added by plane3.
+   */
+  dropEntries: {
+    args: z.strictObject({
+      member: z.string().refine((key) => readMember(key) !== undefined, 'not owner.actor.uid'),
+      channel: channelSchema,
+      upTo: sequenceSchema,
+      entries: z.array(z.tuple([sequenceSchema, sequenceSchema])).max(DROP_MAX),
+      copies: z.array(sequenceSchema).max(DROP_MAX),
+      erase: z.boolean(),
+    }),
+    data: z.object({ dropped: z.literal(true) }),
   },
   /** Answers once the writer uses this revision of the channel row (M8). Added by plane3. */
   channelSeen: {

@@ -62,7 +62,11 @@ const adviceAt = ({ root, space }: FactOptions): readonly Advice[] => {
       about: /^space\.accounts$/,
       say: 'move the space to two accounts: stop its broker, daemon and manager ("cotal down", for every space of this workspace), then "cotal up"; for a broker that "cotal up" does not start, see docs/upgrading.md',
     },
-    { about: /^store\.space$/, say: 'free some space on the disk of .cotal/broker/store' },
+    {
+      about: /^store\.space$/,
+      after: /^broker\.(process|answers)$/,
+      say: 'find what takes the room with "cotal usage" and remove it with "cotal purge"; or raise --max-store, or free some space on the disk of .cotal/broker/store',
+    },
     {
       about: /^store\.writes$/,
       say: 'once there is free space on the disk, restart the mesh with "cotal down" and "cotal up --detach" (in a cluster, that node): a stopped stream accepts writes again only after that',

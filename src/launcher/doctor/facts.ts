@@ -2,6 +2,7 @@
  * The checks behind `cotal status` and `cotal doctor`. Nothing is cached, and every fact has its time. `ok` is null for
  * whatever could not be checked, so nothing passes without an answer.
  */
+
 import type { NatsConnection } from '@nats-io/nats-core';
 import { standingProfiles, whyStale } from '../../domain/auth/credential-plan.ts';
 import type { Profile } from '../../domain/auth/profiles.ts';
@@ -35,8 +36,9 @@ import { certificateFacts, credentialFact, LEAST_LEFT } from './expiry-facts.ts'
 import { type Fact, type FactOptions, fact, type Opened } from './fact.ts';
 import { leaseFact } from './lease-fact.ts';
 import { recordFact } from './record-fact.ts';
+import { roomFact } from './room-fact.ts';
 import { standbyFacts } from './standby-facts.ts';
-import { layoutFact, shortfallFacts, spaceFact, writesFact } from './store-facts.ts';
+import { layoutFact, shortfallFacts, writesFact } from './store-facts.ts';
 
 const PRINCIPAL = 'local.doctor';
 const LIFE_S = 60;
@@ -86,23 +88,21 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
       facts.push(...(canAsk ? await managerFacts(options, opened, operator) : unasked(MANAGER_FACTS)));
     }
     facts.push(...(canAsk ? await planeFacts(options, opened) : unasked(PLANE_FACTS)));
+    const dial = (credential: Credential) =>
+      connectOnce({ url: address ?? '', name: 'doctor', timeoutMs: ASK_MS, credential, ...(tls && { tls }) });
     facts.push(
       await writesFact({
         options,
         account: keys && accountsOf(keys.space).plane,
         health: () => open({ address: address ?? '', tls, keys, space, profile: 'health' }),
       }),
-      ...(settings?.servers
-        ? []
-        : [spaceFact(options, typeof opened === 'string' || running === undefined ? undefined : opened)]),
+      await roomFact(options, canAsk && keys ? { keys, dial, timeoutMs: ASK_MS } : undefined),
       await layoutFact({
         options,
         settings,
         provisioner: () => open({ address: address ?? '', tls, keys, space, profile: 'provisioner' }),
       }),
     );
-    const dial = (credential: Credential) =>
-      connectOnce({ url: address ?? '', name: 'doctor', timeoutMs: ASK_MS, credential, ...(tls && { tls }) });
     facts.push(...(await lossFacts(options, canAsk && keys ? { root, keys, dial, timeoutMs: ASK_MS } : undefined)));
     facts.push(accountsFact(keys), ...credentialFacts(options, keys));
     if (settings && keys && address) {

@@ -1,15 +1,19 @@
 /**
- * The repairs of `cotal doctor --fix`: corrects process records, and issues missing or expiring credentials and the certificate authority.
- * Starts and stops nothing.
+ * The repairs of `cotal doctor --fix`: corrects process records, issues missing or expiring credentials and the
+ * certificate authority, and renews the limit of the store. Starts and stops nothing.
  */
+
 import { existsSync } from 'node:fs';
+import type { Credential } from '../../services/credential.ts';
 import { meshKeys } from '../../services/local/auth-store.ts';
 import { renewAuthority } from '../../services/local/certificates.ts';
 import { credsPath, keepCreds, mint } from '../../services/local/mint.ts';
 import { clearStale, knownProcesses, restoreRecord } from '../../services/local/process-record.ts';
-import { isStandby, readSettings } from '../../services/local/saved-settings.ts';
+import { brokerUrl, isStandby, readSettings, trustOf } from '../../services/local/saved-settings.ts';
+import { connectOnce } from '../../services/nats/connection/connect.ts';
 import type { Journal } from '../../services/ports.ts';
 import { keepCredentials } from '../credentials.ts';
+import { limitStore } from '../limit-store.ts';
 
 /** @returns One line for each repair. */
 export async function repair({ root, space }: { root: string; space: string }): Promise<string[]> {
@@ -22,7 +26,8 @@ export async function repair({ root, space }: { root: string; space: string }): 
     clearStale(name);
     done.push(`removed the stale process record of ${what} (${record.reason})`);
   }
-  if (readSettings(root)?.mode !== 'auth' || isStandby(root)) return done;
+  const settings = readSettings(root);
+  if (settings?.mode !== 'auth' || isStandby(root)) return done;
   const oldEnd = (await renewAuthority(root))?.toISOString();
   if (oldEnd)
     done.push(
@@ -38,5 +43,9 @@ export async function repair({ root, space }: { root: string; space: string }): 
     made.push('evictor');
   }
   for (const name of made) done.push(`issued ${name}.creds again`);
+  const tls = trustOf(root, settings);
+  const dial = (credential: Credential) =>
+    connectOnce({ url: brokerUrl(settings), name: 'doctor', credential, ...(tls && { tls }) });
+  await limitStore({ root, keys, dial, timeoutMs: 5_000 }, journal);
   return done;
 }

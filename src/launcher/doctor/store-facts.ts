@@ -1,9 +1,7 @@
 /**
- * Checks of a space's store: whether it accepts writes, has room and the expected layout, and which posts were not
+ * Checks of a space's store: whether it accepts writes and has the expected layout, and which posts were not
  * copied.
  */
-import { statfsSync } from 'node:fs';
-import { join } from 'node:path';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { inboxPrefix } from '../../domain/auth/permissions.ts';
 import { describeError } from '../../domain/errors/catalogue.ts';
@@ -11,7 +9,6 @@ import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
 import { describeDifference } from '../../domain/wire/differences.ts';
 import { type Discarded, INVALID_NEWS_MS, type InvalidPost } from '../../domain/wire/rows.ts';
 import { streams } from '../../domain/wire/subjects.ts';
-import { brokerFolder } from '../../services/local/workspace.ts';
 import { GatedBroker } from '../../services/nats/connection/gated-broker.ts';
 import { askRail } from '../../services/nats/rails/rail-client.ts';
 import { compareStore } from '../../services/nats/streams/provision.ts';
@@ -51,26 +48,6 @@ export async function writesFact(of: {
 
 export const wordsOfStopped = (stopped: readonly StoppedStore[]): string =>
   stopped.map(({ store, why }) => `${store} (${why})`).join(', ');
-
-const MIB = 1024 * 1024;
-
-/**
- * Whether the broker's disk has room for one more message of the maximum size. `broker` is undefined if it does not run
- * on this machine.
- */
-export function spaceFact({ root }: FactOptions, broker: Opened | undefined): Fact {
-  const name = 'store.space';
-  if (broker === undefined) return fact(name, null, null, 'unknown: the broker is not running here');
-  try {
-    const { bavail, bsize } = statfsSync(join(brokerFolder(root), 'store'));
-    const free = bavail * bsize;
-    const isEnough = free >= (broker.connection.info?.max_payload ?? MIB);
-    const words = `${Math.floor(free / MIB)} MiB free`;
-    return fact(name, isEnough, { freeBytes: free }, isEnough ? words : `${words}: the disk is full`);
-  } catch (error) {
-    return fact(name, null, null, `unknown: ${describeError(error).message}`);
-  }
-}
 
 /** Compares the store with what `cotal up` would create from the saved settings. Changes nothing. */
 export async function layoutFact(of: {

@@ -7,7 +7,9 @@
  *   MG3  it serves only while the lease is ready; any doubt ends serving first
  *   MG4  it renews credentials only if the store proof matched; otherwise it logs that and serves without renewal
  *   MG5  once another manager has taken the lease, the row is not touched again
+ *   MG6  it keeps the limit of the store exactly while it serves
  */
+
 import { assign, raise, sendTo, setup } from 'xstate';
 import { type LeaseInput, type LeaseReport, leaseMachine } from '../daemon/lease.machine.ts';
 import {
@@ -23,6 +25,7 @@ import {
 import { type GateRepairInput, gateRepairMachine, type RepairOutcome } from './gate-repair.machine.ts';
 import { type RegistrationInput, type RegistrationOutcome, registrationMachine } from './registration.machine.ts';
 import { type RenewalInput, renewalMachine } from './renewal.machine.ts';
+import { storeLimitMachine } from './store-limit.machine.ts';
 import { type ProofOutcome, type StoreProofInput, storeProofMachine } from './store-proof.machine.ts';
 
 export type OpenFact = { type: 'services.open' } | { type: 'services.refused'; reason: string };
@@ -82,6 +85,7 @@ const manager = setup({
     gateRepair: gateRepairMachine,
     registration: registrationMachine,
     renewal: renewalMachine,
+    storeLimit: storeLimitMachine,
     openServices: promiseEffect<OpenFact, { processEpoch: number }>('openServices'),
     serveRail: callbackEffect<RailHeard, undefined>('serveRail'),
     closeServices: promiseEffect<CloseFact, undefined>('closeServices'),
@@ -254,6 +258,7 @@ export const managerMachine = manager.createMachine({
                 Serving: {
                   tags: 'serving',
                   entry: 'tellServing',
+                  invoke: { id: 'storeLimit', src: 'storeLimit', onError: { actions: 'faulted' } },
                   initial: 'Choosing',
                   states: {
                     Choosing: { always: [{ guard: 'mayRenew', target: 'Renewing' }, { target: 'Plain' }] },

@@ -15,6 +15,7 @@ import { Inventory } from '../reader/inventory.ts';
 import { LaneStates } from '../reader/lane-states.ts';
 import { LaneWork } from '../reader/lane-work.ts';
 import { rankMembers } from '../reader/owed-answers.ts';
+import { PurgedEntries } from '../reader/purged-entries.ts';
 import { type ReviewOf, Reviews } from '../reader/reviews.ts';
 import { SpentBodies } from '../reader/spent-bodies.ts';
 import { Survey } from '../reader/survey.ts';
@@ -179,6 +180,11 @@ export class ServingPeriod {
         },
         review: (member) => this.#review(member, {}),
       }),
+      dropEntries: async ({ args }) => {
+        const isAny = args.upTo + args.entries.length + args.copies.length > 0;
+        if (isAny) await this.#review(args.member, { purged: new PurgedEntries(args) });
+        return { dropped: true };
+      },
       ...handlers,
     };
     const requestLimit = new RequestLimit(this.#setting);

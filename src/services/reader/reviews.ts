@@ -1,5 +1,7 @@
 /** Requests to review a member's copies, and who waits for the result. The member's lane makes the reviews. */
+
 import type { HeldCopy } from '../ports.ts';
+import type { PurgedEntries } from './purged-entries.ts';
 
 export interface ReviewAnswer {
   /** Copies that were withdrawn. */
@@ -12,6 +14,7 @@ export interface ReviewOf {
   readonly channel?: string;
   readonly generation?: number;
   readonly again?: boolean;
+  readonly purged?: PurgedEntries;
 }
 
 export class ReviewRequest {
@@ -19,6 +22,7 @@ export class ReviewRequest {
   readonly channel: string | undefined;
   /** Whether to hand off copies again that the member's consumer has passed over. */
   readonly again: boolean;
+  readonly purged: PurgedEntries | undefined;
   /** Entries of the channel that were removed for this request so far. */
   removed = 0;
   /** Entries whose copies were withdrawn for this request so far: INBOX sequence → channel. */
@@ -30,6 +34,7 @@ export class ReviewRequest {
   constructor(of: ReviewOf & { settle: (answer: ReviewAnswer) => void; refuse: (error: Error) => void }) {
     this.channel = of.channel;
     this.again = of.again ?? false;
+    this.purged = of.purged;
     this.#generation = of.generation ?? 0;
     this.settle = of.settle;
     this.refuse = of.refuse;

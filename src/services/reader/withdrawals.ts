@@ -92,7 +92,7 @@ export class Withdrawals {
       (copy) =>
         copy.entrySeq === 0 ||
         judge.disposition(asJudged(copy)).kind === 'refuse' ||
-        requests.some((request) => request.closes(copy)),
+        requests.some((request) => request.closes(copy) || request.purged?.hasCopy(copy)),
     );
     // This has to happen before the copies are removed: the broker reports purged copies as terminated, which must not
     // settle anything here. The known upcoming entries are forgotten too, because some of them may be removed below.
@@ -101,6 +101,8 @@ export class Withdrawals {
     const withdrawn = mine.length;
     for (const { taken } of requests)
       for (const { entrySeq, channel } of mine) if (entrySeq > 0) taken.set(entrySeq, channel);
+    const purges = requests.flatMap((request) => request.purged ?? []);
+    for (const each of purges) if (!(await each.eraseCopies(copies, refused))) return SILENT;
     if (!(await this.#takeBack(member, held.copies, refused))) return SILENT;
     lane.refused = [];
     tally.add('copies.withdrawn', '', refused.length);
@@ -111,8 +113,11 @@ export class Withdrawals {
     lane.settled = lane.settled.filter((seq) => !taken.has(seq));
     if ((await removeSettled(this.#ports, { key, lane, kept: taken.keys() })) !== 'removed') return SILENT;
     for (const request of requests) if (!(await this.#purgeFor(key, request))) return SILENT;
+    for (const each of purges) if (!(await each.removeEntries(this.#ports))) return SILENT;
     const purged = new Set(requests.map(({ channel }) => channel));
-    const left = [...taken].filter(([, channel]) => !purged.has(channel)).map(([seq]) => seq);
+    const left = [...taken]
+      .filter(([seq, channel]) => !purged.has(channel) && !purges.some((each) => each.hasEntry(seq, channel)))
+      .map(([seq]) => seq);
     lane.settled.push(...left);
     const removed = await removeSettled(this.#ports, { key, lane });
     const again = requests.some((request) => request.again)
@@ -121,7 +126,7 @@ export class Withdrawals {
     if (again.kind === 'silent') return SILENT;
     for (const request of requests) {
       // Without an ACL row nobody can say what a changed grant still covers. The answer waits until there is one.
-      if (request.channel === undefined && !request.again && judge.acl.kind === 'unknown') continue;
+      if (request.channel === undefined && !request.again && !request.purged && judge.acl.kind === 'unknown') continue;
       const ofChannel = [...taken.values()].filter((channel) => channel === request.channel).length;
       const counted = request.channel === undefined ? taken.size : Math.max(ofChannel, request.removed);
       reviews.answer(key, request, { withdrawn: refused.length, removed: counted });

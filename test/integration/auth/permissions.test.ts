@@ -18,6 +18,7 @@ import { manager } from '../../support/permission-table/manager.ts';
 import { operator, serve, session } from '../../support/permission-table/manager-rail.ts';
 import { provisioner } from '../../support/permission-table/provisioner.ts';
 import { scheduler } from '../../support/permission-table/scheduler.ts';
+import { storage } from '../../support/permission-table/storage.ts';
 import { claims, evictor, health, observer, peers } from '../../support/permission-table/system.ts';
 import { BUCKETS, everyStream, type Facts, kv, type Part, type Row } from '../../support/permission-table/words.ts';
 import { deniedPublishes, deniedSubscriptions, under } from '../../support/rights.ts';
@@ -66,6 +67,7 @@ const profileOf = (name: ProfileName): Profile => {
     case 'delivery':
     case 'provisioner':
     case 'backup':
+    case 'storage':
     case 'scheduler':
       return { profile: name, space };
     default:
@@ -88,6 +90,7 @@ const TABLE: Record<ProfileName, Part> = {
   provisioner,
   scheduler,
   backup,
+  storage,
 };
 
 const facts = (): Facts => ({

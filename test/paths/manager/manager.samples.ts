@@ -173,6 +173,12 @@ const promises: readonly PathPromise<Context>[] = [
     holds: (step) => (step.heard('proof.ended') && step.fact.end === 'matched') || step.fact.type,
   },
   {
+    clause: 'MG6',
+    says: 'it keeps the limit of the store exactly while it serves',
+    when: () => true,
+    holds: ({ after }) => after.running('storeLimit') === after.tagged('serving') || 'it does otherwise',
+  },
+  {
     clause: 'MG5',
     says: 'if another manager has the lease, or writing it was denied, the row is not written again',
     when: (step) =>

@@ -24,7 +24,7 @@ describe('the layout of a space', () => {
   });
 
   it.each([
-    ['CHAT_main', { retention: 'limits', discard: 'old', max_msgs_per_subject: 10_000, allow_direct: true }],
+    ['CHAT_main', { retention: 'limits', max_msgs_per_subject: 10_000, allow_direct: true }],
     ['INBOX_main', { retention: 'limits', duplicate_window: 180e9, allow_direct: true, allow_atomic: true }],
     ['DLV_main', { retention: 'workqueue', allow_atomic: true }],
     ['EPT_REQ_main', { allow_msg_schedules: false }],

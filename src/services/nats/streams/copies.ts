@@ -72,7 +72,7 @@ export function natsCopies({
       return count > copies.length ? { kind: 'read', copies, damaged: true } : { kind: 'read', copies };
     },
     pageOfAll: (of) => pageOfAll(store, of, (member, message) => heldCopy(space, member, message)),
-    remove: ({ seqs }) => store.remove(seqs),
+    remove: ({ seqs, ...how }) => store.remove(seqs, how),
     purge: ({ member, channel, upTo }) =>
       store.purge({
         filter: channel === undefined ? copiesOf(space, member) : copySubject(space, member, channel),

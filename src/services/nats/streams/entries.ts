@@ -126,7 +126,7 @@ export function natsEntries({
       }
       return page.kind === 'read' ? { kind: 'read', isAny: page.messages.some(({ seq }) => seq <= upTo) } : page;
     },
-    remove: ({ seqs }) => store.remove(seqs),
+    remove: ({ seqs, ...how }) => store.remove(seqs, how),
     purge: ({ member, channel, upTo }) =>
       store.purge({
         filter: channel === undefined ? entriesOf(space, member) : entrySubject(space, member, channel),

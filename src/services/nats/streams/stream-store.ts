@@ -251,13 +251,16 @@ export class StreamStore {
     return damaged(this.stream, subject);
   }
 
-  /** Removes messages by sequence. One that is already gone counts as removed. */
-  async remove(seqs: readonly number[]): Promise<{ kind: 'removed' } | Refused | Denied | Silent> {
+  /** Removes messages by sequence. One that is already gone counts as removed. `erase`: overwrites them too. */
+  async remove(
+    seqs: readonly number[],
+    { erase = false } = {},
+  ): Promise<{ kind: 'removed' } | Refused | Denied | Silent> {
     for (let from = 0; from < seqs.length; from += PIPELINE) {
       const outcomes = await Promise.all(
         seqs
           .slice(from, from + PIPELINE)
-          .map((seq) => this.#broker.api(`STREAM.MSG.DELETE.${this.stream}`, { seq, no_erase: true }, doneSchema)),
+          .map((seq) => this.#broker.api(`STREAM.MSG.DELETE.${this.stream}`, { seq, no_erase: !erase }, doneSchema)),
       );
       for (const outcome of outcomes) {
         if (outcome.kind === 'reply' || (outcome.kind === 'refused' && provesAbsence(outcome))) continue;

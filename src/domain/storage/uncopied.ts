@@ -1,0 +1,32 @@
+/**
+ * Estimates the bytes of the posts that the writer has not copied yet. The broker only counts them, so this remembers
+ * how large CHAT was at earlier sequences.
+ */
+interface Size {
+  readonly last_seq: number;
+  readonly messages: number;
+  readonly bytes: number;
+}
+
+const MOST_SIZES = 256;
+
+export class UncopiedBytes {
+  /** Ascending. The first one is the latest at which everything is copied, if there was one. */
+  readonly #sizes: Size[] = [];
+
+  /** @param writer `floor`: every post up to here is copied. `posts`: how many others there are. */
+  estimate(chat: Size, writer: { floor: number; posts: number }): number {
+    const sizes = this.#sizes;
+    // A CHAT that was lost begins at 1 again.
+    if ((sizes.at(-1)?.last_seq ?? 0) > chat.last_seq) sizes.length = 0;
+    if (sizes.at(-1)?.last_seq === chat.last_seq) sizes.pop();
+    sizes.push(chat);
+    while ((sizes[1]?.last_seq ?? Number.POSITIVE_INFINITY) <= writer.floor) sizes.shift();
+    if (sizes.length > MOST_SIZES) sizes.splice(1, 1);
+    if (writer.posts === 0) return 0;
+    const [before = chat] = sizes;
+    // Posts that are older than the first size, or that have replaced others, count as average ones.
+    const unseen = Math.max(0, writer.posts - Math.max(0, chat.messages - before.messages));
+    return Math.ceil(Math.max(0, chat.bytes - before.bytes) + (unseen * chat.bytes) / Math.max(1, chat.messages));
+  }
+}

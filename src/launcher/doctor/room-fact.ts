@@ -1,0 +1,47 @@
+/** The check `store.space`: whether the store has room for posts, and for how long. */
+import { describeError } from '../../domain/errors/catalogue.ts';
+import { sizeText } from '../../domain/sizes.ts';
+import { defaultReserve, takenNow, wordsOfRoom } from '../../domain/storage/room.ts';
+import { type StorageAccess, withStorage } from '../../services/storage/link.ts';
+import { diskOf, type Measurement, StoreLimit } from '../../services/storage/store-limit.ts';
+import { type Fact, type FactOptions, fact } from './fact.ts';
+
+const NAME = 'store.space';
+
+/** @param access Undefined if the broker does not answer. */
+export async function roomFact(place: FactOptions, access: StorageAccess | undefined): Promise<Fact> {
+  if (access === undefined) return fact(NAME, null, null, 'unknown: the broker does not answer');
+  try {
+    const { ok, value, words } = judgeRoom(await withStorage(access, (link) => new StoreLimit(place).measure(link)));
+    return fact(NAME, ok, value, words);
+  } catch (error) {
+    const disk = diskOf(place.root);
+    const value = disk === undefined ? null : { freeBytes: disk.free };
+    return fact(NAME, null, value, `unknown: ${describeError(error).message}`);
+  }
+}
+
+/** The state of the room in figures and in words. */
+export function judgeRoom({ use, room, limits, chat }: Measurement) {
+  const { used, disk } = use;
+  const reserve = disk && (limits.reserve ?? defaultReserve(disk));
+  const value = {
+    level: room?.level ?? 'ok',
+    usedBytes: used,
+    capacityBytes: room?.capacity ?? null,
+    maxStoreBytes: limits.maxStore || null,
+    freeBytes: disk?.free ?? null,
+    reserveBytes: reserve ?? null,
+  };
+  const stored = `${sizeText(used)} stored${limits.maxStore ? `, --max-store ${sizeText(limits.maxStore)}` : ''}`;
+  const figures =
+    disk === undefined
+      ? `${stored}; the broker's disks cannot be seen from here${room === undefined ? ', and no --max-store is set' : ''}`
+      : `${stored}; ${sizeText(disk.free)} free, ${sizeText(reserve ?? 0)} of it in reserve`;
+  if (room === undefined) return { ok: true, value, words: figures };
+  if (room.level !== 'ok') return { ok: false, value, words: `${wordsOfRoom(room)} (${figures})` };
+  // While posts are being copied, the room is renewed in a moment.
+  const isStuck = takenNow(chat) < use.maxPayload && Date.now() - Date.parse(chat.state.last_ts) > 5_000;
+  const stuck = `posts are refused until a delivery daemon has copied the earlier ones and a manager, or "cotal doctor --fix", has renewed the limit (${figures})`;
+  return { ok: !isStuck, value, words: isStuck ? stuck : figures };
+}

@@ -1,0 +1,16 @@
+import { messageOf } from '../domain/errors/catalogue.ts';
+import { wordsOfRoom } from '../domain/storage/room.ts';
+import type { Journal } from '../services/ports.ts';
+import { type StorageAccess, withStorage } from '../services/storage/link.ts';
+import { limitOnce } from '../services/storage/store-limit.ts';
+
+/** Puts the saved limits into effect. A store without room is no reason not to start: it can only be freed then. */
+export async function limitStore(access: StorageAccess & { root: string }, journal: Journal): Promise<void> {
+  const place = { root: access.root, space: access.keys.space.space };
+  try {
+    const { room } = await withStorage(access, (broker) => limitOnce(place, broker));
+    if (room !== undefined && room.level !== 'ok') journal.tell('up.no-room', { message: wordsOfRoom(room) });
+  } catch (error) {
+    journal.tell('up.no-room', { message: `the limit of the store was not set: ${messageOf(error)}` });
+  }
+}

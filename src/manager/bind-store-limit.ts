@@ -1,0 +1,77 @@
+/** Binds the machine `store-limit` to the store, on a connection of its own that is dialled again when it has ended. */
+import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
+import { MIB } from '../domain/sizes.ts';
+import { wordsOfRoom } from '../domain/storage/room.ts';
+import { type StoreFailed, storeLimitMachine } from '../machines/manager/store-limit.machine.ts';
+import { ask } from '../services/bind-effects.ts';
+import type { Gate } from '../services/fence.ts';
+import { meshKeys } from '../services/local/auth-store.ts';
+import { connectOnce } from '../services/nats/connection/connect.ts';
+import { whyOf } from '../services/nats/connection/driver-errors.ts';
+import type { GatedBroker } from '../services/nats/connection/gated-broker.ts';
+import type { Journal } from '../services/ports.ts';
+import { openStorage } from '../services/storage/link.ts';
+import { type Measurement, StoreLimit } from '../services/storage/store-limit.ts';
+import type { Workstation } from './workstation.ts';
+
+/** About what a broker stores in a second. */
+const TIGHT_BYTES = 64 * MIB;
+
+/** `close` ends the connection, once the machine has stopped. */
+export function bindStoreLimit(of: { station: Workstation; journal: Journal; gate?: Gate }) {
+  const { station, journal, gate } = of;
+  const { space, numbers, clock } = station.ports;
+  const place = { root: station.root, space };
+  const limit = new StoreLimit(place);
+  let link: Promise<GatedBroker | undefined> = Promise.resolve(undefined);
+  let measured: Measurement;
+
+  const open = async (): Promise<GatedBroker> =>
+    openStorage(
+      {
+        keys: await meshKeys({ ...place, create: false }),
+        timeoutMs: numbers.effectTimeoutMs,
+        dial: (credential) =>
+          connectOnce(
+            { ...station.dial, name: 'manager-storage', credential },
+            { pingInterval: numbers.pingIntervalMs, maxPingOut: numbers.maxPingOut },
+          ),
+      },
+      gate,
+    );
+  const linked = async <Fact>(work: (broker: GatedBroker) => Promise<Fact>): Promise<Fact | StoreFailed> => {
+    const opening = link.then((broker) => (broker?.connection.isClosed() === false ? broker : open()));
+    link = opening.catch(() => undefined);
+    try {
+      return await work(await opening);
+    } catch (error) {
+      return { type: 'store.failed', message: error instanceof Plane3Error ? messageOf(error) : whyOf(error) };
+    }
+  };
+
+  const machine = storeLimitMachine.provide({
+    actors: {
+      measureStore: ask(() =>
+        linked(async (broker) => {
+          measured = await limit.measure(broker, true);
+          const { room, isDue } = measured;
+          const message = room === undefined ? 'the store has no limit' : wordsOfRoom(room);
+          const isTight = room !== undefined && room.allowance < TIGHT_BYTES;
+          return { type: 'store.measured', level: room?.level ?? 'ok', message, isDue, isTight } as const;
+        }),
+      ),
+      setLimit: ask(() => linked((broker) => limit.set(broker, measured).then(() => ({ type: 'limit.set' }) as const))),
+      ageHistory: ask(() =>
+        linked(async (broker) => {
+          await limit.age(broker, measured, clock.now().wallMs);
+          return { type: 'history.aged' } as const;
+        }),
+      ),
+    },
+    actions: {
+      tellLevel: (_, { level, message }) => journal.tell(level === 'ok' ? 'store.roomy' : 'store.tight', { message }),
+      tellFailure: (_, { message }) => journal.tell('store.unlimited', { message }),
+    },
+  });
+  return { machine, close: async (): Promise<void> => (await link)?.connection.close() };
+}

@@ -1,0 +1,108 @@
+/**
+ * Removes posts from history, entries and copies. Nothing is remembered: whatever is left after an interruption is found
+ * by the next purge. Entries and copies are removed by their member's lane, which may have them in memory.
+ */
+import { setTimeout as pause } from 'node:timers/promises';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import type { UsageTable } from '../../domain/storage/holding.ts';
+import { type Frontier, type MemberDrop, PurgePlan, type Selection } from '../../domain/storage/purge-plan.ts';
+import { type ArgsOf, DROP_MAX } from '../../domain/wire/rail.ts';
+import { streams } from '../../domain/wire/subjects.ts';
+import type { GatedBroker } from '../nats/connection/gated-broker.ts';
+import { StreamStore } from '../nats/streams/stream-store.ts';
+import { must } from './must.ts';
+import { frontierOf, scanStore } from './scan.ts';
+import { writerPlace } from './store-limit.ts';
+
+export interface PurgePorts {
+  /** With the permissions of the profile `storage`. */
+  readonly broker: GatedBroker;
+  readonly space: string;
+  /** Sends `dropEntries` to the daemon. Resolves with the reason if that was not done. */
+  ask(args: ArgsOf<'dropEntries'>): Promise<string | undefined>;
+}
+
+/** Members whose lanes are asked at a time. */
+const AT_ONCE = 4;
+/** A post can move while it is being removed: it is handed off, parked, or copied for a member that has just joined. */
+const PASSES = 5;
+/** A lane answers between two batches, which can take longer than one request waits. */
+const ATTEMPTS = 3;
+const ASK_AGAIN_MS = 100;
+
+/** What a purge would remove now. */
+export async function planPurge(
+  ports: Pick<PurgePorts, 'broker' | 'space'>,
+  selection: Selection,
+  frontier?: Frontier,
+): Promise<PurgePlan> {
+  const plan = new PurgePlan(selection, frontier ?? (await frontierOf(ports.broker, ports.space)));
+  await scanStore(ports, (holding) => plan.add(holding), selection);
+  const found = plan.usage.rows.map(({ sender, channel }) => `${sender} on ${channel}`);
+  if (selection.post !== undefined && found.length > 1) {
+    throw new Plane3Error('purge.ambiguous', { post: selection.post, found: found.join(', ') });
+  }
+  return plan;
+}
+
+/** Removes the selected posts that exist now, until a pass through the store finds none. Returns what they took. */
+export async function purge(ports: PurgePorts, selection: Selection): Promise<UsageTable> {
+  const nobody = { member: `local.nobody.${'0'.repeat(26)}`, channel: 'none' };
+  const reason = await ports.ask({ ...nobody, upTo: 0, entries: [], copies: [], erase: false });
+  if (reason !== undefined) throw new Plane3Error('purge.no-daemon', { reason });
+  const frontier = await frontierOf(ports.broker, ports.space);
+  await untilCopied(ports, Math.min(frontier.chat, selection.post ?? frontier.chat));
+  const first = await planPurge(ports, selection, frontier);
+  for (let [plan, pass] = [first, 0]; plan.usage.total.bytes > 0; pass++) {
+    if (pass === PASSES) throw new Plane3Error('purge.unfinished', { reason: 'some of the posts are still stored' });
+    await remove(ports, plan, selection.post !== undefined);
+    plan = await planPurge(ports, selection, frontier);
+  }
+  return first.usage;
+}
+
+/** The writer may have a post in memory, and reports one that CHAT loses before it as discarded. */
+async function untilCopied({ broker, space }: PurgePorts, seq: number): Promise<void> {
+  for (let last = { floor: -1, at: 0 }; ; await pause(ASK_AGAIN_MS)) {
+    const { floor, posts } = await writerPlace(broker, space);
+    if (floor >= seq || posts === 0) return;
+    if (floor > last.floor) last = { floor, at: performance.now() };
+    if (performance.now() - last.at > 3 * broker.timeoutMs) {
+      throw new Plane3Error('purge.unfinished', { reason: `the delivery daemon does not copy ${posts} posts` });
+    }
+  }
+}
+
+async function remove(ports: PurgePorts, plan: PurgePlan, erase: boolean): Promise<void> {
+  const { broker, space } = ports;
+  const [chat, inbox] = [new StreamStore(broker, streams(space).chat), new StreamStore(broker, streams(space).inbox)];
+  must(await chat.remove(plan.posts, { erase }), 'removed');
+  for (const [filter, upTo] of plan.subjects) must(await chat.purge({ filter, upTo }), 'removed');
+  // The daemon would remove a body together with its last entry, but not erase it.
+  must(await inbox.remove([...plan.parked, ...(erase ? plan.bodies : [])], { erase }), 'removed');
+  const { drops } = plan;
+  const dropAll = async (): Promise<void> => {
+    for (let next = drops.pop(); next !== undefined; next = drops.pop()) await dropOne(ports, next, erase);
+  };
+  await Promise.all(Array.from({ length: AT_ONCE }, dropAll));
+  must(await inbox.remove(plan.bodies.flatMap((seq) => [seq, seq + 1])), 'removed');
+}
+
+/**
+ * The lane fills the member's window again after each request. So the newest entries go first, and the oldest, which
+ * have the copies, last.
+ */
+async function dropOne(ports: PurgePorts, { entries, upTo, copies, ...place }: MemberDrop, erase: boolean) {
+  while (entries.length > DROP_MAX) {
+    await drop(ports, { ...place, entries: entries.splice(-DROP_MAX), upTo: 0, copies: [], erase });
+  }
+  await drop(ports, { ...place, entries, upTo, copies: copies.slice(0, DROP_MAX), erase });
+}
+
+async function drop(ports: PurgePorts, args: ArgsOf<'dropEntries'>): Promise<void> {
+  for (let attempt = 1; ; attempt++) {
+    const reason = await ports.ask(args);
+    if (reason === undefined) return;
+    if (attempt === ATTEMPTS) throw new Plane3Error('purge.unfinished', { reason });
+  }
+}

@@ -1,0 +1,170 @@
+/** Measures the store of a space, sets the limit of CHAT, and removes old history. */
+import { statfsSync } from 'node:fs';
+import { join } from 'node:path';
+import { z } from 'zod';
+import { isAtLeast, KEEPS_ABOVE_MAX_BYTES } from '../../domain/launcher/versions.ts';
+import {
+  type ChatLimit,
+  type Disk,
+  isCloseEnough,
+  limitIn,
+  limitOf,
+  ROOM_METADATA,
+  type Room,
+  roomOf,
+  type StoreLimits,
+  type StoreUse,
+  type StreamRoom,
+  streamRoomSchema,
+} from '../../domain/storage/room.ts';
+import { UncopiedBytes } from '../../domain/storage/uncopied.ts';
+import { bucketStream, buckets, FANOUT_CONSUMER, keySubject, streams } from '../../domain/wire/subjects.ts';
+import { readSettings } from '../local/saved-settings.ts';
+import { brokerFolder } from '../local/workspace.ts';
+import { MESSAGE_NOT_FOUND } from '../nats/connection/driver-errors.ts';
+import type { GatedBroker } from '../nats/connection/gated-broker.ts';
+import { StreamStore } from '../nats/streams/stream-store.ts';
+import { must } from './must.ts';
+
+export interface Measurement {
+  readonly limits: StoreLimits;
+  readonly use: StoreUse;
+  readonly room: Room | undefined;
+  readonly chat: StreamRoom;
+  readonly bytes: { readonly history: number; readonly pending: number; readonly copies: number };
+  /** Every post up to this sequence is copied. */
+  readonly floor: number;
+  readonly wanted: ChatLimit;
+  /** Whether the limit of CHAT is too far from the wanted one. */
+  readonly isDue: boolean;
+}
+
+const writerSchema = z.object({
+  ack_floor: z.object({ stream_seq: z.number() }),
+  num_pending: z.number(),
+  num_ack_pending: z.number(),
+});
+const foundSchema = z.object({ message: z.object({ seq: z.number() }) });
+/** The broker has promised all its space (`max_file_store`) to the limits of streams. */
+const INSUFFICIENT_STORAGE = '10047';
+
+/** Every method needs the permissions of the profile `storage`, and throws if the broker does not answer. */
+export class StoreLimit {
+  readonly #root: string;
+  readonly #space: string;
+  readonly #uncopied = new UncopiedBytes();
+  #members = { revision: -1, most: 0 };
+
+  constructor({ root, space }: { root: string; space: string }) {
+    this.#root = root;
+    this.#space = space;
+  }
+
+  /**
+   * Reads the settings anew, then the store. Whatever is copied meanwhile counts twice rather than not at all.
+   * @param isKept Whether a manager measures again soon. If none does, a limit for the worst case would refuse posts
+   *   long before the store is full, so it leaves room only for history and bodies.
+   */
+  async measure(broker: GatedBroker, isKept?: boolean): Promise<Measurement> {
+    const settings = readSettings(this.#root);
+    const limits = settings?.spaces[this.#space] ?? {};
+    const name = streams(this.#space);
+    const { floor, posts } = await writerPlace(broker, this.#space);
+    const [chat, inbox, dlv] = await Promise.all([
+      this.#info(broker, name.chat),
+      this.#info(broker, name.inbox),
+      this.#info(broker, name.dlv),
+    ]);
+    const counts = isKept ?? settings?.managers?.[this.#space] !== false;
+    const bytes = { history: chat.state.bytes, pending: inbox.state.bytes, copies: dlv.state.bytes };
+    const use: StoreUse = {
+      used: bytes.history + bytes.pending + bytes.copies,
+      copies: bytes.copies,
+      uncopied: this.#uncopied.estimate(chat.state, { floor, posts }),
+      members: counts ? Math.min(dlv.state.consumer_count, await this.#mostMembers(broker)) : 0,
+      disk: settings === undefined || settings.servers !== undefined ? undefined : diskOf(this.#root),
+      maxPayload: broker.maxPayload,
+    };
+    const room = roomOf(use, limits);
+    const mayLimitBytes = isAtLeast(broker.connection.info?.version ?? '', KEEPS_ABOVE_MAX_BYTES);
+    const wanted = limitOf(room, { bytes: bytes.history, mayLimitBytes });
+    const isDue = !isCloseEnough(limitIn(chat), wanted, bytes.history);
+    return { limits, use, room, chat, bytes, floor, wanted, isDue };
+  }
+
+  /** An update replaces the whole configuration, so that is read again just before. */
+  async set(broker: GatedBroker, { wanted: { notice, ...limit }, isDue, bytes }: Measurement): Promise<void> {
+    if (!isDue) return;
+    const { chat } = streams(this.#space);
+    const { config } = await this.#info(broker, chat);
+    const metadata = { ...config.metadata, [ROOM_METADATA]: notice && JSON.stringify(notice) };
+    for (let { max_bytes } = limit; ; max_bytes = bytes.history + Math.floor((max_bytes - bytes.history) / 2)) {
+      const next = { ...config, ...limit, max_bytes, discard: 'new', metadata };
+      const set = await broker.api(`STREAM.UPDATE.${chat}`, next, z.object({}));
+      const isTooMuch = set.kind === 'refused' && set.code === INSUFFICIENT_STORAGE && max_bytes > bytes.history + 1;
+      if (!isTooMuch) return void must(set, 'reply');
+    }
+  }
+
+  /** The stream's own `max_age` would also remove posts that no daemon has copied yet. */
+  async age(broker: GatedBroker, { limits: { retainMs = 0 }, chat, floor }: Measurement, nowMs: number): Promise<void> {
+    const before = nowMs - retainMs;
+    // Removing a hundredth of the history at a time spares the broker a write for every post.
+    if (retainMs === 0 || chat.state.messages === 0 || Date.parse(chat.state.first_ts) > before - retainMs / 100)
+      return;
+    const stream = streams(this.#space).chat;
+    const query = { start_time: new Date(before).toISOString() };
+    const young = await broker.api(`STREAM.MSG.GET.${stream}`, query, foundSchema);
+    const areAllOld = young.kind === 'refused' && young.code === String(MESSAGE_NOT_FOUND);
+    const upTo = Math.min(floor, areAllOld ? chat.state.last_seq : must(young, 'reply').value.message.seq - 1);
+    if (upTo < chat.state.first_seq) return;
+    must(await broker.api(`STREAM.PURGE.${stream}`, { seq: upTo + 1 }, z.object({})), 'reply');
+  }
+
+  async #info(broker: GatedBroker, stream: string): Promise<StreamRoom> {
+    return must(await broker.api(`STREAM.INFO.${stream}`, {}, streamRoomSchema), 'reply').value;
+  }
+
+  /** The most membership rows of one channel, including those of members that have left. */
+  async #mostMembers(broker: GatedBroker): Promise<number> {
+    const { members } = buckets(this.#space);
+    const revision = (await this.#info(broker, bucketStream(members))).state.last_seq;
+    if (revision === this.#members.revision) return this.#members.most;
+    const listed = await new StreamStore(broker, bucketStream(members)).subjects(keySubject(members, '>'));
+    const rows = new Map<string, number>();
+    let most = 0;
+    for (const subject of must(listed, 'read').subjects.keys()) {
+      const channel = subject.slice(0, subject.indexOf('/'));
+      rows.set(channel, (rows.get(channel) ?? 0) + 1);
+      most = Math.max(most, rows.get(channel) ?? 0);
+    }
+    this.#members = { revision, most };
+    return most;
+  }
+}
+
+/** `floor`: every post up to this sequence is copied. `posts`: how many are not. */
+export async function writerPlace(broker: GatedBroker, space: string): Promise<{ floor: number; posts: number }> {
+  const asked = await broker.api(`CONSUMER.INFO.${streams(space).chat}.${FANOUT_CONSUMER}`, {}, writerSchema);
+  const { ack_floor, num_pending, num_ack_pending } = must(asked, 'reply').value;
+  return { floor: ack_floor.stream_seq, posts: num_pending + num_ack_pending };
+}
+
+/** The disk of the workspace's own broker; undefined if it has none. */
+export function diskOf(root: string): Disk | undefined {
+  try {
+    const { bavail, blocks, bsize } = statfsSync(join(brokerFolder(root), 'store'));
+    return blocks === 0 ? undefined : { free: bavail * bsize, size: blocks * bsize };
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
+    throw error;
+  }
+}
+
+/** Sets the limit once, for a command that has changed the settings or the store. A manager keeps it from then on. */
+export async function limitOnce(place: { root: string; space: string }, broker: GatedBroker): Promise<Measurement> {
+  const limit = new StoreLimit(place);
+  const measured = await limit.measure(broker);
+  await limit.set(broker, measured);
+  return measured;
+}

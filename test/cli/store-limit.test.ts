@@ -1,0 +1,84 @@
+/** `--max-store` and `--retain`, with the manager's part in this process. */
+import { expect, it, onTestFinished } from 'vitest';
+import { MIB } from '../../src/domain/sizes.ts';
+import { keepStoreLimit } from '../../src/manager/embed.ts';
+import { connectOnce } from '../../src/services/nats/connection/connect.ts';
+import { withStorage } from '../../src/services/storage/link.ts';
+import { StoreLimit } from '../../src/services/storage/store-limit.ts';
+import { firstWords, flood, upTo } from '../support/flood.ts';
+import { RunningMesh } from '../support/running-mesh.ts';
+import { until } from '../support/until.ts';
+
+const mesh = new RunningMesh(['--max-store', '16M', '--history', '20']);
+const { ws } = mesh;
+
+const measure = () =>
+  withStorage(
+    {
+      keys: mesh.station.keys,
+      timeoutMs: 30_000,
+      dial: (credential) => connectOnce({ url: mesh.url, name: 'test', credential }),
+    },
+    (broker) => new StoreLimit({ root: ws.root, space: 'main' }).measure(broker),
+  );
+const up = async (...words: string[]) => expect(await ws.run(['up', '--detach', ...words])).toMatchObject({ code: 0 });
+
+function keep(): string[] {
+  const [stop, told] = [new AbortController(), [] as string[]];
+  const journal = { tell: (name, { message }) => told.push(`${name} ${message}`) };
+  const kept = keepStoreLimit(mesh.station, { journal }, stop).catch(() => {});
+  onTestFinished(() => {
+    stop.abort();
+    return kept;
+  });
+  return told;
+}
+
+it('refuses posts at the last limit while no manager runs, and takes them again once --max-store is raised', async () => {
+  const alice = await mesh.connect(await mesh.add('alice'), { timeoutMs: 2_000 });
+  const { posted, refusal } = await flood(alice, 'team.alone');
+  expect([posted, refusal.code]).toEqual([8, 'post.refused']);
+  expect(refusal.message).toContain('no manager');
+  await up('--max-store', '64M');
+  expect(await alice.post({ channel: 'team.alone', text: 'x'.repeat(1_000_000) })).toMatchObject({ seq: 9 });
+});
+
+it('refuses below --max-store although the history no longer grows, and delivers all that it took', async () => {
+  const [bob, carol] = [await mesh.member('bob', 'team.a'), await mesh.member('carol', 'team.a')];
+  const told = keep();
+  const { posted, refusal } = await flood(await mesh.member('dave'), 'team.a', { bytes: 400_000 });
+  expect(refusal.message).toMatch(/the store is full: .* refused, because they would exceed --max-store/);
+  expect(posted).toBeGreaterThan(20);
+  expect(told.at(-1)).toContain('the store is full');
+  expect(await carol.leave('team.a')).toMatchObject({ left: true });
+  expect(await firstWords(bob, posted)).toEqual(upTo(posted));
+  await until(() => bob.post({ channel: 'team.b', text: 'x'.repeat(1_000_000) }), 'posts do not resume');
+  await until(
+    () => told.at(-1)?.startsWith('store.roomy'),
+    () => told,
+  );
+});
+
+it('ages out the history with --retain, but neither a pending post nor one that is not copied yet', async () => {
+  const erin = await mesh.member('erin', 'team.old');
+  const frank = await mesh.member('frank');
+  await frank.post({ channel: 'team.old', text: '0' });
+  await up('--retain', '1s');
+  await ws.run(['down', 'delivery']);
+  await frank.post({ channel: 'team.old', text: '1' });
+  const uncopied = Date.now();
+  keep();
+  await until(async () => Date.now() > uncopied + 2_500 && (await measure()).chat.state.messages <= 1, 'nothing ages');
+  expect((await measure()).chat.state.messages).toBe(1);
+  await up();
+  await until(async () => (await measure()).bytes.history === 0, 'the copied post stays');
+  expect(await firstWords(erin, 2)).toEqual(upTo(2));
+  expect((await measure()).use.used).toBeLessThan(MIB);
+});
+
+it.each([
+  ['--max-store', '500', 'a size of at least 1 MiB'],
+  ['--retain', '30', 'a duration with its unit'],
+])('refuses %s %s, which lacks its unit', async (flag, value, words) => {
+  expect(await ws.run(['up', flag, value])).toMatchObject({ code: 64, stderr: expect.stringContaining(words) });
+});

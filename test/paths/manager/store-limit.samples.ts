@@ -1,0 +1,79 @@
+import type { ContextFrom } from 'xstate';
+import { storeLimitMachine } from '../../../src/machines/manager/store-limit.machine.ts';
+import { samplesOf } from '../../support/paths/samples.ts';
+import type { Step } from '../../support/paths/seen.ts';
+
+type LimitStep = Step<ContextFrom<typeof storeLimitMachine>>;
+
+const told = ({ effects }: LimitStep, action: string) =>
+  effects.some((effect) => effect.kind === 'act' && effect.action === action);
+const measured = (level: string, isDue: boolean, isTight: boolean) => ({
+  type: 'store.measured',
+  level,
+  message: level,
+  isDue,
+  isTight,
+});
+const failed = { type: 'store.failed', message: 'no answer in time' };
+const hasFailed = (step: LimitStep) => step.heard('store.failed', 'effect.failed');
+
+export const samples = samplesOf(storeLimitMachine, {
+  inputs: { only: undefined },
+  events: [],
+  answers: {
+    measureStore: [measured('ok', false, false), measured('ok', true, true), measured('full', false, true), failed],
+    setLimit: [{ type: 'limit.set' }, failed],
+    ageHistory: [{ type: 'history.aged' }, failed],
+  },
+  clamp: (context) => context,
+  happy: ['Working.Measuring', 'Working.Limiting', 'Working.Ageing', 'Resting'],
+  promises: [
+    {
+      clause: 'SL1',
+      says: 'it begins with a measurement, and every pause ends with one',
+      when: (step) => !step.before.begun || step.elapsed !== undefined,
+      holds: (step) => step.started('measureStore') !== undefined || 'nothing is measured',
+    },
+    {
+      clause: 'SL1',
+      says: 'a measurement is kept, and the limit is set exactly if it is due or the level has changed',
+      when: (step) => step.heard('store.measured'),
+      holds: (step) => {
+        const { level, isTight } = step.after.context;
+        if (level !== step.fact.level || isTight !== step.fact.isTight) return 'it is not kept';
+        const isDue = step.fact.isDue || level !== step.before.context.level;
+        return step.started(isDue ? 'setLimit' : 'ageHistory') !== undefined || 'something else follows';
+      },
+    },
+    {
+      clause: 'SL2',
+      says: 'the history is aged once the limit is set',
+      when: (step) => step.heard('limit.set'),
+      holds: (step) => step.started('ageHistory') !== undefined || 'it is not',
+    },
+    {
+      clause: 'SL3',
+      says: 'after a whole round the last failure is forgotten, and the pause is short exactly if the room is tight',
+      when: (step) => step.heard('history.aged'),
+      holds: (step) =>
+        (step.after.context.why === null && step.armed(step.before.context.isTight ? 'soon' : 'later')) ||
+        'it does otherwise',
+    },
+    {
+      clause: 'SL4',
+      says: 'a level is logged exactly if it is another one',
+      when: (step) => step.heard('store.measured'),
+      holds: (step) => told(step, 'tellLevel') === (step.fact.level !== step.before.context.level) || 'it is not',
+    },
+    {
+      clause: 'SL4',
+      says: 'a failure is kept and followed by the long pause, and logged exactly if its reason is another one',
+      when: hasFailed,
+      holds: (step) =>
+        (step.armed('later') &&
+          step.after.context.why === step.fact.message &&
+          told(step, 'tellFailure') === (step.fact.message !== step.before.context.why)) ||
+        'it does otherwise',
+    },
+  ],
+});

@@ -1,0 +1,4 @@
+import { provesPaths } from '../../support/paths/prove.ts';
+import { samples } from './store-limit.samples.ts';
+
+provesPaths('store-limit', samples);

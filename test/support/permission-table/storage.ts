@@ -1,0 +1,34 @@
+import { api, byLeader, direct, kv, kvStream, type Part } from './words.ts';
+
+const POSTS = ['CHAT_main', 'INBOX_main', 'DLV_main'];
+
+export const storage: Part = {
+  publish: [
+    [
+      'measuring the store',
+      () => [
+        ...[...POSTS, kvStream('members')].map((stream) => api(`STREAM.INFO.${stream}`)),
+        api('CONSUMER.INFO.CHAT_main.fanout'),
+      ],
+    ],
+    ['reading posts, entries and copies', () => POSTS.flatMap((stream) => [...direct(stream), byLeader(stream)])],
+    ['the limit of CHAT', () => [api('STREAM.UPDATE.CHAT_main')]],
+    [
+      'removing posts and bodies',
+      () => [api('STREAM.PURGE.CHAT_main'), api('STREAM.MSG.DELETE.CHAT_main'), api('STREAM.MSG.DELETE.INBOX_main')],
+    ],
+  ],
+  subscribe: [],
+  neverPublish: [
+    [
+      'other streams',
+      () =>
+        ['INBOX_main', 'DLV_main', 'CHAT_other'].flatMap((of) => [
+          api(`STREAM.UPDATE.${of}`),
+          api(`STREAM.PURGE.${of}`),
+        ]),
+    ],
+    ['posts and rows', () => ['cotal.main.chat.local.storage.team', kv('members', 'a.b'), byLeader(kvStream('auth'))]],
+  ],
+  neverSubscribe: [['anything', () => ['cotal.main.>', '>']]],
+};

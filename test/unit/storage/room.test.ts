@@ -1,0 +1,73 @@
+import { describe, expect, it } from 'vitest';
+import { GIB, MIB, readSize, sizeText } from '../../../src/domain/sizes.ts';
+import { defaultReserve, isCloseEnough, limitOf, roomOf } from '../../../src/domain/storage/room.ts';
+import { UncopiedBytes } from '../../../src/domain/storage/uncopied.ts';
+
+const use = { used: 0, copies: 0, uncopied: 0, members: 4, disk: undefined, maxPayload: MIB };
+const disk = (free: number) => ({ free: free * MIB, size: 400 * MIB });
+
+describe('sizes', () => {
+  it.each([
+    ['500M', 500 * MIB],
+    [' 1.5 GiB ', 1.5 * GIB],
+    ['20gb', 20e9],
+    ['2Gi', 2 * GIB],
+    ['4096', 4096],
+    ...['', '1,5G', '1.500G', '-1G', '10%', '1e9', 'G'].map((text) => [text, Number.NaN] as const),
+  ])('reads "%s"', (text, bytes) => expect(readSize(text)).toBe(bytes));
+
+  it('writes three digits at most', () => {
+    expect([0, 312, 1.5 * MIB, 123.4 * GIB].map(sizeText)).toEqual(['0 B', '312 B', '1.5 MiB', '123 GiB']);
+  });
+});
+
+describe('the room of a store', () => {
+  it('keeps a reserve that suits the disk', () => {
+    const reserves = [16, 400, 4_000, 100_000].map((size) => defaultReserve({ free: 0, size: size * MIB }) / MIB);
+    expect(reserves).toEqual([4, 64, 400, 1024]);
+  });
+
+  it('has no limit without a disk and without --max-store', () => {
+    expect(limitOf(roomOf(use, {}), { bytes: 5, mayLimitBytes: true })).toEqual({ max_bytes: -1, max_msg_size: -1 });
+  });
+
+  it('goes by the limit that is reached first, and leaves room for every entry and copy', () => {
+    const of = (maxStore: number) => roomOf({ ...use, disk: disk(364) }, { maxStore: maxStore * MIB });
+    expect(of(100)).toMatchObject({ by: 'max-store', allowance: 10 * MIB });
+    expect(of(1_000)).toMatchObject({ by: 'disk', allowance: 30 * MIB });
+  });
+
+  it('gives away no room that posts will need once they are copied', () => {
+    const room = roomOf({ ...use, used: 10 * MIB, uncopied: 10 * MIB }, { maxStore: 100 * MIB });
+    expect(room).toMatchObject({ level: 'ok', allowance: 0 });
+  });
+
+  it('is low before any post is refused, also if other files fill the disk', () => {
+    const levels = [60, 70, 91].map((used) => roomOf({ ...use, used: used * MIB }, { maxStore: 100 * MIB })?.level);
+    expect(levels).toEqual(['ok', 'low', 'full']);
+    expect([130, 120, 70].map((free) => roomOf({ ...use, disk: disk(free) }, {})?.level)).toEqual(levels);
+  });
+
+  it('never lowers max_bytes on a broker that would delete posts for it', () => {
+    const room = roomOf({ ...use, used: 95 * MIB }, { maxStore: 100 * MIB });
+    expect(limitOf(room, { bytes: MIB, mayLimitBytes: false })).toMatchObject({ max_bytes: -1, max_msg_size: MIB / 2 });
+  });
+
+  it('changes the limit only if it is more than a tenth off', () => {
+    const at = (free: number) => limitOf(roomOf({ ...use, disk: disk(free) }, {}), { bytes: GIB, mayLimitBytes: true });
+    expect([350, 300].map((free) => isCloseEnough(at(364), at(free), GIB))).toEqual([true, false]);
+  });
+});
+
+describe('the bytes of uncopied posts', () => {
+  it('are what CHAT has grown by since everything was copied, however large its other posts are', () => {
+    const bytes = new UncopiedBytes();
+    expect(bytes.estimate({ last_seq: 10, messages: 10, bytes: 10_000 }, { floor: 10, posts: 0 })).toBe(0);
+    expect(bytes.estimate({ last_seq: 15, messages: 15, bytes: 10_050 }, { floor: 10, posts: 5 })).toBe(50);
+    expect(bytes.estimate({ last_seq: 17, messages: 17, bytes: 10_070 }, { floor: 15, posts: 2 })).toBe(20);
+  });
+
+  it('are taken from the average for posts that came before the first look', () => {
+    expect(new UncopiedBytes().estimate({ last_seq: 9, messages: 4, bytes: 400 }, { floor: 6, posts: 3 })).toBe(300);
+  });
+});
