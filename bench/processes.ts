@@ -9,6 +9,8 @@ export interface Held {
   readonly descriptors: number;
   /** CPU time used so far. */
   readonly cpuMs: number;
+  /** System calls that wrote, so far. */
+  readonly writes: number;
 }
 
 export function heldBy(pid: number): Held {
@@ -19,8 +21,9 @@ export function heldBy(pid: number): Held {
       rss: Number(rss) * 1024,
       descriptors: readdirSync(`/proc/${pid}/fd`).length,
       cpuMs: (Number(after[11]) + Number(after[12])) * TICK_MS,
+      writes: Number(/^syscw: (\d+)$/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]),
     };
   } catch {
-    return { rss: Number.NaN, descriptors: Number.NaN, cpuMs: Number.NaN };
+    return { rss: Number.NaN, descriptors: Number.NaN, cpuMs: Number.NaN, writes: Number.NaN };
   }
 }

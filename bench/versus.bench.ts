@@ -1,17 +1,21 @@
 /**
- * The same work on plane3 and on plain JetStream, on the same nats-server with strict durability: one sender awaits each
- * post of 200 bytes, and every member awaits each confirmation. The figures are medians of runs that take turns.
+ * The same work on plane3, on plain JetStream and on a model of plane3's writes, all on the same nats-server with strict
+ * durability: one sender awaits each post of 200 bytes, and every member awaits each confirmation. The figures are medians
+ * of runs that take turns.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Asked, Bench } from './bench.ts';
 import { median, rounded } from './figures.ts';
 import { heldBy } from './processes.ts';
-import { type Open, plain, plane3, workQueueRate } from './versus/systems.ts';
+import { model, type Open, plain, plane3 } from './versus/systems.ts';
 
 const POSTS = 400;
 const SINGLE_POSTS = 20;
 const PATIENCE_MS = 120_000;
 
+const SYSTEMS = { plane3, model, plain };
+
+type Name = keyof typeof SYSTEMS;
 type Figures = Record<string, number>;
 interface Contender {
   run(posts: number): Promise<Figures>;
@@ -35,13 +39,17 @@ async function contender(open: Open, members: number): Promise<Contender> {
   await deliver(30);
   const run = async (posts: number): Promise<Figures> => {
     await pause(1_000);
-    const before = Object.entries(pids).map(([name, pid]) => ({ name, pid, cpuMs: heldBy(pid).cpuMs }));
+    const before = Object.entries(pids).map(([name, pid]) => ({ name, pid, ...heldBy(pid) }));
     const began = performance.now();
     await deliver(posts);
     const copies = posts * members;
     const figures: Figures = { copiesPerSecond: (copies * 1_000) / (performance.now() - began) };
     await pause(1_000);
-    for (const { name, pid, cpuMs } of before) figures[`${name}Us`] = ((heldBy(pid).cpuMs - cpuMs) * 1_000) / copies;
+    for (const { name, pid, cpuMs, writes } of before) {
+      const now = heldBy(pid);
+      figures[`${name}Us`] = ((now.cpuMs - cpuMs) * 1_000) / copies;
+      figures[`${name}Writes`] = (now.writes - writes) / copies;
+    }
     for (let n = 0; n < SINGLE_POSTS; n++) await deliver(1).then(() => pause(80));
     return { ...figures, latencyMs: median([...latencies.values()].slice(-SINGLE_POSTS * members)) };
   };
@@ -49,33 +57,37 @@ async function contender(open: Open, members: number): Promise<Contender> {
 }
 
 async function compare(members: number, runs: number, { quick, say }: Asked): Promise<Record<string, unknown>> {
-  const [ours, theirs] = [await contender(plane3, members), await contender(plain, members)];
-  const pairs: Record<'plane3' | 'plain', Figures>[] = [];
-  const posts = quick ? 4_000 / members : POSTS;
+  const contenders = new Map<string, Contender>();
+  const turns: Record<string, Figures>[] = [];
   try {
-    while (pairs.length < (quick ? 1 : runs)) {
-      say(`${members} members, run ${pairs.length + 1}`);
-      pairs.push({ plane3: await ours.run(posts), plain: await theirs.run(posts) });
+    for (const [name, open] of Object.entries(SYSTEMS)) contenders.set(name, await contender(open, members));
+    while (turns.length < (quick ? 1 : runs)) {
+      say(`${members} members, run ${turns.length + 1}`);
+      const turn: Record<string, Figures> = {};
+      for (const [name, { run }] of contenders) turn[name] = await run(quick ? 4_000 / members : POSTS);
+      turns.push(turn);
     }
   } finally {
-    await Promise.all([ours.close(), theirs.close()]);
+    await Promise.all([...contenders.values()].map(({ close }) => close()));
   }
-  const ratio = (name: string): number =>
-    rounded(median(pairs.map((pair) => Number(pair.plane3[name]) / Number(pair.plain[name]))));
-  const medians = (of: 'plane3' | 'plain'): Figures =>
+  const ratio = (figure: string, to: Name): number =>
+    rounded(median(turns.map((turn) => Number(turn.plane3?.[figure]) / Number(turn[to]?.[figure]))));
+  const ratios = (to: Name): Figures => ({
+    throughputRatio: ratio('copiesPerSecond', to),
+    latencyRatio: ratio('latencyMs', to),
+    clientTimeRatio: ratio('clientsUs', to),
+  });
+  const medians = (of: string): Figures =>
     Object.fromEntries(
-      Object.keys(pairs[0]?.[of] ?? {}).map((name) => [
-        name,
-        rounded(median(pairs.map((pair) => Number(pair[of][name]))), 1),
+      Object.keys(turns[0]?.[of] ?? {}).map((figure) => [
+        figure,
+        rounded(median(turns.map((turn) => Number(turn[of]?.[figure]))), 1),
       ]),
     );
   return {
-    throughputRatio: ratio('copiesPerSecond'),
-    latencyRatio: ratio('latencyMs'),
-    clientTimeRatio: ratio('clientsUs'),
-    workQueuePerSecond: await workQueueRate(members, posts),
-    plane3: medians('plane3'),
-    plain: medians('plain'),
+    ...ratios('plain'),
+    toModel: { ...ratios('model'), daemonTimeRatio: ratio('daemonUs', 'model') },
+    ...Object.fromEntries(Object.keys(SYSTEMS).map((name) => [name, medians(name)])),
   };
 }
 

@@ -1,10 +1,11 @@
-/** plane3, and what one would build instead: one stream with a durable consumer for each member. Both are strict. */
+/** The systems that are compared. All are strict. */
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
 import { AckPolicy, jetstream, jetstreamManager } from '@nats-io/jetstream';
 import { type Agent, connectAgent } from 'plane3/client';
 import { credsText } from '../../src/services/credential.ts';
 import { type Mesh, startMesh } from '../../test/support/mesh.ts';
 import { startDaemon } from '../child.ts';
-import { storeAll } from '../space.ts';
 
 export interface System {
   readonly mesh: Mesh;
@@ -14,7 +15,8 @@ export interface System {
 }
 
 /** Members call `got` for each durable copy, and then await its confirmation. */
-export type Open = (members: number, got: (member: number, text: string) => void) => Promise<System>;
+type Got = (member: number, text: string) => void;
+export type Open = (members: number, got: Got) => Promise<System>;
 
 const CHANNEL = 'work';
 
@@ -54,60 +56,61 @@ export const plane3: Open = async (members, got) => {
   };
 };
 
-/** Confirmations per second on a bare work queue that is already filled. DLV is one, so plane3 cannot be faster. */
-export async function workQueueRate(members: number, each: number): Promise<number> {
-  const mesh = await startMesh({ durability: 'strict', open: true });
-  try {
-    const connection = await mesh.connect('manager');
-    const manager = await jetstreamManager(connection);
-    await manager.streams.add({ name: 'QUEUE', subjects: ['q.*'], retention: 'workqueue', allow_atomic: true });
-    const consumers = [];
-    for (let n = 0; n < members; n++) {
-      await manager.consumers.add('QUEUE', {
-        durable_name: `m${n}`,
-        ack_policy: AckPolicy.Explicit,
-        filter_subject: `q.${n}`,
-        ack_wait: 300e9,
-      });
-      consumers.push(await jetstream(await mesh.connect('manager')).consumers.get('QUEUE', `m${n}`));
-    }
-    const length = members * each;
-    await storeAll(
-      connection,
-      Array.from({ length }, (_, n) => ({ subject: `q.${n % members}`, data: new Uint8Array(200) })),
-    );
-    const began = performance.now();
-    const readers = consumers.map(async (consumer) => {
-      for await (const message of await consumer.fetch({ max_messages: each, expires: 300_000 }))
-        await message.ackAck({ timeout: 60_000 });
-    });
-    await Promise.all(readers);
-    return Math.round((length * 1_000) / (performance.now() - began));
-  } finally {
-    await mesh.dispose();
-  }
-}
-
-export const plain: Open = async (members, got) => {
-  const mesh = await startMesh({ durability: 'strict', open: true });
+/** Gives each member a connection and a durable consumer of this stream, and returns the sender's `post`. */
+async function bare(
+  mesh: Mesh,
+  of: { members: number; got: Got; stream: string; filter?(member: number): string },
+): Promise<System['post']> {
   const manager = await jetstreamManager(await mesh.connect('manager'));
-  await manager.streams.add({ name: 'POSTS', subjects: [CHANNEL] });
-  for (let member = 0; member < members; member++) {
-    await manager.consumers.add('POSTS', { durable_name: `m${member}`, ack_policy: AckPolicy.Explicit });
-    const consumer = await jetstream(await mesh.connect('manager')).consumers.get('POSTS', `m${member}`);
+  for (let member = 0; member < of.members; member++) {
+    const durable_name = `m${member}`;
+    const filter = of.filter === undefined ? {} : { filter_subject: of.filter(member) };
+    await manager.consumers.add(of.stream, { durable_name, ...filter, ack_policy: AckPolicy.Explicit });
+    const consumer = await jetstream(await mesh.connect('manager')).consumers.get(of.stream, durable_name);
     const messages = await consumer.consume();
     void (async () => {
       for await (const message of messages) {
-        got(member, message.json<{ text: string }>().text);
+        of.got(member, message.json<{ text: string }>().text);
         await message.ackAck({ timeout: 60_000 });
       }
     })();
   }
   const sender = manager.jetstream();
+  return (text) => sender.publish(CHANNEL, JSON.stringify({ text }));
+}
+
+async function withPosts() {
+  const mesh = await startMesh({ durability: 'strict', open: true });
+  const manager = await jetstreamManager(await mesh.connect('manager'));
+  await manager.streams.add({ name: 'POSTS', subjects: [CHANNEL] });
+  return { mesh, manager };
+}
+
+/** What one would build instead: one stream with a durable consumer for each member. */
+export const plain: Open = async (members, got) => {
+  const { mesh } = await withPosts();
+  const post = await bare(mesh, { members, got, stream: 'POSTS' });
+  return { mesh, pids: { broker: mesh.pid(), clients: process.pid }, post, close: mesh.dispose };
+};
+
+/** The writes of plane3's design and nothing else: no accounts, marks, removal of entries, or recovery. */
+export const model: Open = async (members, got) => {
+  const { mesh, manager } = await withPosts();
+  await manager.streams.add({ name: 'ROWS', subjects: ['row'] });
+  await manager.streams.add({ name: 'ENTRIES', subjects: ['entry.*'], allow_atomic: true });
+  await manager.streams.add({ name: 'COPIES', subjects: ['copy.*'], allow_atomic: true, retention: 'workqueue' });
+  await manager.consumers.add('POSTS', { durable_name: 'writer', ack_policy: AckPolicy.Explicit });
+  const daemon = fork(new URL('model-child.ts', import.meta.url), [mesh.url, String(members)]);
+  const ended = once(daemon, 'exit');
+  await Promise.race([once(daemon, 'message'), ended]);
   return {
     mesh,
-    pids: { broker: mesh.pid(), clients: process.pid },
-    post: (text) => sender.publish(CHANNEL, JSON.stringify({ text })),
-    close: mesh.dispose,
+    pids: { broker: mesh.pid(), clients: process.pid, daemon: daemon.pid ?? 0 },
+    post: await bare(mesh, { members, got, stream: 'COPIES', filter: (member) => `copy.${member}` }),
+    close: async () => {
+      daemon.kill();
+      await ended;
+      await mesh.dispose();
+    },
   };
 };
