@@ -100,6 +100,7 @@ const posts: readonly CommandEntry[] = [
   { name: 'work', summary: 'run a command for each post of an agent', load: () => import('./work.ts') },
   { name: 'mcp', summary: 'let an AI application read and post as an agent, over MCP', load: () => import('./mcp.ts') },
   { name: 'pending', summary: 'show how many posts are pending for each agent', load: () => import('./pending.ts') },
+  { name: 'parked', summary: 'list, retry or drop posts whose work has failed', load: () => import('./parked.ts') },
   {
     name: 'timer',
     summary: 'set, await and list workflow timers',

@@ -45,7 +45,7 @@ export const define: Define = (command, frame) => {
 
 type Read = { kind: 'read'; members: Owed[] } | { kind: 'unknown'; reason: string };
 
-async function readOwed({ connection, credential }: Opened, space: string, principal?: string): Promise<Read> {
+export async function readOwed({ connection, credential }: Opened, space: string, principal?: string): Promise<Read> {
   const members: Owed[] = [];
   for (;;) {
     const after = members.at(-1)?.member;
@@ -63,11 +63,19 @@ async function readOwed({ connection, credential }: Opened, space: string, princ
   }
 }
 
-function textOf({ pending, handedOff, oldestAgeMs, givenUp, shortfall, blocked }: Omit<Owed, 'member'>): string {
+function textOf({
+  pending,
+  handedOff,
+  oldestAgeMs,
+  givenUp,
+  shortfall,
+  blocked,
+  parked,
+}: Omit<Owed, 'member'>): string {
   const waiting = pending === handedOff ? '' : `, ${pending - handedOff} of them not handed off yet`;
   const age = oldestAgeMs === null ? '' : `, the oldest for ${Math.round(oldestAgeMs / 1000)} s`;
   const given = givenUp === 0 ? '' : `; ${givenUp} kept until its permissions can be found`;
   const short = shortfall === undefined ? '' : `; ${shortfall.count} not copied, because its quota was reached`;
   const stuck = blocked ? `; blocked: it has read ${handedOff} without confirming them, and gets no later post` : '';
-  return `${pending === 0 ? 'nothing' : pending} pending${waiting}${age}${given}${short}${stuck}`;
+  return `${pending === 0 ? 'nothing' : pending} pending${waiting}${age}${given}${short}${stuck}${parked ? `; ${parked} parked` : ''}`;
 }

@@ -76,7 +76,7 @@ export const define: Define = (command, frame) => {
   examples(
     command,
     'cotal work --as bob -- ./handle.sh',
-    'cotal work --as bob --reply --timeout 10m -- codex exec -',
+    'cotal work --as bob --reply -- codex exec --skip-git-repo-check -',
     'cotal work --as bob --input json --limit 1 -- jq .from',
   );
 };

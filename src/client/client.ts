@@ -56,12 +56,14 @@ export type { Confirmed } from './copies.ts';
 export type { ReadOptions } from './inbox.ts';
 export type { Left, Standing } from './memberships.ts';
 export type { AgentOptions } from './options.ts';
+export type { ParkDetails } from './park-note.ts';
 export type { WatchIntervals } from './plane-watch.ts';
 export type { Posted, PostRequest } from './posting.ts';
 export type { AskOptions } from './question.ts';
 export type { Source, Surfaced } from './receiver.ts';
 export type { DeliveryTier } from './tiers.ts';
 export type { Batch, Grant, Journal, OpenRead, TakeOptions };
+export type ParkedPost = DataOf<'listParked'>['items'][number];
 
 const TIMEOUT_MS = 5_000;
 const REMEMBERED = 10_000;
@@ -162,6 +164,7 @@ export class Agent {
       announced: () => this.#inbox.wake(),
       isJoined: (channel) => this.#memberships.isJoined(channel),
       isLeaving: (copy) => this.#memberships.isLeaving(copy),
+      park: async ({ copySeq, seq }, note) => (await this.#ask('parkPost', { copySeq, seq, ...note })).parked,
     });
     this.#memberships = new Memberships({
       ...shared,
@@ -373,6 +376,21 @@ export class Agent {
    */
   peek(page: ArgsOf<'peekPending'> = {}): Promise<DataOf<'peekPending'>> {
     return this.#ask('peekPending', page);
+  }
+
+  /** A page of the parked posts, in the order in which they were parked. Arguments and errors are those of `peek`. */
+  parked(page: ArgsOf<'listParked'> = {}): Promise<DataOf<'listParked'>> {
+    return this.#ask('listParked', page);
+  }
+
+  /** Makes a parked post pending again, behind the others. False if it is no longer parked. @throws as `peek`. */
+  async retryParked(key: number): Promise<boolean> {
+    return (await this.#ask('unparkPost', { key, retry: true })).found;
+  }
+
+  /** Removes a parked post for good. False if it is no longer parked. @throws as `peek`. */
+  async dropParked(key: number): Promise<boolean> {
+    return (await this.#ask('unparkPost', { key, retry: false })).found;
   }
 
   /**

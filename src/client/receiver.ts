@@ -9,8 +9,10 @@
  */
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { Message } from '../domain/wire/message.ts';
+import type { Note } from '../domain/wire/parked.ts';
 import type { Confirmed, PulledCopy } from './copies.ts';
 import type { LiveQueue, Uncopied } from './live-queue.ts';
+import { noteOf, type ParkDetails } from './park-note.ts';
 import { type Receipt, Receipts } from './receipts.ts';
 
 export type Source = 'live' | 'backfill' | 'durable';
@@ -41,6 +43,12 @@ export interface Surfaced {
    */
   retryLater(options?: { readonly delayMs?: number }): Promise<void>;
   /**
+   * Sets a durable post aside, with the reason: it blocks nothing and does not surface again until it is retried, as by
+   * `cotal parked`. False if it was no longer pending. After an error it may be called again.
+   * @throws Plane3Error `rail.silent` without a daemon, `rail.refused`, `park.no-copy`, `park.unanswered`, `park.note`.
+   */
+  park(reason: string | Error, details?: ParkDetails): Promise<boolean>;
+  /**
    * A post is kept from the agent's other readers until the loop asks for the next one. Call this to work on it beside
    * the loop: it is then kept until it is confirmed or put off, or the loop ends.
    */
@@ -57,6 +65,8 @@ export interface ReceiverSetting {
   isJoined(channel: string): boolean;
   /** Whether the copy is of a membership whose leave the daemon has not answered yet. */
   isLeaving(copy: PulledCopy): boolean;
+  /** Has the daemon keep the post of this copy. False if the copy is gone. */
+  park(copy: PulledCopy, note: Note): Promise<boolean>;
 }
 
 const LONGEST_DELAY_MS = 30 * 24 * 3_600_000;
@@ -173,6 +183,7 @@ export class Receiver {
     uncopied?: Uncopied,
   ): Surfaced {
     const { key, attempt } = receipt;
+    let isParked = false;
     receipt.state = 'current';
     this.#current = receipt;
     this.#open.add(receipt);
@@ -189,6 +200,17 @@ export class Receiver {
         receipt.notBefore = performance.now() + delayMs;
         if (uncopied !== undefined && receipt.copies.size === 0) this.#queue(key, uncopied, delayMs);
         await this.#return(receipt, delayMs);
+      },
+      park: async (reason, details) => {
+        const [note, copies] = [noteOf(reason, details), [...receipt.copies.values()]];
+        const copy = copies.at(-1);
+        if (copy === undefined && uncopied !== undefined && !isParked) {
+          throw new Plane3Error('park.no-copy', { id: post.message.id, channel: post.channel });
+        }
+        if (copy === undefined || receipt.state === 'confirmed') return isParked;
+        if (!isParked && (await this.#track(this.#setting.park(copy, note)))) isParked = true;
+        await this.#forget(receipt, isParked ? copies : []);
+        return isParked;
       },
       hold: () => {
         if (this.#open.has(receipt)) receipt.state = 'held';
@@ -222,6 +244,17 @@ export class Receiver {
     this.#close(receipt, 'confirmed');
     this.#receipts.remember(receipt);
     return this.#confirmCopies(receipt);
+  }
+
+  /** Acknowledges the copies of a parked post. It does not count as confirmed, so the copy of a retry surfaces. */
+  async #forget(receipt: Receipt, copies: readonly PulledCopy[]): Promise<void> {
+    for (const copy of copies) {
+      const outcome = await this.#track(copy.confirm());
+      if (outcome.kind === 'unanswered') throw new Plane3Error('park.unanswered', { reason: outcome.why });
+      receipt.copies.delete(copy.copySeq);
+    }
+    Object.assign(receipt, { attempt: 0, unseen: 0, notBefore: performance.now() });
+    this.#close(receipt, 'new');
   }
 
   #close(receipt: Receipt, state: 'new' | 'confirmed'): void {

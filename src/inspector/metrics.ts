@@ -19,7 +19,7 @@ export interface Exhibit {
   alive(): boolean;
   stalledMs(): number;
   /** The pending entries; undefined while the store cannot be read. */
-  owed(): Promise<{ readonly entries: number; readonly oldestAgeMs: number } | undefined>;
+  owed(): Promise<{ readonly entries: number; readonly oldestAgeMs: number; readonly parked: number } | undefined>;
   /** Undefined unless it serves. */
   store?(): Promise<StoreSize> | undefined;
   /** The members that are furthest behind, among those with this text in their name or channels; undefined unless it serves. */
@@ -83,7 +83,9 @@ export class Metrics {
     if (owed === undefined) {
       this.#metrics.get('plane3_owed_entries')?.remove();
       this.#metrics.get('plane3_owed_oldest_age_seconds')?.remove();
+      this.#metrics.get('plane3_parked_posts')?.remove();
     } else {
+      this.#add('plane3_parked_posts', {}, owed.parked);
       this.#add('plane3_owed_entries', {}, owed.entries);
       this.#add('plane3_owed_oldest_age_seconds', {}, owed.oldestAgeMs / 1000);
     }

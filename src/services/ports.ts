@@ -12,9 +12,10 @@ import type { StoreIdentity } from '../domain/manager/store-proof.ts';
 import type { Member } from '../domain/names.ts';
 import type { BodyPart, HeldSpan } from '../domain/wire/body.ts';
 import type { Entry } from '../domain/wire/entry.ts';
+import type { Note, ParkedCount, ParkedGroup, ParkedPost } from '../domain/wire/parked.ts';
 import type { RailReply } from '../domain/wire/rail.ts';
 import type { AclState, ChannelRow, FloorRow, Grant, LaneMark, LeaseRow, MemberRow } from '../domain/wire/rows.ts';
-import type { HeldBody } from '../domain/wire/stored.ts';
+import type { HeldBody, StoredMessage } from '../domain/wire/stored.ts';
 import type { RailName } from '../domain/wire/subjects.ts';
 
 /** The monotonic clock and the wall clock of the process. */
@@ -166,6 +167,8 @@ export interface HeldEntry {
 export interface Counts {
   readonly kind: 'read';
   readonly counts: ReadonlyMap<string, number>;
+  /** By `owner.actor.uid`, if all members of INBOX were counted and any has parked posts. */
+  readonly parked?: ReadonlyMap<string, number>;
   /** Subjects that name no member. The daemon never writes to them. */
   readonly foreign: readonly string[];
   /** Set if the store has bodies. */
@@ -292,6 +295,26 @@ export interface Copies extends MemberMessages {
   }): Stoppable;
 }
 
+/** The parked posts (INBOX). */
+export interface Parked {
+  /** The member's copy at this sequence of DLV, with its post. */
+  copy(of: { member: Member; seq: number }): Promise<{ kind: 'read'; copy: StoredMessage | undefined } | Silent>;
+  /** The broker drops a second post with the same id. */
+  store(put: { member: Member; entry: Entry; post: Uint8Array; note: Note; id: string }): Promise<StoreOutcome>;
+  counts(of: { member: Member }): Promise<{ kind: 'read'; groups: ParkedCount[]; lastSeq: number } | Silent>;
+  /** Those above a key, ascending. The page covers everything up to `upTo`. */
+  page(of: {
+    member: Member;
+    after: number;
+    limit: number;
+  }): Promise<{ kind: 'read'; posts: ParkedPost[]; upTo: number; more: boolean } | Silent>;
+  remove(of: { key: number }): Promise<{ kind: 'removed' } | Refused | Denied | Silent>;
+  purge(of: {
+    group: ParkedGroup;
+    upTo: number;
+  }): Promise<{ kind: 'removed'; count: number } | Refused | Denied | Silent>;
+}
+
 /** The rows that the reader bases its decisions on. Every call reads them from the store, never from a cache. */
 export interface Rows {
   acl(of: { member: Member }): Promise<{ kind: 'read'; acl: AclState; revision: number } | Silent>;
@@ -363,6 +386,7 @@ export interface DeliveryPorts {
   readonly posts: Posts;
   readonly entries: Entries;
   readonly copies: Copies;
+  readonly parked: Parked;
   readonly rows: Rows;
   readonly rowWatch: RowWatch;
   readonly rails: Rails;

@@ -2,7 +2,7 @@
 import { type Agent, Plane3Error, type Surfaced } from '../client/client.ts';
 import type { CheckFact, ReplyFact, RunFact, SettleFact, Stalled } from '../machines/work/worker.machine.ts';
 import { type INPUTS, stdinOf, variablesOf } from './command-input.ts';
-import { isAnswered, REPLY_BYTES, replyOf, TOO_MUCH } from './reply.ts';
+import { REPLY_BYTES, replyId, replyOf, TOO_MUCH } from './reply.ts';
 import { Run } from './run.ts';
 
 /** EX_DATAERR and EX_TEMPFAIL of sysexits.h. */
@@ -47,15 +47,18 @@ export class Job {
   /** What is known about the last run. */
   #result: Pick<Outcome, 'reason' | 'exitCode' | 'replySeq'> = {};
   #isStalled = false;
+  /** The history has no reply up to this sequence. */
+  #searchedTo: number;
 
   constructor(setting: JobSetting, post: Surfaced) {
     this.#setting = setting;
     this.#post = post;
+    this.#searchedTo = post.seq ?? 0;
   }
 
   /** A post that was kept through a wait may have been withdrawn since, and one that came before may have its reply. */
   check(retries: number): Promise<CheckFact> {
-    const { agent, stdout } = this.#setting;
+    const { stdout } = this.#setting;
     const wasKept = retries > 0 || this.#isStalled;
     return this.#asking(async () => {
       if (wasKept && !(await this.#isPending())) {
@@ -64,7 +67,7 @@ export class Job {
         return { type: 'post.withdrawn' };
       }
       const mayHaveReply = stdout === 'reply' && (wasKept || this.#post.redelivered);
-      if (!(mayHaveReply && (await isAnswered(agent, this.#post)))) return { type: 'post.due' };
+      if (!(mayHaveReply && (await this.#isAnswered()))) return { type: 'post.due' };
       this.#result = { reason: 'it was answered before' };
       return { type: 'post.answered' };
     });
@@ -77,6 +80,17 @@ export class Job {
       if ([...items, ...omitted].some(({ seq }) => seq === this.#post.seq)) return true;
       if (!page.more || items.some(({ delivered }) => !delivered)) return false;
       after = page.after;
+    }
+  }
+
+  async #isAnswered(): Promise<boolean> {
+    const { agent } = this.#setting;
+    const id = replyId(this.#post);
+    for (;;) {
+      const { items, after, more } = await agent.thread(this.#post.channel, id, { after: this.#searchedTo });
+      if (items.some(({ msg }) => msg.id === id && msg.from.id === agent.principal)) return true;
+      this.#searchedTo = after;
+      if (!more) return false;
     }
   }
 
@@ -137,8 +151,9 @@ export class Job {
 
   park(): Promise<SettleFact> {
     return this.#asking(async () => {
-      await this.#post.retryLater({ delayMs: 3_600_000 });
-      this.#tell('parked');
+      const { reason = '', exitCode } = this.#result;
+      const isParked = await this.#post.park(reason, { exitCode, stderr: this.#run?.stderr });
+      this.#tell(isParked ? 'parked' : 'withdrawn');
       return SETTLED;
     });
   }

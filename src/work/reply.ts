@@ -1,6 +1,6 @@
 /** The reply to a post, made of a command's stdout. */
 import { createHash } from 'node:crypto';
-import type { Agent, Message, PostRequest, Surfaced } from '../client/client.ts';
+import type { PostRequest, Surfaced } from '../client/client.ts';
 import { hopsOf } from '../domain/client/reply.ts';
 
 /** As JSON, with the ids that it repeats. The rest of the broker's 1 MiB is for the envelopes. */
@@ -8,7 +8,7 @@ export const REPLY_BYTES = 1_000_000;
 export const TOO_MUCH = `its output exceeds the ${REPLY_BYTES} bytes of a reply`;
 
 /** The same for every run. A sender may use an id again after two hours, or give none, so time and sequence count too. */
-function replyId({ message: { from, channel, id, ts }, seq }: Surfaced): string {
+export function replyId({ message: { from, channel, id, ts }, seq }: Surfaced): string {
   const identity = JSON.stringify([from.id, channel, id, ts, id === '' ? seq : 0]);
   return `re-${createHash('sha256').update(identity).digest('base64url').slice(0, 32)}`;
 }
@@ -44,12 +44,4 @@ function textIn(bytes: Uint8Array): string | undefined {
   } catch {
     return undefined;
   }
-}
-
-/** Whether the channel's history has this agent's reply. @throws as `Agent.history`. */
-export async function isAnswered(agent: Agent, post: Surfaced): Promise<boolean> {
-  const id = replyId(post);
-  const isOurs = (message: Message): boolean => message.id === id && message.from.id === agent.principal;
-  const { items } = await agent.history(post.channel, { limit: 200 });
-  return items.some(({ msg }) => isOurs(msg));
 }

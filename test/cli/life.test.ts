@@ -112,6 +112,7 @@ describe('a mesh over time', () => {
       'delivery.responder',
       'delivery.rail',
       'delivery.owed',
+      'delivery.parked',
       'delivery.shortfall',
       'delivery.discarded',
       'delivery.blocked',

@@ -6,6 +6,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { readAll, textOf } from '../support/agents.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
+import { Workstation } from '../support/workstation.ts';
 
 const mesh = new RunningMesh();
 const project = new URL('../../', import.meta.url);
@@ -72,4 +73,17 @@ it('the daemon of libraries.md delivers from an injected store, to an agent that
   expect(await agent.ended).toEqual([0, expect.stringContaining('local.sender: kept')]);
   daemon.child.kill('SIGTERM');
   expect(await daemon.ended).toEqual([0, expect.any(String)]);
+});
+
+it('the question of the README is answered by a worker that was started later', async () => {
+  const station = new Workstation();
+  onTestFinished(async () => void (await station.dispose()));
+  const block = blocksOf('README.md', 'sh').find((each) => each.includes('cotal work')) ?? '';
+  const lines = block.replaceAll('bin/', '').replace('cotal up', 'cotal up --port 0').trim().split('\n');
+  const [ask = '', work = ''] = lines.splice(-2);
+  expect(await station.shell(lines.join('\n'))).toMatchObject({ code: 0 });
+  const answer = station.shell(`${ask}\nwait $!`);
+  await until(async () => (await station.shell('cotal pending bob')).stdout.includes('1 pending'), 'no question waits');
+  expect(await station.shell(work)).toMatchObject({ code: 0 });
+  expect(await answer).toMatchObject({ code: 0, stdout: 'IS ANYBODY THERE?\n' });
 });

@@ -93,7 +93,8 @@ it('has every file that its README links to', () => {
 
 it.each([oldest, '24'])('sends the first post of the README on Node.js %s', (release) => {
   const blocks = readFileSync(join(installed, 'README.md'), 'utf8').split('```');
-  const lines = blocks.find((block) => block.includes('cotal post'))?.match(/(?<=^(bin\/|npx )?)cotal .*/gm) ?? [];
+  const examples = blocks.filter((block) => /^sh\n.*cotal (ask|post)/s.test(block)).join('');
+  const lines = examples.match(/(?<=^(bin\/|npx )?)cotal .*/gm) ?? [];
   expect(lines.length).toBeGreaterThan(5);
   const script = ['cotal --version', ...lines].join('\n').replace('cotal up', 'cotal up --port 0');
   const PATH = [join(folder, 'node_modules', '.bin'), dirname(findNode(release)), process.env.PATH].join(delimiter);

@@ -69,8 +69,8 @@ it('replies with stdout, and no id or text reaches a shell, a path or an option'
   await untilHandedOff(agent, 0);
 });
 
-it('repeats a run in place, counts only failed runs, and parks at the last attempt or at exit 65', async () => {
-  await member('bea', 'flaky', 'broken', 'wrong', 'good');
+it('repeats a run in place, counts only failed runs, and parks what cotal parked then lists, drops and retries', async () => {
+  const { agent } = await member('bea', 'flaky', 'broken', 'wrong', 'good');
   const script = `read text; echo $text >> bea; case $text in
     flaky) n=$(wc -l < bea); [ $n -gt 3 ] || exit 75; [ $n -gt 4 ];;
     broken) echo "no luck" >&2; exit 3;;
@@ -82,6 +82,23 @@ it('repeats a run in place, counts only failed runs, and parks at the last attem
     ...['deferred 1', 'deferred 1', 'deferred 1', 'failed 1', 'confirmed 2'],
     ...['failed 1', 'parked 2', 'parked 1', 'confirmed 1'],
   ]);
+
+  const [broken, wrong] = outcomes.filter(({ outcome }) => outcome === 'parked').map(({ seq }) => seq);
+  expect((await ws.run(['parked'])).stdout.replace(/\d{4}-\S+Z/g, 'TIME').split('\n')).toEqual([
+    ...[`local.bea team.bea #${broken} of local.to_bea: broken`, '  parked at TIME: exit code 3', '  │ no luck'],
+    ...[`local.bea team.bea #${wrong} of local.to_bea: wrong`, '  parked at TIME: exit code 65', ''],
+  ]);
+  const { stdout, stderr } = await ws.run(['doctor']);
+  expect(stdout).toMatch(/no posts are pending\n✗ delivery.parked +parked posts: 2 of local.bea\n/);
+  expect(stderr).toContain('"cotal parked" shows why');
+  const typo = await ws.run(['parked', '--as', 'bea', '--drop', `${broken},999`]);
+  expect([typo.code, typo.stderr]).toEqual([1, expect.stringContaining('local.bea has no parked post #999')]);
+  await ws.run(['parked', '--as', 'bea', '--drop', `#${wrong}`]);
+  expect((await ws.run(['parked', '--as', 'bea', '--retry', 'all'])).stdout).toBe(
+    `✓ team.bea #${broken} is pending again\n`,
+  );
+  expect((await agent.take({ waitMs: 30_000 })).posts.map(({ seq }) => seq)).toEqual([broken]);
+  expect((await agent.parked()).items).toEqual([]);
 });
 
 it('parks a post whose output cannot be a reply, and does not wait for an endless one', async () => {
@@ -183,4 +200,19 @@ it('outlives a restart of the mesh during a run, and answers once', async () => 
   await until(() => post({ text: 'after', id: 'after' }).catch(() => false), 'the sender is not back');
   expect(await worker.ended).toEqual({ code: 0, signal: null });
   expect([read('jon'), (await replies()).map(textOf)]).toEqual(['before\nafter\n', ['before', 'after']]);
+});
+
+it('parked posts come back with a backup, and go with a narrower grant or a retirement, also while no daemon runs', async () => {
+  const [kim, lee] = [await member('kim', 'kept'), await member('lee', 'secret')];
+  const max = await member('max', 'retired');
+  for (const { agent } of [kim, lee, max]) await (await agent.take()).posts[0]?.park('failed');
+  const backup = join(ws.folder, 'main.backup');
+  const up = `cotal up --detach --no-manager --port ${new URL(mesh.url).port}`;
+  const restored = await ws.shell(`cotal backup ${backup}; cotal down; rm -r .cotal; cotal restore ${backup}; ${up}
+    cotal agent retire max; cotal down delivery; COTAL_MANAGER_COMMAND_WAIT_MS=500 cotal agent grant lee --read other; ${up}`);
+  expect(restored.code, restored.stderr).toBe(0);
+  const parked = async () => /parked posts: .*/.exec((await ws.run(['status'])).stdout)?.[0];
+  await until(async () => !/lee|max/.test((await parked()) ?? 'lee'), parked);
+  const listed = await ws.run(['parked', '--as', 'kim', '--json']);
+  expect(listed.json()).toMatchObject({ member: 'local.kim', reason: 'failed', msg: { parts: [{ text: 'kept' }] } });
 });

@@ -7,6 +7,41 @@ export const workErrors = defineErrors({
     template: 'cannot run "{name}": {reason}',
     help: 'No post was used up. Give the program and each argument as a word of its own; for a line of shell, use sh -c.',
   },
+  'park.no-copy': {
+    kind: 'refuse',
+    template: 'the post {id} of {channel} arrived without a durable copy, so it cannot be parked',
+    help: 'Nothing was changed. Park only posts whose "durable" is true.',
+  },
+  'park.note': {
+    kind: 'refuse',
+    template: 'cannot park the post: {reason}',
+    help: 'Nothing was changed.',
+  },
+  'park.unanswered': {
+    kind: 'retry',
+    template: 'the post is parked, but the broker did not confirm that its copy is gone ({reason})',
+    help: 'Park it again, or it may surface once more.',
+  },
+  'park.full': {
+    kind: 'retry',
+    template: '{member} has {limit} parked posts, which is the limit; "cotal parked" retries or drops them',
+    help: 'The post stays pending.',
+  },
+  'park.refused': {
+    kind: 'retry',
+    template: 'the post cannot be parked or unparked now: {reason}',
+    help: 'It stays where it was.',
+  },
+  'park.not-found': {
+    kind: 'refuse',
+    template: '{member} has no parked post #{seq}',
+    help: 'Nothing was changed. "cotal parked" shows the numbers.',
+  },
+  'park.unknown': {
+    kind: 'retry',
+    template: 'unknown which posts are parked: {reason}',
+    help: 'Find the problem with "cotal doctor".',
+  },
   'work.mute': {
     kind: 'refuse',
     template: '{member} may post to no channel, so it cannot reply',

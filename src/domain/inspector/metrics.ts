@@ -58,6 +58,11 @@ export const metrics = defineMetrics({
     help: 'Posts that members have not confirmed yet. Absent while the store does not answer.',
     panel: 'Owed',
   },
+  plane3_parked_posts: {
+    kind: 'gauge',
+    help: 'Posts that members have parked, and that wait to be retried or dropped. Absent while the store does not answer.',
+    panel: 'Owed',
+  },
   plane3_owed_oldest_age_seconds: {
     kind: 'gauge',
     help: 'Age of the oldest post that a member has not confirmed yet; 0 if there is none. Absent while the store does not answer.',

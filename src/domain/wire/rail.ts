@@ -8,6 +8,7 @@ import { describeError, Plane3Error } from '../errors/catalogue.ts';
 import { storeIdentitySchema } from '../manager/store-proof.ts';
 import { channelSchema, principalSchema, readMember, sequenceSchema, uidSchema } from '../names.ts';
 import { firstIssue, messageSchema } from './message.ts';
+import { noteSchema } from './parked.ts';
 import { floorRowSchema, memberRowSchema, shortfallSchema } from './rows.ts';
 import type { RailName } from './subjects.ts';
 
@@ -128,6 +129,33 @@ export const deliveryOps = {
       omitted: z.array(z.object({ seq: sequenceSchema, bytes: z.int() })).optional(),
     }),
   },
+  /** Keeps the post of the caller's copy, which it then acknowledges. `parked` is false if there is no such copy. */
+  parkPost: {
+    args: z.strictObject({ copySeq: z.int().min(1), seq: sequenceSchema, ...noteSchema.shape }),
+    data: z.object({ parked: z.boolean() }),
+  },
+  listParked: {
+    args: z.strictObject({ after: sequenceSchema.optional(), limit: z.int().min(1).max(HISTORY_MAX).optional() }),
+    data: z.object({
+      /** `key`: for `unparkPost`. `msg` is absent if it fits into no reply. */
+      items: z.array(
+        noteSchema.extend({
+          key: sequenceSchema,
+          channel: channelSchema,
+          seq: sequenceSchema,
+          parkedAt: z.number(),
+          msg: messageSchema.optional(),
+        }),
+      ),
+      after: sequenceSchema,
+      more: z.boolean(),
+    }),
+  },
+  /** Makes a parked post pending again, or drops it. */
+  unparkPost: {
+    args: z.strictObject({ key: z.int().min(1), retry: z.boolean() }),
+    data: z.object({ found: z.boolean() }),
+  },
 } as const;
 
 const evictionResult = z.object({
@@ -201,7 +229,7 @@ export const adminOps = {
       limit: z.int().min(1).max(OWED_MAX).optional(),
     }),
     data: z.object({
-      members: z.array(owedSchema.extend({ member: z.string() })),
+      members: z.array(owedSchema.extend({ member: z.string(), parked: z.int().min(1).optional() })),
       more: z.boolean(),
       /** Posts of the whole space that retention removed before they were copied. */
       discarded: floorRowSchema.shape.discarded,
@@ -231,6 +259,9 @@ const STORE_READS: readonly DeliveryOp[] = [
   'postRecipients',
   'pendingCount',
   'peekPending',
+  'parkPost',
+  'listParked',
+  'unparkPost',
 ];
 
 /** The operation of a request that was not checked yet, if it is such a read. */

@@ -6,11 +6,12 @@ import { duration, number, withoutUids } from './words.js';
 /** @typedef {import('../../domain/inspector/overview.ts').MemberBacklog} MemberBacklog */
 
 /** @param {MemberBacklog} row @param {number} most the largest backlog in the table */
-function rowOf({ member, channels, pending, oldestAgeMs, blocked, givenUp, shortfall }, most) {
+function rowOf({ member, channels, pending, oldestAgeMs, blocked, givenUp, shortfall, parked }, most) {
   const notes = [
     blocked ? 'blocked: reads without confirming' : [],
     givenUp > 0 ? `${number(givenUp)} kept until its permissions are found` : [],
     shortfall ? `${number(shortfall.count)} not copied: quota reached` : [],
+    parked ? `${number(parked)} parked` : [],
   ].flat();
   return make(
     'tr',

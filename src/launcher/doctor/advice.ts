@@ -115,6 +115,10 @@ const adviceAt = ({ root, space }: FactOptions): readonly Advice[] => {
       say: 'these members get no later post until they confirm what they have read: repair their handlers, or print and confirm the posts with "cotal inbox --as NAME"',
     },
     {
+      about: /^delivery\.parked$/,
+      say: 'the work on these posts has failed: "cotal parked" shows why, and retries or drops them',
+    },
+    {
       about: /^delivery\.invalid$/,
       say: 'correct these fields in the senders (docs/protocol.md has their types), and post again; this check fails for an hour after the last invalid post',
     },

@@ -35,6 +35,7 @@ import { clusterFacts } from './cluster-facts.ts';
 import { certificateFacts, credentialFact, LEAST_LEFT } from './expiry-facts.ts';
 import { type Fact, type FactOptions, fact, type Opened } from './fact.ts';
 import { leaseFact } from './lease-fact.ts';
+import { parkedFact } from './parked-fact.ts';
 import { recordFact } from './record-fact.ts';
 import { roomFact } from './room-fact.ts';
 import { standbyFacts } from './standby-facts.ts';
@@ -218,6 +219,7 @@ const PLANE_FACTS = [
   'delivery.responder',
   'delivery.rail',
   'delivery.owed',
+  'delivery.parked',
   'delivery.shortfall',
   'delivery.discarded',
   'delivery.blocked',
@@ -248,6 +250,7 @@ async function planeFacts(options: FactOptions, { connection, publicKey = '' }: 
       args: { principal: PRINCIPAL },
     }),
     await owedFact(connection, space),
+    (await parkedFact(connection, space, ASK_MS)).fact,
     ...(await shortfallFacts({ connection, publicKey, space, principal: PRINCIPAL, timeoutMs: ASK_MS })),
   ];
 }
@@ -298,12 +301,12 @@ async function owedFact(connection: NatsConnection, space: string): Promise<Fact
     if (isLeaderless(json)) return fact('delivery.owed', null, null, 'unknown: the store has no leader');
     const info = shaped(owedSchema, json);
     if (info === undefined) return fact('delivery.owed', null, null, 'unknown: the reply of the store is invalid');
-    const { messages, first_ts } = info;
-    const oldestAgeMs = messages === 0 ? null : Math.max(0, Date.now() - Date.parse(first_ts));
-    const words =
-      oldestAgeMs === null
-        ? 'no posts are pending'
-        : `${messages} pending, the oldest for ${Math.round(oldestAgeMs / 1000)} s`;
+    const { total: parked } = await parkedFact(connection, space, ASK_MS);
+    const messages = Math.max(0, info.messages - parked);
+    // The oldest message of the store may be a parked post.
+    const oldestAgeMs = messages === 0 || parked > 0 ? null : Math.max(0, Date.now() - Date.parse(info.first_ts));
+    const age = oldestAgeMs === null ? '' : `, the oldest for ${Math.round(oldestAgeMs / 1000)} s`;
+    const words = messages === 0 ? 'no posts are pending' : `${messages} pending${age}`;
     return fact('delivery.owed', true, { entries: messages, oldestAgeMs }, words);
   } catch (error) {
     return fact('delivery.owed', null, null, `unknown: ${describeError(error).message}`);

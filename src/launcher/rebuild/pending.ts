@@ -9,6 +9,7 @@ import { BATCH_BYTES } from '../../domain/wire/batches.ts';
 import { postOfCopy, readCopy } from '../../domain/wire/copy.ts';
 import { ANY_GENERATION, carriedSize, readEntry } from '../../domain/wire/entry.ts';
 import { readJson, readPost, shaped } from '../../domain/wire/message.ts';
+import { readParked } from '../../domain/wire/parked.ts';
 import { aclRowSchema, type MemberRow } from '../../domain/wire/rows.ts';
 import { buckets, FANOUT_CONSUMER, memberRowKey, streams } from '../../domain/wire/subjects.ts';
 import { endingAt } from '../../domain/writer/classes.ts';
@@ -78,17 +79,18 @@ interface Joined {
   readonly joinCursor: number;
 }
 
-/** The memberships that pending posts prove: a leave removes these. */
+/** The memberships that pending and parked posts prove: a leave removes these. */
 export async function* provenMemberships(store: Store): AsyncGenerator<Joined> {
   const { inbox, dlv } = streams(store.space);
   for (const [stream, reader] of [
     [inbox, readEntry],
     [dlv, readCopy],
   ] as const) {
-    for await (const { subject, header, data } of store.messages(stream)) {
-      const read = reader(store.space, subject, header, data);
-      if (read.kind === 'foreign') continue;
-      const { channel, seq, generation } = read.kind === 'entry' ? read.entry : read.copy;
+    for await (const message of store.messages(stream)) {
+      const read =
+        readParked(store.space, message) ?? reader(store.space, message.subject, message.header, message.data);
+      if (!('member' in read)) continue;
+      const { channel, seq, generation } = 'entry' in read ? read.entry : read.copy;
       if (isMention({ generation })) continue;
       yield {
         member: read.member,

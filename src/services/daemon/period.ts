@@ -114,7 +114,8 @@ export class ServingPeriod {
       of.unsettled,
     );
     const passedOver = (member: string) => void this.#review(member, { again: true });
-    this.survey = new Survey({ ...shared, isLiving, passedOver, bodies });
+    const review = (member: string) => void this.#review(member, {}).catch(() => {});
+    this.survey = new Survey({ ...shared, isLiving, passedOver, review, bodies });
     this.memberships = new MembershipWork({
       ...shared,
       copier: this.copier,
@@ -179,6 +180,12 @@ export class ServingPeriod {
           this.#tell({ type: 'members.owed', members: [member] });
         },
         review: (member) => this.#review(member, {}),
+        format: this.#setting.format,
+        enter: async (entry) => {
+          const stored = await this.copier.storeEach([entry]);
+          this.#tell({ type: 'members.owed', members: [entry.key] });
+          return stored;
+        },
       }),
       dropEntries: async ({ args }) => {
         const isAny = args.upTo + args.entries.length + args.copies.length > 0;

@@ -6,6 +6,7 @@ import { describeError, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { type Member, memberKey } from '../../domain/names.ts';
 import type { JoinAnswer, LeaveAnswer } from '../../domain/registry/membership.ts';
 import { readPost } from '../../domain/wire/message.ts';
+import { totalOf } from '../../domain/wire/parked.ts';
 import {
   type AdminOp,
   type ArgsOf,
@@ -19,6 +20,7 @@ import { type AclState, type InvalidPost, mayRead } from '../../domain/wire/rows
 import { memberRowKey } from '../../domain/wire/subjects.ts';
 import type { Posts, RailRequest, StoredPost } from '../ports.ts';
 import { type OwedPorts, owedTo, owedToAll } from '../reader/owed-answers.ts';
+import { listParked, type ParkingPorts, parkPost, unparkPost } from '../reader/parking.ts';
 import { peekPending } from '../reader/peek.ts';
 import { channelMembers } from './channel-members.ts';
 import { readHistory } from './history.ts';
@@ -60,7 +62,7 @@ type Handler<O extends DeliveryOp | AdminOp> = (asked: {
 }) => Promise<DataOf<O> | Silence>;
 export type Handlers = { [O in DeliveryOp | AdminOp]?: Handler<O> };
 
-export interface RailPorts extends OwedPorts {
+export interface RailPorts extends OwedPorts, ParkingPorts {
   readonly space: string;
   readonly posts: Posts;
   maxPayload(): number;
@@ -107,6 +109,14 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     if (others.length > 0) throw new Plane3Error('rail.several-lifecycles', { principal, count: found.members.length });
     return only;
   };
+
+  /** A handler that works for the caller's lifecycle. */
+  const forMember =
+    <Args, Data>(work: (ports: RailPorts, member: Member, args: Args) => Promise<Data>) =>
+    async ({ principal, args }: { principal: string; args: Args }): Promise<Data | Silence> => {
+      const lifecycle = await lifecycleOf(principal);
+      return lifecycle === 'silent' ? 'silent' : work(ports, lifecycle.member, args);
+    };
 
   /** Refuses to answer while the writer fails to copy posts: the entries then do not show all that is pending. */
   const mustCopy = (): void => {
@@ -202,6 +212,10 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       return peekPending(ports, lifecycle.member, { after, limit, maxPayload: ports.maxPayload() });
     },
 
+    parkPost: forMember(parkPost),
+    listParked: forMember(listParked),
+    unparkPost: forMember(unparkPost),
+
     channelSeen: async ({ args: { channel, revision } }) => {
       await ports.channelSeen(channel, revision);
       return { seen: true, class: index.classOf(channel) };
@@ -216,10 +230,11 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       }
       const lifecycle = await lifecycleOf(principal);
       if (lifecycle === 'silent') return 'silent';
-      const owed = await owedTo(ports, lifecycle.member);
-      return owed === 'silent'
-        ? 'silent'
-        : { members: [{ member: memberKey(lifecycle.member), ...owed }], more: false };
+      const { member } = lifecycle;
+      const [owed, counts] = await Promise.all([owedTo(ports, member), ports.parked.counts({ member })]);
+      if (owed === 'silent' || counts.kind === 'silent') return 'silent';
+      const parked = totalOf(counts.groups);
+      return { members: [{ member: memberKey(member), ...owed, ...(parked > 0 && { parked }) }], more: false };
     },
 
     handOff: async ({ args: { principal } }) => {

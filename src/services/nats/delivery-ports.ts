@@ -11,6 +11,7 @@ import { natsRowWatch } from './rows/row-watch.ts';
 import { natsRows } from './rows/stored-rows.ts';
 import { natsCopies } from './streams/copies.ts';
 import { natsEntries } from './streams/entries.ts';
+import { natsParked } from './streams/parked.ts';
 import { natsPosts } from './streams/posts.ts';
 
 export function natsDeliveryPorts(of: {
@@ -30,6 +31,7 @@ export function natsDeliveryPorts(of: {
     posts: natsPosts({ broker, space }),
     entries: natsEntries({ broker, space, incarnation }),
     copies: natsCopies({ broker, space, incarnation }),
+    parked: natsParked({ broker, space, incarnation }),
     rows: natsRows({ broker, space }),
     rowWatch: natsRowWatch({ broker, space }),
     rails: natsRails({ broker, space, journal, tally }),

@@ -32,7 +32,7 @@ export async function owedTo(ports: OwedPorts, member: Member): Promise<Owed | '
   return owedOf(ports, { member, owed, held, shortfall: shortfalls(ports).get(memberKey(member)) });
 }
 
-/** A page of all members, by key, that have something pending or did not get some posts because of their quota. */
+/** A page of all members, by key, that have something pending or parked, or did not get some posts because of their quota. */
 export async function owedToAll(
   ports: OwedPorts,
   { after, limit }: { after: string; limit: number },
@@ -40,7 +40,7 @@ export async function owedToAll(
   const [owed, held] = await Promise.all([ports.entries.counts({}), ports.copies.counts({})]);
   if (owed.kind === 'silent' || held.kind === 'silent') return 'silent';
   const short = shortfalls(ports);
-  const keys = new Set([...owed.counts.keys(), ...held.counts.keys(), ...short.keys()]);
+  const keys = new Set([...owed.counts.keys(), ...held.counts.keys(), ...short.keys(), ...(owed.parked?.keys() ?? [])]);
   const all = [...keys].sort().filter((key) => key > after);
   const members: DataOf<'owed'>['members'] = [];
   for (const key of all.slice(0, limit)) {
@@ -62,15 +62,18 @@ export async function rankMembers(ports: OwedPorts, search: string): Promise<Ran
   if (owed.kind === 'silent' || held.kind === 'silent') return 'silent';
   const short = shortfalls(ports);
   const joined = channelsByMember(ports);
-  const all = [...new Set([...joined.keys(), ...owed.counts.keys()])].sort().flatMap((key) => {
-    const member = readMember(key);
-    const channels = (joined.get(key) ?? []).sort();
-    const count = Math.max(0, (owed.counts.get(key) ?? 0) - ports.laneStates.settledOf(key).size);
-    return member === undefined ? [] : [{ key, member, channels, count }];
-  });
+  const all = [...new Set([...joined.keys(), ...owed.counts.keys(), ...(owed.parked?.keys() ?? [])])]
+    .sort()
+    .flatMap((key) => {
+      const member = readMember(key);
+      const channels = (joined.get(key) ?? []).sort();
+      const count = Math.max(0, (owed.counts.get(key) ?? 0) - ports.laneStates.settledOf(key).size);
+      return member === undefined ? [] : [{ key, member, channels, count }];
+    });
   const fits = (text: string) => text.toLowerCase().includes(search.toLowerCase());
   const matching = all.filter(({ member, channels }) => fits(`${member.owner}.${member.actor}`) || channels.some(fits));
-  const listed = matching.sort((a, b) => b.count - a.count).slice(0, MOST_RANKED);
+  const parkedOf = ({ key }: { key: string }) => owed.parked?.get(key) ?? 0;
+  const listed = matching.sort((a, b) => b.count + parkedOf(b) - a.count - parkedOf(a)).slice(0, MOST_RANKED);
   const members = await Promise.all(
     listed.map(async ({ key, member, channels }): Promise<MemberBacklog | 'silent'> => {
       const answer = await owedOf(ports, { member, owed, held, shortfall: short.get(key) });
@@ -130,6 +133,7 @@ async function owedOf(
     handedOff,
     oldestAgeMs: oldest === undefined ? null : Math.max(0, ports.clock.now().wallMs - oldest.storedAt),
     givenUp: givenUp?.count ?? 0,
+    ...(owed.parked?.has(key) && { parked: owed.parked.get(key) }),
     ...(isBlocked ? { blocked: true } : {}),
     ...(shortfall === undefined ? {} : { shortfall }),
   };

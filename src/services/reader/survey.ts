@@ -22,6 +22,8 @@ export interface SurveyPorts {
   readonly bodies: Pick<SpentBodies, 'survey'>;
   /** The member's consumer has passed over copies: the member's lane has to check them. */
   readonly passedOver: (member: string) => void;
+  /** Has the member's lane check what the member may still get. */
+  readonly review: (member: string) => void;
 }
 
 export class Survey {
@@ -56,6 +58,8 @@ export class Survey {
     await this.#removeForeign('INBOX', entries, owed);
     await this.#removeForeign('DLV', copies, held);
     this.#ports.bodies.survey({ all, isAny: owed.hasBodies === true });
+    // Their grants may have changed while no daemon ran.
+    if (all) for (const key of owed.parked?.keys() ?? []) this.#ports.review(key);
     const named: { key: string; owed: number; messages: number }[] = [];
     const behind = new Set<string>();
     const sent = new Map<string, string>();

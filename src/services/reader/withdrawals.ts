@@ -3,7 +3,7 @@
  * entries that are no longer covered after a leave or a changed grant (R3).
  */
 import type { Member } from '../../domain/names.ts';
-import type { Copies, Entries, HeldCopy, Journal, Rows } from '../ports.ts';
+import type { Copies, Entries, HeldCopy, Journal, Parked, Rows } from '../ports.ts';
 import type { Tally } from '../tally.ts';
 import type { OwedCounts } from '../writer/owed.ts';
 import { asJudged, memberOf, openJudge } from './authorize.ts';
@@ -12,10 +12,12 @@ import type { LaneStates } from './lane-states.ts';
 import { handOffAgain } from './passed-over.ts';
 import type { ReviewRequest, Reviews } from './reviews.ts';
 import { removeSettled } from './settled-entries.ts';
+import { withdrawParked } from './withdraw-parked.ts';
 
 export interface WithdrawalPorts extends BodyPorts {
   readonly entries: Entries;
   readonly copies: Copies;
+  readonly parked: Parked;
   readonly rows: Rows;
   readonly owed: OwedCounts;
   readonly reviews: Reviews;
@@ -62,6 +64,7 @@ export class Withdrawals {
     if (removed.kind !== 'removed') return { type: 'removal.failed' } as const;
     owed.add(key, -removed.count);
     tally.add('entries.retired', '', removed.count);
+    if ((await withdrawParked(this.#ports, member)) === undefined) return { type: 'removal.failed' } as const;
     const unmarked = await rows.removeMark({ member });
     if (unmarked.kind === 'silent') return SILENT;
     if (unmarked.kind !== 'removed') return { type: 'removal.failed' } as const;
@@ -114,6 +117,8 @@ export class Withdrawals {
     if ((await removeSettled(this.#ports, { key, lane, kept: taken.keys() })) !== 'removed') return SILENT;
     for (const request of requests) if (!(await this.#purgeFor(key, request))) return SILENT;
     for (const each of purges) if (!(await each.removeEntries(this.#ports))) return SILENT;
+    const parked = await withdrawParked(this.#ports, member, (of) => requests.some((request) => request.closes(of)));
+    if (parked === undefined) return SILENT;
     const purged = new Set(requests.map(({ channel }) => channel));
     const left = [...taken]
       .filter(([seq, channel]) => !purged.has(channel) && !purges.some((each) => each.hasEntry(seq, channel)))
@@ -129,7 +134,8 @@ export class Withdrawals {
       if (request.channel === undefined && !request.again && !request.purged && judge.acl.kind === 'unknown') continue;
       const ofChannel = [...taken.values()].filter((channel) => channel === request.channel).length;
       const counted = request.channel === undefined ? taken.size : Math.max(ofChannel, request.removed);
-      reviews.answer(key, request, { withdrawn: refused.length, removed: counted });
+      const ofParked = parked.filter((channel) => channel === (request.channel ?? channel)).length;
+      reviews.answer(key, request, { withdrawn: refused.length, removed: counted + ofParked });
     }
     return {
       type: 'copies.withdrawn',

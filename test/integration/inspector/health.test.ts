@@ -190,6 +190,7 @@ describe('metrics and health', () => {
     await becomes('plane3_copies_settled_total{how="confirmed"}', (value) => value === 3);
     const now = await scraped();
     expect(now.get('plane3_copies_stored_total')).toBe(3);
+    expect(now.get('plane3_parked_posts')).toBe(0);
     expect(now.get('plane3_lease_held')).toBe(1);
     expect(now.get('plane3_ready')).toBe(1);
     expect(now.get('plane3_machine_transitions_total{machine="fanout"}')).toBeGreaterThan(0);

@@ -6,6 +6,7 @@ import type { MemoryBroker } from './broker.ts';
 import { memoryCopies } from './copies.ts';
 import { memoryEntries } from './entries.ts';
 import type { Faults } from './faults.ts';
+import { memoryParked } from './parked.ts';
 import { memoryPosts } from './posts.ts';
 import { memoryRails } from './rails.ts';
 import { memoryRowWatch } from './row-watch.ts';
@@ -27,6 +28,7 @@ export function memoryDeliveryPorts(of: {
     posts: memoryPosts(wire),
     entries: memoryEntries({ wire, incarnation }),
     copies: memoryCopies({ wire, incarnation }),
+    parked: memoryParked({ wire, incarnation }),
     rows: memoryRows(wire),
     rowWatch: memoryRowWatch(wire),
     rails: memoryRails({ wire, journal, tally }),

@@ -1,6 +1,7 @@
 /** What the in-memory ports `Entries` and `Copies` share: storing, paging, counting and removing. */
 
 import { type Member, memberKey } from '../../../src/domain/names.ts';
+import { parkedByMember } from '../../../src/domain/wire/parked.ts';
 import { heldByAll } from '../../../src/domain/wire/stored.ts';
 import {
   allEntries,
@@ -20,7 +21,7 @@ const HEADER_FRAME = 'NATS/1.0\r\n\r\n'.length;
 export interface MemberStore {
   readonly wire: Wire;
   readonly stream: MemoryStream;
-  readonly port: 'entries' | 'copies';
+  readonly port: 'entries' | 'copies' | 'parked';
   readonly family: 'dinbox' | 'dlv';
 }
 
@@ -82,7 +83,14 @@ export const counts = (
       found.set(key, (found.get(key) ?? 0) + count);
     }
     const hasBodies = member === undefined && new Map(stream.subjects(partSubject(space, 'span'))).size > 0;
-    return { kind: 'read', counts: found, foreign, lastSeq: stream.lastSeq, ...(hasBodies && { hasBodies }) };
+    return {
+      kind: 'read',
+      counts: found,
+      foreign,
+      lastSeq: stream.lastSeq,
+      ...(hasBodies && { hasBodies }),
+      ...parkedByMember(stream.subjects(filter)),
+    };
   });
 
 export const pageOfAll = <T>(

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { covers, type Member, memberKey } from '../../../domain/names.ts';
 import { type BodyPart, heldSpan, partHeaders } from '../../../domain/wire/body.ts';
 import { MEMBER_HEADER, WRITER_HEADER } from '../../../domain/wire/entry.ts';
+import { parkedByMember, parkedIn, parkedOf, totalOf } from '../../../domain/wire/parked.ts';
 import { heldByAll, heldEntry, type StoredMessage } from '../../../domain/wire/stored.ts';
 import {
   allEntries,
@@ -42,7 +43,7 @@ export function natsEntries({
     'part' in each
       ? { subject: partSubject(space, each.part), data: each.data, headers: partHeaders(each, incarnation) }
       : outgoing(each);
-  /** Pages of all members leave out the bodies, once one was met. */
+  /** Pages of all members leave out bodies and parked posts, once one was met. */
   let filter = '>';
   return {
     async storeAll({ entries }) {
@@ -93,7 +94,7 @@ export function natsEntries({
     },
     async pageOfAll(of) {
       let page = await store.page({ ...of, filter });
-      if (page.kind === 'read' && page.messages.some(({ subject }) => isPart(space, subject))) {
+      if (page.kind === 'read' && page.messages.some(({ subject }) => isKeptApart(subject))) {
         filter = allEntries(space);
         page = await store.page({ ...of, filter });
       }
@@ -138,8 +139,6 @@ export function natsEntries({
 }
 
 const hasId = (each: EntryToStore | BodyPart): each is EntryToStore => 'id' in each && each.id !== undefined;
-const isPart = (space: string, subject: string): boolean =>
-  subject === partSubject(space, 'body') || subject === partSubject(space, 'span');
 
 /** `duplicate` unless the messages were stored one after the other: their sequences then have to be read. */
 function together(outcomes: readonly EachOutcome[]): StoreOutcome {
@@ -208,6 +207,7 @@ export async function countsOf(
     counts,
     foreign,
     lastSeq: read.lastSeq,
+    ...parkedByMember(read.subjects),
     ...(read.subjects.has(partSubject(space, 'span')) && { hasBodies: true }),
   };
 }
@@ -239,12 +239,21 @@ export interface Owed {
   readonly entries: number;
   /** Age of the oldest entry; 0 if there is none. */
   readonly oldestAgeMs: number;
+  readonly parked: number;
 }
 
-/** How many entries are pending for all members together, with one request. Undefined if the broker does not answer. */
+/** How many entries are pending for all members together, whatever the backlog. Undefined if the broker does not answer. */
 export async function readOwed(of: { broker: GatedBroker; space: string; wallMs: number }): Promise<Owed | undefined> {
   const info = await of.broker.api(`STREAM.INFO.${streams(of.space).inbox}`, owedQuery(of.space), owedSchema);
   if (info.kind !== 'reply') return undefined;
-  const { messages, first_ts } = info.value;
-  return { entries: messages, oldestAgeMs: messages === 0 ? 0 : Math.max(0, of.wallMs - Date.parse(first_ts)) };
+  const store = new StreamStore(of.broker, streams(of.space).inbox);
+  const counted = await store.subjects(parkedOf(of.space));
+  if (counted.kind !== 'read') return undefined;
+  const parked = totalOf(parkedIn(counted.subjects));
+  const entries = Math.max(0, info.value.messages - parked);
+  // The oldest message may be a parked post.
+  const first = parked > 0 ? await store.page({ filter: allEntries(of.space), after: 0, limit: 1 }) : undefined;
+  if (first?.kind === 'silent') return undefined;
+  const since = first === undefined ? Date.parse(info.value.first_ts) : (first.messages[0]?.storedAt ?? of.wallMs);
+  return { entries, oldestAgeMs: entries === 0 ? 0 : Math.max(0, of.wallMs - since), parked };
 }

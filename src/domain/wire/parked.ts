@@ -1,0 +1,99 @@
+/**
+ * A parked post: an entry that has moved to a subject of INBOX that no lane reads, with a note in a header. It always
+ * carries its post. The subject has fewer tokens than that of an entry, and says all that its authorization depends on.
+ */
+import { z } from 'zod';
+import { isChannel, type Member, memberKey, readMember } from '../names.ts';
+import { type Entry, MEMBER_HEADER, readEntry, WRITER_HEADER } from './entry.ts';
+import { readJson, shaped } from './message.ts';
+import type { StoredMessage } from './stored.ts';
+import { entrySubject } from './subjects.ts';
+
+/** Of one member. */
+export const PARKED_MAX = 10_000;
+export const REASON_CHARS = 500;
+export const STDERR_CHARS = 2_000;
+const NOTE_HEADER = 'Plane3-Parked';
+
+export const noteSchema = z.object({
+  reason: z.string().max(REASON_CHARS),
+  exitCode: z.int().optional(),
+  stderr: z.string().max(STDERR_CHARS).optional(),
+});
+export type Note = z.infer<typeof noteSchema>;
+
+/** The parked posts of one membership, which share a subject. */
+export interface ParkedGroup {
+  readonly member: Member;
+  readonly channel: string;
+  readonly generation: number;
+}
+export type ParkedCount = ParkedGroup & { readonly count: number };
+
+/** `key`: its sequence in INBOX. */
+export interface ParkedPost {
+  readonly key: number;
+  readonly parkedAt: number;
+  readonly member: Member;
+  readonly entry: Entry;
+  readonly post: Uint8Array;
+  readonly note: Note;
+}
+
+const token = (name: string): string => name.replaceAll('.', '/');
+const name = (token: string): string => token.replaceAll('/', '.');
+
+/** The subjects of one member, or of all. */
+export const parkedOf = (space: string, member?: Member): string =>
+  `cotal.${space}.dinbox.=parked.${member === undefined ? '*' : token(memberKey(member))}.*`;
+
+export const parkedSubject = (space: string, { member, channel, generation }: ParkedGroup): string =>
+  `cotal.${space}.dinbox.=parked.${token(memberKey(member))}.${generation}/${token(channel)}`;
+
+function readParkedSubject(subject: string): ParkedGroup | undefined {
+  const [, key = '', generation, rest = ''] = /\.dinbox\.=parked\.([^.]+)\.(\d{1,9})\/([^.]+)$/.exec(subject) ?? [];
+  const [member, channel] = [readMember(name(key)), name(rest)];
+  return member !== undefined && isChannel(channel) ? { member, channel, generation: Number(generation) } : undefined;
+}
+
+/** Picks the parked posts from the numbers of messages by subject. */
+export const parkedIn = (subjects: Iterable<readonly [string, number]>): ParkedCount[] =>
+  [...subjects].flatMap(([subject, count]) => {
+    const group = subject.includes('.=parked.') ? readParkedSubject(subject) : undefined;
+    return group === undefined ? [] : [{ ...group, count }];
+  });
+
+/** How many posts each member has parked, by its key; nothing if none has any. */
+export function parkedByMember(subjects: Iterable<readonly [string, number]>): { parked?: Map<string, number> } {
+  const parked = new Map<string, number>();
+  for (const { member, count } of parkedIn(subjects)) {
+    parked.set(memberKey(member), (parked.get(memberKey(member)) ?? 0) + count);
+  }
+  return parked.size === 0 ? {} : { parked };
+}
+
+export const totalOf = (groups: readonly { count: number }[]): number =>
+  groups.reduce((sum, { count }) => sum + count, 0);
+
+/** The note is in base64, because the broker searches the text of all headers for its own. */
+export const parkedHeaders = (member: Member, note: Note, incarnation: string): Record<string, string> => ({
+  [WRITER_HEADER]: incarnation,
+  [MEMBER_HEADER]: memberKey(member),
+  [NOTE_HEADER]: btoa(String.fromCharCode(...new TextEncoder().encode(JSON.stringify(note)))),
+});
+
+function readNote(header: string): Note | undefined {
+  if (!z.base64().safeParse(header).success) return undefined;
+  return shaped(noteSchema, readJson(Uint8Array.from(atob(header), (char) => char.charCodeAt(0))));
+}
+
+/** Undefined if the message is no parked post. */
+export function readParked(space: string, message: StoredMessage): ParkedPost | undefined {
+  const group = readParkedSubject(message.subject);
+  if (group === undefined) return undefined;
+  const { seq: key, storedAt: parkedAt, header, data } = message;
+  const read = readEntry(space, entrySubject(space, group.member, group.channel), header, data);
+  const note = readNote(header(NOTE_HEADER));
+  if (read.kind !== 'entry' || note === undefined) return undefined;
+  return { key, parkedAt, member: read.member, entry: read.entry, post: read.post, note };
+}

@@ -1,0 +1,118 @@
+/**
+ * Parks, lists, retries and drops the posts of a member. Each step stores the post in its new place before it leaves the
+ * old one, so a crash can repeat a post but not lose it. To its lane, a parked post is confirmed and a retried one is new.
+ */
+import { createHash } from 'node:crypto';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { type Member, memberKey, principalOf } from '../../domain/names.ts';
+import { isMention } from '../../domain/reader/disposition.ts';
+import { postOfCopy, readEnvelope } from '../../domain/wire/copy.ts';
+import { carriedSize, type Entry, encodeEntry } from '../../domain/wire/entry.ts';
+import { messageSchema, readJson, shaped } from '../../domain/wire/message.ts';
+import { type Note, PARKED_MAX, totalOf } from '../../domain/wire/parked.ts';
+import { type ArgsOf, type DataOf, HISTORY_DEFAULT, REPLY_FRAME } from '../../domain/wire/rail.ts';
+import type { Denied, EntryToStore, Parked, Refused, Rows, Silent } from '../ports.ts';
+import { openJudge } from './authorize.ts';
+import { withdrawParked } from './withdraw-parked.ts';
+
+export interface ParkingPorts {
+  readonly space: string;
+  format(): number;
+  readonly parked: Parked;
+  readonly rows: Rows;
+  maxPayload(): number;
+  /** Stores an entry, and has the member's lane hand it off. */
+  enter(entry: EntryToStore): Promise<{ kind: 'stored' } | Denied | Silent>;
+}
+
+/** The first format of the store that has parked posts. */
+const FORMAT_OF_PARKED = 2;
+/** The longest note as a header, and a reason that fits beside any post. */
+const NOTE_BYTES = 20_480;
+const SHORT_REASON = 80;
+
+const idOf = (...names: unknown[]): string => createHash('sha256').update(names.join('\n')).digest('base64url');
+
+/** @throws Plane3Error `park.refused` unless the broker was silent. */
+function unstored(outcome: Refused | Denied | Silent): 'silent' {
+  if (outcome.kind === 'silent') return 'silent';
+  const reason = outcome.kind === 'refused' ? outcome.message : `the broker denied ${outcome.subject}`;
+  throw new Plane3Error('park.refused', { reason });
+}
+
+/** Keeps the post of a copy. The member acknowledges the copy afterwards, and the lane then removes its entry. */
+export async function parkPost(
+  ports: ParkingPorts,
+  member: Member,
+  { copySeq, seq, ...given }: ArgsOf<'parkPost'>,
+): Promise<DataOf<'parkPost'> | 'silent'> {
+  const { parked, space } = ports;
+  if (ports.format() < FORMAT_OF_PARKED) {
+    throw new Plane3Error('park.refused', { reason: 'the store is of an earlier version; "cotal up" updates it' });
+  }
+  const [found, counts] = await Promise.all([parked.copy({ member, seq: copySeq }), parked.counts({ member })]);
+  if (found.kind === 'silent' || counts.kind === 'silent') return 'silent';
+  const { copy } = found;
+  const read = copy && readEnvelope(space, copy.subject, copy.header, copy.data);
+  if (copy === undefined || read?.kind !== 'copy' || read.envelope.seq !== seq) return { parked: false };
+  if (totalOf(counts.groups) >= PARKED_MAX) {
+    throw new Plane3Error('park.full', { member: principalOf(member), limit: PARKED_MAX });
+  }
+  const entry: Entry = { ...read.envelope, reason: isMention(read.envelope) ? 'live-mention' : 'durable-channel' };
+  const post = postOfCopy(copy.data, entry);
+  const isRoomy = carriedSize(post, entry.channel) + NOTE_BYTES <= ports.maxPayload();
+  const note: Note = isRoomy ? given : { reason: given.reason.slice(0, SHORT_REASON), exitCode: given.exitCode };
+  const stored = await parked.store({ member, entry, post, note, id: idOf('park', copySeq, copy.storedAt) });
+  if (stored.kind !== 'stored' && stored.kind !== 'duplicate') return unstored(stored);
+  // A leave or a narrower grant may have come between the read and the write.
+  const withdrawn = await withdrawParked(ports, member);
+  return withdrawn === undefined ? 'silent' : { parked: true };
+}
+
+/** A page of the parked posts, in the order in which they were parked. It has only what the member may read now (R3). */
+export async function listParked(
+  ports: ParkingPorts,
+  member: Member,
+  { after = 0, limit = HISTORY_DEFAULT }: ArgsOf<'listParked'>,
+): Promise<DataOf<'listParked'> | 'silent'> {
+  const read = await ports.parked.page({ member, after, limit });
+  if (read.kind === 'silent') return 'silent';
+  const judge = await openJudge(
+    ports.rows,
+    member,
+    read.posts.map(({ entry }) => entry),
+  );
+  if (judge.kind === 'silent') return 'silent';
+  const items: DataOf<'listParked'>['items'] = [];
+  let room = ports.maxPayload() - REPLY_FRAME;
+  for (const { key, parkedAt, entry, post, note } of read.posts) {
+    if (judge.disposition(entry).kind !== 'release') continue;
+    const item = { key, seq: entry.seq, channel: entry.channel, parkedAt, ...note };
+    const whole = { ...item, msg: shaped(messageSchema, readJson(post)) };
+    room -= Buffer.byteLength(JSON.stringify(whole)) + 1;
+    if (room < 0 && items.length > 0) return { items, after: key - 1, more: true };
+    items.push(room < 0 ? item : whole);
+  }
+  return { items, after: read.upTo, more: read.more };
+}
+
+/** The lane authorizes a retried post again, like every entry. */
+export async function unparkPost(
+  ports: ParkingPorts,
+  member: Member,
+  { key, retry }: ArgsOf<'unparkPost'>,
+): Promise<DataOf<'unparkPost'> | 'silent'> {
+  if ((await withdrawParked(ports, member)) === undefined) return 'silent';
+  const read = await ports.parked.page({ member, after: key - 1, limit: 1 });
+  if (read.kind === 'silent') return 'silent';
+  const found = read.posts.find((each) => each.key === key);
+  if (found === undefined) return { found: false };
+  if (retry) {
+    const { entry, post, parkedAt } = found;
+    const [data, id] = [encodeEntry(post, entry), idOf('retry', key, parkedAt)];
+    const stored = await ports.enter({ member, key: memberKey(member), channel: entry.channel, data, id, entry, post });
+    if (stored.kind !== 'stored') return unstored(stored);
+  }
+  const removed = await ports.parked.remove({ key });
+  return removed.kind === 'removed' ? { found: true } : unstored(removed);
+}
