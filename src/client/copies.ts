@@ -68,6 +68,7 @@ export interface OwnCopiesSetting {
 }
 
 export class OwnCopies {
+  readonly member: Member;
   readonly durable: string;
   readonly stream: string;
   /** How often to extend the ack wait of a copy, so that two extensions in a row may be lost. */
@@ -80,6 +81,7 @@ export class OwnCopies {
 
   constructor(setting: OwnCopiesSetting) {
     this.#setting = setting;
+    this.member = setting.member;
     this.durable = deliveryConsumer(setting.member);
     this.stream = streams(setting.space).dlv;
     this.#ackHead = `$JS.ACK.${this.stream}.${this.durable}.`;

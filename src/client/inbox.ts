@@ -8,6 +8,7 @@ import type { ClientContext } from '../machines/client/client.machine.ts';
 import { readingMachine } from '../machines/client/reading.machine.ts';
 import { ask, listen } from '../services/bind-effects.ts';
 import type { Confirmed, OwnCopies } from './copies.ts';
+import { Demand } from './demand.ts';
 import type { Link } from './link.ts';
 import type { LiveQueue } from './live-queue.ts';
 import { Puller } from './puller.ts';
@@ -195,11 +196,13 @@ export class Inbox {
     const reason = closed()?.reason;
     if (reason !== undefined) throw new Plane3Error('client.closed', { member, reason });
     if (this.#loop !== undefined) throw new Plane3Error('client.reading', { member });
-    const loop = new ReadLoop({
+    const puller = liveOnly ? undefined : this.#puller;
+    const loop: ReadLoop = new ReadLoop({
       reading,
       receiver,
       live,
-      puller: liveOnly ? undefined : this.#puller,
+      puller,
+      demand: puller && copies && new Demand({ link, space, member: copies.member, changed: () => loop.wake() }),
       turn: this.#turn,
       consumer: copies && { durable: copies.durable, space },
       timeoutMs: link.broker.timeoutMs,

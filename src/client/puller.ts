@@ -30,6 +30,8 @@ export class Puller {
   #pull: (Pull & { readonly waitingSince: number }) | undefined;
   /** When the broker last had no copy. */
   #emptyAt = Number.NEGATIVE_INFINITY;
+  /** A time at or after which it had none. */
+  #emptyFrom = Number.NEGATIVE_INFINITY;
   /** Until when the copies that have not surfaced may do so. */
   #freshUntil = Number.POSITIVE_INFINITY;
   /** Whether the last copy was a returned one, so that more of them may wait. */
@@ -65,6 +67,11 @@ export class Puller {
     return performance.now() - this.#emptyAt <= EMPTY_MS;
   }
 
+  /** Whether it has said so at this time or later. */
+  isEmptySince(time: number): boolean {
+    return this.isEmpty && this.#emptyFrom >= time;
+  }
+
   /** Whether it has no copy, as far as is known. */
   get isDry(): boolean {
     return this.isEmpty || this.waitedMs > EMPTY_MS;
@@ -80,6 +87,7 @@ export class Puller {
     const { copies, receiver, changed } = this.#setting;
     const batch = waitMs > 0 ? 1 : Math.min(this.pace.batch, wanted);
     let found = 0;
+    const askedAt = performance.now();
     if (!receiver.isAhead) this.#freshUntil = Number.POSITIVE_INFINITY;
     const { cancel } = copies.pull({
       batch,
@@ -92,7 +100,10 @@ export class Puller {
       end: (how) => {
         this.#pull = undefined;
         if (how === 'empty') this.#isRedelivering = false;
-        if (how === 'empty' && found === 0) this.#emptyAt = performance.now();
+        if (how === 'empty' && found === 0) {
+          this.#emptyAt = performance.now();
+          this.#emptyFrom = askedAt + waitMs;
+        }
         if (how !== 'cancelled') ended();
         changed(how === 'gone' || how === 'lost' ? 'pull.lost' : undefined);
       },
@@ -140,7 +151,10 @@ export class Puller {
   async checkConsumer(mayReturn: boolean): Promise<string | undefined> {
     await this.giveBack('ahead');
     const missing = await this.#setting.copies.missing({ mayReturn });
-    if (missing !== undefined) this.#emptyAt = performance.now();
+    if (missing !== undefined) {
+      this.#emptyAt = performance.now();
+      this.#emptyFrom = this.#emptyAt;
+    }
     return missing?.isFinal === true ? missing.why : undefined;
   }
 

@@ -6,6 +6,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { ActorRefFrom } from 'xstate';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { readingMachine } from '../machines/client/reading.machine.ts';
+import type { Demand } from './demand.ts';
 import type { LiveQueue } from './live-queue.ts';
 import { AHEAD_MS, type Puller } from './puller.ts';
 import type { Receiver, Surfaced } from './receiver.ts';
@@ -24,6 +25,7 @@ export interface ReadLoopSetting {
   readonly reading: Reading;
   /** Undefined if only live posts surface. */
   readonly puller: Puller | undefined;
+  readonly demand: Demand | undefined;
   readonly receiver: Receiver;
   readonly live: LiveQueue;
   /** Since when only live posts have surfaced, without a pull. It outlasts a read, which may be for a single post. */
@@ -59,7 +61,17 @@ export class ReadLoop {
    * @param wanted How many more posts the caller takes at most.
    */
   async next(wanted: number, idleMs: number): Promise<Surfaced | undefined> {
-    const { reading, puller, consumer, isOver } = this.#setting;
+    const { demand } = this.#setting;
+    demand?.want(wanted);
+    try {
+      return await this.#next(wanted, idleMs);
+    } finally {
+      demand?.rest();
+    }
+  }
+
+  async #next(wanted: number, idleMs: number): Promise<Surfaced | undefined> {
+    const { reading, puller, demand, consumer, isOver } = this.#setting;
     // Timers and answers that are due come first, also if the caller never lets the event loop turn.
     if (this.#current?.durable === false) await nextTurn();
     this.#handled();
@@ -73,6 +85,7 @@ export class ReadLoop {
       if (post !== undefined) return post;
       const leftMs = since + idleMs - performance.now();
       if (mayTake && leftMs <= 0 && this.#isDrained(-leftMs)) break;
+      if (leftMs <= 0 && puller?.isEmpty === true) demand?.ask();
       if (state.hasTag('pulling')) this.#pull(wanted, leftMs);
       await this.#changed(leftMs);
     }
@@ -93,6 +106,7 @@ export class ReadLoop {
 
   end(): void {
     clearTimeout(this.#current?.slow);
+    this.#setting.demand?.end();
     this.#send('read.ended');
   }
 
@@ -102,7 +116,8 @@ export class ReadLoop {
     const isCopiesTurn = now - (turn.liveSince ?? now) > TURN_MS && now - askedAt < TURN_MS;
     const post = receiver.take(puller === undefined || puller.isDry ? 'none' : isCopiesTurn ? 'next' : 'unknown');
     if (post === undefined) return undefined;
-    if (!post.durable) turn.liveSince ??= now;
+    if (post.durable) this.#setting.demand?.tookCopy();
+    else turn.liveSince ??= now;
     const slow = puller?.isAhead === true ? setTimeout(() => this.pause(), AHEAD_MS).unref() : undefined;
     this.#current = { since: now, durable: post.durable, slow };
     return post;
@@ -119,17 +134,23 @@ export class ReadLoop {
     if (ms > AHEAD_MS) puller?.expire();
   }
 
-  /** Whether nothing more is to come now: the broker has no copy, and no live post is about to surface. */
+  /** Whether nothing more is to come now: the broker has no copy and gets none, and no live post is about to surface. */
   #isDrained(overdueMs: number): boolean {
-    const { puller, live, timeoutMs } = this.#setting;
-    return (puller?.isEmpty ?? true) && (!live.isUndecided || overdueMs > timeoutMs + UNDECIDED_MS);
+    const { puller, demand, live, timeoutMs } = this.#setting;
+    const isEmpty = puller?.isEmptySince(demand?.noneSince ?? Number.POSITIVE_INFINITY) ?? true;
+    return isEmpty && (!live.isUndecided || overdueMs > timeoutMs + UNDECIDED_MS);
   }
 
   /** If something may be there, or it matters whether anything is, it first asks without waiting. */
   #pull(wanted: number, leftMs: number): void {
-    const { puller, live, turn } = this.#setting;
+    const { puller, demand, live, turn } = this.#setting;
     if (puller === undefined || puller.isPulling) return;
-    const mayWait = puller.isEmpty || (leftMs === Number.POSITIVE_INFINITY && live.isEmpty && puller.pace.isCaughtUp);
+    // At the end of a read, the daemon's answer and one more pull decide.
+    const isEnding = leftMs <= 0 && puller.isEmpty;
+    if (isEnding && demand?.isAsking === true && !demand.isComing) return;
+    const isLast = isEnding && !puller.isEmptySince(demand?.noneSince ?? 0);
+    const mayWait =
+      (puller.isEmpty && !isLast) || (leftMs === Number.POSITIVE_INFINITY && live.isEmpty && puller.pace.isCaughtUp);
     const waitMs = leftMs > 0 ? Math.ceil(Math.min(leftMs, LONGEST_WAIT_MS)) : LOOK_MS;
     puller.pull(wanted, mayWait ? waitMs : 0, () => {
       turn.liveSince = undefined;

@@ -255,6 +255,7 @@ export interface HeldCopy {
   readonly post: number;
   /** INBOX sequence of its entry; 0 if the message is foreign. */
   readonly entrySeq: number;
+  readonly bytes: number;
 }
 
 /** A copy to hand off. `entrySeq`: INBOX sequence of its entry. */

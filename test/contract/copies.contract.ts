@@ -47,8 +47,8 @@ export function copiesContract(on: () => Ground): void {
       const ann = await ground.member();
       const last = await store(ann, copyOf(7), copyOf(8, 'dev'));
       expect(await held(ann)).toEqual([
-        { seq: last - 1, channel: 'ops', generation: 3, post: 107, entrySeq: 7 },
-        { seq: last, channel: 'dev', generation: 3, post: 108, entrySeq: 8 },
+        { seq: last - 1, channel: 'ops', generation: 3, post: 107, entrySeq: 7, bytes: expect.any(Number) },
+        { seq: last, channel: 'dev', generation: 3, post: 108, entrySeq: 8, bytes: expect.any(Number) },
       ]);
       const [first] = await ground.take(ann, 1);
       expect(first?.seq).toBe(last - 1);
@@ -67,8 +67,8 @@ export function copiesContract(on: () => Ground): void {
       if (page.kind !== 'read') throw new Error(JSON.stringify(page));
       expect(page).toMatchObject({ upTo: last, more: false });
       expect(page.held.map(({ key, held }) => [key, held])).toEqual([
-        [memberKey(ann), { seq: last - 1, channel: 'ops', generation: 3, post: 107, entrySeq: 7 }],
-        [memberKey(bob), { seq: last, channel: 'ops', generation: 3, post: 108, entrySeq: 8 }],
+        [memberKey(ann), { seq: last - 1, channel: 'ops', generation: 3, post: 107, entrySeq: 7, bytes: expect.any(Number) }],
+        [memberKey(bob), { seq: last, channel: 'ops', generation: 3, post: 108, entrySeq: 8, bytes: expect.any(Number) }],
       ]);
     });
 

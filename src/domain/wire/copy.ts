@@ -42,6 +42,9 @@ const TAIL_BYTES = 64;
 export const encodeCopy = (post: Uint8Array, { channel, seq, generation }: CopyEnvelope): Uint8Array =>
   joined([encoder.encode(headOf(channel)), post, encoder.encode(`,"seq":${seq},"generation":${generation}}`)]);
 
+/** Upper limit for the size of a copy, without headers. */
+export const copySize = (postBytes: number, channel: string): number => postBytes + headOf(channel).length + TAIL_BYTES;
+
 /** The bytes of the post in a copy that has this envelope. */
 export function postOfCopy(data: Uint8Array, envelope: CopyEnvelope): Uint8Array {
   const head = headOf(envelope.channel).length;

@@ -16,7 +16,22 @@ export const requestSchema = z.looseObject({
   op: z.string(),
   args: z.unknown().optional(),
   from: z.looseObject({ id: z.string(), name: z.string() }).optional(),
+  /** True if the sender announces its reads with `reading`. */
+  announces: z.unknown().optional(),
 });
+
+/** An announced read counts for this long. */
+export const READING_MS = 30_000;
+
+/**
+ * What a request on `ctl.delivery` says about the client that reads for the agent. A mere look with our own client, as an
+ * operator takes it, says nothing.
+ */
+export function clientOf(body: unknown): 'announcing' | 'other' | undefined {
+  const { op, announces } = requestSchema.safeParse(body).data ?? {};
+  if (op === 'reading' || (op === 'durableJoin' && announces === true)) return 'announcing';
+  return op === undefined || announces === true ? undefined : 'other';
+}
 
 export const replySchema = z.looseObject({
   ok: z.boolean(),
@@ -111,6 +126,14 @@ export const deliveryOps = {
   postRecipients: {
     args: z.strictObject({ channel: channelSchema, seq: z.int().min(1) }),
     data: z.object({ count: z.int().min(0), class: z.enum(['durable', 'live']), unreached: z.array(z.string()) }),
+  },
+  /**
+   * The caller reads, and takes `wanted` more posts: any number if it is absent, 0 at the end. `more`: copies are about to
+   * be handed off, so an empty pull is not the end.
+   */
+  reading: {
+    args: z.strictObject({ lifecycleUid: uidSchema, wanted: z.number().min(0).optional() }),
+    data: z.object({ more: z.boolean() }),
   },
   pendingCount: {
     args: z.strictObject({}),

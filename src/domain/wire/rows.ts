@@ -63,6 +63,8 @@ export const memberRowSchema = z.looseObject({
   leaveCursor: sequenceSchema.optional(),
   generation: z.int().min(1),
   shortfall: shortfallSchema.optional(),
+  /** True if the agent's last client announces its reads, so that its copies are bounded in bytes while it is away. */
+  bounded: z.unknown().optional(),
   writerIdentity: z.string(),
   updatedAt: z.number(),
 });

@@ -59,7 +59,15 @@ export function heldEntry(space: string, member: Member, message: StoredMessage)
 export function heldCopy(space: string, member: Member, { seq, subject, data, header }: StoredMessage) {
   const read = readEnvelope(space, subject, header, data);
   const foreign = read.kind === 'foreign' || !isSameMember(read.member, member);
-  if (foreign) return { seq, channel: subject.split('.').slice(6).join('.'), generation: 0, post: 0, entrySeq: 0 };
+  if (foreign)
+    return {
+      seq,
+      channel: subject.split('.').slice(6).join('.'),
+      generation: 0,
+      post: 0,
+      entrySeq: 0,
+      bytes: data.length,
+    };
   const { channel, generation, seq: post } = read.envelope;
-  return { seq, channel, generation, post, entrySeq: read.entrySeq };
+  return { seq, channel, generation, post, entrySeq: read.entrySeq, bytes: data.length };
 }

@@ -11,6 +11,7 @@ import { memberKey } from '../../domain/names.ts';
 import type { Ask, JoinAnswer, LeaveAnswer } from '../../domain/registry/membership.ts';
 import { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { Clock, DeliveryPorts, FollowedRows, Journal, Silent, Stoppable } from '../ports.ts';
+import { Attendance } from '../reader/attendance.ts';
 import { Inventory } from '../reader/inventory.ts';
 import { LaneStates } from '../reader/lane-states.ts';
 import { LaneWork } from '../reader/lane-work.ts';
@@ -30,12 +31,15 @@ import { RevisionWaiters } from '../writer/revision-waiters.ts';
 import { Shortfalls } from '../writer/shortfalls.ts';
 import { PendingRequests } from './pending-requests.ts';
 import { answerRequest, deliveryHandlers, type Handlers } from './rail-work.ts';
+import { attend, readerHandlers } from './readers.ts';
 import { RequestLimit } from './request-limit.ts';
 
 export interface PeriodSetting {
   readonly space: string;
   readonly writerIdentity: string;
   readonly window: number;
+  /** Bytes of copies that a member may have while it reads. Default: any number. */
+  readonly readerBytes?: () => number;
   readonly batchSize: number;
   readonly quota: number;
   /** Of the store (`src/domain/wire/format.ts`). Nothing of a later format may be written. */
@@ -64,6 +68,7 @@ export class ServingPeriod {
   readonly copier: Copier;
   readonly fanout: FanoutWork;
   readonly laneStates = new LaneStates();
+  readonly attendance: Attendance;
   readonly inventory: Inventory;
   readonly lanes: LaneWork;
   readonly withdrawals: Withdrawals;
@@ -98,8 +103,10 @@ export class ServingPeriod {
     const owed = new OwedCounts();
     const shortfalls = new Shortfalls({ rows: ports.rows, clock: setting.clock });
     const doubt = (member: string) => this.laneStates.doubt(member);
-    const shared = { ...ports, ...setting, index: this.index, owed, reviews: this.#reviews, shortfalls, doubt };
-    const owe = (members: string[]) => tell({ type: 'members.owed', members });
+    const owe = (member: string) => tell({ type: 'members.owed', members: [member] });
+    this.attendance = new Attendance({ ...ports, ...setting });
+    const { index, attendance } = this;
+    const shared = { ...ports, ...setting, index, attendance, owed, reviews: this.#reviews, shortfalls, doubt, owe };
     const isLiving = (member: string) => this.laneStates.isLiving(member);
     this.inventory = new Inventory({ ...shared, isLiving });
     this.lanes = new LaneWork({ ...shared, inventory: this.inventory }, this.laneStates);
@@ -115,13 +122,16 @@ export class ServingPeriod {
     );
     const passedOver = (member: string) => void this.#review(member, { again: true });
     const review = (member: string) => void this.#review(member, {}).catch(() => {});
-    this.survey = new Survey({ ...shared, isLiving, passedOver, review, bodies });
+    const boundedAt = (member: string) => {
+      const lane = this.laneStates.known(member);
+      return lane?.heldBack === undefined ? undefined : lane.awaiting.size;
+    };
+    this.survey = new Survey({ ...shared, isLiving, passedOver, review, bodies, boundedAt });
     this.memberships = new MembershipWork({
       ...shared,
       copier: this.copier,
       fanout: this.fanout,
       review: ({ member, ...of }) => this.#review(member, of),
-      owe: (member) => owe([member]),
     });
   }
 
@@ -136,6 +146,7 @@ export class ServingPeriod {
       },
       member: (channel, member, row, revision) => {
         this.index.applyMember(channel, member, row, revision);
+        this.attendance.applyRow(channel, member, row);
         if (this.#watch === undefined) return;
         const key = memberKey(member);
         if (this.laneStates.tellRow(key)) this.#tell({ type: 'members.owed', members: [key] });
@@ -192,13 +203,14 @@ export class ServingPeriod {
         if (isAny) await this.#review(args.member, { purged: new PurgedEntries(args) });
         return { dropped: true };
       },
+      ...readerHandlers(this),
       ...handlers,
     };
     const requestLimit = new RequestLimit(this.#setting);
     return this.ports.rails.serve({
       ...listener,
       request: (request) => {
-        const answered = requestLimit.take(request, () => answerRequest(all, request));
+        const answered = requestLimit.take(request, () => attend(this, request, (each) => answerRequest(all, each)));
         answered.catch((error: unknown) => {
           const message = messageOf(error);
           this.#setting.journal.tell('rail.fault', { rail: request.rail, message });

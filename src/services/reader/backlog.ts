@@ -89,6 +89,9 @@ export function toCopy({ seq, entry, post }: HeldEntry): { copy: CopyToStore; he
   const data = encoded.get(entry) ?? encodeCopy(post, entry);
   encoded.set(entry, data);
   return [
-    { copy: { entrySeq: seq, channel, data }, held: { seq: 0, channel, generation, post: entry.seq, entrySeq: seq } },
+    {
+      copy: { entrySeq: seq, channel, data },
+      held: { seq: 0, channel, generation, post: entry.seq, entrySeq: seq, bytes: data.length },
+    },
   ];
 }

@@ -14,11 +14,20 @@ export interface Batch {
 
 export const NO_BATCH: Batch = { release: [], last: 0, withheld: [] };
 
+/** The size of a smaller copy is not remembered: it counts as this. */
+const SMALL_BYTES = 512;
+
 export type HowSettled = 'confirmed' | 'terminated';
 
 export class LaneState {
   /** Copies that were handed off and are not confirmed yet: DLV sequence → INBOX sequence of the entry. */
   readonly awaiting = new Map<number, number>();
+  /** The sizes of larger copies, by DLV sequence. Some may no longer be awaited. */
+  readonly #sizes = new Map<number, number>();
+  /** The size of the next copy, if it was not handed off because the member has as many bytes as it may. */
+  heldBack: number | undefined;
+  /** The lane is choosing a batch. */
+  isChoosing = false;
   /** Copies that are foreign or no longer allowed. */
   refused: HeldCopy[] = [];
   /** INBOX sequences of settled entries, which have to be removed. */
@@ -44,7 +53,7 @@ export class LaneState {
 
   /** An entry of this member was stored. At most one window of entries is kept with the posts. */
   offer(entry: HeldEntry, window: number): void {
-    this.upcoming.add(this.upcoming.size < window ? entry : entry.seq, window);
+    this.upcoming.add(this.upcoming.size < window && this.heldBack === undefined ? entry : entry.seq, window);
     if (this.heard === undefined) return;
     if (this.heard.length < window) this.heard.push(entry);
     else this.heard = undefined;
@@ -59,6 +68,18 @@ export class LaneState {
     for (const seq of this.awaiting.values()) first = Math.min(first, seq);
     for (const seq of kept) first = Math.min(first, seq);
     return Math.min(first, this.withheldFrom) - 1;
+  }
+
+  /** At least the bytes of the copies that are not confirmed. */
+  get copyBytes(): number {
+    let bytes = 0;
+    for (const seq of this.awaiting.keys()) bytes += this.#sizes.get(seq) ?? SMALL_BYTES;
+    return bytes;
+  }
+
+  /** Whether the lane has handed off all that it can, of what the writer has stored. */
+  get isDrained(): boolean {
+    return this.upcoming.isAll && this.upcoming.size === 0 && !this.isChoosing && this.batch === NO_BATCH;
   }
 
   /** The first sequence at which entries are withheld; `Infinity` if none are. */
@@ -98,7 +119,9 @@ export class LaneState {
    */
   await(copies: readonly HeldCopy[]): { seq: number; how: HowSettled }[] {
     const settled: { seq: number; how: HowSettled }[] = [];
+    for (const seq of this.#sizes.keys()) if (!this.awaiting.has(seq)) this.#sizes.delete(seq);
     for (const copy of copies) {
+      if (copy.bytes > SMALL_BYTES) this.#sizes.set(copy.seq, copy.bytes);
       this.awaiting.set(copy.seq, copy.entrySeq);
       const how = this.early.get(copy.seq);
       if (how === undefined) continue;

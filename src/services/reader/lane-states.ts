@@ -46,6 +46,12 @@ export class LaneStates {
     return this.#laneStates.get(key);
   }
 
+  /** The state of the member's lane, running or resting. */
+  known(key: string): LaneState | undefined {
+    const lane = this.#laneStates.get(key) ?? this.#resting.get(key)?.lane;
+    return lane?.isNew === true ? undefined : lane;
+  }
+
   /** Whether the member has a running lane. */
   isLiving(key: string): boolean {
     return this.#laneStates.has(key);
@@ -73,10 +79,13 @@ export class LaneStates {
     }
     const resting = this.#resting.get(key);
     if (resting?.lane.upcoming.isAll !== true) return;
-    const { awaiting, upcoming } = resting.lane;
+    const { awaiting, upcoming, heldBack } = resting.lane;
     if (this.#restingEntries >= this.#limit.entries) return upcoming.close();
     const bytes = entry.post.length;
-    const isFull = awaiting.size + upcoming.size >= window || this.#restingBytes + bytes > this.#limit.bytes;
+    const isFull =
+      heldBack !== undefined ||
+      awaiting.size + upcoming.size >= window ||
+      this.#restingBytes + bytes > this.#limit.bytes;
     upcoming.add(isFull ? entry.seq : entry, window);
     this.#count(resting, { entries: upcoming.size, bytes: resting.bytes + (isFull ? 0 : bytes) });
   }
@@ -138,9 +147,10 @@ export class LaneStates {
     return isKnown;
   }
 
-  /** True if the member's lane rests with a full window. New entries then have to wait until a copy is confirmed. */
+  /** True if the member's lane rests with a full window or at its bound in bytes. New entries then have to wait until a copy is confirmed. */
   isFull(key: string, window: number): boolean {
-    return (this.#resting.get(key)?.lane.awaiting.size ?? 0) >= window;
+    const lane = this.#resting.get(key)?.lane;
+    return lane !== undefined && (lane.awaiting.size >= window || lane.heldBack !== undefined);
   }
 
   /**

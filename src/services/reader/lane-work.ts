@@ -5,9 +5,13 @@
 
 import { type Member, memberKey } from '../../domain/names.ts';
 import { isWithheld, planLane, withheldNow } from '../../domain/reader/lane-plan.ts';
+import { copySize } from '../../domain/wire/copy.ts';
 import { carriedSize } from '../../domain/wire/entry.ts';
+import type { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { Clock, Copies, Entries, HeldEntry, Journal, Rows, Silent } from '../ports.ts';
 import type { Tally } from '../tally.ts';
+import type { OwedCounts } from '../writer/owed.ts';
+import type { Attendance } from './attendance.ts';
 import { asJudged, memberOf, openJudge } from './authorize.ts';
 import { readBacklog, toCopy } from './backlog.ts';
 import { type BodyPorts, postBytes, withPosts } from './bodies.ts';
@@ -25,6 +29,11 @@ export interface LanePorts extends BodyPorts {
   readonly clock: Clock;
   readonly inventory: Inventory;
   readonly window: number;
+  readonly attendance: Attendance;
+  readonly owed: OwedCounts;
+  readonly index: Pick<RoutingIndex, 'acl'>;
+  /** Has the member's lane look for entries to hand off. */
+  readonly owe: (member: string) => void;
   maxPayload(): number;
 }
 
@@ -38,6 +47,8 @@ const UNKNOWN = { type: 'lifecycle.unknown' } as const;
 export class LaneWork {
   readonly #ports: LanePorts;
   readonly #laneStates: LaneStates;
+  /** Members whose last hand-off the broker refused. */
+  readonly #refused = new Set<string>();
 
   constructor(ports: LanePorts, laneStates: LaneStates) {
     this.#ports = ports;
@@ -65,7 +76,27 @@ export class LaneWork {
     const isKnown = this.#laneStates.settle(key, copySeq, how);
     this.#ports.inventory.hear(key, copySeq, how);
     if (isKnown) this.#tellSettled(key, [{ seq: copySeq, how }]);
+    if (how === 'confirmed') this.#ports.attendance.confirmed(key);
+    if (this.#laneStates.known(key)?.heldBack !== undefined) this.#ports.owe(key);
     return isKnown;
+  }
+
+  /** Has the member's lane hand off what it may now. Returns false if no copy is to come. */
+  urge(key: string): boolean {
+    const { owed, index, window, owe } = this.#ports;
+    const lane = this.#laneStates.known(key);
+    if (this.#refused.has(key) || index.acl(memberOf(key))?.kind !== 'grant') return false;
+    if (lane !== undefined && (lane.awaiting.size >= window || lane.isDrained || this.#isAtBound(key, lane)))
+      return false;
+    const handed = lane === undefined ? 0 : lane.awaiting.size + lane.settled.length;
+    if (lane?.heldBack === undefined && owed.of(key) <= handed) return false;
+    owe(key);
+    return true;
+  }
+
+  #isAtBound(key: string, lane: LaneState): boolean {
+    if (lane.heldBack === undefined || lane.awaiting.size === 0) return false;
+    return !this.#ports.attendance.allows(key, lane.copyBytes + lane.heldBack, 1);
   }
 
   #tellSettled(member: string, settled: readonly { seq: number; how: HowSettled }[]): void {
@@ -149,10 +180,22 @@ export class LaneWork {
   }
 
   async authorize(key: string, waiting: number) {
-    const { rows } = this.#ports;
-    const member = memberOf(key);
     const lane = this.#laneStates.of(key);
     lane.lookAgain();
+    // A confirmation, a review or an announced read brings the lane back.
+    if (this.#isAtBound(key, lane)) return { type: 'batch.empty', met: waiting } as const;
+    lane.heldBack = undefined;
+    lane.isChoosing = true;
+    try {
+      return await this.#choose(key, lane, waiting);
+    } finally {
+      lane.isChoosing = false;
+    }
+  }
+
+  async #choose(key: string, lane: LaneState, waiting: number) {
+    const { rows } = this.#ports;
+    const member = memberOf(key);
     const next = await this.#next(member, lane);
     if (next.kind === 'silent') return SILENT;
     const loaded = await withPosts(this.#ports, next.entries);
@@ -210,7 +253,7 @@ export class LaneWork {
         lane.forgetUpcoming();
         break;
       }
-      const fitting = this.#fitting(read.entries);
+      const fitting = this.#fitting(member, lane, read.entries);
       const beyond = read.entries[fitting.length];
       upcoming.dropTo(beyond === undefined ? read.readTo : beyond.seq - 1);
       const more = upcoming.size > 0 || !upcoming.isAll;
@@ -221,7 +264,7 @@ export class LaneWork {
     const after = Math.max(lane.after, lane.upcoming.knownTo);
     let page: Next | Silent = await entries.page({ member, after, limit });
     if (page.kind === 'read') {
-      const fitting = this.#fitting(page.entries);
+      const fitting = this.#fitting(member, lane, page.entries);
       page = { kind: 'read', entries: fitting, more: page.more || fitting.length < page.entries.length };
     }
     if (page.kind === 'read' && !page.more && lane.heard !== undefined) {
@@ -233,12 +276,19 @@ export class LaneWork {
     return page;
   }
 
-  /** The first entries, as many as one batch may have. */
-  #fitting(entries: readonly HeldEntry[]): readonly HeldEntry[] {
-    let loaded = 0;
+  /** The first entries, as many as one batch and the member may have. A member without a copy always gets one. */
+  #fitting(member: Member, lane: LaneState, entries: readonly HeldEntry[]): readonly HeldEntry[] {
+    const key = memberKey(member);
+    let [loaded, bytes] = [0, lane.copyBytes];
     for (const [i, held] of entries.entries()) {
       if (loaded >= LOADED_BYTES) return entries.slice(0, i);
       if (held.body !== undefined) loaded += postBytes(held);
+      const size = copySize(postBytes(held), held.entry?.channel ?? '');
+      bytes += size;
+      if (lane.awaiting.size + i === 0 || this.#ports.attendance.allows(key, bytes, i + 1)) continue;
+      lane.heldBack = size;
+      lane.upcoming.leavePosts();
+      return entries.slice(0, i);
     }
     return entries;
   }
@@ -276,8 +326,11 @@ export class LaneWork {
     const outcome = await this.#ports.copies.storeAll({ member: memberOf(key), copies: batch.map(({ copy }) => copy) });
     if (outcome.kind === 'silent') return SILENT;
     if (outcome.kind !== 'stored') {
+      this.#refused.add(key);
       return { type: 'store.refused', code: outcome.kind === 'refused' ? outcome.code : outcome.kind } as const;
     }
+    this.#refused.delete(key);
+    this.#ports.attendance.handedOff(key, batch.length);
     const first = outcome.lastSeq - batch.length + 1;
     const early = lane.await(batch.map(({ held }, i) => ({ ...held, seq: first + i })));
     this.#tellSettled(key, early);

@@ -20,7 +20,7 @@ export interface OwedPorts {
   readonly clock: Clock;
   /** The copies that a member may have at a time. */
   readonly window: number;
-  readonly laneStates: Pick<LaneStates, 'settledOf'>;
+  readonly laneStates: Pick<LaneStates, 'settledOf' | 'known'>;
 }
 
 type Owed = DataOf<'pendingCount'>;

@@ -6,7 +6,7 @@ import { type Member, memberKey } from '../../domain/names.ts';
 import { planLane } from '../../domain/reader/lane-plan.ts';
 import { messageSchema, readJson, shaped } from '../../domain/wire/message.ts';
 import { type DataOf, REPLY_FRAME } from '../../domain/wire/rail.ts';
-import type { HeldEntry } from '../ports.ts';
+import type { HeldEntry, Silent } from '../ports.ts';
 import { openJudge } from './authorize.ts';
 import { type BodyPorts, postBytes, withPosts } from './bodies.ts';
 import type { OwedPorts } from './owed-answers.ts';
@@ -61,6 +61,19 @@ export async function peekPending(
   return page;
 }
 
+/** The member's copies, in order. Reading them can take many megabytes, so its lane's list is used if the store has as many. */
+async function copiesOf(
+  { copies, laneStates }: Pick<OwedPorts, 'copies' | 'laneStates'>,
+  member: Member,
+): Promise<{ kind: 'read'; copies: readonly { entrySeq: number }[]; damaged?: true } | Silent> {
+  const key = memberKey(member);
+  const stored = await copies.counts({ member });
+  if (stored.kind === 'silent') return stored;
+  const lane = laneStates.known(key);
+  if (lane?.awaiting.size !== (stored.counts.get(key) ?? 0) || lane.mark.handedTo === 0) return copies.held({ member });
+  return { kind: 'read', copies: [...lane.awaiting.values()].map((entrySeq) => ({ entrySeq })) };
+}
+
 /** The entries that are not confirmed, by sequence, and whether a reader has had each. Confirmed ones stay for a while. */
 async function stillPending(
   { rows, copies, laneStates }: OwedPorts,
@@ -69,7 +82,7 @@ async function stillPending(
 ): Promise<Map<number, boolean> | 'silent'> {
   // The mark first: an entry at or below it had its copy by then.
   const marked = await rows.mark({ member });
-  const [held, place] = await Promise.all([copies.held({ member }), copies.place({ member })]);
+  const [held, place] = await Promise.all([copiesOf({ copies, laneStates }, member), copies.place({ member })]);
   if (marked.kind === 'silent' || held.kind === 'silent' || place.kind === 'silent') return 'silent';
   const { awaiting, waiting } = planLane(
     entries.map(({ seq, storedAt, entry }) => ({ seq, storedAt, channel: entry?.channel })),

@@ -19,6 +19,8 @@ export interface SurveyPorts {
   readonly inventoryFrom: number;
   /** Whether the member has a lane. */
   readonly isLiving: (member: string) => boolean;
+  /** How many copies the member has, if its lane holds further ones back for their size. */
+  readonly boundedAt: (member: string) => number | undefined;
   readonly bodies: Pick<SpentBodies, 'survey'>;
   /** The member's consumer has passed over copies: the member's lane has to check them. */
   readonly passedOver: (member: string) => void;
@@ -66,7 +68,7 @@ export class Survey {
     for (const key of new Set([...owed.counts.keys(), ...held.counts.keys()])) {
       const [entriesNow, copiesNow] = [owed.counts.get(key) ?? 0, held.counts.get(key) ?? 0];
       const figure = `${entriesNow}/${copiesNow}`;
-      const isFull = copiesNow >= window && entriesNow > copiesNow;
+      const isFull = (copiesNow >= window || copiesNow === this.#ports.boundedAt(key)) && entriesNow > copiesNow;
       const isBehind = entriesNow !== copiesNow && !isFull;
       if (isBehind) behind.add(key);
       const isKnown = this.#sent.get(key) === figure;

@@ -23,6 +23,8 @@ export interface WithdrawalPorts extends BodyPorts {
   readonly reviews: Reviews;
   readonly tally: Tally;
   readonly journal: Journal;
+  /** Has the member's lane look for entries to hand off. */
+  readonly owe: (member: string) => void;
 }
 
 const NOTHING_AGAIN = { kind: 'done', fewer: 0, settled: 0 } as const;
@@ -108,6 +110,9 @@ export class Withdrawals {
     for (const each of purges) if (!(await each.eraseCopies(copies, refused))) return SILENT;
     if (!(await this.#takeBack(member, held.copies, refused))) return SILENT;
     lane.refused = [];
+    // There may be room now, or another entry may be the next.
+    if (lane.heldBack !== undefined) this.#ports.owe(key);
+    lane.heldBack = undefined;
     tally.add('copies.withdrawn', '', refused.length);
     // Includes what an earlier attempt has withdrawn.
     const taken = new Map(requests.flatMap((request) => [...request.taken]));

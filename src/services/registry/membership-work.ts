@@ -3,12 +3,13 @@
  * cursor, store the row, update the index, copy the posts up to the writer's position, mark the row as active, answer.
  */
 
-import { type Member, memberKey } from '../../domain/names.ts';
+import { type Member, memberKey, principalOf } from '../../domain/names.ts';
 import type { RowReading } from '../../domain/registry/membership.ts';
 import { type AclState, type MemberRow, mayRead } from '../../domain/wire/rows.ts';
 import { readMemberRowKey } from '../../domain/wire/subjects.ts';
 import type { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { Clock, Entries, EntryToStore, Posts, Rows } from '../ports.ts';
+import type { Attendance } from '../reader/attendance.ts';
 import type { ReviewAnswer } from '../reader/reviews.ts';
 import type { Copier } from '../writer/copier.ts';
 import type { FanoutWork } from '../writer/fanout-work.ts';
@@ -21,6 +22,7 @@ export interface MembershipPorts {
   readonly index: RoutingIndex;
   readonly fanout: Pick<FanoutWork, 'position' | 'entriesFor' | 'settledTo'>;
   readonly copier: Copier;
+  readonly attendance: Pick<Attendance, 'isBounded'>;
   readonly clock: Clock;
   /** Identifies this daemon in the rows that it writes. */
   readonly writerIdentity: string;
@@ -80,6 +82,7 @@ export class MembershipWork {
         state: 'pending',
         joinCursor: frontier.seq,
         generation,
+        bounded: this.#ports.attendance.isBounded(principalOf(member)) || undefined,
         writerIdentity: this.#ports.writerIdentity,
         updatedAt: this.#ports.clock.now().wallMs,
       };

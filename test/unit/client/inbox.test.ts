@@ -25,8 +25,16 @@ function reader() {
   };
   const { receiver, live } = receiverOf({ announced: () => inbox.wake() });
   const inbox: Inbox = new Inbox({
-    link: { isUp: () => true, broker: { timeoutMs: 5_000 } } as Link,
-    copies: { durable: 'bob', extendEveryMs: 15_000, pull } as OwnCopies,
+    link: {
+      isUp: () => true,
+      broker: { timeoutMs: 5_000, shut: () => ({ kind: 'silent', why: 'no daemon' }) },
+    } as Link,
+    copies: {
+      member: { owner: 'local', actor: 'bob', uid: 'u' },
+      durable: 'bob',
+      extendEveryMs: 15_000,
+      pull,
+    } as OwnCopies,
     receiver,
     live,
     space: 'main',

@@ -42,8 +42,9 @@ export async function askRail<O extends DeliveryOp | AdminOp>(asked: RailQuestio
   if (shut !== undefined) return shut;
   const subject = railSubject(space, railOf(op), principal);
   const { connection, timeoutMs } = broker;
+  const announces = railOf(op) === 'delivery' || undefined;
   try {
-    return readAnswer(op, await requestOnRail({ connection, subject, principal, op, args, timeoutMs }));
+    return readAnswer(op, await requestOnRail({ connection, subject, principal, op, args, timeoutMs, announces }));
   } catch (error) {
     return failureOf(error);
   }
@@ -60,9 +61,11 @@ export function requestOnRail(of: {
   op: string;
   args: unknown;
   timeoutMs: number;
+  announces?: true | undefined;
 }): Promise<Msg> {
-  const { connection, subject, principal, op, args, timeoutMs: timeout } = of;
-  const body = JSON.stringify({ op, args, from: { id: principal, name: principal.slice(principal.indexOf('.') + 1) } });
+  const { connection, subject, principal, op, args, announces, timeoutMs: timeout } = of;
+  const from = { id: principal, name: principal.slice(principal.indexOf('.') + 1) };
+  const body = JSON.stringify({ op, args, from, announces });
   const reply = `${replyPrefix(subject)}${nuid.next()}`;
   return orClosed(connection, connection.request(subject, body, { timeout, noMux: true, reply }));
 }

@@ -1,0 +1,108 @@
+/**
+ * Tells the daemon about one read. It holds back large posts of a member that is away, and never hears a pull. An empty
+ * pull therefore ends a read only after the daemon has said that nothing more is coming, or has not answered.
+ */
+import { type Member, principalOf } from '../domain/names.ts';
+import { READING_MS } from '../domain/wire/rail.ts';
+import { askRail } from '../services/nats/rails/rail-client.ts';
+import type { Link } from './link.ts';
+
+/** How long a daemon may delay the end of a read that has had neither a copy nor an answer. */
+const DOUBTED_MS = 1_000;
+/** How long copies may be said to be coming without one, in timeouts of a request. */
+const PATIENCE = 2;
+
+export class Demand {
+  readonly #link: Link;
+  readonly #space: string;
+  readonly #member: Member;
+  readonly #changed: () => void;
+  #wanted = 0;
+  #heartbeat: NodeJS.Timeout | undefined;
+  /** The question that has no answer yet. */
+  #open: { readonly at: number } | undefined;
+  #copyAt = Number.NEGATIVE_INFINITY;
+  #comingSince: number | undefined;
+  #noneSince: number | undefined;
+  #daemon: 'unknown' | 'answers' | 'deaf' = 'unknown';
+
+  constructor(of: { link: Link; space: string; member: Member; changed(): void }) {
+    this.#link = of.link;
+    this.#space = of.space;
+    this.#member = of.member;
+    this.#changed = of.changed;
+  }
+
+  /** Since when no copy is expected that the broker does not have yet; undefined if one may be. */
+  get noneSince(): number | undefined {
+    return this.#noneSince;
+  }
+
+  get isComing(): boolean {
+    return this.#comingSince !== undefined;
+  }
+
+  get isAsking(): boolean {
+    return this.#open !== undefined;
+  }
+
+  /** The reader waits for a post, and takes at most this many more. */
+  want(wanted: number): void {
+    this.#wanted = wanted;
+    if (this.#heartbeat !== undefined) return;
+    this.#heartbeat = setInterval(() => void this.#say(this.#wanted), READING_MS / 3).unref();
+    this.ask();
+  }
+
+  /** The reader no longer waits. Unless it takes everything, it needs no further copy until it waits again. */
+  rest(): void {
+    if (Number.isFinite(this.#wanted)) this.#wanted = 0;
+  }
+
+  /** The broker had a copy. Its confirmation may make room for another. */
+  tookCopy(): void {
+    this.#copyAt = performance.now();
+    this.#comingSince = undefined;
+    if (this.#daemon !== 'deaf') this.#noneSince = undefined;
+  }
+
+  /** Asks whether more is coming, unless that is known. */
+  ask(): void {
+    if (this.#open !== undefined || this.#noneSince !== undefined) return;
+    const open = { at: performance.now() };
+    this.#open = open;
+    const hear = (more: boolean | undefined): void => {
+      clearTimeout(doubt);
+      if (this.#open !== open) return;
+      this.#open = undefined;
+      this.#daemon = more === undefined ? 'deaf' : 'answers';
+      const now = performance.now();
+      if (more === true) this.#comingSince ??= now;
+      const isOverdue = now - (this.#comingSince ?? now) > PATIENCE * this.#link.broker.timeoutMs;
+      if (more === undefined || isOverdue || (!more && this.#copyAt < open.at)) this.#noneSince = now;
+      this.#changed();
+    };
+    // A daemon that hangs has left every member at least one copy.
+    const doubt = setTimeout(() => this.#daemon === 'unknown' && this.#copyAt < 0 && hear(undefined), DOUBTED_MS);
+    void this.#say(this.#wanted).then(hear);
+  }
+
+  end(): void {
+    if (this.#heartbeat === undefined) return;
+    clearInterval(this.#heartbeat);
+    this.#heartbeat = undefined;
+    void this.#say(0);
+  }
+
+  /** Whether more is coming; undefined without an answer, as from a daemon of an earlier release. */
+  async #say(wanted: number): Promise<boolean | undefined> {
+    const answer = await askRail({
+      broker: this.#link.broker,
+      space: this.#space,
+      principal: principalOf(this.#member),
+      op: 'reading',
+      args: { lifecycleUid: this.#member.uid, ...(Number.isFinite(wanted) && { wanted: Math.ceil(wanted) }) },
+    }).catch(() => undefined);
+    return answer?.kind === 'answered' ? answer.data.more : undefined;
+  }
+}

@@ -1,0 +1,112 @@
+/** Large posts for members that are away: what the store holds, and what each kind of client gets when it comes back. */
+import { expect, it } from 'vitest';
+import { streams } from '../../../src/domain/wire/subjects.ts';
+import { connectAsAccount, groundOfEachTest, joinDurably, readAll, textOf } from '../../support/agents.ts';
+import { Agent as StockAgent } from '../../support/delivery/agent.ts';
+import { countIn, owedTo } from '../../support/delivery/store.ts';
+import { until } from '../../support/until.ts';
+
+const ground = groundOfEachTest();
+const CHANNEL = 'team.logs';
+/** Three of these fit into the bound. */
+const textFor = (n: number) => `${n} `.padEnd(300_000, 'x');
+const numbers = (count: number, from = 0) => Array.from({ length: count }, (_, n) => from + n);
+const numberOf = (text: unknown) =>
+  text === textFor(Number.parseInt(String(text), 10)) ? Number.parseInt(String(text), 10) : -1;
+
+/** Bob and Carol joined with our client and went away; then Alice posted so many. */
+async function away(posts: number) {
+  await ground.serve();
+  const { mesh } = ground;
+  const [bob, carol] = [await StockAgent.add(mesh, 'bob'), await StockAgent.add(mesh, 'carol')];
+  const connect = (agent: StockAgent) => ground.connect(agent as never);
+  for (const agent of [bob, carol]) {
+    const client = await connect(agent);
+    await joinDurably(client, CHANNEL);
+    await client.close();
+  }
+  const alice = await ground.connect(await ground.add('alice'));
+  const post = async (which: number[]) => {
+    for (const n of which) await alice.post({ channel: CHANNEL, text: textFor(n) });
+  };
+  const store = await connectAsAccount(mesh);
+  const has = ({ member }: StockAgent, entries: number, copies: number) =>
+    until(
+      async () => {
+        const owed = await owedTo(mesh, store, member);
+        return owed.entries === entries && owed.copies === copies;
+      },
+      () => owedTo(mesh, store, member),
+    );
+  const restart = async () => {
+    await ground.unserve();
+    await ground.serve();
+  };
+  await post(numbers(posts));
+  for (const agent of [bob, carol]) await has(agent, posts, 3);
+  return {
+    bob,
+    carol,
+    connect,
+    post,
+    has,
+    restart,
+    inInbox: (filter?: string) => countIn(store, streams('main').inbox, filter),
+  };
+}
+
+it('one read takes all of them from a later daemon, the member is bounded again after it, and no body is left', async () => {
+  const { bob, carol, connect, post, has, restart, inInbox } = await away(40);
+  expect(await inInbox('cotal.main.dinbox.=body')).toBe(40);
+  await restart();
+  const back = await connect(bob);
+  expect((await readAll(back, { idleMs: 0 })).map(textOf).map(numberOf)).toEqual(numbers(40));
+  await post(numbers(6, 40));
+  await has(bob, 6, 3);
+  await has(carol, 46, 3);
+  for (const agent of [back, await connect(carol)]) await agent.leave(CHANNEL);
+  await until(async () => (await inInbox()) === 0, inInbox);
+});
+
+it('a look shows those that have no copy, and a batch gets as many as it asks for, behind posts that are put off', async () => {
+  const { bob, connect, has } = await away(20);
+  const back = await connect(bob);
+  const seen = [];
+  for (let page = await back.peek(); ; page = await back.peek({ after: page.after })) {
+    seen.push(...page.items.map((item) => numberOf(textOf({ message: item.msg } as never))));
+    if (!page.more) break;
+  }
+  expect(seen).toEqual(numbers(20));
+  await has(bob, 20, 3);
+  for await (const post of back.read({ limit: 4 })) await post.retryLater({ delayMs: 60_000 });
+  const batch = await back.take({ limit: 6 });
+  expect(batch.posts.map(textOf).map(numberOf)).toEqual(numbers(6, 4));
+  await batch.confirm();
+  expect((await back.pendingCount()).handedOff).toBeLessThan(16);
+});
+
+it('a request of a client that announces no reads is answered once its window is full, and ends the bound for later daemons too', async () => {
+  const { bob, carol, post, has, restart } = await away(12);
+  await bob.join(CHANNEL);
+  expect((await bob.asked('pendingCount', {})).handedOff).toBe(12);
+  await restart();
+  await post([12]);
+  await has(bob, 13, 13);
+  await has(carol, 13, 3);
+});
+
+it('one confirmation of such a client opens the window', async () => {
+  const { bob, has } = await away(12);
+  await bob.read(1);
+  await has(bob, 11, 11);
+});
+
+it('a leave makes room for the posts of another channel', async () => {
+  const { bob, connect, has } = await away(4);
+  const back = await connect(bob);
+  await joinDurably(back, 'team.other');
+  await (await ground.connect(await ground.add('dave'))).post({ channel: 'team.other', text: textFor(0) });
+  await has(bob, 5, 3);
+  await back.leave(CHANNEL);
+  await has(bob, 1, 1);
+});
