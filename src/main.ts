@@ -5,7 +5,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { type Actor, createActor, type InspectionEvent } from 'xstate';
-import { readNumbers } from './domain/config.ts';
+import { readNumbers, variableOf } from './domain/config.ts';
 import { KnownServers } from './domain/daemon/known-servers.ts';
 import { releaseLimit } from './domain/daemon/lease.ts';
 import { parseSpace } from './domain/names.ts';
@@ -60,7 +60,7 @@ export interface DaemonOptions {
   readonly incarnation?: string;
   /** File of the delivery credential, instead of the one in the store. */
   readonly creds?: string;
-  /** The number of entries that a member may have pending. Default: `numbers.quota`. */
+  /** The number of entries that a member may have pending, in place of the space's quota. */
   readonly quota?: number;
   readonly env?: Readonly<Record<string, string | undefined>>;
   readonly clock?: Clock;
@@ -106,7 +106,8 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
   const servers = new KnownServers(() => clock.now().monotonicMs);
   const start = new Start({ ...options, space, numbers, clock });
   const renewal = new CredentialRenewal({ start, space, numbers, clock, journal });
-  const quota = options.quota ?? numbers.quota;
+  const isQuotaSet = (options.env ?? process.env)[variableOf('quota')] !== undefined;
+  const quota = options.quota ?? (isQuotaSet ? numbers.quota : undefined);
   const proof = new ProcessProof({ space, holder: HOLDER, incarnation });
   const handlers: Handlers = {
     ...adminHandlers({

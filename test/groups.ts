@@ -62,7 +62,7 @@ export const groups: readonly Group[] = [
       'integration/writer/{ids,watch-lost}',
       'cli/{purge,store-limit}',
       'model/found',
-      'released/mesh',
+      'released/{mesh,upgrade}',
       'worker/acceptance-in-process',
       'torture/**/*',
       'worker/{backlog,bad-input,faults,hosted-send,interrupted,killed,model,usual-bounds}',

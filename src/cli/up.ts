@@ -126,7 +126,7 @@ export const define: Define = (command, frame) => {
   );
   command.addHelpText(
     'after',
-    '\n--open, --server, the TLS options and options with a "first start" value are remembered for later starts.\n--replicas, --history and --quota cannot be changed later.',
+    '\n--open, --server, the TLS options and options with a "first start" value are remembered for later starts.\n--replicas cannot be changed later. A lower --history removes older posts at once.',
   );
   examples(
     command,

@@ -25,8 +25,12 @@ export async function postWarnings(
   if (recipients === undefined) return [];
   const isDurable = recipients.class === 'durable';
   const needs = isDurable ? 'is a member of' : 'may read';
+  const { overQuota = 0 } = recipients;
+  const who =
+    overQuota === 1 ? '1 member gets no copy: it is at its' : `${overQuota} members get no copy: they are at their`;
   return [
-    ...(isDurable && recipients.count === 0 && asker === undefined
+    ...(overQuota > 0 ? [`${who} quota of pending posts`] : []),
+    ...(isDurable && recipients.count + overQuota === 0 && asker === undefined
       ? [`${channel} has no other member, so nobody gets a copy`]
       : []),
     ...recipients.unreached

@@ -17,7 +17,7 @@ import {
 } from '../domain/launcher/mesh-settings.ts';
 import { isSame, type RecordedIdentity } from '../domain/launcher/process-record.ts';
 import { riskOfServer } from '../domain/launcher/versions.ts';
-import { wordsOfDifference } from '../domain/wire/layout.ts';
+import { limitOf, wordsOfDifference } from '../domain/wire/layout.ts';
 import type { StartFact } from '../machines/launcher/launcher.machine.ts';
 import type { Credential } from '../services/credential.ts';
 import {
@@ -257,8 +257,13 @@ export class Mesh {
           throw new Plane3Error('cluster.unready', { reason: `${read.what}: ${wordsOfFailure(read)}` });
         });
         if (seen.kind === 'failed') return this.#mustBeReady({ ...seen, created: [] });
-        if (seen.differences.length > 0) return this.#mustBeReady({ ...seen, kind: 'differs' });
-        if (seen.outdated.length > 0) this.#mustBeReady(await updateSpace(store, seen.outdated));
+        // Only an option of this command changes a limit: a lower history removes posts.
+        const differences = seen.differences.filter(
+          (each) => !Object.hasOwn(this.#options.asked.layout, limitOf(each) ?? ''),
+        );
+        if (differences.length > 0) return this.#mustBeReady({ kind: 'differs', differences });
+        const due = [...seen.outdated, ...seen.differences];
+        if (due.length > 0) this.#mustBeReady(await updateSpace(store, due, layout.quota));
         await createOrRebuild({
           ...{ ...store, numbers, missing: seen.missing },
           wasCreated: Object.hasOwn(readSettings(root)?.spaces ?? {}, space),

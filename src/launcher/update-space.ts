@@ -1,9 +1,12 @@
-/** Brings the store of an existing space to this release's format, and tells the operator what follows from that. */
+/** Brings the store of an existing space to this release's format and to the limits that were asked for, and tells the operator what follows from that. */
+import { numbers } from '../domain/daemon/numbers.ts';
 import type { Difference } from '../domain/wire/differences.ts';
 import { FORMAT } from '../domain/wire/format.ts';
-import { bucketStream, buckets } from '../domain/wire/subjects.ts';
+import { isQuotaStart, limitOf, QUOTA_AFTER_METADATA } from '../domain/wire/layout.ts';
+import { bucketStream, buckets, streams } from '../domain/wire/subjects.ts';
+import { STREAM_NOT_FOUND } from '../services/nats/connection/driver-errors.ts';
 import { natsLeaseRows } from '../services/nats/rows/lease-rows.ts';
-import { type ProvisionOutcome, updateStore } from '../services/nats/streams/provision.ts';
+import { type ProvisionOutcome, unless, updateStore } from '../services/nats/streams/provision.ts';
 import type { Journal } from '../services/ports.ts';
 import { withBackupLink } from './backup/access.ts';
 import { must, type StoreAccess, withStore } from './rebuild/store.ts';
@@ -11,17 +14,30 @@ import { must, type StoreAccess, withStore } from './rebuild/store.ts';
 export async function updateSpace(
   access: StoreAccess & { readonly journal: Journal },
   outdated: readonly Difference[],
+  quota: number = numbers.quota,
 ): Promise<ProvisionOutcome> {
   const { journal } = access;
   const { space } = access.keys.space;
   const isFence = ({ of }: Difference): boolean => of === `stream ${bucketStream(buckets(space).delivery)}`;
   // The fence would stop the only daemon that serves.
   const mustWait = outdated.some(isFence) && (await isHeldByOlder(access));
-  const due = outdated.filter((each) => !(mustWait && isFence(each)));
-  const outcome = await withBackupLink(access, ({ api }) => updateStore(api, due));
+  const due = outdated.filter((each) => !(mustWait && isFence(each)) && !isQuotaStart(each));
+  const outcome = await withBackupLink(access, async ({ api }) => {
+    if (!outdated.some((each) => isQuotaStart(each) || limitOf(each) === 'quota')) return updateStore(api, due);
+    // The senders of earlier posts were told nothing of it.
+    const { chat, inbox } = streams(space);
+    const last = await unless([STREAM_NOT_FOUND], () => api.streams.info(chat));
+    const start = { of: `stream ${inbox}`, field: `metadata ${QUOTA_AFTER_METADATA}`, have: undefined };
+    return updateStore(api, [...due, { ...start, wanted: String(last?.state.last_seq ?? 0) }]);
+  });
   if (outcome.kind !== 'ready') return outcome;
   if (mustWait) journal.tell('up.format-waits', { space });
   if (due.some(isFence)) journal.tell('up.format-raised', { space, format: FORMAT });
+  for (const each of due) {
+    const option = limitOf(each);
+    if (option !== undefined) journal.tell('up.limit-changed', { option, space, have: each.have, wanted: each.wanted });
+  }
+  if (outdated.some(isQuotaStart) && quota !== numbers.quota) journal.tell('up.quota-applies', { space, quota });
   return outcome;
 }
 

@@ -238,6 +238,8 @@ export interface Entries extends MemberMessages {
     seqs: readonly number[];
   }): Promise<{ kind: 'read'; entries: HeldEntry[]; readTo: number } | { kind: 'given-anew' } | Silent>;
   pageOfAll(of: { after: number; limit: number }): Promise<PageOfAll<HeldEntry> | Silent>;
+  /** The stored quota: `most` entries of a member, for posts above the sequence `after`. Undefined if none applies. */
+  quota(): Promise<{ kind: 'read'; quota: { most: number; after: number } | undefined } | Silent>;
   /** Reads the bodies at these sequences (ascending). Those that are gone or damaged are left out. */
   bodies(of: { seqs: readonly number[] }): Promise<{ kind: 'read'; bodies: Map<number, Uint8Array> } | Silent>;
   /** A page of the spans above a sequence, ascending. */

@@ -248,11 +248,14 @@ describe('cotal up', () => {
     expect(ws.processes()).toEqual([]);
   });
 
-  it('refuses to change a store or a running broker by an option, by name, and keeps what an option leaves out (UPD-20)', async () => {
+  it('refuses by name to change a store by saved settings, or a running broker by an option, and keeps what an option leaves out (UPD-20)', async () => {
     expect((await ws.run([...UP, '--detach', '--history', 500])).code).toBe(0);
-    const differs = await ws.run(['up', '--detach', '--history', 600, '--quota', 7]);
+    const saved = ws.read('broker/mesh.json') ?? '';
+    writeFileSync(ws.file('broker/mesh.json'), saved.replace(/"history": ?500/, '"history": 6, "quota": 7'));
+    const differs = await ws.run(['up', '--detach']);
+    writeFileSync(ws.file('broker/mesh.json'), saved);
     expect(differs.code).toBe(1);
-    expect(differs.stderr).toContain('other settings: --history is 500, not 600; --quota is 100000, not 7\n');
+    expect(differs.stderr).toContain('other settings: --history is 500, not 6; --quota is 100000, not 7\n');
     const otherwise = await ws.run(['up', '--detach', '--host', '0.0.0.0']);
     expect(otherwise.code).toBe(1);
     expect(otherwise.stderr).toContain('the broker is already running with host 127.0.0.1, not 0.0.0.0');

@@ -67,8 +67,14 @@ export function copiesContract(on: () => Ground): void {
       if (page.kind !== 'read') throw new Error(JSON.stringify(page));
       expect(page).toMatchObject({ upTo: last, more: false });
       expect(page.held.map(({ key, held }) => [key, held])).toEqual([
-        [memberKey(ann), { seq: last - 1, channel: 'ops', generation: 3, post: 107, entrySeq: 7, bytes: expect.any(Number) }],
-        [memberKey(bob), { seq: last, channel: 'ops', generation: 3, post: 108, entrySeq: 8, bytes: expect.any(Number) }],
+        [
+          memberKey(ann),
+          { seq: last - 1, channel: 'ops', generation: 3, post: 107, entrySeq: 7, bytes: expect.any(Number) },
+        ],
+        [
+          memberKey(bob),
+          { seq: last, channel: 'ops', generation: 3, post: 108, entrySeq: 8, bytes: expect.any(Number) },
+        ],
       ]);
     });
 

@@ -46,7 +46,7 @@ export const launcherErrors = defineErrors({
   'up.differs': {
     kind: 'refuse',
     template: 'space {space} was created with other settings: {differences}',
-    help: 'Nothing was changed: an existing space keeps these settings. Omit the options, or start a new mesh with them in another workspace (--root).',
+    help: 'Nothing was changed: an existing space keeps these settings, unless you give --history or --quota. Omit the options, or start a new mesh with them in another workspace (--root).',
   },
   'up.provision': {
     kind: 'fatal',

@@ -118,6 +118,16 @@ export const launcherEvents = defineEvents({
     line: '• up: {recorded} also has a space {space}; commands in {root} use this mesh',
     meaning: 'Each workspace reaches its own mesh. A daemon in a workspace without one dials the mesh started last.',
   },
+  'up.limit-changed': {
+    level: 'info',
+    line: '• up: --{option} of space {space} is now {wanted}; it was {have}',
+    meaning: 'A limit of an existing space was changed. Posts that are pending stay pending.',
+  },
+  'up.quota-applies': {
+    level: 'warn',
+    line: '! up: the quota of space {space}, {quota} pending posts for each member, applies from now on: earlier releases ignored it. What is pending stays; change it with --quota',
+    meaning: 'The space was created with --quota by a release whose daemon did not read it.',
+  },
   'up.format-raised': {
     level: 'warn',
     line: '! up: space {space} now has store format {format}: standby daemons of older releases can no longer take over, and must be upgraded',

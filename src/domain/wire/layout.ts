@@ -83,6 +83,14 @@ const MAX_CONSUMERS = 100_000;
 const TIMER_ACK_WAIT = 10 * SECOND;
 /** Metadata field of INBOX that stores the quota. */
 const QUOTA_METADATA = 'plane3-quota';
+/** And the last sequence of CHAT when it was set. Earlier releases stored a quota without this, and never applied it. */
+export const QUOTA_AFTER_METADATA = 'plane3-quota-after';
+
+/** The quota that applies according to the metadata of INBOX. */
+export function quotaIn(metadata: Record<string, string>): { most: number; after: number } | undefined {
+  const [most, after] = [Number(metadata[QUOTA_METADATA]), Number(metadata[QUOTA_AFTER_METADATA])];
+  return most >= 1 && after >= 0 ? { most, after } : undefined;
+}
 
 const plain = {
   retention: 'limits',
@@ -140,7 +148,7 @@ export function streamLayouts(options: LayoutOptions): StreamLayout[] {
       name: name.inbox,
       subjects: [`cotal.${space}.dinbox.>`, formatSubject(space)],
       duplicate_window: ENTRY_IDS_MS * MILLISECOND,
-      metadata: { [QUOTA_METADATA]: String(quota) },
+      metadata: { [QUOTA_METADATA]: String(quota), [QUOTA_AFTER_METADATA]: '0' },
     },
     { ...common, name: name.dlv, subjects: [`cotal.${space}.dlv.>`], retention: 'workqueue' },
     { ...common, name: name.timerRequests, subjects: [`${timers}.schedule`], retention: 'workqueue' },
@@ -173,7 +181,15 @@ export function formatIn({ of, field, have }: Difference): number | undefined {
 
 /** Whether the store has the value of an earlier version. That works too, and `cotal up` replaces it. */
 export const isOutdated = (difference: Difference): boolean =>
-  (formatIn(difference) ?? FORMAT) < FORMAT || hasFirstWindow(difference);
+  (formatIn(difference) ?? FORMAT) < FORMAT || hasFirstWindow(difference) || isQuotaStart(difference);
+
+export const isQuotaStart = ({ field }: Difference): boolean => field === `metadata ${QUOTA_AFTER_METADATA}`;
+
+/** The option of `cotal up` that the difference is about, if it can be changed on an existing space. */
+export function limitOf({ of, field }: Difference): 'quota' | 'history' | undefined {
+  if (field === `metadata ${QUOTA_METADATA}`) return 'quota';
+  return field === 'max_msgs_per_subject' && of.startsWith('stream CHAT_') ? 'history' : undefined;
+}
 
 const hasFirstWindow = ({ of, field, have }: Difference): boolean =>
   field === 'duplicate_window' &&
@@ -184,14 +200,13 @@ const hasFirstWindow = ({ of, field, have }: Difference): boolean =>
  * anything else as the broker calls it.
  */
 export function wordsOfDifference(difference: Difference): string {
-  const { of, field, have, wanted } = difference;
+  const { field, have, wanted } = difference;
   const is = (option: string) => `${option} is ${have}, not ${wanted}`;
   const format = formatIn(difference) ?? FORMAT;
   if (format > FORMAT) return `its store has format ${format} of a later release, and this one knows only ${FORMAT}`;
   if (field === 'num_replicas') return is('--replicas');
-  if (field === `metadata ${QUOTA_METADATA}`) return is('--quota');
-  if (field === 'max_msgs_per_subject' && of.startsWith('stream CHAT_')) return is('--history');
-  return describeDifference(difference);
+  const limit = limitOf(difference);
+  return limit === undefined ? describeDifference(difference) : is(`--${limit}`);
 }
 
 const durable = (name: string, more: Partial<ConsumerLayout> = {}): ConsumerLayout => ({

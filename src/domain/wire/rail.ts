@@ -59,6 +59,8 @@ const owedSchema = z.object({
   /** The member has read a whole window of copies and not confirmed them, so it gets no later post. */
   blocked: z.literal(true).optional(),
   shortfall: shortfallSchema.optional(),
+  /** The member has not yet confirmed all that was pending when it last missed a post. */
+  behind: z.literal(true).optional(),
 });
 
 /** Arguments and answers of the operations that every agent may use for itself. */
@@ -125,7 +127,13 @@ export const deliveryOps = {
   /** For how many agents a post of the caller is copied, and which of its mentions are not among them. */
   postRecipients: {
     args: z.strictObject({ channel: channelSchema, seq: z.int().min(1) }),
-    data: z.object({ count: z.int().min(0), class: z.enum(['durable', 'live']), unreached: z.array(z.string()) }),
+    data: z.object({
+      count: z.int().min(0),
+      class: z.enum(['durable', 'live']),
+      unreached: z.array(z.string()),
+      /** Members that are not in `count`, because they were at their quota. */
+      overQuota: z.int().min(1).optional(),
+    }),
   },
   /**
    * The caller reads, and takes `wanted` more posts: any number if it is absent, 0 at the end. `more`: copies are about to

@@ -95,6 +95,7 @@ export async function shortfallFacts(of: {
   const broker = new GatedBroker({ connection, inboxPrefix: inboxPrefix(publicKey), gate: () => undefined, timeoutMs });
   const short: { member: string; count: number }[] = [];
   const stuck: string[] = [];
+  let isBehind = false;
   let discarded: Discarded | undefined;
   let invalid: readonly InvalidPost[] | undefined;
   for (let after = ''; ; ) {
@@ -110,7 +111,8 @@ export async function shortfallFacts(of: {
     }
     const { members, more } = answer.data;
     ({ discarded, invalid } = answer.data);
-    for (const { member, shortfall, blocked } of members) {
+    for (const { member, shortfall, blocked, behind } of members) {
+      isBehind ||= behind === true;
       if (blocked) stuck.push(member);
       if (shortfall !== undefined) short.push({ member, count: shortfall.count });
     }
@@ -123,9 +125,11 @@ export async function shortfallFacts(of: {
   return [
     fact(
       names[0],
-      total === 0,
+      !isBehind,
       short,
-      total === 0 ? 'no member has reached its quota' : `posts not copied because a quota was reached: ${words}`,
+      total === 0
+        ? 'no member has reached its quota'
+        : `posts not copied because a quota was reached: ${words}${isBehind ? '' : '; these members have caught up since'}`,
     ),
     discardedFact(names[1], discarded),
     fact(

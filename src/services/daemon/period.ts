@@ -27,6 +27,7 @@ import { Copier } from '../writer/copier.ts';
 import { FanoutWork, type Unsettled } from '../writer/fanout-work.ts';
 import { InvalidPosts } from '../writer/invalid-posts.ts';
 import { OwedCounts } from '../writer/owed.ts';
+import { Quota } from '../writer/quota.ts';
 import { RevisionWaiters } from '../writer/revision-waiters.ts';
 import { Shortfalls } from '../writer/shortfalls.ts';
 import { PendingRequests } from './pending-requests.ts';
@@ -41,7 +42,8 @@ export interface PeriodSetting {
   /** Bytes of copies that a member may have while it reads. Default: any number. */
   readonly readerBytes?: () => number;
   readonly batchSize: number;
-  readonly quota: number;
+  /** In place of the stored one. */
+  readonly quota: number | undefined;
   /** Of the store (`src/domain/wire/format.ts`). Nothing of a later format may be written. */
   format(): number;
   /** If at least this many members need a new lane, both stores are read once for all of them. */
@@ -117,7 +119,7 @@ export class ServingPeriod {
     const grantsTold = async () => (await this.#watch?.caughtUp()) ?? NOT_FOLLOWED;
     this.#invalid = new InvalidPosts(setting);
     this.fanout = new FanoutWork(
-      { ...shared, invalid: this.#invalid, copier: this.copier, grantsTold, isFull, settled },
+      { ...shared, quota: new Quota(shared), invalid: this.#invalid, copier: this.copier, grantsTold, isFull, settled },
       of.unsettled,
     );
     const passedOver = (member: string) => void this.#review(member, { again: true });
@@ -183,6 +185,7 @@ export class ServingPeriod {
         window: this.#setting.window,
         laneStates: this.laneStates,
         uncopied: () => this.fanout.uncopied,
+        overQuota: (seq, members) => this.fanout.overQuota(seq, members),
         invalid: () => this.#invalid.records,
         ask: (key, ask) => this.#ask(key, ask),
         channelSeen: (channel, revision) => this.#revisions.wait(channel, revision),

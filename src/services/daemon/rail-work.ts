@@ -69,6 +69,8 @@ export interface RailPorts extends OwedPorts, ParkingPorts {
   /** Number of posts that the writer currently fails to copy; undefined if it cannot even see them. */
   uncopied(): number | undefined;
   invalid(): InvalidPost[];
+  /** How many of these members get no entry of the post, because of their quota. */
+  overQuota(seq: number, members: readonly string[]): Promise<number>;
   /** Sends a request to the actor of this membership. Resolves with its answer, or never. */
   ask(key: string, ask: { kind: 'join' } | { kind: 'leave'; generation: number }): Promise<JoinAnswer | LeaveAnswer>;
   /** Resolves once posts are routed with this revision of the channel's row. */
@@ -196,7 +198,12 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
           reason: `seq ${seq} is no post of ${principal}`,
         });
       }
-      return index.recipients(read.message, principal, seq);
+      const recipients = index.recipients(read.message, principal, seq);
+      const members = index.route(read.message, principal, seq).targets.map(({ key }) => key);
+      const overQuota = await ports.overQuota(seq, members);
+      return overQuota === 0
+        ? recipients
+        : { ...recipients, count: Math.max(0, recipients.count - overQuota), overQuota };
     },
 
     pendingCount: async ({ principal }) => {

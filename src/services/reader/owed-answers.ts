@@ -128,6 +128,7 @@ async function owedOf(
   const place = handedOff >= ports.window ? await ports.copies.place({ member }) : undefined;
   if (place?.kind === 'silent') return 'silent';
   const isBlocked = place?.kind === 'read' && place.unconfirmed >= ports.window;
+  const isBehind = shortfall !== undefined && (oldest?.entry?.seq ?? shortfall.lastSeq) < shortfall.lastSeq;
   return {
     pending: Math.max(0, (owed.counts.get(key) ?? 0) - (givenUp?.count ?? 0) - settled.size),
     handedOff,
@@ -136,5 +137,6 @@ async function owedOf(
     ...(owed.parked?.has(key) && { parked: owed.parked.get(key) }),
     ...(isBlocked ? { blocked: true } : {}),
     ...(shortfall === undefined ? {} : { shortfall }),
+    ...(isBehind ? { behind: true } : {}),
   };
 }

@@ -1,3 +1,4 @@
+import { setTimeout as pause } from 'node:timers/promises';
 import { BATCH_BYTES } from '../../domain/wire/batches.ts';
 import type {
   Clock,
@@ -12,6 +13,8 @@ import type {
 } from '../ports.ts';
 import type { Copier } from './copier.ts';
 import { EarlyPosts } from './early-posts.ts';
+import type { OwedCounts } from './owed.ts';
+import type { Quota } from './quota.ts';
 import { type Gap, RetentionLosses } from './retention-losses.ts';
 import { type Remark, type Routed, type RoutingPorts, routePost } from './route-post.ts';
 import { StoredBefore } from './stored-before.ts';
@@ -23,6 +26,10 @@ export interface FanoutPorts extends RoutingPorts {
   readonly clock: Clock;
   readonly batchSize: number;
   readonly copier: Copier;
+  readonly owed: OwedCounts;
+  readonly quota: Quota;
+  /** How many of the member's entries only wait for their removal. */
+  readonly settled: (member: string) => number;
   /** Resolves once every ACL row that existed at the call is in the index. */
   readonly grantsTold: () => Promise<{ kind: 'told' } | Silent>;
   /** True if the member's lane is idle with a full window. */
@@ -30,6 +37,8 @@ export interface FanoutPorts extends RoutingPorts {
 }
 
 const LOOK_EVERY_MS = 5_000;
+/** How long a sender that asks about its post waits for the writer. */
+const ROUTED_MS = 3_000;
 /** Bytes of posts that are pulled ahead: the round that is being stored, and the next one. */
 const BUFFER_BYTES = 2 * BATCH_BYTES;
 
@@ -108,6 +117,8 @@ export class FanoutWork {
     const counts = await entries.counts({});
     if (counts.kind === 'silent') return counts;
     owed.restart(counts.counts);
+    const quota = await this.#ports.quota.read();
+    if (quota.kind === 'silent') return quota;
     this.#losses.discarded = floor.row?.discarded;
     this.#ports.invalid.resume(floor.row?.invalid);
     const opened = await posts.open({ floor: floor.row?.floor ?? this.#smallestJoin() });
@@ -211,6 +222,8 @@ export class FanoutWork {
     const sinceLook = this.#ports.clock.now().monotonicMs - this.#lookedAt;
     if (this.#losses.gaps.size > 0 || this.#ports.invalid.isUnsaved || sinceLook >= LOOK_EVERY_MS) await this.look();
     else await this.#ports.shortfalls.flush();
+    // Without an answer, the quota is the one that was read last.
+    if (this.#buffer.length > 0) await this.#ports.quota.read();
     if (this.#buffer.length > 0) this.#attempts++;
     this.#letPass();
     if (this.#attempts > 1 || this.#unrecalled !== undefined) await this.recall();
@@ -238,9 +251,12 @@ export class FanoutWork {
     const posts: DeliveredPost[] = [];
     const entries: EntryToStore[] = [];
     const remarks: Remark[] = [];
+    const admits = this.#admission();
+    // The round before is being stored, and is not counted yet.
+    if (from > 0) this.#round.entries.forEach(admits);
     let bytes = 0;
     for (const post of this.#buffer.slice(from, from + this.#ports.batchSize)) {
-      const copies = routePost(this.#ports, post, this.#namedTo);
+      const copies = routePost(this.#ports, post, this.#namedTo, admits);
       if (copies === undefined) break;
       const count = entries.length + copies.entries.length;
       bytes += post.data.length * copies.entries.length;
@@ -253,9 +269,33 @@ export class FanoutWork {
     return posts.length === 0 ? undefined : { posts, entries, remarks };
   }
 
+  /** Admits entries to the quotas of their members, and counts those that it has admitted. */
+  #admission(): (entry: EntryToStore) => boolean {
+    const { owed, quota, settled } = this.#ports;
+    const admitted = new Map<string, number>();
+    return (entry) => {
+      if (this.#storedBefore.has(entry)) return true;
+      const { key } = entry;
+      const count = admitted.get(key) ?? 0;
+      if (owed.of(key) + count - settled(key) >= quota.at(entry.entry.seq)) return false;
+      admitted.set(key, count + 1);
+      return true;
+    };
+  }
+
+  /** How many of these members, for whom the post is meant, get no entry because of their quota. */
+  async overQuota(seq: number, members: readonly string[]): Promise<number> {
+    const { owed, quota, shortfalls } = this.#ports;
+    await quota.read();
+    const ahead = this.#buffer.length + Math.max(0, seq - this.#position);
+    if (members.some((key) => owed.of(key) + ahead > quota.at(seq)))
+      await Promise.race([this.settledTo(seq), pause(ROUTED_MS, undefined, { ref: false })]);
+    return shortfalls.ofPost(seq);
+  }
+
   /** A post's entries for one member that joined later. Bytes and ids are the same as if a round had made them. */
   entriesFor(post: StoredPost, only: string): EntryToStore[] {
-    const { entries, remarks } = routePost(this.#ports, post, this.#namedTo) ?? NOTHING;
+    const { entries, remarks } = routePost(this.#ports, post, this.#namedTo, this.#admission()) ?? NOTHING;
     for (const remark of remarks) if (remark.key === only) remark.say();
     return entries.filter((entry) => entry.key === only);
   }

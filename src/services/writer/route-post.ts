@@ -7,22 +7,17 @@ import type { RoutingIndex, Target } from '../../domain/writer/routing.ts';
 import type { EntryToStore, Journal, StoredPost } from '../ports.ts';
 import type { Tally } from '../tally.ts';
 import type { InvalidPosts } from './invalid-posts.ts';
-import type { OwedCounts } from './owed.ts';
 import type { Shortfalls } from './shortfalls.ts';
 
 export interface RoutingPorts {
   readonly space: string;
   readonly index: RoutingIndex;
-  readonly owed: OwedCounts;
   readonly shortfalls: Shortfalls;
   readonly invalid: InvalidPosts;
   readonly journal: Journal;
   readonly tally: Tally;
-  readonly quota: number;
   /** Of the store (`src/domain/wire/format.ts`). */
   format(): number;
-  /** How many of the member's entries only wait for their removal. */
-  settled(member: string): number;
   /** Largest message that the broker accepts, in bytes. */
   maxPayload(): number;
 }
@@ -41,8 +36,16 @@ export interface Routed {
   readonly remarks: readonly Remark[];
 }
 
-/** Undefined if the post mentions somebody, and is above `namedTo`: the index may lack grants that existed before it. */
-export function routePost(ports: RoutingPorts, post: StoredPost, namedTo: number): Routed | undefined {
+/**
+ * Undefined if the post mentions somebody, and is above `namedTo`: the index may lack grants that existed before it.
+ * @param admits Whether the member's quota has room for the entry.
+ */
+export function routePost(
+  ports: RoutingPorts,
+  post: StoredPost,
+  namedTo: number,
+  admits: (entry: EntryToStore) => boolean,
+): Routed | undefined {
   const { space, index, journal, tally } = ports;
   const read = readPost(space, post.subject, post.data);
   if (read.kind === 'poison') {
@@ -72,9 +75,9 @@ export function routePost(ports: RoutingPorts, post: StoredPost, namedTo: number
   const entryFor = entriesOf({ seq: post.seq, data, message, isInline: ports.format() < 2 });
   const entries: EntryToStore[] = [];
   for (const target of route.targets) {
-    const over = ports.owed.of(target.key) - ports.quota;
-    if (over < 0 || over < ports.settled(target.key)) {
-      entries.push(entryFor(target));
+    const entry = entryFor(target);
+    if (admits(entry)) {
+      entries.push(entry);
       continue;
     }
     const say = () => {

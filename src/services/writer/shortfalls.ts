@@ -23,11 +23,15 @@ interface Noted extends Membership {
 }
 
 const SPACING_MS = 1_000;
+/** Posts for which the senders can still ask whom they have missed. */
+const RECENT = 10_000;
 
 export class Shortfalls {
   readonly #rows: Rows;
   readonly #clock: Clock;
   readonly #noted = new Map<string, Noted>();
+  /** Sequence of a post → how many members did not get it. */
+  readonly #recent = new Map<number, number>();
 
   constructor({ rows, clock }: { rows: Rows; clock: Clock }) {
     this.#rows = rows;
@@ -37,6 +41,13 @@ export class Shortfalls {
   /** `generation`: of the membership that did not get the post. */
   note({ seq, ...of }: Membership & { seq: number }): void {
     this.#add(of, { since: this.#clock.now().wallMs, count: 1, firstSeq: seq, lastSeq: seq });
+    this.#recent.set(seq, this.ofPost(seq) + 1);
+    const [oldest = seq] = this.#recent.keys();
+    if (this.#recent.size > RECENT) this.#recent.delete(oldest);
+  }
+
+  ofPost(seq: number): number {
+    return this.#recent.get(seq) ?? 0;
   }
 
   #add({ channel, member, generation }: Membership, since: Shortfall): void {

@@ -61,6 +61,7 @@ export function memoryEntries({ wire, incarnation }: { wire: Wire; incarnation: 
         return { kind: 'read', entries, readTo: seqs.at(-1) ?? 0 };
       }),
     pageOfAll: (of) => pageOfAll(store, of, (member, each) => heldEntry(space, member, each)),
+    quota: () => wire.look('entries.quota', () => ({ kind: 'read', quota: undefined })),
     bodies: ({ seqs }) =>
       wire.look('entries.bodies', () => {
         const kept = seqs.flatMap((seq) => inbox.get(seq) ?? []);

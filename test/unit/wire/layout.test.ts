@@ -41,7 +41,10 @@ describe('the layout of a space', () => {
   it('takes history, quota and replicas from the operator', () => {
     const asked = streamLayouts({ space: 'main', history: 5, quota: 7, replicas: 3 });
     expect(asked.find(({ name }) => name === 'CHAT_main')?.max_msgs_per_subject).toBe(5);
-    expect(asked.find(({ name }) => name === 'INBOX_main')?.metadata).toEqual({ 'plane3-quota': '7' });
+    expect(asked.find(({ name }) => name === 'INBOX_main')?.metadata).toEqual({
+      'plane3-quota': '7',
+      'plane3-quota-after': '0',
+    });
     expect(new Set(asked.map(({ num_replicas }) => num_replicas))).toEqual(new Set([3]));
   });
 

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { covers, type Member, memberKey } from '../../../domain/names.ts';
 import { type BodyPart, heldSpan, partHeaders } from '../../../domain/wire/body.ts';
 import { MEMBER_HEADER, WRITER_HEADER } from '../../../domain/wire/entry.ts';
+import { quotaIn } from '../../../domain/wire/layout.ts';
 import { parkedByMember, parkedIn, parkedOf, totalOf } from '../../../domain/wire/parked.ts';
 import { heldByAll, heldEntry, type StoredMessage } from '../../../domain/wire/stored.ts';
 import {
@@ -99,6 +100,10 @@ export function natsEntries({
         page = await store.page({ ...of, filter });
       }
       return ofAll(page, of.after, (member, message) => heldEntry(space, member, message));
+    },
+    async quota() {
+      const info = await store.info();
+      return info.kind === 'reply' ? { kind: 'read', quota: quotaIn(info.value.config.metadata) } : silence(info);
     },
     async bodies({ seqs }) {
       const bodies = new Map<number, Uint8Array>();

@@ -8,6 +8,7 @@ import { type Difference, differencesOf } from '../../../domain/wire/differences
 import {
   type ConsumerLayout,
   isOutdated,
+  isQuotaStart,
   type LayoutOptions,
   standingConsumers,
   streamLayouts,
@@ -63,16 +64,23 @@ export async function compareStore(
   return seen.kind === 'failed' ? seen : { ...seen, missing: seen.missing.map(({ what }) => what) };
 }
 
-/** Replaces the outdated values that `compareStore` has found. A provisioner may not do that. */
+/** Replaces values that `compareStore` has found to be outdated or to differ. A provisioner may not do that. */
 export async function updateStore(
   { streams }: JetStreamManager,
   outdated: readonly Difference[],
 ): Promise<ProvisionOutcome> {
   for (const of of new Set(outdated.map((each) => each.of))) {
     // In one update: a subject of the lease must never be open without its transform.
-    const fields = outdated.filter((each) => each.of === of).map(({ field, wanted }) => [field, wanted]);
+    const name = of.replace('stream ', '');
     try {
-      await streams.update(of.replace('stream ', ''), Object.fromEntries(fields));
+      const { config } = await streams.info(name);
+      const changes: Record<string, unknown> = {};
+      const metadata: Record<string, unknown> = { ...config.metadata };
+      for (const { field, wanted } of outdated.filter((each) => each.of === of)) {
+        if (field.startsWith('metadata ')) metadata[field.slice('metadata '.length)] = wanted;
+        else changes[field] = wanted;
+      }
+      await streams.update(name, { metadata: metadata as Record<string, string>, ...changes });
     } catch (error) {
       return { kind: 'failed', what: of, failure: parseDriverError(error), created: [] };
     }
@@ -130,7 +138,7 @@ async function look(
     kind: 'read',
     missing,
     differences: differences.filter((each) => !isOutdated(each)),
-    outdated: differences.filter(isOutdated),
+    outdated: differences.filter((each) => isOutdated(each) && !(isQuotaStart(each) && each.have !== undefined)),
   };
 }
 

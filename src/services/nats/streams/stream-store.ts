@@ -37,7 +37,11 @@ const infoSchema = z.object({
     messages: z.number(),
     subjects: z.record(z.string(), z.number()).optional(),
   }),
-  config: z.looseObject({ max_msgs_per_subject: z.number(), num_replicas: z.int().default(1) }),
+  config: z.looseObject({
+    max_msgs_per_subject: z.number(),
+    num_replicas: z.int().default(1),
+    metadata: z.record(z.string(), z.string()).default({}),
+  }),
 });
 const doneSchema = z.looseObject({ success: z.literal(true), purged: z.number().optional() });
 
