@@ -18,6 +18,7 @@ export class Demand {
   readonly #member: Member;
   readonly #changed: () => void;
   #wanted = 0;
+  #isAnnounced = false;
   #heartbeat: NodeJS.Timeout | undefined;
   /** The question that has no answer yet. */
   #open: { readonly at: number } | undefined;
@@ -49,9 +50,20 @@ export class Demand {
   /** The reader waits for a post, and takes at most this many more. */
   want(wanted: number): void {
     this.#wanted = wanted;
-    if (this.#heartbeat !== undefined) return;
-    this.#heartbeat = setInterval(() => void this.#say(this.#wanted), READING_MS / 3).unref();
+    if (this.#isAnnounced) return;
+    this.#isAnnounced = true;
+    this.#heartbeat ??= setInterval(() => void this.#say(this.#wanted), READING_MS / 3).unref();
     this.ask();
+  }
+
+  /** The read goes on after a pause, so what the daemon has said is old. */
+  renew(): void {
+    this.#isAnnounced = false;
+    this.#open = undefined;
+    this.#copyAt = Number.NEGATIVE_INFINITY;
+    this.#comingSince = undefined;
+    this.#noneSince = undefined;
+    this.#daemon = 'unknown';
   }
 
   /** The reader no longer waits. Unless it takes everything, it needs no further copy until it waits again. */

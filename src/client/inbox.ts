@@ -177,6 +177,7 @@ export class Inbox {
     const wake = (): void => loop.wake();
     const take = ({ limit = 20, waitMs = 0, signal }: TakeOptions = {}): Promise<Surfaced[]> => {
       current = signal;
+      loop.resume();
       signal?.addEventListener('abort', wake);
       return gather(loop, limit, waitMs).finally(() => {
         signal?.removeEventListener('abort', wake);

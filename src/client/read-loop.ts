@@ -99,6 +99,11 @@ export class ReadLoop {
     if (puller?.isStale === true) this.#send('copies.stale');
   }
 
+  /** The caller asks for another batch. */
+  resume(): void {
+    this.#setting.demand?.renew();
+  }
+
   /** Ends a pull that has waited at least this long, so that the broker is asked anew. */
   endWait(leastMs = 0): void {
     if ((this.#setting.puller?.waitedMs ?? -1) >= leastMs) this.pause();

@@ -4,6 +4,7 @@
  * from the store again, except for posts that were delivered but not acknowledged, which it takes over.
  */
 
+import { setTimeout as pause } from 'node:timers/promises';
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { RankingAnswer } from '../../domain/inspector/overview.ts';
@@ -63,6 +64,8 @@ export type PeriodNews =
   | { type: 'membership.asked'; key: string; ask: Ask }
   | { type: 'stores.lost'; why: string };
 
+/** How long a sender that asks about its post waits for the writer. */
+const ROUTED_MS = 3_000;
 const NOT_FOLLOWED: Silent = { kind: 'silent', why: 'no rows are followed' };
 
 export class ServingPeriod {
@@ -185,7 +188,8 @@ export class ServingPeriod {
         window: this.#setting.window,
         laneStates: this.laneStates,
         uncopied: () => this.fanout.uncopied,
-        overQuota: (seq, members) => this.fanout.overQuota(seq, members),
+        overQuota: (seq, members) =>
+          this.fanout.overQuota(seq, members, () => pause(ROUTED_MS, undefined, { ref: false })),
         invalid: () => this.#invalid.records,
         ask: (key, ask) => this.#ask(key, ask),
         channelSeen: (channel, revision) => this.#revisions.wait(channel, revision),

@@ -1,4 +1,3 @@
-import { setTimeout as pause } from 'node:timers/promises';
 import { BATCH_BYTES } from '../../domain/wire/batches.ts';
 import type {
   Clock,
@@ -37,8 +36,6 @@ export interface FanoutPorts extends RoutingPorts {
 }
 
 const LOOK_EVERY_MS = 5_000;
-/** How long a sender that asks about its post waits for the writer. */
-const ROUTED_MS = 3_000;
 /** Bytes of posts that are pulled ahead: the round that is being stored, and the next one. */
 const BUFFER_BYTES = 2 * BATCH_BYTES;
 
@@ -283,13 +280,16 @@ export class FanoutWork {
     };
   }
 
-  /** How many of these members, for whom the post is meant, get no entry because of their quota. */
-  async overQuota(seq: number, members: readonly string[]): Promise<number> {
+  /**
+   * How many of these members, for whom the post is meant, get no entry because of their quota.
+   * @param patience Ends the wait for a post that the writer has not passed yet.
+   */
+  async overQuota(seq: number, members: readonly string[], patience: () => Promise<unknown>): Promise<number> {
     const { owed, quota, shortfalls } = this.#ports;
     await quota.read();
     const ahead = this.#buffer.length + Math.max(0, seq - this.#position);
     if (members.some((key) => owed.of(key) + ahead > quota.at(seq)))
-      await Promise.race([this.settledTo(seq), pause(ROUTED_MS, undefined, { ref: false })]);
+      await Promise.race([this.settledTo(seq), patience()]);
     return shortfalls.ofPost(seq);
   }
 

@@ -85,6 +85,16 @@ it('a look shows those that have no copy, and a batch gets as many as it asks fo
   expect((await back.pendingCount()).handedOff).toBeLessThan(16);
 });
 
+it('a read that outlasts its batches gets later posts while it holds the earlier ones', async () => {
+  const { bob, connect, post, has } = await away(3);
+  const read = (await connect(bob)).openRead();
+  expect(await read.take({ limit: 4 })).toHaveLength(3);
+  await post(numbers(4, 3));
+  await has(bob, 7, 4);
+  expect((await read.take()).map(textOf).map(numberOf)).toEqual(numbers(4, 3));
+  await read.end();
+});
+
 it('a request of a client that announces no reads is answered once its window is full, and ends the bound for later daemons too', async () => {
   const { bob, carol, post, has, restart } = await away(12);
   await bob.join(CHANNEL);
