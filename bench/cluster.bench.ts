@@ -49,7 +49,7 @@ async function withTeam<T>(station: Workstation, up: readonly string[], work: (t
 
 /** Reads until the member is closed. */
 async function read(member: Agent, surfaced: (text: string) => void): Promise<void> {
-  for await (const post of member.read()) {
+  for await (const post of member.read({ follow: true })) {
     surfaced(textOf(post.message));
     post.confirm().catch(() => {});
   }
