@@ -37,6 +37,7 @@ import { repairRunMachine } from './provider/repair-run.machine.ts';
 import { inventoryMachine } from './reader/inventory.machine.ts';
 import { laneMachine } from './reader/lane.machine.ts';
 import { readerMachine } from './reader/reader.machine.ts';
+import { sharedLaneMachine } from './reader/shared-lane.machine.ts';
 import { membershipMachine } from './registry/membership.machine.ts';
 import { registryMachine } from './registry/registry.machine.ts';
 import { timerWriterMachine } from './timers/timer-writer.machine.ts';
@@ -58,7 +59,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
     nameWaitMachine,
   ],
   writer: [fanoutMachine],
-  reader: [readerMachine, laneMachine, inventoryMachine],
+  reader: [readerMachine, laneMachine, sharedLaneMachine, inventoryMachine],
   registry: [registryMachine, membershipMachine],
   timers: [timerWriterMachine],
   client: [clientMachine, connectionMachine, readingMachine, durableMembershipMachine, questionMachine],

@@ -69,6 +69,7 @@ export const supervision: readonly Root[] = [
               },
             ],
           },
+          { name: 'shared-lane', restart: 'always', about: 'serves all members that are up to date' },
           { name: 'rails', restart: 'always', about: 'answers requests' },
         ],
       },

@@ -77,6 +77,8 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   restingLimit: 'name',
   crowd: 'name',
   prepared: 'name',
+  isUpToDate: 'name',
+  behind: 'name',
   inventory: 'name',
   room: 'name',
   round: 'name',

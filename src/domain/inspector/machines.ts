@@ -42,6 +42,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
       'failures',
     ],
   },
+  'shared-lane': { shown: ['waiting', 'settled'] },
   inventory: { shown: ['room', 'round', 'later'] },
   lane: {
     shown: [

@@ -31,6 +31,7 @@ import {
   toEffectFailed,
 } from '../effects.ts';
 import { type ReaderInput, type ReaderReport, readerMachine } from '../reader/reader.machine.ts';
+import { sharedLaneMachine } from '../reader/shared-lane.machine.ts';
 import { registryMachine } from '../registry/registry.machine.ts';
 import { type FanoutReport, fanoutMachine } from '../writer/fanout.machine.ts';
 import { type LeaseInput, type LeaseReport, leaseMachine } from './lease.machine.ts';
@@ -77,7 +78,7 @@ export type DaemonEvent =
   | { type: 'review.asked'; member: string }
   | { type: 'rows.changed'; members: string[] }
   | { type: 'membership.asked'; key: string; ask: Ask }
-  /** The watches that keep the routing index current were lost. */
+  /** The watches that keep the routing index current were lost, or the shared lane failed. */
   | { type: 'stores.lost'; why: string }
   | { type: 'all.closed' };
 
@@ -123,6 +124,7 @@ const daemon = setup({
     registry: registryMachine,
     fanout: fanoutMachine,
     reader: readerMachine,
+    'shared-lane': sharedLaneMachine,
     rails: railsMachine,
   },
   actions: {
@@ -287,6 +289,7 @@ export const daemonMachine = daemon.createMachine({
           invoke: [
             { id: 'fanout', src: 'fanout', ...fails },
             { id: 'reader', src: 'reader', input: ({ context }) => context.reader, ...fails },
+            { id: 'shared-lane', src: 'shared-lane', ...fails },
           ],
           initial: 'Looping',
           states: {

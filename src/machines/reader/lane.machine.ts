@@ -1,6 +1,6 @@
 /**
- * lane: delivers everything that one member is owed, from the pending entry to the confirmed copy. Each member has its
- * own lane; lanes share nothing.
+ * lane: delivers everything that one member is owed, from the pending entry to the confirmed copy. Lanes share nothing.
+ * Once its member is up to date, a lane ends and leaves it to the shared lane.
  *
  *   R1  what is pending is read from the store: a new lane recovers its state first
  *   R2  an entry is removed only if its copy was confirmed, refused or withdrawn, or if its lifecycle is retired
@@ -46,7 +46,8 @@ export type StoreFact =
 export type RemoveFact = { type: 'entries.removed'; met: number } | { type: 'removal.failed' };
 /** `copies`: no longer outstanding, because withdrawn or found settled. `settled`: entries still to be removed. */
 export type ReviewFact = { type: 'copies.withdrawn'; copies: number; settled: number; met: number };
-export type MarkFact = { type: 'mark.stored' };
+/** `isUpToDate`: the shared lane can serve the member from here on. */
+export type MarkFact = { type: 'mark.stored'; isUpToDate?: true };
 export type Silence = { type: 'broker.silent' };
 
 /** What the reader tells a lane. Each counts as one nudge. */
@@ -201,6 +202,8 @@ const lane = setup({
     hasSettled: ({ context }) => context.settled > 0,
     mustRemove: ({ context: { settled, outstanding, removalBatch } }) =>
       settled >= removalBatch || (settled > 0 && outstanding === 0),
+    isDone: ({ context: { waiting, settled, reviews } }, { isUpToDate }: MarkFact) =>
+      isUpToDate === true && waiting + settled + reviews === 0,
     isUnderDoubt: ({ context }) => context.unknowns > 0,
     isFull: ({ context }) => hasFilled(context),
     /**
@@ -365,7 +368,17 @@ export const laneMachine = lane.createMachine({
 
     MarkingHandedOff: {
       invoke: { id: 'markHandedOff', src: 'markHandedOff', input: who, ...raiseOutcome },
-      on: { 'mark.stored': 'Deciding', ...silent },
+      on: {
+        'mark.stored': [
+          {
+            guard: { type: 'isDone', params: fact },
+            target: 'Deciding',
+            actions: { type: 'reportQuiet', params: { end: 'rested' } },
+          },
+          { target: 'Deciding' },
+        ],
+        ...silent,
+      },
     },
 
     Collecting: {

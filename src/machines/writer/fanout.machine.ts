@@ -45,7 +45,7 @@ export type StoreFact =
   | { type: 'store.refused'; code: string }
   | { type: 'broker.silent' };
 export type AuditFact = { type: 'posts.audited' } | { type: 'broker.silent' };
-/** `members`: those that got entries and have room in their window. */
+/** `members`: those that got entries and need a lane for them. */
 export type SettleFact = { type: 'posts.settled'; posts: number; members: string[] };
 
 export type FanoutEvent = OpenFact | AuditFact | PostFact | RouteFact | StoreFact | SettleFact | EffectFailed;

@@ -18,7 +18,7 @@ import { daemonMachine, type NameFact, type StepFact } from '../../machines/daem
 import { systemMachine } from '../../machines/daemon/system.machine.ts';
 import { ask, listen } from '../bind-effects.ts';
 import type { Silent, Stoppable } from '../ports.ts';
-import { bindReader } from '../reader/bind-reader.ts';
+import { bindReader, bindSharedLane } from '../reader/bind-reader.ts';
 import { bindRegistry } from '../registry/bind-registry.ts';
 import { bindTimerWriter, type TimerServices } from '../timers/bind-timers.ts';
 import { bindFanout } from '../writer/bind-writer.ts';
@@ -119,6 +119,7 @@ function bindDaemon(services: DaemonServices & { space: string }) {
       registry: bindRegistry(services),
       fanout: bindFanout(services),
       reader: bindReader(services),
+      'shared-lane': bindSharedLane(services),
       rails: bindRails(services),
     },
     actions: {

@@ -19,6 +19,7 @@ import { LaneWork } from '../reader/lane-work.ts';
 import { rankMembers } from '../reader/owed-answers.ts';
 import { PurgedEntries } from '../reader/purged-entries.ts';
 import { type ReviewOf, Reviews } from '../reader/reviews.ts';
+import { SharedWork } from '../reader/shared-work.ts';
 import { SpentBodies } from '../reader/spent-bodies.ts';
 import { Survey } from '../reader/survey.ts';
 import { Withdrawals } from '../reader/withdrawals.ts';
@@ -77,6 +78,7 @@ export class ServingPeriod {
   readonly inventory: Inventory;
   readonly lanes: LaneWork;
   readonly withdrawals: Withdrawals;
+  readonly sharedLane: SharedWork;
   readonly memberships: MembershipWork;
   readonly survey: Survey;
   readonly pendingRequests = new PendingRequests<JoinAnswer | LeaveAnswer>();
@@ -116,13 +118,27 @@ export class ServingPeriod {
     this.inventory = new Inventory({ ...shared, isLiving });
     this.lanes = new LaneWork({ ...shared, inventory: this.inventory }, this.laneStates);
     this.withdrawals = new Withdrawals(shared, this.laneStates);
+    const { laneStates, lanes, withdrawals, inventory } = this;
+    this.sharedLane = new SharedWork({ laneStates, lanes, withdrawals, inventory, batchSize: setting.batchSize });
     this.copier = new Copier({ ...shared, lanes: this.lanes });
-    const isFull = (member: string) => this.laneStates.isFull(member, setting.window);
-    const settled = (member: string) => this.laneStates.living(member)?.settled.length ?? 0;
+    const needLanes = (members: readonly string[]) =>
+      this.sharedLane.take(
+        'entries.arrived',
+        members.filter((key) => !laneStates.isFull(key, setting.window)),
+      );
+    const settled = (member: string) => this.laneStates.known(member)?.settled.length ?? 0;
     const grantsTold = async () => (await this.#watch?.caughtUp()) ?? NOT_FOLLOWED;
     this.#invalid = new InvalidPosts(setting);
     this.fanout = new FanoutWork(
-      { ...shared, quota: new Quota(shared), invalid: this.#invalid, copier: this.copier, grantsTold, isFull, settled },
+      {
+        ...shared,
+        quota: new Quota(shared),
+        invalid: this.#invalid,
+        copier: this.copier,
+        grantsTold,
+        needLanes,
+        settled,
+      },
       of.unsettled,
     );
     const passedOver = (member: string) => void this.#review(member, { again: true });

@@ -1,6 +1,6 @@
 /**
- * Reports settled copies to the reader. A lane's state learns of each at once. Its machine is told at once only if it
- * then has something to do, because each report is a step of two machines.
+ * Reports settled copies to the reader or the shared lane. A lane's state learns of each at once. Its machine is told at
+ * once only if it then has something to do, because each report is a step of two machines.
  */
 import { memberKey } from '../../domain/names.ts';
 import type { ConfirmationFact } from '../../machines/reader/reader.machine.ts';
@@ -31,14 +31,25 @@ export function hearConfirmations(
   { period, tally, numbers }: DeliveryServices,
   tell: (fact: ConfirmationFact) => void,
 ): Stoppable {
-  const { lanes, laneStates, ports } = period();
+  const { lanes, laneStates, sharedLane, ports } = period();
   const [due, later] = [new Set<string>(), new Set<string>()];
   let soon: NodeJS.Immediate | undefined;
   let timer: NodeJS.Timeout | undefined;
+  const servedState = (key: string) => (sharedLane.serves(key) ? laneStates.resting(key) : laneStates.living(key));
+  /** A lane has a state for this wait. */
+  const isCollecting = (key: string): boolean => {
+    const lane = sharedLane.serves(key) ? laneStates.resting(key) : undefined;
+    return lane !== undefined && lane.awaiting.size > 0 && performance.now() - lane.settledAt < numbers.removalDelayMs;
+  };
   const report = (keys: Set<string>): void => {
-    const members = [...keys].map((member) => ({ member, count: takeUntold(laneStates.living(member)) }));
-    keys.clear();
-    tell({ type: 'confirmations.came', members });
+    const told = [...keys].filter((key) => keys !== later || !isCollecting(key));
+    for (const key of told) keys.delete(key);
+    if (keys.size > 0) timer = setTimeout(report, GATHER_MS, later);
+    const counts = new Map(told.map((key) => [key, takeUntold(servedState(key))]));
+    const members = sharedLane
+      .take('copies.confirmed', told)
+      .map((member) => ({ member, count: counts.get(member) ?? 0 }));
+    if (members.length > 0) tell({ type: 'confirmations.came', members });
   };
   const hearing = ports.copies.hearSettled({
     bound: () => tell({ type: 'confirmations.bound' }),
@@ -50,7 +61,9 @@ export function hearConfirmations(
       const key = memberKey(member);
       const isKnown = lanes.settled({ key, copySeq: seq, how });
       tally.add('copies.settled', how);
-      if (isKnown && mayWait(laneStates.living(key), Math.min(numbers.removalBatch, numbers.windowSize))) {
+      const lane = servedState(key);
+      if (lane !== undefined) lane.settledAt = performance.now();
+      if (isKnown && mayWait(lane, Math.min(numbers.removalBatch, numbers.windowSize))) {
         if (later.size === 0) timer = setTimeout(report, GATHER_MS, later);
         later.add(key);
         return;

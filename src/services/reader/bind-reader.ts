@@ -1,7 +1,8 @@
-/** Binds the reader, its lanes and the inventory to the work of the serving period. No decisions are made here. */
+/** Binds the reader, the lanes and the inventory to the work of the serving period. No decisions are made here. */
 import { inventoryMachine } from '../../machines/reader/inventory.machine.ts';
 import { laneMachine } from '../../machines/reader/lane.machine.ts';
 import { readerMachine } from '../../machines/reader/reader.machine.ts';
+import { sharedLaneMachine } from '../../machines/reader/shared-lane.machine.ts';
 import { askLogged, listen } from '../bind-effects.ts';
 import type { DeliveryServices } from '../daemon/period.ts';
 import { hearConfirmations } from './bind-confirmations.ts';
@@ -30,6 +31,19 @@ function bindLane({ period, journal, numbers }: DeliveryServices) {
       unknownRetry: numbers.giveUpSpacingMs,
       removalRetry: numbers.giveUpSpacingMs,
       removalDelay: numbers.removalDelayMs,
+    },
+  });
+}
+
+export function bindSharedLane({ period, journal }: DeliveryServices) {
+  const ask = askLogged(journal);
+  return sharedLaneMachine.provide({
+    actors: {
+      hearDue: listen((tell) => period().sharedLane.hear((type) => tell({ type }))),
+      authorizeAll: ask(({ waiting }) => period().sharedLane.authorize(waiting)),
+      handOffAll: ask(() => period().sharedLane.handOff()),
+      markAll: ask(() => period().sharedLane.mark()),
+      removeAll: ask(({ settled }) => period().sharedLane.remove(settled)),
     },
   });
 }

@@ -36,6 +36,10 @@ export class LaneState {
   untold = 0;
   /** When the machine was last told of some, and how often in a row without a pause. */
   told = { at: 0, times: 0 };
+  /** The broker refused the shared lane's removal. That counts as the first attempt of the member's own lane. */
+  isRemovalRefused = false;
+  /** When a copy was last settled. */
+  settledAt = 0;
   /** Copies that were settled before the lane knew of them: DLV sequence → how. */
   readonly early = new Map<number, HowSettled>();
   /** No lane has run yet: this is only the list of what the writer has stored for the member lately. */

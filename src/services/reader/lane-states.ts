@@ -12,9 +12,17 @@ const RESTING_ENTRIES = 1_000_000;
 
 interface Resting {
   readonly lane: LaneState;
-  readonly copies: number;
+  copies: number;
   entries: number;
   bytes: number;
+}
+
+interface Loan {
+  readonly lane: LaneState;
+  /** A hand-off and a removal may each have borrowed it. */
+  count: number;
+  /** Lanes that wait to recover. */
+  readonly waiting: (() => void)[];
 }
 
 /**
@@ -22,11 +30,13 @@ interface Resting {
  *
  * Without the state of its last lane, every post to an offline member would read everything that is pending for it from
  * the store. The state is discarded as soon as it may be out of date. A resting lane that was up to date is still told
- * about new entries, so it reads nothing back when it resumes.
+ * about new entries, so it reads nothing back when it resumes. The shared lane borrows such states; they go on resting
+ * meanwhile, and can be discarded.
  */
 export class LaneStates {
   readonly #laneStates = new Map<string, LaneState>();
   readonly #resting = new Map<string, Resting>();
+  readonly #loans = new Map<string, Loan>();
   #restingCopies = 0;
   #restingBytes = 0;
   #restingEntries = 0;
@@ -38,7 +48,7 @@ export class LaneStates {
 
   /** The member's state; an empty one if its lane has not recovered its state yet. */
   of(key: string): LaneState {
-    return this.#laneStates.get(key) ?? this.renew(key);
+    return this.#laneStates.get(key) ?? this.#loans.get(key)?.lane ?? this.renew(key);
   }
 
   /** The state of the member's running lane. */
@@ -52,14 +62,53 @@ export class LaneStates {
     return lane?.isNew === true ? undefined : lane;
   }
 
-  /** Whether the member has a running lane. */
+  /** The state that the member's last lane left. */
+  resting(key: string): LaneState | undefined {
+    return this.#resting.get(key)?.lane;
+  }
+
+  /** Whether a lane works for the member: its own, or the shared one. */
   isLiving(key: string): boolean {
-    return this.#laneStates.has(key);
+    return this.#laneStates.has(key) || this.#loans.has(key);
+  }
+
+  /** Whether this state would be kept if its lane ended now. */
+  hasRoomFor({ awaiting }: LaneState): boolean {
+    return this.#restingCopies + Math.max(1, awaiting.size) <= this.#limit.copies;
+  }
+
+  /** Lends the member's resting state to the shared lane. False if there is none, or if its own lane waits for it. */
+  borrow(key: string): boolean {
+    const lane = this.resting(key);
+    if (lane === undefined) return false;
+    const loan = this.#loans.get(key) ?? { lane, count: 0, waiting: [] };
+    if (loan.waiting.length > 0) return false;
+    loan.count++;
+    this.#loans.set(key, loan);
+    return true;
+  }
+
+  /** Ends a loan. The state is kept if it was not discarded meanwhile, and there is still room for it. */
+  giveBack(key: string): void {
+    const loan = this.#loans.get(key);
+    if (loan === undefined || --loan.count > 0) return;
+    this.#loans.delete(key);
+    for (const wake of loan.waiting) wake();
+    const { lane } = loan;
+    if (this.resting(key) !== lane) return;
+    this.doubt(key);
+    if (this.hasRoomFor(lane)) this.#keep(key, lane);
+  }
+
+  /** Resolves when the shared lane has ended what it does for the member; undefined if it does nothing. */
+  lent(key: string): Promise<void> | undefined {
+    const loan = this.#loans.get(key);
+    return loan && new Promise((wake) => loan.waiting.push(wake));
   }
 
   /** Entries that are no longer pending, and that the lane collects for one removal while other copies are out. */
   settledOf(key: string): ReadonlySet<number> {
-    const lane = this.#laneStates.get(key);
+    const lane = this.known(key);
     return new Set(lane !== undefined && lane.awaiting.size > 0 ? lane.settled : []);
   }
 
@@ -78,7 +127,10 @@ export class LaneStates {
       this.rest(key);
     }
     const resting = this.#resting.get(key);
-    if (resting?.lane.upcoming.isAll !== true) return;
+    if (resting === undefined) return;
+    // If the shared lane is reading the store, its page lacks this entry.
+    resting.lane.heard = undefined;
+    if (!resting.lane.upcoming.isAll) return;
     const { awaiting, upcoming, heldBack } = resting.lane;
     if (this.#restingEntries >= this.#limit.entries) return upcoming.close();
     const bytes = entry.post.length;
@@ -118,16 +170,20 @@ export class LaneStates {
   rest(key: string): void {
     const lane = this.#laneStates.get(key);
     this.drop(key);
-    const copies = Math.max(1, lane?.awaiting.size ?? 0);
-    if (lane === undefined || this.#restingCopies + copies > this.#limit.copies) return;
+    if (lane === undefined || !this.hasRoomFor(lane)) return;
     lane.upcoming.leavePosts();
     if (this.#restingEntries + lane.upcoming.size > this.#limit.entries) lane.forgetUpcoming();
     lane.early.clear();
     lane.untold = 0;
+    this.#keep(key, lane);
+  }
+
+  #keep(key: string, lane: LaneState): void {
+    const copies = Math.max(1, lane.awaiting.size);
     const resting = { lane, copies, entries: 0, bytes: 0 };
     this.#resting.set(key, resting);
     this.#restingCopies += copies;
-    this.#count(resting, { entries: lane.upcoming.size, bytes: 0 });
+    this.#count(resting, { entries: lane.upcoming.size, bytes: lane.upcoming.bytes });
   }
 
   /** The state that the member's last lane left, if it was kept. From now on it belongs to the new lane. */
@@ -141,9 +197,11 @@ export class LaneStates {
   /** Handles a settled copy. Returns true if the member's lane, running or resting, was waiting for it. */
   settle(key: string, copySeq: number, how: HowSettled): boolean {
     const living = this.#laneStates.get(key);
-    const isKnown = (living ?? this.#resting.get(key)?.lane)?.settle(copySeq, how) ?? false;
-    if (!isKnown) this.doubt(key);
-    else if (living !== undefined) living.untold++;
+    const lane = living ?? this.resting(key);
+    const isKnown = lane?.settle(copySeq, how) ?? false;
+    if (isKnown && living !== undefined) living.untold++;
+    // A confirmation may overtake the answer to its hand-off.
+    if (!isKnown && (lane?.batch.release.length ?? 0) === 0) this.doubt(key);
     return isKnown;
   }
 
@@ -159,7 +217,8 @@ export class LaneStates {
    */
   tellRow(key: string): boolean {
     const living = this.#laneStates.get(key);
-    if (living !== undefined) living.isRowTold = true;
+    const working = living ?? this.#loans.get(key)?.lane;
+    if (working !== undefined) working.isRowTold = true;
     const isWaiting = this.#resting.get(key)?.lane.mark.withheld !== undefined;
     if (isWaiting) this.doubt(key);
     return living !== undefined || isWaiting;
@@ -182,6 +241,7 @@ export class LaneStates {
   clear(): void {
     this.#laneStates.clear();
     this.#resting.clear();
+    this.#loans.clear();
     this.#restingCopies = 0;
     this.#restingBytes = 0;
     this.#restingEntries = 0;

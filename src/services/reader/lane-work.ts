@@ -99,6 +99,14 @@ export class LaneWork {
     return !this.#ports.attendance.allows(key, lane.copyBytes + lane.heldBack, 1);
   }
 
+  /** Whether all that the member is owed is in memory, fits into its window, and waits for nothing. */
+  isUpToDate(key: string, lane: LaneState | undefined): boolean {
+    if (lane === undefined || lane.isNew || lane.heldBack !== undefined || this.#refused.has(key)) return false;
+    const { upcoming, awaiting, mark, refused } = lane;
+    if (mark.withheld !== undefined || mark.givenUp !== undefined || refused.length > 0) return false;
+    return awaiting.size + upcoming.size <= this.#ports.window && upcoming.isAtHand;
+  }
+
   #tellSettled(member: string, settled: readonly { seq: number; how: HowSettled }[]): void {
     for (const { seq, how } of settled)
       if (how === 'terminated') this.#ports.journal.tell('copies.terminated', { member, seq });
@@ -111,6 +119,7 @@ export class LaneWork {
   async recover(key: string) {
     const { rows, tally, inventory } = this.#ports;
     const member = memberOf(key);
+    for (let lent = this.#laneStates.lent(key); lent !== undefined; lent = this.#laneStates.lent(key)) await lent;
     const counted = inventory.take(key);
     const kept = this.#laneStates.resume(key);
     if (kept?.isNew === false) {
@@ -347,7 +356,9 @@ export class LaneWork {
     const { orphans } = lane.mark;
     lane.mark = withheld.length === 0 ? { handedTo, post, orphans } : { handedTo, withheld, orphans };
     lane.batch = NO_BATCH;
-    return this.#mark(key, lane);
+    const fact = await this.#mark(key, lane);
+    const isUpToDate = lane.upcoming.size === 0 && this.isUpToDate(key, lane) && this.#laneStates.hasRoomFor(lane);
+    return fact.type === 'mark.stored' && isUpToDate ? ({ ...fact, isUpToDate } as const) : fact;
   }
 
   async markGivenUp(key: string, attempts: number) {

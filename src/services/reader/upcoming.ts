@@ -28,6 +28,10 @@ export class Upcoming {
   get seqs(): number[] {
     return this.#entries.map(seqOf);
   }
+  /** The size of the posts that it holds. */
+  get bytes(): number {
+    return this.#entries.reduce<number>((sum, entry) => sum + (typeof entry === 'number' ? 0 : entry.post.length), 0);
+  }
   get knownTo(): number {
     return this.#knownTo;
   }

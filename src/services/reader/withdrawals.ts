@@ -41,7 +41,9 @@ export class Withdrawals {
   }
 
   async removeSettled(key: string, settled: number) {
-    const removed = await removeSettled(this.#ports, { key, lane: this.#laneStates.of(key) });
+    const lane = this.#laneStates.of(key);
+    const removed = lane.isRemovalRefused ? 'failed' : await removeSettled(this.#ports, { key, lane });
+    lane.isRemovalRefused = false;
     if (removed === 'silent') return SILENT;
     return removed === 'failed'
       ? ({ type: 'removal.failed' } as const)

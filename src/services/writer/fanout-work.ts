@@ -31,8 +31,8 @@ export interface FanoutPorts extends RoutingPorts {
   readonly settled: (member: string) => number;
   /** Resolves once every ACL row that existed at the call is in the index. */
   readonly grantsTold: () => Promise<{ kind: 'told' } | Silent>;
-  /** True if the member's lane is idle with a full window. */
-  readonly isFull: (member: string) => boolean;
+  /** These members got entries. Returns those that have room for a copy, and that the shared lane does not serve. */
+  readonly needLanes: (members: readonly string[]) => string[];
 }
 
 const LOOK_EVERY_MS = 5_000;
@@ -318,7 +318,7 @@ export class FanoutWork {
   }
 
   /**
-   * Acknowledges the round's posts. Returns the members that got entries and have room in their window. It waits for
+   * Acknowledges the round's posts. Returns the members that got entries and need a lane for them. It waits for
    * nothing: if the machine left its state meanwhile, nobody would tell the members' lanes.
    */
   async settle(): Promise<{ type: 'posts.settled'; posts: number; members: string[] }> {
@@ -335,7 +335,7 @@ export class FanoutWork {
     this.#attempts = 0;
     this.#ports.tally.add('posts.settled', '', posts.length);
     this.#letPass();
-    const members = [...new Set(entries.map((entry) => entry.key))].filter((key) => !this.#ports.isFull(key));
+    const members = this.#ports.needLanes([...new Set(entries.map((entry) => entry.key))]);
     return { type: 'posts.settled', posts: posts.length, members };
   }
 

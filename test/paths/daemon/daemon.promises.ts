@@ -17,7 +17,7 @@ const order = [
   'armSignals',
   'lease',
 ];
-const serving = ['fanout', 'reader'];
+const serving = ['fanout', 'reader', 'shared-lane'];
 const ends: Readonly<Record<string, string>> = {
   stopped: 'Stopped',
   'broker-gone': 'BrokerGone',

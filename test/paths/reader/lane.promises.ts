@@ -314,6 +314,15 @@ export const promises: readonly PathPromise<Context>[] = [
     },
   },
   {
+    clause: 'R8',
+    says: 'after a mark it may end exactly if its member is up to date and nothing else is left to do',
+    when: (step) => step.from === 'markHandedOff' && step.heard('mark.stored'),
+    holds: ({ before: { context }, fact, reported }) =>
+      (reported('lane.quiet') !== undefined) ===
+        (fact.isUpToDate === true && context.waiting === 0 && context.settled === 0 && !mustReview(context)) ||
+      'it says otherwise',
+  },
+  {
     clause: 'R5',
     says: 'an idle lane reports that it may end after some time; a retired or given-up one does so at once',
     when: (step) => step.elapsed === 'laneRest' || (isIn(step.after, over) && !isIn(step.before, over)),

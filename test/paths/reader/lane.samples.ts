@@ -42,6 +42,7 @@ export const samples = samplesOf(laneMachine, {
     authorizeBatch: [
       { type: 'batch.authorized', release: 1, refuse: 1, met: all },
       { type: 'batch.authorized', release: 1, refuse: 0, met: none },
+      { type: 'batch.authorized', release: 1, refuse: 0, met: all },
       { type: 'batch.authorized', release: 0, refuse: 1, met: all },
       { type: 'batch.empty', met: all },
       { type: 'verdict.stands' },
@@ -55,7 +56,7 @@ export const samples = samplesOf(laneMachine, {
       { type: 'store.refused', code: 'maximum-bytes' },
       silent,
     ],
-    markHandedOff: [{ type: 'mark.stored' }, silent],
+    markHandedOff: [{ type: 'mark.stored' }, { type: 'mark.stored', isUpToDate: true }, silent],
     removeSettled: [{ type: 'entries.removed', met: all }, { type: 'removal.failed' }, silent],
     removeEverything: [{ type: 'entries.removed', met: all }, { type: 'removal.failed' }, silent],
     reviewCopies: [

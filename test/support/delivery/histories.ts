@@ -27,6 +27,7 @@ export const compared: ReadonlySet<string> = new Set([
   'fanout',
   'reader',
   'lane',
+  'shared-lane',
   'rails',
 ]);
 

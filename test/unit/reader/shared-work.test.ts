@@ -1,0 +1,111 @@
+import { expect, it, vi } from 'vitest';
+import { memberKey } from '../../../src/domain/names.ts';
+import { bench, memberNamed } from '../../support/period.ts';
+
+const members = ['ann', 'bob', 'cat'].map(memberNamed);
+const keys = members.map(memberKey);
+const [ann = '', bob = ''] = keys;
+
+/** Three members have one copy each, and their lanes have ended. */
+async function upToDate(of: Parameters<typeof bench>[0] = {}) {
+  const ground = bench(of);
+  for (const member of members) ground.grant(member);
+  const serving = await ground.period();
+  const { lanes, laneStates, sharedLane, copier } = serving;
+  let seq = 0;
+  const store = () => {
+    seq++;
+    return copier.store(members.map((member) => ground.entry(member, { channel: 'ops', seq, id: `p${seq}` })));
+  };
+  await store();
+  for (const key of keys) {
+    await lanes.recover(key);
+    await lanes.authorize(key, 1);
+    await lanes.handOff(key);
+    expect(await lanes.markHandedOff(key)).toEqual({ type: 'mark.stored', isUpToDate: true });
+    laneStates.rest(key);
+  }
+  sharedLane.hear(() => {});
+  /** Returns the members that need a lane. */
+  const post = () => store().then(() => sharedLane.take('entries.arrived', keys));
+  const finish = async () => [...(await sharedLane.handOff()).behind, ...(await sharedLane.mark()).behind];
+  const step = async () => [...(await sharedLane.authorize(1)).behind, ...(await finish())];
+  const counted = async (store: 'entries' | 'copies') => {
+    const read = await serving.ports[store].counts({});
+    return keys.map((key) => (read.kind === 'read' ? (read.counts.get(key) ?? 0) : read));
+  };
+  const confirm = (key: string) => {
+    for (const copySeq of [...(laneStates.known(key)?.awaiting.keys() ?? [])]) {
+      ground.broker.dlv.remove(copySeq);
+      lanes.settled({ key, copySeq, how: 'confirmed' });
+    }
+    return sharedLane.take('copies.confirmed', [key]);
+  };
+  return { ...ground, ...serving, post, finish, step, counted, confirm };
+}
+
+it('a post is handed off and its entry removed without a lane', async () => {
+  const { post, step, counted, confirm, sharedLane } = await upToDate();
+  expect([await post(), await step(), await counted('copies')]).toEqual([[], [], [2, 2, 2]]);
+  expect([confirm(bob), (await sharedLane.remove(1)).behind, await counted('entries')]).toEqual([[], [], [2, 0, 2]]);
+});
+
+it('permissions are read after the step was chosen, also where no watch has told of the change', async () => {
+  const { post, step, counted, ports, sharedLane } = await upToDate();
+  await post();
+  const { acl } = ports.rows;
+  vi.spyOn(ports.rows, 'acl').mockImplementation(async (of) => {
+    const read = await acl(of);
+    if (of.member.actor !== 'ann' || read.kind !== 'read' || read.acl.kind !== 'grant') return read;
+    return { ...read, acl: { kind: 'retired' } } as never;
+  });
+  expect([await step(), await counted('copies'), sharedLane.serves(ann)]).toEqual([[ann], [1, 2, 2], false]);
+});
+
+it('a step takes no more than one batch, and the next one takes the rest', async () => {
+  const { post, step, finish, counted, sharedLane } = await upToDate({ batchSize: 2 });
+  await post();
+  expect(await sharedLane.authorize(1)).toMatchObject({ count: 2, met: 0 });
+  await finish();
+  expect([await step(), await counted('copies')]).toEqual([[], [2, 2, 2]]);
+});
+
+it('a member whose entries do not fit into its window gets a lane', async () => {
+  const { post, step, confirm } = await upToDate({ window: 2 });
+  await post();
+  await step();
+  confirm(bob);
+  expect(await post()).toEqual(keys.filter((key) => key !== bob));
+});
+
+it('a lane that starts during a step waits for it, and hands nothing off twice', async () => {
+  const { post, finish, counted, sharedLane, laneStates, lanes } = await upToDate();
+  await post();
+  await sharedLane.authorize(1);
+  laneStates.doubt(ann);
+  const recovered = lanes.recover(ann);
+  await counted('copies');
+  await finish();
+  expect(await recovered).toMatchObject({ waiting: 0, outstanding: 2 });
+  expect(await counted('copies')).toEqual([2, 2, 2]);
+});
+
+it('after an unanswered hand-off, the lane of that member finds its entry in the store', async () => {
+  const { post, step, faults, lanes } = await upToDate();
+  await post();
+  faults.silent('copies.storeAll', 1);
+  expect(await step()).toEqual([ann]);
+  expect(await lanes.recover(ann)).toMatchObject({ waiting: 1, outstanding: 1 });
+});
+
+it('a confirmation that overtakes the answer to its hand-off removes the entry', async () => {
+  const { post, step, counted, sharedLane, lanes, ports } = await upToDate();
+  await post();
+  const { storeAll } = ports.copies;
+  vi.spyOn(ports.copies, 'storeAll').mockImplementationOnce(async (of) => {
+    const stored = await storeAll(of);
+    if (stored.kind === 'stored') lanes.settled({ key: ann, copySeq: stored.lastSeq, how: 'confirmed' });
+    return stored;
+  });
+  expect([await step(), (await sharedLane.remove(1)).behind, await counted('entries')]).toEqual([[], [], [1, 2, 2]]);
+});
