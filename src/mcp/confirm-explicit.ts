@@ -2,7 +2,15 @@
  * `--confirm explicit`: a post stays pending until the model confirms it. While there are such posts, one read on a
  * connection of its own holds them, so they come to no other reader, and go back when it ends.
  */
-import { type Agent, type OpenRead, Plane3Error, type Surfaced, type TakeOptions } from '../client/client.ts';
+import { setTimeout as pause } from 'node:timers/promises';
+import {
+  type Agent,
+  type Confirmed,
+  type OpenRead,
+  Plane3Error,
+  type Surfaced,
+  type TakeOptions,
+} from '../client/client.ts';
 import { isSameMember } from '../domain/names.ts';
 import type { Outcome } from '../machines/mcp/inbox-call.machine.ts';
 import { type Connection, connect, type WithAgent } from './connection.ts';
@@ -10,6 +18,8 @@ import { type Item, type Keeper, Recent, repeatOf } from './keeper.ts';
 
 /** How much longer than its wait a take may last. After that, its connection is not coming back. */
 const OVERDUE_MS = 8_000;
+/** How long a confirmation waits for the connection, which a restart or a narrowed grant cuts. */
+const RECONNECT_MS = 5_000;
 
 interface Held {
   readonly item: Item;
@@ -104,7 +114,7 @@ export class ConfirmExplicit implements Keeper {
     });
     const outcomes = await Promise.all(
       chosen.map(async ({ receipt }) => {
-        const outcome = await this.#held.get(receipt)?.post.confirm();
+        const outcome = await confirmPatiently(this.#held.get(receipt)?.post);
         if (outcome?.kind !== 'unanswered') this.#release(receipt);
         return outcome;
       }),
@@ -130,5 +140,12 @@ export class ConfirmExplicit implements Keeper {
     this.#holder = undefined;
     this.#held.clear();
     await holder?.close();
+  }
+}
+
+async function confirmPatiently(post: Surfaced | undefined): Promise<Confirmed | undefined> {
+  for (const until = performance.now() + RECONNECT_MS; ; await pause(250)) {
+    const outcome = await post?.confirm();
+    if (outcome?.kind !== 'unanswered' || performance.now() > until) return outcome;
   }
 }

@@ -21,6 +21,9 @@ export const parameters = <Shape extends z.ZodRawShape>(shape: Shape) =>
     z.strictObject(shape),
   );
 
+/** Without the bounds of a safe integer, which a model would take for those of the parameter. */
+export const integer = z.int().meta({ minimum: undefined, maximum: undefined });
+
 /** A number beyond a bound counts as that bound. */
 export const within = (number: z.ZodNumber, least: number, most: number, usual: number, about: string) =>
   number

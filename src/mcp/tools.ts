@@ -5,7 +5,7 @@ import { coveredByAny, typedChannel } from '../domain/names.ts';
 import { HISTORY_MAX } from '../domain/wire/rail.ts';
 import { pendingOf } from './inbox-answer.ts';
 import type { LongPosts } from './long-posts.ts';
-import { parameters, READS, within } from './parameters.ts';
+import { integer, parameters, READS, within } from './parameters.ts';
 import { fitting, LONGEST_ID, pageOf, type Shown, shareOf, shownSchema, shownTo } from './shown.ts';
 
 type Input<Tool extends { inputSchema: z.ZodType }> = z.infer<Tool['inputSchema']>;
@@ -60,10 +60,10 @@ export const historyTool = {
     'The newest posts of a channel, oldest first; your inbox stays as it is. With id: one post, such as a truncated one.',
   inputSchema: parameters({
     channel: z.string().describe('The full name, such as team.plan'),
-    limit: within(z.int(), 1, HISTORY_MAX, 20, 'How many posts at most'),
+    limit: within(integer, 1, HISTORY_MAX, 20, 'How many posts at most'),
     id: z.string().optional(),
-    seq: z.int().optional().describe('With id, if several posts have it'),
-    offset: z.int().default(0).describe('With id: the next_offset of the part that you have read'),
+    seq: integer.optional().describe('With id, if several posts have it'),
+    offset: integer.default(0).describe('With id: the next_offset of the part that you have read'),
   }),
   outputSchema: z.object({
     posts: z.array(shownSchema),

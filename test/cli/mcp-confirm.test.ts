@@ -38,6 +38,7 @@ it('holds shown posts until the model confirms or replies, shows none twice, and
   const receipts = shown.slice(0, 10).map(({ receipt }) => receipt);
   await expect(call('confirm', { receipts: [...receipts, 'typo'] })).rejects.toThrow(/"typo".*Nothing was confirmed/s);
   expect((await reader.pendingCount()).pending).toBe(12);
+  await grantAgent(mesh.station, { principal: reader.principal, read: [channel] });
   for (const _ of [1, 2]) expect(await call('confirm', { receipts })).toEqual({ unconfirmed: 2 });
 
   const waiting = call('inbox', { wait_seconds: 50 });
