@@ -54,6 +54,8 @@ export const groups: readonly Group[] = [
       'cli/{deliver,down,elsewhere,heal,instants,life,lost-files,lost-store,manager,provider,readers,repair,unknown,up}',
       'cli/{secrets,test-run,timer,usual-bounds,verbs,work}',
       'cli/mcp-confirm',
+      'cli/keys',
+      'integration/auth/current-agents',
       'integration/client/slow',
       'integration/daemon/{broker,broker-store,credential,instants,many-spaces,silent-server,sweep}',
       'integration/manager/{eviction,killed,process,renewal}',

@@ -4,6 +4,7 @@ import { agentFileText, brokerIn } from '../domain/client/agent-file.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { brokerFromOutside } from '../launcher/cluster/handout.ts';
 import { readIfThere, SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../services/local/files.ts';
+import { gitWarning } from '../services/local/git.ts';
 import { filled, urls } from './flags.ts';
 import { type Define, examples } from './frame.ts';
 import { actorNamed, agentCreds, principalNamed } from './open-mesh.ts';
@@ -23,6 +24,8 @@ export const define: Define = (command, frame) => {
         const before = readIfThere(file);
         if (before && brokerIn(before) === undefined) throw new Plane3Error('cluster.occupied', { out: file });
         writeAtomic(file, agentFileText(creds, broker), SECRET_FILE, SECRET_FOLDER);
+        const warning = gitWarning(file);
+        if (warning !== undefined) call.out.remark(warning);
         if (/\/\/(127\.|localhost:|\[::1\])/.test(broker.url)) {
           call.out.remark('! Only this machine reaches that address. For others: "cotal up --tls --host ADDRESS".');
         }

@@ -20,8 +20,9 @@ export const define: Define = (command, frame) => {
         memberships: number;
         marks: number;
         uid: string;
+        shutOut?: number;
       };
-      const { end, reason, durables, memberships, marks, uid } = outcome;
+      const { end, reason, durables, memberships, marks, uid, shutOut = 0 } = outcome;
       if (end === 'unknown') {
         // Another spelling is only offered, because a retirement cannot be undone.
         const meant = principalNamed(name, place);
@@ -29,6 +30,8 @@ export const define: Define = (command, frame) => {
         throw new Plane3Error('agent.unknown', { principal, state });
       }
       if (end !== 'retired' && end !== 'already') throw new Plane3Error('agent.not-retired', { principal, reason });
+      const repaired =
+        shutOut === 0 ? '' : `\n  Revoked ${counted(shutOut, 'credential')} that the broker still accepted.`;
       call.out.answer(
         {
           name,
@@ -39,10 +42,11 @@ export const define: Define = (command, frame) => {
           durables,
           memberships,
           marks,
+          ...(shutOut > 0 && { shutOut }),
         },
         end === 'already'
-          ? `• ${principal} was already retired`
-          : `${call.out.paint('green', '✓')} ${call.out.paint('bold', principal)} is retired (${counted(memberships, 'membership')} removed)`,
+          ? `• ${principal} was already retired${repaired}`
+          : `${call.out.paint('green', '✓')} ${call.out.paint('bold', principal)} is retired (${counted(memberships, 'membership')} removed)${repaired}`,
       );
       return 0;
     }),

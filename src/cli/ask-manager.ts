@@ -9,9 +9,10 @@ import { buckets, LEASE_KEY, managerSubject } from '../domain/wire/subjects.ts';
 import { awaitLeaders } from '../launcher/cluster/leaders.ts';
 import { managerHandlers } from '../manager/manager-work.ts';
 import { MANAGER_ENDPOINT } from '../manager/process.ts';
-import { openWorkstation } from '../manager/workstation.ts';
+import { openWorkstation, type Workstation } from '../manager/workstation.ts';
 import { managerIdentity } from '../services/local/manager-identity.ts';
 import { readSettings } from '../services/local/saved-settings.ts';
+import { dialError } from '../services/nats/connection/dial-error.ts';
 import { parseDriverError, wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
 import { requestOnRail } from '../services/nats/rails/rail-client.ts';
 import { readRow } from '../services/nats/rows/rows.ts';
@@ -77,19 +78,32 @@ function relayed({ code, message, facts }: { code: string; message: string; fact
     : (new Plane3Error('manager.refused', { reason: message }) as unknown as Plane3Error);
 }
 
-async function workHere<O extends ManagerOp>(
-  place: Place,
-  op: O,
-  args: ManagerArgs<O>,
-): Promise<Record<string, unknown>> {
+/** Runs `work` with the keys and the permissions of a manager. */
+async function atWorkstation<T>(place: Place, work: (station: Workstation) => Promise<T>): Promise<T> {
   const { root, space } = place;
   const address = brokerOf(place);
   if (isOpen(address)) throw new Plane3Error('mesh.open', { space });
-  const identity = await managerIdentity({ root, space });
   const { url, tls } = address;
   const numbers = readManagerNumbers(process.env);
-  const station = await openWorkstation({ root, space, url, numbers, ...(tls === undefined ? {} : { tls }) });
-  try {
+  const station = await openWorkstation({ root, space, url, numbers, ...(tls === undefined ? {} : { tls }) }).catch(
+    (error: unknown) => {
+      throw error instanceof Plane3Error ? error : dialError(url, error);
+    },
+  );
+  return work(station).finally(() => station.close());
+}
+
+/** For work that needs no manager, because each of its steps is a compare-and-set. */
+export async function withWorkstation<T>(place: Place, work: (station: Workstation) => Promise<T>): Promise<T> {
+  const settings = isCluster(brokerOf(place).url) ? readSettings(place.root) : undefined;
+  if (settings !== undefined) await awaitLeaders({ ...place, settings });
+  return atWorkstation(place, work);
+}
+
+function workHere<O extends ManagerOp>(place: Place, op: O, args: ManagerArgs<O>): Promise<Record<string, unknown>> {
+  const { root, space } = place;
+  return atWorkstation(place, async (station) => {
+    const identity = await managerIdentity({ root, space });
     const handlers = managerHandlers({
       root,
       space,
@@ -106,7 +120,5 @@ async function workHere<O extends ManagerOp>(
     });
     const handler = handlers[op] as (args: ManagerArgs<O>) => Promise<object>;
     return { ...(await handler(args)) };
-  } finally {
-    await station.close();
-  }
+  });
 }

@@ -60,6 +60,16 @@ const agents: readonly CommandEntry[] = [
         load: () => import('./agent-grant.ts'),
       },
       {
+        name: 'rotate',
+        summary: 'give an agent a new key, and refuse its earlier credentials',
+        load: () => import('./agent-rotate.ts'),
+      },
+      {
+        name: 'resign',
+        summary: 'sign all agents with the newest signing key, to make room for revocations',
+        load: () => import('./agent-resign.ts'),
+      },
+      {
         name: 'retire',
         summary: 'remove an agent, its memberships and its credential for good',
         load: () => import('./agent-retire.ts'),

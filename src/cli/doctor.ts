@@ -11,7 +11,7 @@ import { askedOf, tellFacts } from './status.ts';
 export const define: Define = (command, frame) => {
   command.option(
     '--fix',
-    'repair what can be repaired automatically: stale process records, missing or expiring credentials, and an expiring certificate authority',
+    'repair what can be repaired automatically: stale process records, missing or expiring credentials, an expiring certificate authority, and revocations that the broker lacks',
   );
   command.action(
     frame.action(async (call, { fix }: { fix?: boolean }) => {

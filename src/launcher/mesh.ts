@@ -27,7 +27,6 @@ import {
   type OperatorKeys,
   type SpaceKeys,
   spacesOf,
-  withSpaceKeys,
 } from '../services/local/auth-store.ts';
 import { brokerLog, portsOf, startBroker } from '../services/local/broker.ts';
 import type { BrokerTls } from '../services/local/broker-config.ts';
@@ -41,10 +40,9 @@ import { lookAt, startOf } from '../services/local/processes.ts';
 import { readSettings, saveSettings, trustOf } from '../services/local/saved-settings.ts';
 import { connectOnce } from '../services/nats/connection/connect.ts';
 import { dialError } from '../services/nats/connection/dial-error.ts';
-import { parseDriverError, whyOf, wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
+import { wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
 import { ELECTIONS_MS, patiently, repeated } from '../services/nats/connection/elections.ts';
 import { compareStore, type ProvisionOutcome, provision } from '../services/nats/streams/provision.ts';
-import { pushAccounts } from '../services/nats/system/claims.ts';
 import { askStoreHealth } from '../services/nats/system/store-health.ts';
 import type { Journal } from '../services/ports.ts';
 import { loadBackup, refuseOccupied } from './backup/load.ts';
@@ -53,6 +51,7 @@ import { admitServers } from './cluster/admit.ts';
 import { confirmLoss } from './cluster/leaders.ts';
 import { keepCredentials } from './credentials.ts';
 import { wordsOfStopped } from './doctor/store-facts.ts';
+import { checkClock, keysForBroker, shareKeys } from './keys.ts';
 import { limitStore } from './limit-store.ts';
 import { createOrRebuild } from './rebuild/rebuild.ts';
 import type { StoreAccess } from './rebuild/store.ts';
@@ -118,6 +117,7 @@ export class Mesh {
     }
     const { settings } = planned;
     refuseUnfitOptions(asked, settings);
+    await checkClock({ ...this.#options, space: this.#space });
     checkOwnCertificate(settings);
     if (settings.servers !== undefined) this.#options.progress('asking the servers');
     this.#settings = settings.servers ? await admitServers({ root, space: this.#space, settings }) : settings;
@@ -151,15 +151,11 @@ export class Mesh {
     if (url === undefined) throw new Plane3Error('up.broker-silent', { why: 'its port is not known yet', log });
     this.#url = this.#reachable(url);
     this.#settings = { ...this.settings, port: Number(new URL(url).port) };
-    try {
-      await this.#answered();
-    } catch (error) {
-      if (parseDriverError(error).kind !== 'unauthorized') {
-        throw new Plane3Error('up.broker-silent', { why: whyOf(error), log }, { cause: error });
-      }
-      await this.#introduce();
-      await this.#answered();
-    }
+    await this.#introduce().catch((error: unknown) => {
+      const isSilent = error instanceof Plane3Error && error.is('keys.unsent');
+      throw isSilent ? new Plane3Error('up.broker-silent', { why: error.facts.reason, log }, { cause: error }) : error;
+    });
+    await this.#answered();
     await this.#takesWrites(running.pid);
     recordOther({ root, what: 'broker', space: this.#space }, running);
     journal.tell('up.adopted', { what: 'nats-server', pid: running.pid });
@@ -362,23 +358,20 @@ export class Mesh {
     throw new Plane3Error('up.store-stopped', { pid, stopped: wordsOfStopped(health.stopped) });
   }
 
-  /** Adds the accounts of the space to a running broker that was started without them. */
+  /** Gives a running broker the accounts of the space, merged with those that it has. */
   async #introduce(): Promise<void> {
-    const keys = this.#keys;
-    if (keys === undefined) return;
-    const claims = await mint(keys, { profile: { profile: 'claims' }, name: 'local.claims' });
-    const outcome = await this.#over(claims, (connection) =>
-      withSpaceKeys(this.#options.root, this.#space, (now) => pushAccounts(connection, now)),
-    );
-    if (outcome.kind === 'accepted') return;
-    throw new Plane3Error('up.provision', { what: `space ${this.#space}`, reason: wordsOfFailure(outcome) });
+    const { root, journal, numbers } = this.#options;
+    if (this.#keys === undefined) return;
+    const dial = { url: this.#url, timeoutMs: numbers.effectTimeoutMs, ...(this.#tls && { tls: this.#tls }) };
+    this.#keys = { ...this.#keys, space: await shareKeys({ root, space: this.#space, journal, dial }) };
   }
 
   /** The accounts for a broker that is about to start. This is the moment to move spaces that have only one. */
   async #accounts({ operator }: MeshKeys): Promise<{ operator: OperatorKeys; spaces: SpaceKeys[] }> {
     const { root, journal } = this.#options;
     const last = readSettings(root);
-    const spaces = await Promise.all(spacesOf(root).map((space) => moveToTwoAccounts({ root, space, last, journal })));
+    const moved = await Promise.all(spacesOf(root).map((space) => moveToTwoAccounts({ root, space, last, journal })));
+    const spaces = await Promise.all(moved.map((keys) => keysForBroker({ root, journal }, keys)));
     this.#keys = await meshKeys({ root, space: this.#space, create: false });
     return { operator, spaces };
   }

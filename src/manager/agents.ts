@@ -1,12 +1,23 @@
-/** Adds, grants and lists agents for `plane3/manager`. Credentials are kept in the workspace, as `cotal agent` does. */
+/** The `cotal agent` commands for `plane3/manager`. Credentials are kept in the workspace. */
+import { accessSync, constants, mkdirSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { newestKey } from '../domain/auth/revocations.ts';
 import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
 import { type ManagerArgs, readManagerRequest } from '../domain/manager/manager-rail.ts';
-import { credsText } from '../services/credential.ts';
+import { type Credential, credsText } from '../services/credential.ts';
+import { keyring as openKeyring } from '../services/keys/keyring.ts';
+import { connectedAs, shutOut, straysAmong } from '../services/keys/strays.ts';
+import { agentFile } from '../services/local/agent-files.ts';
+import type { MeshKeys } from '../services/local/auth-store.ts';
+import { SECRET_FOLDER } from '../services/local/files.ts';
 import { managerIdentity } from '../services/local/manager-identity.ts';
 import { agentCredsPath, keepCreds, openCreds } from '../services/local/mint.ts';
-import { grantAgent as changeGrant, type Granted } from './grant.ts';
+import { numberOfKey } from '../services/local/space-keys.ts';
+import { grantAgent as changeGrant, type Granted, type GrantRequest } from './grant.ts';
 import { type AgentRequest, addAgent as beginLifecycle } from './lifecycle.ts';
+import { keepKeys } from './retire.ts';
 import { type ListedAgent, listAgents as readRoster } from './roster.ts';
+import { dropUnusedKeys, type KeyPorts, type Resigned, resignAgent, resignAll } from './signing-keys.ts';
 import type { Workstation } from './workstation.ts';
 
 type Station = Pick<Workstation, 'root' | 'keys' | 'ports' | 'connection'>;
@@ -31,10 +42,11 @@ export interface IssuedAgent {
  * @throws Plane3Error `rail.bad-args` naming the field, `agent.exists`, `agent.step` with the step that failed.
  */
 export async function addAgent(
-  { root, keys, ports, connection }: Station,
+  station: Station,
   asked: Patterns & { readonly name: string; readonly owner?: string | undefined },
   by?: AgentRequest['by'],
 ): Promise<IssuedAgent> {
+  const { root, ports, connection } = station;
   const { owner = 'local', ...request } = checked('provision', {
     ...asked,
     read: asked.read ?? [],
@@ -42,15 +54,55 @@ export async function addAgent(
   });
   const place = { root, space: ports.space };
   by ??= { managerInstance: (await managerIdentity(place)).instance, processEpoch: 0 };
+  const credsPath = writable(agentCredsPath(place, `${owner}.${request.name}`));
+  const keys = await currentKeys(station);
   const { principal, member, credential } = await beginLifecycle({ ...request, owner, connection, keys, by });
-  const credsPath = agentCredsPath(place, principal);
   try {
     keepCreds(credsPath, credential);
   } catch (error) {
     const reason = messageOf(error);
     throw new Plane3Error('agent.step', { principal, step: 'writing its credential', reason }, { cause: error });
   }
-  return { principal, lifecycleUid: member.uid, creds: credsText(credential), credsPath };
+  return { principal, lifecycleUid: member.uid, creds: await withNewestKey(station, credsPath, credential), credsPath };
+}
+
+/** @throws the system's error if a credential could not be written there. Call it before anything is changed. */
+function writable(credsPath: string): string {
+  mkdirSync(dirname(credsPath), { recursive: true, mode: SECRET_FOLDER });
+  accessSync(dirname(credsPath), constants.W_OK);
+  return credsPath;
+}
+
+/**
+ * The keys to sign with, after what the servers know was merged in. A space that has had only one signing key can do
+ * without that, as it must on a broker that takes no account JWTs from clients.
+ */
+async function currentKeys({ keys, ports: { keyring } }: Omit<Station, 'connection'>): Promise<MeshKeys> {
+  if (keyring === undefined) return keys;
+  try {
+    return { ...keys, space: await keyring.sync() };
+  } catch (error) {
+    const now = await keyring.keys();
+    if (error instanceof Plane3Error && error.is('keys.unsent') && newestKey(now.space) === 0) return now;
+    throw error;
+  }
+}
+
+/**
+ * A key that has got a successor while it signed a new agent may be dropped by somebody who did not see that agent yet.
+ * @returns The text of the credential that the file has in the end.
+ */
+async function withNewestKey(
+  { ports: { rows, keyring } }: Omit<Station, 'connection'>,
+  path: string,
+  credential: Credential,
+): Promise<string> {
+  const keys = (await keyring?.keys())?.space;
+  const file = keys && numberOfKey(keys, credential.claims.iss) !== newestKey(keys) ? agentFile(path) : undefined;
+  if (keyring === undefined || keys === undefined || file === undefined) return credsText(credential);
+  await keyring.sync();
+  await resignAgent({ rows, keyring }, file, keys);
+  return credsText(agentFile(path)?.credential ?? credential);
 }
 
 /**
@@ -58,27 +110,70 @@ export async function addAgent(
  * @throws Plane3Error `rail.bad-args` naming the field, `manager.no-keys`, `agent.unknown`, `agent.step`.
  */
 export async function grantAgent(
-  { root, keys, ports }: Omit<Station, 'connection'>,
+  station: Omit<Station, 'connection'>,
   asked: Patterns & { readonly principal: string },
 ): Promise<IssuedAgent & Omit<Granted, 'member'>> {
   const { principal, read, post } = checked('grant', asked);
-  const credsPath = agentCredsPath({ root, space: ports.space }, principal);
+  const credsPath = agentCredsPath({ root: station.root, space: station.ports.space }, principal);
   const current = openCreds(credsPath);
   if (current === undefined) throw new Plane3Error('manager.no-keys', { principal, path: credsPath });
+  return reissue(station, credsPath, { principal, current, ...(read && { read }), ...(post && { post }) });
+}
+
+/**
+ * Gives an agent a new key, also if this workspace has no credential of it. Every earlier credential is refused;
+ * memberships and pending posts stay.
+ * @param asked.post Default: what it could post to before.
+ * @throws Plane3Error `rail.bad-args` naming the field, `agent.unknown`, `agent.post-unknown`, `keys.full`, `agent.step`.
+ */
+export async function rotateAgent(
+  station: Omit<Workstation, 'connection'>,
+  asked: Pick<Patterns, 'post'> & { readonly principal: string },
+): Promise<IssuedAgent & Pick<Granted, 'read' | 'post'>> {
+  const { principal, post } = checked('grant', asked);
+  const ports = keyPorts(station);
+  const credsPath = agentCredsPath({ root: station.root, space: station.ports.space }, principal);
+  const connected = connectedAs(ports.keyring, principal);
+  const current = agentFile(credsPath)?.credential;
+  const issued = await reissue(station, credsPath, { principal, current, rotate: true, ...(post && { post }) });
+  const strays = await straysAmong(station.ports, await connected);
+  await shutOut(
+    ports.keyring,
+    strays.map(({ sub }) => sub),
+  );
+  await dropUnusedKeys(ports).catch(keepKeys);
+  const { lifecycleUid, creds, read } = issued;
+  return { principal, lifecycleUid, creds, credsPath, read, post: issued.post };
+}
+
+/**
+ * Signs the agents of this workspace with the newest signing key, then drops the older keys and the revocations of their
+ * users. Copies of the earlier credentials are refused afterwards.
+ */
+export const resignAgents = (
+  station: Omit<Workstation, 'connection'>,
+  asked: { readonly all?: boolean | undefined } = {},
+): Promise<Resigned> => resignAll(keyPorts(station), asked);
+
+const keyPorts = ({ root, dial, ports }: Omit<Workstation, 'connection'>): KeyPorts => ({
+  rows: ports.rows,
+  keyring: ports.keyring ?? openKeyring({ root, space: ports.space, dial }),
+});
+
+async function reissue(
+  station: Omit<Station, 'connection'>,
+  credsPath: string,
+  request: Omit<GrantRequest, 'ports' | 'keys' | 'hand'>,
+): Promise<IssuedAgent & Omit<Granted, 'member'>> {
+  writable(credsPath);
   let creds = '';
-  const { member, ...granted } = await changeGrant({
-    ports,
-    keys,
-    principal,
-    current,
-    hand: (credential) => {
-      keepCreds(credsPath, credential);
-      creds = credsText(credential);
-    },
-    ...(read && { read }),
-    ...(post && { post }),
-  });
-  return { principal, lifecycleUid: member.uid, ...granted, creds, credsPath };
+  const hand = (credential: Credential): void => {
+    keepCreds(credsPath, credential);
+    creds = credsText(credential);
+  };
+  const keys = await currentKeys(station);
+  const { member, ...granted } = await changeGrant({ ...request, ports: station.ports, keys, hand });
+  return { principal: request.principal, lifecycleUid: member.uid, ...granted, creds, credsPath };
 }
 
 /** The agents of the space, ordered by principal. @throws Plane3Error `agent.list`. */

@@ -27,6 +27,7 @@ export function bindAttach(ports: AttachPorts) {
   const { rows, family, numbers } = ports;
   const ends = new Map<string, number>();
   let issuer = 'unknown';
+  const issued = new Map<string, number>();
   return attachMachine.provide({
     actors: {
       railWait: bindRailWait(ports),
@@ -47,6 +48,7 @@ export function bindAttach(ports: AttachPorts) {
         if (isTaken) return { type: 'session.taken', principal };
         const credential = await ports.issue({ session, principal });
         issuer = credential.claims.iss;
+        issued.set(credential.publicKey, credential.claims.iat);
         if (credential.claims.exp !== undefined) ends.set(credential.publicKey, credential.claims.exp);
         const key = rowKeyOf(family, credential.publicKey);
         const doubtful = (reason: string) =>
@@ -75,7 +77,7 @@ export function bindAttach(ports: AttachPorts) {
         return { type: 'holder.issued', principal, credentialId: credential.publicKey };
       }),
       revokeHolder: ask(async ({ credentialId }, signal) => {
-        const pushed = await ports.revoke({ users: [credentialId], ends, issuers: [issuer], signal });
+        const pushed = await ports.revoke({ users: [credentialId], ends, issuers: [issuer], issued, signal });
         if (pushed.type !== 'revoked') return pushed;
         return (await markRevoked(ports, family, [credentialId], signal)) ?? { type: 'holder.revoked' };
       }),

@@ -3,6 +3,7 @@
  * progress of the eviction.
  */
 import { createHash } from 'node:crypto';
+import { FOR_GOOD } from '../domain/auth/revocations.ts';
 import { endpointLedgerKey, type LedgerRow, ledgerKey, ledgerSchema } from '../domain/manager/auth-rows.ts';
 import {
   AGENT_FAMILY,
@@ -37,13 +38,14 @@ export const rowKeyOf = ({ endpoint, instance }: Family, credentialId: string): 
 /** The ledger row of a credential that is about to be handed out. */
 export const activeRow = (
   { publicKey, claims }: Credential,
-  of: Pick<LedgerRow, 'holderPrincipal' | 'lifecycleUid'>,
+  of: Pick<LedgerRow, 'holderPrincipal' | 'lifecycleUid' | 'post'>,
 ): LedgerRow => ({
   credentialId: publicKey,
   ...of,
   state: 'active',
   exp: claims.exp ?? null,
   sourceChain: [claims.iss],
+  iat: claims.iat,
 });
 
 /** A ledger row with its revision in the store. */
@@ -145,6 +147,7 @@ export function bindFamily(ports: ManagerPorts) {
   /** When the listed credentials expire, by credential id. */
   let ends: ReadonlyMap<string, number> = new Map();
   let issuers: readonly string[] = [];
+  let issued: ReadonlyMap<string, number> = new Map();
   return familyMachine.provide({
     actors: {
       eviction: bindEviction(ports),
@@ -155,7 +158,9 @@ export function bindFamily(ports: ManagerPorts) {
         if (typeof cleared !== 'number') return cleared;
         ends = new Map([...found.rows].flatMap(([id, { exp }]) => (exp === null ? [] : [[id, exp] as const])));
         const active = [...found.rows].filter(([, { state }]) => state !== 'revoked');
-        issuers = active.map(([, { sourceChain }]) => sourceChain[0] ?? 'unknown');
+        issuers = active.flatMap(([, { sourceChain }]) => (sourceChain.length > 0 ? sourceChain : 'unknown'));
+        // The keys of a manager get credentials again; those of a retired agent never do.
+        issued = new Map(active.map(([id, { iat = 0 }]) => [id, freeze.endpoint === AGENT_FAMILY ? FOR_GOOD : iat]));
         const isOpen = ({ state, revision }: KeptRow) => state !== 'revoked' || revision > cleared;
         return {
           type: 'family.listed',
@@ -165,7 +170,7 @@ export function bindFamily(ports: ManagerPorts) {
       }),
       revokeFamily: ask(async ({ credentials, ...freeze }, signal) => {
         if (credentials.length === 0) return { type: 'family.revoked' };
-        const pushed = await ports.revoke({ users: credentials, ends, issuers, signal });
+        const pushed = await ports.revoke({ users: credentials, ends, issuers, issued, signal });
         if (pushed.type !== 'revoked') return pushed;
         return (await markRevoked(ports, freeze, credentials, signal)) ?? { type: 'family.revoked' };
       }),

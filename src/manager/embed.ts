@@ -19,7 +19,6 @@ import type { FamilyOutcome } from '../machines/manager/family.machine.ts';
 import type { RepairOutcome } from '../machines/manager/gate-repair.machine.ts';
 import type { RailWaitOutcome } from '../machines/manager/rail-wait.machine.ts';
 import type { RegistrationOutcome } from '../machines/manager/registration.machine.ts';
-import type { RetirementOutcome } from '../machines/manager/retirement.machine.ts';
 import type { ProofOutcome } from '../machines/manager/store-proof.machine.ts';
 import type { Credential } from '../services/credential.ts';
 import type { Journal, SecretStore } from '../services/ports.ts';
@@ -32,6 +31,7 @@ import { bindRetirement } from './bind-retirement.ts';
 import { bindStoreLimit } from './bind-store-limit.ts';
 import type { EmbeddedPorts, ManagerPorts } from './ports.ts';
 import { ADMIN_RAIL } from './rail-line.ts';
+import { type Retired, retireWithKeys } from './retire.ts';
 import { type Cancellable, runToEnd } from './run.ts';
 import type { Workstation } from './workstation.ts';
 
@@ -51,7 +51,7 @@ export { type Credential, credsText, readCreds } from '../services/credential.ts
 export { type JournalOptions, openJournal } from '../services/log.ts';
 export type { Dial } from '../services/nats/connection/connect.ts';
 export type { Clock, Journal, SecretStore, WritableStore } from '../services/ports.ts';
-export { addAgent, grantAgent, type IssuedAgent, listAgents } from './agents.ts';
+export { addAgent, grantAgent, type IssuedAgent, listAgents, resignAgents, rotateAgent } from './agents.ts';
 export { type ManagerPortsOptions, managerPorts } from './ports.ts';
 export { revoker } from './revoker.ts';
 export type { ListedAgent } from './roster.ts';
@@ -147,15 +147,18 @@ export function register(
 
 /**
  * Retires an agent. A repeated call continues where the last attempt stopped; once everything is removed, it reports
- * zero.
+ * zero. With the ports of a workstation, it also makes sure that the broker refuses whoever has that name.
+ * @throws Plane3Error `keys.full`
  */
 export function retire(
   ports: EmbeddedPorts,
   { principal, waitMs }: { principal: string; waitMs?: number },
   cancel: Cancellable = {},
-): Promise<RetirementOutcome> {
+): Promise<Retired> {
   const input = { principal, opId: opId(), by: ports.principal, ...clearingBounds(ports, waitMs) };
-  return runToEnd(bindRetirement(ports), input, cancel);
+  const run = () => runToEnd(bindRetirement(ports), input, cancel);
+  const { keyring } = ports;
+  return keyring === undefined ? run() : retireWithKeys({ ...ports, keyring }, { principal, ...cancel }, run);
 }
 
 /**

@@ -1,32 +1,35 @@
 /**
- * Changes what an agent may read and post to, in this order:
+ * Changes what an agent may read and post to, or its key. Whatever can refuse comes before the first write; then:
  *
  *   1. Write the new permissions to the ACL row, so that they apply to every decision from then on.
- *   2. If something was taken away, revoke the old credential.
+ *   2. If something was taken away, or the key is replaced, revoke the old credentials.
  *   3. Sign the new credential, and only then raise the ceiling (`issuedAllowSubscribe`) to what it allows.
  *   4. Ask the daemon to withdraw copies that are no longer covered.
  *
  * A retirement may begin at any moment: it freezes the gate, then revokes every credential in the ledger. So the new
  * credential is handed out only if the gate is still unchanged after the credential was signed and recorded in the
  * ledger. A later retirement then revokes it with the others. A ledger row that is marked as revoked is never
- * overwritten.
+ * overwritten. Of two changes at once, one fails at step 1 or 3, because both compare the ACL row.
  */
-import { setTimeout as pause } from 'node:timers/promises';
 import { allows } from '../domain/auth/permissions.ts';
+import { FOR_GOOD } from '../domain/auth/revocations.ts';
 import { readGrant } from '../domain/client/agent-identity.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { gateKey, gateSchema, headKey, headSchema, ledgerKey, ledgerSchema } from '../domain/manager/auth-rows.ts';
+import { gateKey, gateSchema, headKey, headSchema, type LedgerRow, ledgerKey } from '../domain/manager/auth-rows.ts';
+import { AGENT_FAMILY } from '../domain/manager/eviction.ts';
 import { railWaitBounds } from '../domain/manager/manager-numbers.ts';
 import { type Member, memberKey } from '../domain/names.ts';
 import { type AclGrant, aclRowSchema } from '../domain/wire/rows.ts';
-import type { Credential } from '../services/credential.ts';
-import type { MeshKeys } from '../services/local/auth-store.ts';
+import { type Credential, newPair } from '../services/credential.ts';
+import { admits, type MeshKeys } from '../services/local/auth-store.ts';
 import { mint } from '../services/local/mint.ts';
 import type { ReadAs, Written } from './auth-rows.ts';
+import { activeRow, familyRows, type KeptRow, markRevoked } from './bind-family.ts';
 import { bindRailWait } from './bind-rail.ts';
 import type { EmbeddedPorts } from './ports.ts';
 import { ADMIN_RAIL } from './rail-line.ts';
 import { runToEnd } from './run.ts';
+import { livingIssuers, makeRoomFor } from './signing-keys.ts';
 
 export interface GrantRequest {
   readonly ports: EmbeddedPorts;
@@ -35,8 +38,10 @@ export interface GrantRequest {
   /** The new patterns for reading and posting. An omitted list stays as it is. */
   readonly read?: readonly string[];
   readonly post?: readonly string[];
-  /** The agent's current credential. */
-  readonly current: Credential;
+  /** The credential that the workspace has for the agent. Only a new key does without one. */
+  readonly current: Credential | undefined;
+  /** Whether the agent gets a new key. All its others are then revoked for good. */
+  readonly rotate?: boolean;
   /** Gives the agent its new credential. */
   hand(credential: Credential): void;
 }
@@ -55,12 +60,13 @@ export interface Granted {
 }
 
 /**
- * @throws Plane3Error `agent.unknown`; `agent.step` with the step that failed. Running the same command again
+ * @throws Plane3Error `agent.unknown`, `agent.replaced`, `agent.post-unknown`, `credential.too-large` or `keys.full`,
+ *   and nothing was changed; `agent.step` with the step that failed. Running the same command again
  *   continues, unless the agent is being retired (its ledger row is revoked, or its gate is no longer open).
  */
 export async function grantAgent(of: GrantRequest): Promise<Granted> {
-  const { ports, keys, principal, current } = of;
-  const { rows, space } = ports;
+  const { ports, keys, principal, rotate = false } = of;
+  const { rows, space, keyring } = ports;
   const fail = (step: string, why: object): never => {
     throw new Plane3Error('agent.step', { principal, step, reason: JSON.stringify(why) });
   };
@@ -84,44 +90,99 @@ export async function grantAgent(of: GrantRequest): Promise<Granted> {
   const before = found('reading the ACL row', await rows.read({ bucket: 'acl', key, schema: aclRowSchema }));
   if (before.row.retired === true) throw new Plane3Error('agent.unknown', { principal, state: 'retired' });
   const row = before.row as AclGrant;
-  const posted = readGrant(current.claims, space, principal).post;
+  const family = { endpoint: AGENT_FAMILY, instance: uid };
+  const listed = await familyRows(ports, family);
+  const ledger = listed.type === 'rows' ? listed.rows : fail('reading the ledger', listed);
+  const gateIsUnchanged = async (step: string): Promise<void> => {
+    const still = found(step, await rows.read({ key: gateKey(uid), schema: gateSchema }));
+    if (still.revision !== gate.revision) fail(step, { state: still.row.state });
+  };
+
+  const current = of.current && ledger.has(of.current.publicKey) ? of.current : undefined;
+  const pair = rotate ? newPair('user') : current?.pair;
+  const own = pair && ledger.get(pair.publicKey);
+  if (pair === undefined || own?.state === 'revoked' || keys.space.revoked[pair.publicKey] === FOR_GOOD) {
+    await gateIsUnchanged('reading the ledger row');
+    throw new Plane3Error('agent.replaced', { principal });
+  }
+  const active = [...ledger.values()].filter(({ state }) => state === 'active');
+  const posted = postedBy(active, current && admits(keys.space, current.claims) ? current : undefined, space);
+  const wanted = of.post ?? posted;
+  if (wanted === undefined) throw new Plane3Error('agent.post-unknown', { principal });
   const read = [...new Set(of.read ?? row.allowSubscribe)];
-  const post = [...new Set(of.post ?? posted)];
+  const post = [...new Set(wanted)];
   const now = () => ports.clock.now().wallMs;
+  const lastIssued = Math.max(own?.iat ?? 0, (own && current?.claims.iat) ?? 0);
+  // With the signing key that it had, so that files which were exported earlier stay as valid as this one.
+  const sign = (signing: MeshKeys, notBefore: number): Promise<Credential> =>
+    mint(signing, {
+      ...{ profile: { profile: 'agent', space, member, read, post }, name: principal, pair, lifeS: null, notBefore },
+      ...(own && current && { issuer: current.claims.iss }),
+    });
+  let credential = await sign(keys, lastIssued);
+
+  // If an old pattern is covered by none of the new ones, the old credentials must be revoked.
+  const isNarrower =
+    !row.issuedAllowSubscribe.every((pattern) => allows(read, pattern)) ||
+    posted === undefined ||
+    ![...posted, ...active.flatMap((each) => each.post ?? [])].every((pattern) => allows(post, pattern));
+  const revoked = isNarrower || rotate ? active : [];
+  const users = revoked.map(({ credentialId }) => credentialId);
+  if (keyring !== undefined) await makeRoomFor({ rows, keyring }, users);
+
   const first = { ...row, allowSubscribe: read, revision: row.revision + 1, updatedAt: now() };
   const at = stored(
     'writing the ACL row',
     await rows.write({ bucket: 'acl', key, value: first, expect: before.revision }),
   );
-
-  // If an old pattern is covered by none of the new ones, the old credential must be revoked.
-  const isNarrower =
-    !row.issuedAllowSubscribe.every((pattern) => allows(read, pattern)) ||
-    !posted.every((pattern) => allows(post, pattern));
-  if (isNarrower) {
-    const pushed = await ports.revoke({ users: [current.publicKey], issuers: [current.claims.iss] });
+  let { revision, ...recorded } = own ?? {
+    ...activeRow(credential, { holderPrincipal: principal, lifecycleUid: uid }),
+    revision: 0,
+  };
+  const record = async (changes: Partial<LedgerRow>): Promise<void> => {
+    recorded = { ...recorded, ...changes };
+    const written = await rows.write({ key: ledgerKey(uid, pair.publicKey), value: recorded, expect: revision });
+    revision = stored('writing the ledger row', written);
+  };
+  if (revoked.length > 0) {
+    // Once the old credential is revoked, a second attempt can read only here what the agent may post to.
+    if (recorded.post === undefined) await record({ post: rotate ? post : (posted ?? post), iat: lastIssued });
+    const issued = new Map(users.map((user) => [user, user === pair.publicKey ? lastIssued : FOR_GOOD]));
+    const issuers = [...revoked.flatMap(({ sourceChain }) => sourceChain), ...(current ? [current.claims.iss] : [])];
+    const pushed = await ports.revoke({ users, issuers, issued });
     if (pushed.type !== 'revoked') fail('revoking the old credential', pushed);
-    // Wait for the next second: the revocation also covers credentials that are issued in the same second.
-    await pause(1_000 - (now() % 1_000) + 10);
+    const others = users.filter((user) => user !== pair.publicKey);
+    const trouble = await markRevoked(ports, family, others);
+    if (trouble !== undefined) fail('marking the old credential as revoked', trouble);
+    // The revocation also covers credentials that are issued in the same second.
+    const after = Math.max(Math.floor(now() / 1_000), lastIssued) + 1;
+    credential = await sign((await keyring?.keys()) ?? keys, rotate ? 0 : after);
   }
-  const profile = { profile: 'agent', space, member, read, post } as const;
-  const credential = await mint(keys, { profile, name: principal, pair: current.pair, lifeS: null });
-  const ledger = await rows.read({ key: ledgerKey(uid, current.publicKey), schema: ledgerSchema });
-  const issued = found('reading the ledger row', ledger);
-  if (issued.row.state !== 'active') fail('reading the ledger row', { state: issued.row.state });
-  const chain = { ...issued.row, sourceChain: [credential.claims.iss] };
-  const ledgerRow = ledgerKey(uid, current.publicKey);
-  stored('writing the ledger row', await rows.write({ key: ledgerRow, value: chain, expect: issued.revision }));
+  const { iss, iat } = credential.claims;
+  const earlier = livingIssuers(keys.space, [...(own && current ? [current.claims.iss] : []), ...recorded.sourceChain]);
+  await record({ sourceChain: [...new Set([iss, ...earlier])], iat, post });
   // The ledger row stays active, so whoever froze the gate revokes this key with the others.
-  const still = found('reading the gate again', await rows.read({ key: gateKey(uid), schema: gateSchema }));
-  if (still.revision !== gate.revision) fail('reading the gate again', { state: still.row.state });
+  await gateIsUnchanged('reading the gate again');
   const second = { ...first, issuedAllowSubscribe: read, updatedAt: now() };
   stored('raising the ceiling', await rows.write({ bucket: 'acl', key, value: second, expect: at }));
   of.hand(credential);
 
+  const granted = { member, read, post, revision: first.revision };
+  if (rotate && of.read === undefined) return { ...granted, effect: 'withdrawn', reason: '' };
   const wait = railWaitBounds(ports.numbers, ports.numbers.commandWaitMs);
   const args = { principal, lifecycleUid: uid };
   const told = await runToEnd(bindRailWait(ports), { ...wait, rail: ADMIN_RAIL, op: 'reauthorize', args });
   const effect = told.type === 'wait.answered' ? 'withdrawn' : 'when-the-daemon-is-back';
-  return { member, read, post, revision: first.revision, effect, reason: 'message' in told ? told.message : '' };
+  return { ...granted, effect, reason: 'message' in told ? told.message : '' };
+}
+
+/**
+ * What an agent may post to. The ledger knows better than the file of an older copy of the workspace, but earlier versions
+ * recorded it only in the credential.
+ */
+function postedBy(active: readonly KeptRow[], valid: Credential | undefined, space: string): string[] | undefined {
+  const [last] = active.filter(({ post }) => post !== undefined).sort((a, b) => b.revision - a.revision);
+  const isFileNewer =
+    last === undefined || (last.credentialId === valid?.publicKey && valid.claims.iat > (last.iat ?? 0));
+  return isFileNewer ? valid && readGrant(valid.claims, space, valid.claims.name).post : last.post;
 }

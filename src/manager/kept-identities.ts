@@ -2,12 +2,11 @@
  * The identities that a manager process keeps across restarts. Each has the same key every time, a ledger row that is
  * written before its credential is used, and a connection of its own that reconnects by itself.
  */
-import { setTimeout as pause } from 'node:timers/promises';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { ledgerSchema } from '../domain/manager/auth-rows.ts';
 import type { ManagerNumbers } from '../domain/manager/manager-numbers.ts';
 import type { Credential } from '../services/credential.ts';
-import { spaceKeys } from '../services/local/auth-store.ts';
+import { meshKeys } from '../services/local/auth-store.ts';
 import {
   KEPT_IDENTITIES,
   type KeptIdentity,
@@ -16,7 +15,6 @@ import {
 } from '../services/local/manager-identity.ts';
 import { mint } from '../services/local/mint.ts';
 import { authenticatorOf, connectLasting } from '../services/nats/connection/connect.ts';
-import type { Clock } from '../services/ports.ts';
 import { isTrouble } from './auth-rows.ts';
 import { activeRow, type Family, rowKeyOf } from './bind-family.ts';
 import type { Workstation } from './workstation.ts';
@@ -33,7 +31,6 @@ export interface KeptIdentitiesOptions {
   readonly identity: ManagerIdentity;
   readonly family: Family;
   readonly station: Workstation;
-  readonly clock: Clock;
   readonly numbers: ManagerNumbers;
 }
 
@@ -73,16 +70,14 @@ export class KeptIdentities {
   }
 
   async #issue(name: KeptIdentity): Promise<Credential> {
-    const { root, space, identity, family, station, clock } = this.#of;
+    const { root, space, identity, family, station } = this.#of;
     const { rows } = station.ports;
     const pair = identity.pairs[name];
-    const { revoked } = await spaceKeys({ root, space, create: false });
-    const until = ((revoked[pair.publicKey] ?? 0) + 1) * 1_000;
-    // A revocation also covers credentials that are issued in the same second.
-    if (until > clock.now().wallMs) await pause(until - clock.now().wallMs + 10);
+    // Read again, because the credential has to be dated after the last revocation of its key.
+    const keys = await meshKeys({ root, space, create: false });
     const principal = keptPrincipal(name);
     const profile = { profile: name === 'serve' ? 'serve' : 'manager', space, principal } as const;
-    const credential = await mint(station.keys, { profile, name: principal, pair });
+    const credential = await mint(keys, { profile, name: principal, pair });
     const key = rowKeyOf(family, credential.publicKey);
     const before = await rows.read({ key, schema: ledgerSchema });
     if (isTrouble(before)) throw new Error(`${key}: ${before.type}`);

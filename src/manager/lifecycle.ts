@@ -12,7 +12,6 @@ import {
   gateKey,
   headKey,
   headSchema,
-  type LedgerRow,
   type LifecycleHead,
   ledgerKey,
   uidKey,
@@ -28,6 +27,7 @@ import { mint } from '../services/local/mint.ts';
 import { CONSUMER_NOT_FOUND, parseDriverError, wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
 import { patiently } from '../services/nats/connection/elections.ts';
 import { type RowWrite, readGuardedRow, readRow } from '../services/nats/rows/rows.ts';
+import { activeRow } from './bind-family.ts';
 import { type PatientRows, patientRows } from './patient-rows.ts';
 
 export interface AgentRequest {
@@ -114,14 +114,7 @@ export async function addAgent(asked: AgentRequest): Promise<AddedAgent> {
 
   const gate: Gate = { state: 'open', generation: 1, principal };
   const gateRevision = steps.stored('writing the gate', await write(gateKey(member.uid), gate, 0));
-  const ledger: LedgerRow = {
-    credentialId: pair.publicKey,
-    holderPrincipal: principal,
-    lifecycleUid: member.uid,
-    state: 'active',
-    exp: null,
-    sourceChain: [keys.space.signing.publicKey],
-  };
+  const ledger = activeRow(credential, { holderPrincipal: principal, lifecycleUid: member.uid, post });
   const ledgerRow = ledgerKey(member.uid, pair.publicKey);
   const acl: AclGrant = {
     name: mentionName(actor),

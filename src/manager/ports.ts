@@ -1,6 +1,7 @@
 /** What the manager's machines need from outside. Your own manager can bring its own implementation. */
 import type { NatsConnection } from '@nats-io/nats-core';
 import { type ManagerNumbers, managerNumbers } from '../domain/manager/manager-numbers.ts';
+import type { Keyring } from '../services/keys/keyring.ts';
 import { systemClock } from '../services/local/clock.ts';
 import type { Dial } from '../services/nats/connection/connect.ts';
 import type { Clock } from '../services/ports.ts';
@@ -18,14 +19,18 @@ export interface ManagerPorts {
    * Revokes every credential that was issued to these user keys up to and including the current second, by changing the
    * account's JWT and sending it to the broker. `ends` says when a user's last credential expires, in seconds since the
    * epoch; the revocation may be forgotten after that. Without an entry, it is kept forever. `issuers` are the keys
-   * that signed the credentials, if known: they tell which account has to change.
+   * that signed the credentials, if known: they tell which account has to change. `issued` says when a user's last
+   * credential was issued; the revocation covers it even if that is later than now.
    */
   revoke(of: {
     users: readonly string[];
     ends?: ReadonlyMap<string, number>;
     issuers?: readonly string[];
+    issued?: ReadonlyMap<string, number>;
     signal?: AbortSignal;
   }): Promise<{ type: 'revoked' } | Trouble>;
+  /** The keys of the workspace. Without it, a retirement relies on `revoke` alone, and no signing key is dropped. */
+  readonly keyring?: Keyring | undefined;
 }
 
 export interface ManagerPortsOptions {
@@ -40,6 +45,7 @@ export interface ManagerPortsOptions {
   /** How to connect to the rail, which uses a separate connection. */
   dial(): Dial;
   readonly revoke: ManagerPorts['revoke'];
+  readonly keyring?: Keyring;
   readonly numbers?: ManagerNumbers;
   readonly clock?: Clock;
 }
@@ -52,8 +58,8 @@ export type EmbeddedPorts = ManagerPorts & {
 
 /** Connects to the rail only when it is first needed; `close` closes that connection. */
 export function managerPorts(of: ManagerPortsOptions): EmbeddedPorts {
-  const { space, principal, connection, dial, revoke, numbers = managerNumbers, clock = systemClock } = of;
+  const { space, principal, connection, dial, revoke, keyring, numbers = managerNumbers, clock = systemClock } = of;
   const line = new RailLine({ space, principal, dial, clock });
   const rows = new ManagerRows({ space, connection, timeoutMs: numbers.effectTimeoutMs });
-  return { space, principal, connection, rows, line, clock, numbers, revoke, close: () => line.close() };
+  return { space, principal, connection, rows, line, clock, numbers, revoke, keyring, close: () => line.close() };
 }

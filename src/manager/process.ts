@@ -113,7 +113,7 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
   const fence = new Fence({ clock, fenceMs: numbers.leaseFenceMs });
   let processEpoch = 0;
 
-  const kept = new KeptIdentities({ root, space, identity, family, station, clock, numbers });
+  const kept = new KeptIdentities({ root, space, identity, family, station, numbers });
   const own = setInterval(() => {
     void station.renewOwn().catch(() => {});
     kept.renew();

@@ -1,5 +1,7 @@
 /** Revokes credentials with the keys of a workspace: updates the account's JWT on disk, and sends it to the broker. */
-import { type OperatorKeys, revokeUsers } from '../services/local/auth-store.ts';
+import { Plane3Error } from '../domain/errors/catalogue.ts';
+import { heldJwts } from '../services/keys/keyring.ts';
+import { type OperatorKeys, revokeUsers, spaceKeys } from '../services/local/auth-store.ts';
 import { mint } from '../services/local/mint.ts';
 import { connectOnce, type Dial } from '../services/nats/connection/connect.ts';
 import { parseDriverError } from '../services/nats/connection/driver-errors.ts';
@@ -25,10 +27,13 @@ export const revoker =
     const connection = await connectOnce({ ...dial, name: 'claims', credential }).catch(parseDriverError);
     if ('kind' in connection) return troubleOf(connection);
     try {
+      const held = await heldJwts(connection, await spaceKeys({ root, space, create: false })).catch(parseDriverError);
+      if ('kind' in held) return troubleOf(held);
       if (isOver()) return { type: 'store.unanswered' };
       const { answer } = await revokeUsers({
         root,
         space,
+        held,
         ...revoked,
         at: Math.floor(nowMs() / 1000),
         push: (keys) => pushAccounts(connection, keys),
@@ -36,6 +41,9 @@ export const revoker =
       if (answer.kind === 'accepted') return { type: 'revoked' };
       if (answer.kind === 'failed') return troubleOf(answer.failure);
       return { type: 'store.refused', reason: `the broker did not take the revocation: ${answer.message}` };
+    } catch (error) {
+      if (!(error instanceof Plane3Error && error.is('keys.full'))) throw error;
+      return { type: 'store.refused', reason: `${error.message}; "cotal agent resign" makes room` };
     } finally {
       await connection.close();
     }

@@ -6,6 +6,7 @@ import type { NatsConnection } from '@nats-io/nats-core';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { type ManagerNumbers, managerNumbers } from '../domain/manager/manager-numbers.ts';
 import type { Credential } from '../services/credential.ts';
+import { keyring } from '../services/keys/keyring.ts';
 import { type MeshKeys, meshKeys } from '../services/local/auth-store.ts';
 import { systemClock } from '../services/local/clock.ts';
 import { fsStore } from '../services/local/fs-store.ts';
@@ -87,6 +88,7 @@ export async function openWorkstation(of: WorkstationOptions): Promise<Workstati
     connection: () => connection,
     dial: () => ({ ...dial, name: 'manager-rail', credential }),
     revoke: revoker({ root, space, operator: keys.operator, dial, nowMs: () => clock.now().wallMs }),
+    keyring: keyring({ root, space, dial }),
     clock,
     numbers,
   });

@@ -4,7 +4,7 @@
  * Key pairs sign with Node's native Ed25519, which takes about 0.1 ms. The pure JavaScript of the NATS libraries takes
  * 15 to 50 ms for a signature, and as long to derive a public key. `@nats-io/jwt` accepts these pairs as keys.
  */
-import { createHash, createPrivateKey, createPublicKey, randomBytes, sign, verify } from 'node:crypto';
+import { createHash, createHmac, createPrivateKey, createPublicKey, randomBytes, sign, verify } from 'node:crypto';
 import { type KeyPair, Prefix } from '@nats-io/nkeys';
 import { Codec } from '@nats-io/nkeys/lib/codec.js';
 import { readUserClaims, type UserClaims } from '../domain/auth/claims.ts';
@@ -46,6 +46,10 @@ export interface SigningPair extends KeyPair {
 
 export const newPair = (kind: KeyKind): SigningPair => pairOf(kind, randomBytes(32));
 
+/** An account key that follows from the secret of another key. */
+export const derivedPair = ({ seed }: SigningPair, purpose: string): SigningPair =>
+  pairOf('account', createHmac('sha256', seed).update(`plane3.${purpose}`).digest());
+
 /** @throws Plane3Error `credential.bad-seed` if the text is not a seed. The error does not contain the text. */
 export function pairFromSeed(text: string): SigningPair {
   const read = readSeed(text);
@@ -81,6 +85,17 @@ const SPKI = Buffer.from('302a300506032b6570032100', 'hex');
 /** The signature of a text, as base64url. */
 export const signText = (pair: Pick<SigningPair, 'sign'>, text: string): string =>
   Buffer.from(pair.sign(new TextEncoder().encode(text))).toString('base64url');
+
+/** A NATS JWT with exactly these claims. The library has no option for the time of issue, or for claims of our own. */
+export function signJwt(claims: object, signer: SigningPair): string {
+  const text = [
+    { typ: 'JWT', alg: 'ed25519-nkey' },
+    { ...claims, iss: signer.publicKey },
+  ]
+    .map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'))
+    .join('.');
+  return `${text}.${signText(signer, text)}`;
+}
 
 /** True if `signature` (base64url) is this user key's valid signature of the text. Malformed input gives false. */
 export function isSignedBy(userKey: string, text: string, signature: string): boolean {

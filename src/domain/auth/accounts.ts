@@ -32,7 +32,7 @@ export interface Service {
 
 /** What the plane's account exports to that of the agents. Permissions decide which agent may use what. */
 export function servicesOf(space: string): Service[] {
-  const { chat, dlv } = streams(space);
+  const { dlv } = streams(space);
   const { delivery, channels, presence } = buckets(space);
   const row = (bucket: string, key: string): string =>
     `$JS.API.DIRECT.GET.${bucketStream(bucket)}.${keySubject(bucket, key)}`;
@@ -42,7 +42,6 @@ export function servicesOf(space: string): Service[] {
     // Covers both formats of ack subjects. The broker refuses all of them as reply subjects.
     { subject: '$JS.ACK.>' },
     { subject: `$JS.API.CONSUMER.INFO.${dlv}.*` },
-    { subject: `$JS.API.STREAM.INFO.${chat}` },
     { subject: row(delivery, LEASE_KEY) },
     { subject: row(channels, '>') },
     { subject: keySubject(presence, '*.*') },

@@ -78,7 +78,7 @@ function rightsOf(profile: Profile): Permissions {
     case 'evictor':
       return { publish: ['$SYS.REQ.SERVER.*.KICK'], subscribe: [] };
     case 'claims':
-      return { publish: ['$SYS.REQ.CLAIMS.UPDATE'], subscribe: [] };
+      return { publish: ['$SYS.REQ.CLAIMS.UPDATE', '$SYS.REQ.ACCOUNT.*.CLAIMS.LOOKUP'], subscribe: [] };
     case 'peers':
       return { publish: ['$JS.API.SERVER.REMOVE'], subscribe: [] };
     case 'health':
@@ -171,7 +171,6 @@ function agent(space: string, member: Member, read: readonly string[], post: rea
       ...pull(stream.dlv, deliveryConsumer(member)),
       lastOf(bucket.delivery, LEASE_KEY),
       lastOf(bucket.channels, '>'),
-      streamInfo(stream.chat),
     ],
     subscribe: [...read.map((pattern) => `cotal.${space}.chat.*.*.${pattern}`), `${rail}.reply.>`],
   };

@@ -55,7 +55,7 @@ export const agentErrors = defineErrors({
   'manager.no-keys': {
     kind: 'refuse',
     template: 'this workspace has no credential for agent {principal} ({path})',
-    help: 'Nothing was changed. Check the name with "cotal agent list", or run the command in the workspace where the agent was added.',
+    help: 'Nothing was changed. Check the name with "cotal agent list", and run the command in the workspace where the agent was added, or give the agent a new key here with "cotal agent rotate {principal}".',
   },
   'agent.list': {
     kind: 'retry',

@@ -7,6 +7,7 @@ import { clusterErrors } from './cluster.ts';
 import { type ErrorEntry, fill, type Placeholders } from './define.ts';
 import { deliveryErrors } from './delivery.ts';
 import { inspectorErrors } from './inspector.ts';
+import { keyErrors } from './keys.ts';
 import { launcherErrors } from './launcher.ts';
 import { linkErrors } from './link.ts';
 import { mcpErrors } from './mcp.ts';
@@ -23,6 +24,7 @@ export const errorCatalogue = {
   ...nameErrors,
   ...brokerErrors,
   ...agentErrors,
+  ...keyErrors,
   ...deliveryErrors,
   ...launcherErrors,
   ...clusterErrors,

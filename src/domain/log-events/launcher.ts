@@ -108,6 +108,17 @@ export const launcherEvents = defineEvents({
     line: '• up: moved the streams of space {space} to an account of their own; the credentials of agents stay valid',
     meaning: 'A space with one account has two now. This happens once.',
   },
+  'up.resigned': {
+    level: 'warn',
+    line: '! up: space {space} has {count} revocations, more than the broker takes, so its agents get a new signing key: {agents}. Files that were exported before are refused: write them again with "cotal agent export NAME"; an agent that is not named here needs "cotal agent rotate NAME"',
+    meaning: 'The old signing keys are dropped, which shuts out everybody who was revoked.',
+  },
+  'up.clock': {
+    level: 'warn',
+    line: '! up: the clock is {minutes} min behind {at}, when this workspace last issued or revoked a credential; it was ahead then, or is wrong now',
+    meaning:
+      'Revocations hold all the same. Until that time, a certificate from then is not valid, and a lease from then does not expire.',
+  },
   'up.restored': {
     level: 'info',
     line: '• up: loaded space {space} from the backup of {at}',

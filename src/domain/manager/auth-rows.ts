@@ -54,7 +54,11 @@ export const ledgerSchema = z.looseObject({
   lifecycleUid: uidSchema,
   state: z.enum(['active', 'revoked']),
   exp: z.number().nullable(),
+  /** The keys that signed the credentials with this id, the latest first. */
   sourceChain: z.array(z.string()),
+  /** When the latest of them was issued, and for an agent what it may post to. Added by plane3; older rows lack them. */
+  iat: z.number().optional(),
+  post: z.array(z.string()).optional(),
 });
 export type LedgerRow = z.infer<typeof ledgerSchema>;
 

@@ -68,6 +68,17 @@ const adviceAt = ({ root, space }: FactOptions): readonly Advice[] => {
       say: 'find what takes the room with "cotal usage" and remove it with "cotal purge"; or raise --max-store, or free some space on the disk of .cotal/broker/store',
     },
     {
+      about: /^revocations\.room$/,
+      after: /^broker\./,
+      say: 'make room with "cotal agent resign"; it names the files to export again',
+    },
+    { about: /^revocations\.sent$/, after: /^broker\./, say: 'send them to the broker with "cotal doctor --fix"' },
+    {
+      about: /^agents\.known$/,
+      after: /^(broker\.|cluster\.|store\.(layout|content))/,
+      say: 'shut each of them out with "cotal agent retire NAME", or with "cotal agent rotate NAME" if "cotal agent list" has that name as active',
+    },
+    {
       about: /^store\.writes$/,
       say: 'once there is free space on the disk, restart the mesh with "cotal down" and "cotal up --detach" (in a cluster, that node): a stopped stream accepts writes again only after that',
     },

@@ -34,6 +34,7 @@ import { accountsFact } from '../two-accounts.ts';
 import { clusterFacts } from './cluster-facts.ts';
 import { certificateFacts, credentialFact, LEAST_LEFT } from './expiry-facts.ts';
 import { type Fact, type FactOptions, fact, type Opened } from './fact.ts';
+import { keyFacts } from './key-facts.ts';
 import { leaseFact } from './lease-fact.ts';
 import { parkedFact } from './parked-fact.ts';
 import { recordFact } from './record-fact.ts';
@@ -83,6 +84,8 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
     }
     facts.push(...processFacts(options, 'delivery'));
     const canAsk = typeof opened !== 'string' && opened.publicKey !== undefined;
+    const reach = { url: address ?? '', timeoutMs: ASK_MS, ...(tls && { tls }) };
+    const ofKeys = keyFacts(canAsk ? { root, space, dial: reach, connection: opened.connection } : undefined);
     if (isManaged(options, settings)) {
       const operator = () => open({ address: address ?? '', tls, keys, space, profile: 'operator' });
       facts.push(...processFacts(options, 'manager').slice(0, 1));
@@ -105,7 +108,7 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
       }),
     );
     facts.push(...(await lossFacts(options, canAsk && keys ? { root, keys, dial, timeoutMs: ASK_MS } : undefined)));
-    facts.push(accountsFact(keys), ...credentialFacts(options, keys));
+    facts.push(accountsFact(keys), ...(await ofKeys), ...credentialFacts(options, keys));
     if (settings && keys && address) {
       const observer = {
         profile: { profile: 'observer', accounts: accountsOf(keys.space) },

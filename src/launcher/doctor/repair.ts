@@ -1,10 +1,12 @@
 /**
  * The repairs of `cotal doctor --fix`: corrects process records, issues missing or expiring credentials and the
- * certificate authority, and renews the limit of the store. Starts and stops nothing.
+ * certificate authority, renews the limit of the store, and sends revocations that the broker lacks. Starts and stops
+ * nothing.
  */
 
 import { existsSync } from 'node:fs';
 import type { Credential } from '../../services/credential.ts';
+import { keyring } from '../../services/keys/keyring.ts';
 import { meshKeys } from '../../services/local/auth-store.ts';
 import { renewAuthority } from '../../services/local/certificates.ts';
 import { credsPath, keepCreds, mint } from '../../services/local/mint.ts';
@@ -14,6 +16,7 @@ import { connectOnce } from '../../services/nats/connection/connect.ts';
 import type { Journal } from '../../services/ports.ts';
 import { keepCredentials } from '../credentials.ts';
 import { limitStore } from '../limit-store.ts';
+import { missingRevocations } from './key-facts.ts';
 
 /** @returns One line for each repair. */
 export async function repair({ root, space }: { root: string; space: string }): Promise<string[]> {
@@ -47,5 +50,9 @@ export async function repair({ root, space }: { root: string; space: string }): 
   const dial = (credential: Credential) =>
     connectOnce({ url: brokerUrl(settings), name: 'doctor', credential, ...(tls && { tls }) });
   await limitStore({ root, keys, dial, timeoutMs: 5_000 }, journal);
+  const ring = keyring({ root, space, dial: { url: brokerUrl(settings), ...(tls && { tls }) } });
+  // If the broker does not answer, the checks say so.
+  const missing = await missingRevocations(ring).catch(() => undefined);
+  if (missing) await ring.sync().then(() => done.push(`sent the broker the revocations that it lacked: ${missing}`));
   return done;
 }

@@ -2,10 +2,8 @@
  * Rebuilds what the store knows about agents. A valid credential in the workspace says who an agent is and what it may
  * read; a narrowed or retired one is revoked and says nothing. No existing row is overwritten.
  */
-import { dirname, join } from 'node:path';
 import { z } from 'zod';
-import { accountOf, type UserClaims } from '../../domain/auth/claims.ts';
-import { readIdentity } from '../../domain/client/agent-identity.ts';
+import type { UserClaims } from '../../domain/auth/claims.ts';
 import {
   type Gate,
   gateKey,
@@ -21,27 +19,13 @@ import { memberConsumer } from '../../domain/wire/layout.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
 import type { AclGrant } from '../../domain/wire/rows.ts';
 import { buckets, chatOfChannel } from '../../domain/wire/subjects.ts';
-import { namesIn } from '../../services/local/files.ts';
-import { agentCredsPath } from '../../services/local/mint.ts';
+import { validAgentFiles } from '../../services/local/agent-files.ts';
 import { listKeys, readGuardedRow, writeRow } from '../../services/nats/rows/rows.ts';
-import { findCredential } from '../credentials.ts';
 import { must, PRINCIPAL, type Store } from './store.ts';
 
 /** The agents that have a valid credential in the workspace. */
-export function localAgents(store: Store): { member: Member; claims: UserClaims }[] {
-  const { account, revoked } = store.keys.space;
-  const folder = dirname(agentCredsPath(store, 'any'));
-  return namesIn(folder)
-    .filter((name) => name.endsWith('.creds'))
-    .flatMap((name) => {
-      const { found } = findCredential(join(folder, name));
-      if (found.kind !== 'found') return [];
-      const { claims } = found;
-      const member = readIdentity(claims)?.member;
-      const isValid = accountOf(claims) === account.publicKey && (claims.iat ?? 0) > (revoked[claims.sub] ?? 0);
-      return member !== undefined && isValid ? [{ member, claims }] : [];
-    });
-}
+export const localAgents = ({ root, keys }: Store): { member: Member; claims: UserClaims }[] =>
+  validAgentFiles(root, keys.space).map(({ member, credential }) => ({ member, claims: credential.claims }));
 
 const at = ({ manager, space }: Store, bucket: 'auth' | 'acl') => ({
   connection: manager.connection,

@@ -4,15 +4,36 @@
  * daemon never reads them. A file that exists but cannot be read is an error and is never replaced.
  */
 import { join } from 'node:path';
-import { type Account, encodeAccount, encodeOperator } from '@nats-io/jwt';
+import { encodeAccount, encodeOperator } from '@nats-io/jwt';
 import { z } from 'zod';
-import { type Accounts, servicesOf } from '../../domain/auth/accounts.ts';
+import type { Accounts } from '../../domain/auth/accounts.ts';
+import {
+  addKey,
+  merge,
+  NOBODY_REVOKED,
+  needsNewKey,
+  type Revoking,
+  revoke,
+  SIGNER,
+} from '../../domain/auth/revocations.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { spaceKey } from '../../domain/names.ts';
-import { isPublicKey, type KeyKind, newPair, pairFromSeed, readSeed, type SigningPair } from '../credential.ts';
+import {
+  derivedPair,
+  isPublicKey,
+  type KeyKind,
+  newPair,
+  pairFromSeed,
+  readSeed,
+  type SigningPair,
+} from '../credential.ts';
+import { type AccountJwt, LIMITS, readAccountJwt, roomIn, signSpace } from './account-jwt.ts';
 import { withFileLock } from './file-lock.ts';
 import { namesIn, readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';
+import { type AccountKeys, type SpaceKeys, signerOf } from './space-keys.ts';
 import { authFolder } from './workspace.ts';
+
+export { type AccountKeys, admits, type SpaceKeys } from './space-keys.ts';
 
 const seedOf = (kind: KeyKind) => z.string().refine((text) => readSeed(text)?.kind === kind);
 const jwt = z.string().regex(/^[\w-]+\.[\w-]+\.[\w-]+$/);
@@ -26,17 +47,19 @@ const operatorSchema = z.object({
 const accountSchema = z.object({ accountSeed: seedOf('account'), signingSeed: seedOf('account'), accountJwt: jwt });
 const spaceSchema = accountSchema
   .extend({
-    /** 2 if it has `plane`: a program that knows only version 1 would drop those keys when it writes the file. */
-    version: z.literal([1, 2]),
+    /**
+     * 2 if it has `plane`, 3 if it has had several signing keys. A program that knows only an earlier version would drop
+     * those keys when it writes the file.
+     */
+    version: z.literal([1, 2, 3]),
     space: z.string(),
     plane: accountSchema.optional(),
-    /** User key → seconds since the epoch. Credentials issued up to then are refused. */
-    revoked: z.record(
-      z.string().refine((key) => isPublicKey('user', key)),
-      z.int().min(0),
-    ),
-    /** User key → seconds since the epoch, when the last revoked credential of this user expires. */
-    ends: z.record(z.string(), z.int().min(0)).optional(),
+    // The fields of `Revocations`.
+    revoked: z.record(z.string().regex(/^U[A-Z2-7]{55}$/), z.int().min(0)),
+    ends: z.record(z.string(), z.int().min(0)).default({}),
+    signers: z.record(z.string(), z.string().regex(SIGNER)).default({}),
+    signingKeys: z.array(z.int().min(0)).min(1).default([0]),
+    droppedKeys: z.array(z.int().min(0)).default([]),
   })
   .refine(({ version, plane }) => version === 1 || plane !== undefined, { path: ['plane'] });
 
@@ -45,25 +68,6 @@ export interface OperatorKeys {
   readonly operatorJwt: string;
   readonly system: SigningPair;
   readonly systemJwt: string;
-}
-export interface AccountKeys {
-  /** Identity of the account; its public key is the account's name everywhere. */
-  readonly account: SigningPair;
-  /** Signs users, so that the identity key is not used for that. */
-  readonly signing: SigningPair;
-  readonly accountJwt: string;
-}
-/** The keys of the agents' account, and what else belongs to a space. */
-export interface SpaceKeys extends AccountKeys {
-  readonly space: string;
-  /** The account of streams, daemon and manager. Absent in a space that has not been moved to two accounts yet. */
-  readonly plane?: AccountKeys;
-  readonly revoked: Readonly<Record<string, number>>;
-  /**
-   * When the credentials of a revoked user expire, in seconds since the epoch. Absent for a user whose credentials do
-   * not expire, or if that is unknown.
-   */
-  readonly ends?: Readonly<Record<string, number>>;
 }
 
 /** The account that has the streams of a space. */
@@ -79,22 +83,6 @@ export interface MeshKeys {
   readonly operator: OperatorKeys;
   readonly space: SpaceKeys;
 }
-
-/** The broker's clock decides when a credential has expired. It is assumed to differ from ours by less than this. */
-const CLOCKS_DIFFER_S = 3_600;
-
-/** -1 means no limit: an account may use whatever the broker has. */
-const LIMITS = {
-  subs: -1,
-  data: -1,
-  payload: -1,
-  imports: -1,
-  exports: -1,
-  wildcards: true,
-  conn: -1,
-  leaf: -1,
-} as const;
-const STORE_LIMITS = { mem_storage: -1, disk_storage: -1, streams: -1, consumer: -1 } as const;
 
 const operatorPath = (root: string): string => join(authFolder(root), 'operator.json');
 const spacePath = (root: string, space: string): string => join(authFolder(root), `space.${spaceKey(space)}.json`);
@@ -155,8 +143,9 @@ export const meshKeys = async (asked: { root: string; space: string; create: boo
 function openSpace(path: string): SpaceKeys | undefined {
   const file = readJsonFile(path, spaceSchema);
   if (file === undefined) return undefined;
-  const { space, plane, revoked, ends = {} } = file;
-  return { space, ...openAccount(file), ...(plane === undefined ? {} : { plane: openAccount(plane) }), revoked, ends };
+  const { space, plane, revoked, ends, signers, signingKeys, droppedKeys } = file;
+  const accounts = { ...openAccount(file), ...(plane === undefined ? {} : { plane: openAccount(plane) }) };
+  return { space, ...accounts, revoked, ends, signers, signingKeys, droppedKeys };
 }
 
 type StoredAccount = z.infer<typeof accountSchema>;
@@ -171,91 +160,29 @@ const storedAccount = ({ account, signing, accountJwt }: AccountKeys): StoredAcc
   accountJwt,
 });
 
-/** It gets its JWT from `signSpace`. */
-const newAccount = (): AccountKeys => ({ account: newPair('account'), signing: newPair('account'), accountJwt: '' });
+/** Derived, so that every copy of a space with one account gets the same second one. Its JWT comes from `signSpace`. */
+const planeFor = (agents: SigningPair): AccountKeys => ({
+  account: derivedPair(agents, 'plane'),
+  signing: derivedPair(agents, 'plane.signing'),
+  accountJwt: '',
+});
 
-const makeSpace = async (path: string, space: string, operator: SigningPair): Promise<SpaceKeys> =>
-  keepSpace(path, await signSpace({ space, ...newAccount(), plane: newAccount(), revoked: {} }, operator));
+function makeSpace(path: string, space: string, operator: SigningPair): SpaceKeys {
+  const agents = { account: newPair('account'), signing: newPair('account'), accountJwt: '' };
+  return keepSpace(path, signSpace({ space, ...agents, plane: planeFor(agents.account), ...NOBODY_REVOKED }, operator));
+}
 
 /** Gives a space with one account its second one. Its streams have to follow before a broker starts. */
-export async function addPlaneAccount({ root, space }: { root: string; space: string }): Promise<SpaceKeys> {
-  const path = spacePath(root, space);
-  const { operator } = await operatorKeys({ root, create: false });
-  return withFileLock({
-    path,
-    work: async () => {
-      const now = await spaceKeys({ root, space, create: false });
-      return keepSpace(path, await signSpace({ plane: newAccount(), ...now }, operator));
-    },
-  });
-}
-
-/** Signs the accounts of a space anew. Both have all revocations: a user's key does not say where it is used. */
-async function signSpace(keys: SpaceKeys, operator: SigningPair): Promise<SpaceKeys> {
-  const { space, plane, revoked } = keys;
-  const revocations = Object.keys(revoked).length > 0 ? { revocations: { ...revoked } } : {};
-  const sign = (
-    name: string,
-    { account, signing, accountJwt }: AccountKeys,
-    claims: Partial<Account>,
-  ): Promise<string> =>
-    encodeAccount(
-      `${name} ${space}`,
-      account,
-      { ...claims, signing_keys: [signing.publicKey], ...revocations },
-      { signer: operator },
-    ).then((signed) => issuedAfter(accountJwt, signed, operator));
-  const limits = { ...LIMITS, ...STORE_LIMITS };
-  if (plane === undefined) return { ...keys, accountJwt: await sign('space', keys, { limits }) };
-  const exports: Account['exports'] = servicesOf(space).map(({ subject, streamed }) => ({
-    name: subject,
-    subject,
-    type: 'service',
-    response_type: streamed ? 'Stream' : 'Singleton',
-  }));
-  const imports: Account['imports'] = servicesOf(space).map(({ subject, importedAs }) => ({
-    name: subject,
-    subject,
-    type: 'service',
-    account: plane.account.publicKey,
-    ...(importedAs === undefined ? {} : { local_subject: importedAs }),
-  }));
-  return {
-    ...keys,
-    accountJwt: await sign('space', keys, { limits: LIMITS, imports }),
-    plane: { ...plane, accountJwt: await sign('plane', plane, { limits, exports }) },
-  };
-}
-
-/**
- * Nodes keep the later of two JWTs, by whole seconds. Within one second, a node that missed a revocation would undo it
- * on the others. The library has no option for the time of issue.
- */
-function issuedAfter(before: string, signed: string, operator: SigningPair): string {
-  if (before === '') return signed;
-  const claimsOf = (text: string): { iat: number } =>
-    JSON.parse(Buffer.from(text.split('.')[1] ?? '', 'base64url').toString());
-  const [claims, iat] = [claimsOf(signed), claimsOf(before).iat + 1];
-  if (claims.iat >= iat) return signed;
-  const text = `${signed.split('.')[0]}.${Buffer.from(JSON.stringify({ ...claims, iat })).toString('base64url')}`;
-  return `${text}.${Buffer.from(operator.sign(Buffer.from(text))).toString('base64url')}`;
-}
-
-/** Runs `work` with the keys of a space, while nobody can revoke. */
-export const withSpaceKeys = <T>(root: string, space: string, work: (keys: SpaceKeys) => Promise<T>): Promise<T> =>
-  withFileLock({
-    path: spacePath(root, space),
-    work: async () => work(await spaceKeys({ root, space, create: false })),
-  });
+export const addPlaneAccount = (place: { root: string; space: string }): Promise<SpaceKeys> =>
+  withSpace(place, async (now, { sign, save }) => save(sign({ plane: planeFor(now.account), ...now })));
 
 /** @throws ZodError if the file could not be read back: nobody could get at the keys of the space any more. */
 function keepSpace(path: string, keys: SpaceKeys): SpaceKeys {
+  const { space, plane, revoked, ends, signers, signingKeys, droppedKeys } = keys;
+  const version = signingKeys.some((number) => number > 0) ? 3 : 2;
   const file = spaceSchema.parse({
-    ...(keys.plane === undefined ? { version: 1 } : { version: 2, plane: storedAccount(keys.plane) }),
-    space: keys.space,
-    ...storedAccount(keys),
-    revoked: { ...keys.revoked },
-    ends: { ...keys.ends },
+    ...(plane === undefined ? { version: 1 } : { version, plane: storedAccount(plane) }),
+    ...{ space, ...storedAccount(keys), revoked, ends, signers, signingKeys, droppedKeys },
   });
   keep(path, file);
   return keys;
@@ -271,55 +198,90 @@ export function spacesOf(root: string): string[] {
   return found.sort();
 }
 
+interface SpaceFile {
+  readonly root: string;
+  readonly space: string;
+  /** The JWTs of its accounts that servers have. */
+  readonly held?: readonly string[] | undefined;
+}
+
+export interface SpaceWriter {
+  /** Gives the accounts the JWTs that say what these keys say. */
+  sign(keys: SpaceKeys): SpaceKeys;
+  /** Writes signed keys, also if the broker would not take their JWTs. */
+  save(keys: SpaceKeys): SpaceKeys;
+}
+
 /**
- * Revokes users of a space. The broker refuses all their credentials issued until `at` once it has the new account JWT.
- *
- * The JWT is written to disk before `push` is called and stays there whatever `push` returns, so the broker gets it at
- * its next start at the latest. Only one process can revoke at a time. Users whose credentials expired more than an
- * hour ago are dropped from the JWT: the broker refuses them anyway, and the JWT must fit into one message.
- *
- * @param asked.at Seconds since the epoch. A later revocation of the same user is kept.
- * @param asked.ends When the last credential of a user expires, in seconds since the epoch. A user who is missing here
- *   is revoked for good.
- * @param asked.issuers The keys that signed these credentials. If they are all of the agents' account, the plane's keeps
- *   its JWT: a new one makes the broker drop the answers that agents are waiting for.
- * @returns The keys with the new account JWT, and the result of `push`.
+ * Runs `work` while nobody else can change the keys of a space. It gets them merged with what the servers have, and with
+ * a new signing key if one is due; nothing is written until it saves.
+ * @throws Plane3Error `keys.other-plane`
  */
-export async function revokeUsers<Answer>(asked: {
-  root: string;
-  space: string;
-  users: readonly string[];
-  at: number;
-  ends?: ReadonlyMap<string, number>;
-  issuers?: readonly string[];
-  push: (keys: SpaceKeys) => Promise<Answer>;
-}): Promise<{ keys: SpaceKeys; answer: Answer }> {
-  const { root, space, users, at, push, ends: told = new Map<string, number>() } = asked;
+export async function withSpace<T>(
+  { root, space, held = [] }: SpaceFile,
+  work: (keys: SpaceKeys, writer: SpaceWriter) => Promise<T>,
+): Promise<T> {
   const path = spacePath(root, space);
   const { operator } = await operatorKeys({ root, create: false });
   return withFileLock({
     path,
     work: async () => {
-      const now = await spaceKeys({ root, space, create: false });
-      const revoked = { ...now.revoked };
-      const ends = { ...now.ends };
-      for (const user of users) {
-        const end = told.get(user);
-        // A user who was revoked for good stays revoked.
-        const isBounded = end !== undefined && (revoked[user] === undefined || ends[user] !== undefined);
-        if (isBounded) ends[user] = Math.max(ends[user] ?? 0, end);
-        else delete ends[user];
-        revoked[user] = Math.max(revoked[user] ?? 0, at);
-      }
-      for (const [user, end] of Object.entries(ends)) {
-        if (end + CLOCKS_DIFFER_S >= at) continue;
-        delete revoked[user];
-        delete ends[user];
-      }
-      const signed = await signSpace({ ...now, revoked, ends }, operator);
-      const areAgents = asked.issuers?.every((issuer) => issuer === now.signing.publicKey) === true;
-      const keys = keepSpace(path, areAgents ? { ...now, revoked, ends, accountJwt: signed.accountJwt } : signed);
-      return { keys, answer: await push(keys) };
+      let stored = await spaceKeys({ root, space, create: false });
+      const others = [...new Set(held)]
+        .filter((jwt) => jwt !== stored.accountJwt && jwt !== stored.plane?.accountJwt)
+        .flatMap((jwt) => readAccountJwt(jwt, operator) ?? []);
+      const merged = others.reduce(mergedWith, stored);
+      const isDue = merged.plane !== undefined && needsNewKey(merged);
+      return work(isDue ? withNewKey(merged) : merged, {
+        sign: (keys) => signSpace(keys, operator, others),
+        save: (keys) => {
+          const isSame = keys.accountJwt === stored.accountJwt && keys.plane?.accountJwt === stored.plane?.accountJwt;
+          stored = isSame ? keys : keepSpace(path, keys);
+          return keys;
+        },
+      });
     },
   });
 }
+
+export const withNewKey = (keys: SpaceKeys): SpaceKeys => ({ ...keys, ...addKey(keys, Math.floor(Date.now() / 1000)) });
+
+function mergedWith(keys: SpaceKeys, theirs: AccountJwt): SpaceKeys {
+  const merged = { ...keys, ...merge(keys, theirs.revocations) };
+  if (theirs.plane === undefined) return merged;
+  const plane = keys.plane ?? planeFor(keys.account);
+  if (plane.account.publicKey !== theirs.plane) throw new Plane3Error('keys.other-plane', { space: keys.space });
+  return { ...merged, plane };
+}
+
+/**
+ * Changes the revocations or signing keys of a space. The new JWTs are written to disk before `push` is called and stay
+ * there whatever it returns, so the broker gets them at its next start at the latest.
+ * @throws Plane3Error `keys.full` if the broker would not take them. Nothing is written then.
+ */
+export const changeSpace = <Answer>(
+  asked: SpaceFile & { change(keys: SpaceKeys): SpaceKeys; push(keys: SpaceKeys): Promise<Answer> },
+): Promise<{ keys: SpaceKeys; answer: Answer }> =>
+  withSpace(asked, async (now, { sign, save }) => {
+    const keys = sign(asked.change(now));
+    if (roomIn(keys) < 0) throw fullError(now);
+    return { keys, answer: await asked.push(save(keys)) };
+  });
+
+export const fullError = ({ space, revoked }: SpaceKeys): Plane3Error =>
+  new Plane3Error('keys.full', { space, count: Object.keys(revoked).length });
+
+/** `issuers`: the keys that signed the credentials. They tell which account has to change, and for how long. */
+export type RevokedUsers = Omit<Revoking, 'signer'> & { readonly issuers?: readonly string[] | undefined };
+
+export function withRevoked(keys: SpaceKeys, asked: RevokedUsers): SpaceKeys {
+  const wrong = asked.users.find((user) => !isPublicKey('user', user));
+  if (wrong !== undefined) throw new Error(`${wrong} is not the key of a user`);
+  return { ...keys, ...revoke(keys, { ...asked, signer: signerOf(keys, asked.issuers) }) };
+}
+
+/** Revokes users of a space. The broker refuses their credentials once it has the new JWTs. */
+export const revokeUsers = <Answer>(
+  asked: SpaceFile & RevokedUsers & { push(keys: SpaceKeys): Promise<Answer> },
+): Promise<{ keys: SpaceKeys; answer: Answer }> =>
+  changeSpace({ ...asked, change: (keys) => withRevoked(keys, asked) });

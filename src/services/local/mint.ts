@@ -1,17 +1,20 @@
 /**
- * Mints credentials and stores them in `<root>/.cotal/space.<key>/<name>.creds` (0600). Users of a space are signed by
- * the signing key of their account, users of the system account by that account's own key.
+ * Mints credentials and stores them in `<root>/.cotal/space.<key>/<name>.creds` (0600). Agents and users of the plane are
+ * signed by a signing key of their account. Sessions, which must not keep such a key alive, and users of the system
+ * account are signed by the account's own key.
  */
 import { join } from 'node:path';
 import { encodeUser } from '@nats-io/jwt';
 import { agentsTag, readUserClaims } from '../../domain/auth/claims.ts';
 import { permissionsOf } from '../../domain/auth/permissions.ts';
 import { accountOfProfile, LIFE_S, type Profile } from '../../domain/auth/profiles.ts';
+import { FOR_GOOD, newestKey } from '../../domain/auth/revocations.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { spaceKey } from '../../domain/names.ts';
-import { type Credential, credsText, newPair, readCreds, type SigningPair } from '../credential.ts';
+import { type Credential, credsText, newPair, readCreds, type SigningPair, signJwt } from '../credential.ts';
 import type { OperatorKeys, SpaceKeys } from './auth-store.ts';
 import { readIfThere, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';
+import { numberOfKey, signingPair } from './space-keys.ts';
 import { cotalFolder } from './workspace.ts';
 
 /**
@@ -27,12 +30,19 @@ export interface MintRequest {
   readonly pair?: SigningPair;
   /** Lifetime in seconds; null: it never expires. Default: that of the profile. */
   readonly lifeS?: number | null;
+  /** For an agent: the public key that is to sign it, unless that was dropped. Default: the newest signing key. */
+  readonly issuer?: string;
+  /** The earliest time of issue, in seconds since the epoch. */
+  readonly notBefore?: number;
 }
 
-/** @throws Plane3Error `credential.too-large` if the broker would not accept it. */
+/**
+ * The credential is dated after the last revocation of its key, also if the clock has been set back since.
+ * @throws Plane3Error `credential.too-large` if the broker would not accept it.
+ */
 export async function mint(
-  keys: { operator: Pick<OperatorKeys, 'system'>; space?: Pick<SpaceKeys, 'account' | 'signing' | 'plane'> },
-  { profile, name, pair = newPair('user'), lifeS }: MintRequest,
+  keys: { operator: Pick<OperatorKeys, 'system'>; space?: SpaceKeys },
+  { profile, name, pair = newPair('user'), lifeS, notBefore = 0, ...wanted }: MintRequest,
 ): Promise<Credential> {
   const rights = permissionsOf(profile, pair.publicKey);
   const life = lifeS === undefined ? LIFE_S[profile.profile] : (lifeS ?? undefined);
@@ -42,22 +52,44 @@ export async function mint(
   const owner = home === 'system' ? keys.operator.system : issuer?.account;
   const tags = plane && keys.space ? { tags: [agentsTag(keys.space.account.publicKey)] } : {};
   if (owner === undefined) throw new Error(`a ${profile.profile} credential needs the keys of its space`);
-  const jwt = await encodeUser(
+  const signer = issuer && keys.space && signerFor(profile, keys.space, wanted.issuer);
+  const dated = await encodeUser(
     name,
     pair,
     owner,
     { pub: { allow: [...rights.publish], deny: [] }, sub: { allow: [...rights.subscribe], deny: [] }, ...tags },
     {
-      ...(issuer === undefined ? {} : { signer: issuer.signing }),
+      ...(signer === undefined ? {} : { signer }),
       ...(life === undefined ? {} : { exp: Math.floor(Date.now() / 1000) + life }),
     },
   );
+  const revoked = keys.space?.revoked[pair.publicKey] ?? 0;
+  // A key that is revoked for good gets a credential that the broker refuses.
+  const iat = Math.max(notBefore, revoked === FOR_GOOD ? 0 : revoked + 1);
+  const body = bodyOf(dated);
+  const jwt = body.iat >= iat ? dated : signJwt({ ...body, iat }, signer ?? owner);
   const claims = readUserClaims(jwt);
   if (claims === undefined) throw new Error('the minted JWT cannot be read back');
   if (jwt.length > JWT_LIMIT) {
     throw new Plane3Error('credential.too-large', { name, bytes: jwt.length, limit: JWT_LIMIT });
   }
   return { publicKey: pair.publicKey, jwt, claims, pair };
+}
+
+const bodyOf = (jwt: string): { iat: number } =>
+  JSON.parse(Buffer.from(jwt.split('.')[1] ?? '', 'base64url').toString());
+
+/** The same credential, signed by another key of its account. */
+export const signedAgain = (credential: Credential, signer: SigningPair): Credential => ({
+  ...credential,
+  jwt: signJwt(bodyOf(credential.jwt), signer),
+  claims: { ...credential.claims, iss: signer.publicKey },
+});
+
+function signerFor({ profile }: Profile, keys: SpaceKeys, issuer = ''): SigningPair | undefined {
+  if (profile === 'session') return undefined;
+  if (profile === 'agent') return signingPair(keys, numberOfKey(keys, issuer) ?? newestKey(keys));
+  return (keys.plane ?? keys).signing;
 }
 
 /** Path of the credential with this name. */

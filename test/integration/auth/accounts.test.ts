@@ -38,7 +38,6 @@ const requestsOf = (agent: Agent, ack: string): [string, string][] => [
   [ack, '+NXT {'],
   ['$JS.API.DIRECT.GET.KV_cotal_delivery_main.$KV.cotal_delivery_main.lease.0', ''],
   ['$JS.API.DIRECT.GET.KV_cotal_channels_main.$KV.cotal_channels_main.none', ''],
-  ['$JS.API.STREAM.INFO.CHAT_main', ''],
 ];
 
 /** Every kind of subject on which a message changes something in the plane. */
@@ -227,7 +226,7 @@ describe('the acknowledgement of a post', () => {
     const { reply } = await live;
     for (const subject of [
       `$KV.cotal_presence_main.${mallory.principal}`,
-      '$JS.API.STREAM.INFO.CHAT_main',
+      `$JS.API.CONSUMER.INFO.DLV_main.${deliveryConsumer(mallory.member)}`,
       pullOf(mallory),
     ]) {
       const steered = next(agents, reply);

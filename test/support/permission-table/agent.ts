@@ -22,7 +22,6 @@ export const agent: Part = {
         api(`DIRECT.GET.${kvStream('channels')}.${kv('channels', '=defaults')}`),
       ],
     ],
-    ['info of CHAT', () => [api('STREAM.INFO.CHAT_main')]],
   ],
   subscribe: [
     [
@@ -37,6 +36,7 @@ export const agent: Part = {
     ['replies to itself', () => ['cotal.main.ctl.delivery.local.alice.reply.>']],
   ],
   neverPublish: [
+    ['info of CHAT', () => [api('STREAM.INFO.CHAT_main')]],
     [
       "a post on another channel, or under another's name",
       () => [

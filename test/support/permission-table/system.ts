@@ -43,7 +43,10 @@ export const evictor: Part = {
 };
 
 export const claims: Part = {
-  publish: [['a new account JWT', () => ['$SYS.REQ.CLAIMS.UPDATE']]],
+  publish: [
+    ['a new account JWT', () => ['$SYS.REQ.CLAIMS.UPDATE']],
+    ['the JWT that a server has', (facts) => [`$SYS.REQ.ACCOUNT.${facts.account}.CLAIMS.LOOKUP`]],
+  ],
   subscribe: [],
   neverPublish: [
     [

@@ -1,5 +1,5 @@
-/** Pushes new account JWTs to the broker, over a connection of the system account that may do nothing else. */
-import type { NatsConnection } from '@nats-io/nats-core';
+/** Reads the account JWTs that the broker has and pushes new ones, over a connection of the system account that may do nothing else. */
+import { type NatsConnection, TimeoutError } from '@nats-io/nats-core';
 import { z } from 'zod';
 import { readJson } from '../../../domain/wire/message.ts';
 import { type DriverFailure, parseDriverError } from '../connection/driver-errors.ts';
@@ -16,6 +16,31 @@ const answerSchema = z.union([
 ]);
 const ACCEPTED = 200;
 const TIMEOUT_MS = 5_000;
+
+/** How long further nodes of a cluster get after the first answer. */
+const SETTLE_MS = 250;
+
+/**
+ * The JWTs that the servers have of an account; an empty text for one that has none. A node that has just returned may be
+ * behind, so all are asked. @throws the client's error if none answers.
+ */
+export async function lookUpAccount(connection: NatsConnection, account: string): Promise<string[]> {
+  const { cluster, connect_urls: urls = [] } = connection.info ?? {};
+  const expected = cluster === undefined ? 1 : urls.length > 1 ? urls.length : Number.POSITIVE_INFINITY;
+  const found: string[] = [];
+  try {
+    const options = { strategy: 'stall', stall: SETTLE_MS, maxWait: TIMEOUT_MS } as const;
+    for await (const reply of await connection.requestMany(`$SYS.REQ.ACCOUNT.${account}.CLAIMS.LOOKUP`, '', options)) {
+      if (found.push(reply.string()) >= expected) break;
+    }
+  } catch (error) {
+    // A server with its accounts in its configuration has nothing to tell, and refuses a push too.
+    if (parseDriverError(error).kind === 'no-responders') return [];
+    throw error;
+  }
+  if (found.length === 0) throw new TimeoutError();
+  return found;
+}
 
 type Signed = { readonly accountJwt: string };
 

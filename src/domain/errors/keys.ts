@@ -1,0 +1,40 @@
+import { defineErrors } from './define.ts';
+
+/** Errors about revocations and signing keys. */
+export const keyErrors = defineErrors({
+  'keys.full': {
+    kind: 'refuse',
+    template: 'space {space} has {count} revocations, and the broker takes no more',
+    help: 'Nothing was revoked. "cotal agent resign" makes room; then run this command again.',
+  },
+  'keys.other-plane': {
+    kind: 'refuse',
+    template: 'on the servers, the streams of space {space} are in an account that this workspace has no key for',
+    help: 'Nothing was changed. These keys are from before the space got its second account: use a later copy or backup.',
+  },
+  'keys.one-account': {
+    kind: 'refuse',
+    template: 'space {space} has one account, whose key also signs its daemon and cannot be replaced',
+    help: 'Nothing was changed. "cotal doctor" says how to move it to two accounts.',
+  },
+  'keys.unsent': {
+    kind: 'retry',
+    template: 'cannot compare the revocations of space {space} with those of the broker: {reason}',
+    help: 'Check the mesh with "cotal doctor", then try again.',
+  },
+  'keys.unsigned': {
+    kind: 'retry',
+    template: 'agent {principal} could not be signed again: {reason}',
+    help: 'No signing key was dropped, and all credentials stay valid. Run "cotal agent resign" to continue.',
+  },
+  'agent.replaced': {
+    kind: 'refuse',
+    template: 'the credential that this workspace has for agent {principal} was replaced or revoked',
+    help: 'Nothing was changed. "cotal agent rotate {principal}" issues a new one.',
+  },
+  'agent.post-unknown': {
+    kind: 'refuse',
+    template: 'only a credential that is not in this workspace says what agent {principal} may post to',
+    help: 'Nothing was changed. Run the command again with --post.',
+  },
+});

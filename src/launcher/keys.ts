@@ -1,0 +1,87 @@
+/** What `cotal up` does so that the broker gets account JWTs that it takes, with every revocation that anybody has. */
+import { join } from 'node:path';
+import { eachAccount } from '../domain/auth/accounts.ts';
+import { dropKeys, FOR_GOOD } from '../domain/auth/revocations.ts';
+import { Plane3Error } from '../domain/errors/catalogue.ts';
+import { type KeyringOptions, keyring } from '../services/keys/keyring.ts';
+import { roomIn } from '../services/local/account-jwt.ts';
+import { resignFile, validAgentFiles } from '../services/local/agent-files.ts';
+import {
+  accountsOf,
+  type SpaceKeys,
+  spaceKeys,
+  spacesOf,
+  withNewKey,
+  withSpace,
+} from '../services/local/auth-store.ts';
+import { readIfThere } from '../services/local/files.ts';
+import { credsPath } from '../services/local/mint.ts';
+import { brokerFolder } from '../services/local/workspace.ts';
+import type { Journal } from '../services/ports.ts';
+import { findCredential } from './credentials.ts';
+
+interface Place {
+  readonly root: string;
+  readonly space: string;
+  readonly journal: Journal;
+}
+
+/**
+ * Signs the accounts of a space as this version does. If their revocations do not fit, none is left out: the agents of
+ * the workspace get a new signing key, and all others are dropped. The next call completes an interrupted one.
+ * @throws Plane3Error `keys.one-account`
+ */
+const signFitting = ({ root, space, journal }: Place, held: readonly string[]): Promise<SpaceKeys> =>
+  withSpace({ root, space, held }, async (now, { sign, save }) => {
+    const signed = sign(now);
+    if (roomIn(signed) >= 0) return save(signed);
+    if (now.plane === undefined) throw new Plane3Error('keys.one-account', { space });
+    // Files that the new key has signed must count as valid after an interruption.
+    const keys = save(sign(withNewKey(now)));
+    const files = validAgentFiles(root, keys);
+    for (const file of files) resignFile(file, keys);
+    const agents = files.map(({ principal }) => principal).join(', ') || 'none';
+    journal.tell('up.resigned', { space, count: Object.keys(keys.revoked).length, agents });
+    return save(sign({ ...now, ...dropKeys(keys, keys.signingKeys) }));
+  });
+
+/** For the workspace's own broker, before it starts. Its folder has the JWTs that it ran with last. */
+export async function keysForBroker({ root, journal }: Omit<Place, 'space'>, keys: SpaceKeys): Promise<SpaceKeys> {
+  const stored = (account: string) => readIfThere(join(brokerFolder(root), 'accounts', `${account}.jwt`)) ?? [];
+  const held = eachAccount(accountsOf(keys)).flatMap(stored);
+  // A space that could not be moved to two accounts is in use, and stays as it is.
+  if (keys.plane === undefined && held.every((jwt) => jwt === keys.accountJwt)) return keys;
+  return signFitting({ root, space: keys.space, journal }, held);
+}
+
+/** For servers that run: they and the workspace get the revocations and signing keys of both. */
+export async function shareKeys(place: Place & KeyringOptions): Promise<SpaceKeys> {
+  const ring = keyring(place);
+  try {
+    return await ring.sync();
+  } catch (error) {
+    if (!(error instanceof Plane3Error && error.is('keys.full'))) throw error;
+    await signFitting(
+      place,
+      (await ring.held()).map(({ jwt }) => jwt),
+    );
+    return ring.sync();
+  }
+}
+
+/** Revocations in quick succession are dated a second apart each. */
+const AHEAD_S = 300;
+
+/** Says so if this workspace has issued or revoked something at a time that has not come yet. */
+export async function checkClock({ root, space, journal }: Place): Promise<void> {
+  if (!spacesOf(root).includes(space)) return;
+  const keys = await spaceKeys({ root, space, create: false });
+  const { found } = findCredential(credsPath(root, keys.space, 'delivery'));
+  const last = Object.values(keys.revoked).reduce(
+    (latest, at) => (at === FOR_GOOD ? latest : Math.max(latest, at)),
+    found.kind === 'found' ? found.claims.iat : 0,
+  );
+  const aheadS = last - Date.now() / 1000;
+  if (aheadS <= AHEAD_S) return;
+  journal.tell('up.clock', { minutes: Math.round(aheadS / 60), at: new Date(last * 1000).toISOString() });
+}

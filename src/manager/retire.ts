@@ -1,0 +1,103 @@
+/**
+ * What a retirement does with the keys of the workspace. Before the machine runs, there must be room for its
+ * revocations. Afterwards nothing gets in under that name, whatever the ledger said, and keys that nobody has are dropped.
+ */
+import type { UserClaims } from '../domain/auth/claims.ts';
+import { readIdentity } from '../domain/client/agent-identity.ts';
+import { Plane3Error } from '../domain/errors/catalogue.ts';
+import { headKey, headSchema, type LedgerRow } from '../domain/manager/auth-rows.ts';
+import { AGENT_FAMILY } from '../domain/manager/eviction.ts';
+import type { RetirementOutcome } from '../machines/manager/retirement.machine.ts';
+import { connectedAs, type Ledger, shutOut, straysAmong } from '../services/keys/strays.ts';
+import { agentFile } from '../services/local/agent-files.ts';
+import { admits } from '../services/local/auth-store.ts';
+import { agentCredsPath } from '../services/local/mint.ts';
+import { familyRows } from './bind-family.ts';
+import type { Cancellable } from './run.ts';
+import { dropUnusedKeys, type KeyPorts, livingIssuers, makeRoomFor } from './signing-keys.ts';
+
+export interface Retired extends RetirementOutcome {
+  /** How many credentials the broker still accepted, although the ledger had them as revoked, or not at all. */
+  readonly shutOut?: number;
+}
+
+/** @throws Plane3Error `keys.full`; nothing was changed then. */
+export async function retireWithKeys(
+  ports: KeyPorts & Ledger,
+  { principal, signal }: { principal: string } & Cancellable,
+  run: () => Promise<RetirementOutcome>,
+): Promise<Retired> {
+  signal?.throwIfAborted();
+  const connected = connectedAs(ports.keyring, principal);
+  const head = await ports.rows.read({ key: headKey(principal), schema: headSchema, signal });
+  if (head.type === 'found' && head.row.state !== 'retired') {
+    const ledger = (await ledgerOf(ports, head.row.lifecycleUid)) ?? [];
+    await makeRoomFor(
+      ports,
+      ledger.filter(({ state }) => state === 'active').map(({ credentialId }) => credentialId),
+    );
+  }
+  const outcome = await run();
+  if (!['retired', 'already', 'unknown'].includes(outcome.end)) return outcome;
+  try {
+    const verified = await verify(ports, principal, outcome, await connected);
+    // The agent is gone either way, and the next retirement tries again.
+    if (verified.end !== 'unknown') await dropUnusedKeys(ports).catch(keepKeys);
+    return verified;
+  } catch (error) {
+    if (!(error instanceof Plane3Error) || error.is('keys.full')) throw error;
+    return { ...outcome, end: 'unverified', reason: error.message };
+  }
+}
+
+export function keepKeys(error: unknown): void {
+  if (!(error instanceof Plane3Error)) throw error;
+}
+
+async function ledgerOf(ports: KeyPorts, uid: string): Promise<LedgerRow[] | undefined> {
+  const family = await familyRows(ports, { endpoint: AGENT_FAMILY, instance: uid });
+  return family.type === 'rows' ? [...family.rows.values()] : undefined;
+}
+
+async function verify(
+  ports: KeyPorts & Ledger,
+  principal: string,
+  outcome: RetirementOutcome,
+  connected: readonly UserClaims[],
+): Promise<Retired> {
+  const { keyring, space } = ports;
+  const accepted = new Set(outcome.end === 'already' ? await revokeAgain(ports, outcome.uid) : []);
+  const { space: keys } = await keyring.keys();
+  const kept = agentFile(agentCredsPath({ root: keyring.root, space }, principal))?.credential.claims;
+  const seen = [...connected, ...(kept === undefined ? [] : [kept])].filter((claims) => admits(keys, claims));
+  const strays = await straysAmong(ports, seen);
+  const [first] = strays;
+  if (first !== undefined) {
+    await shutOut(
+      keyring,
+      strays.map(({ sub }) => sub),
+    );
+  }
+  for (const { sub } of strays) accepted.add(sub);
+  if (accepted.size === 0) return outcome;
+  const uid = outcome.uid || (first && readIdentity(first)?.member.uid) || '';
+  return { ...outcome, ...(outcome.end === 'unknown' && { end: 'retired', reason: '' }), uid, shutOut: accepted.size };
+}
+
+/** @returns The users of a retired lifecycle that a server had no revocation of. */
+async function revokeAgain(ports: KeyPorts, uid: string): Promise<string[]> {
+  const { keyring } = ports;
+  const ledger = await ledgerOf(ports, uid);
+  if (ledger === undefined) throw new Plane3Error('agent.list', { what: 'the ledger', reason: 'no valid answer' });
+  const held = await keyring.held();
+  const keys = await keyring.sync();
+  const rows = ledger.filter(({ sourceChain }) => livingIssuers(keys, sourceChain).length > 0);
+  const users = rows.map(({ credentialId }) => credentialId);
+  await shutOut(
+    keyring,
+    users,
+    rows.flatMap(({ sourceChain }) => sourceChain),
+  );
+  const ofAgents = held.filter(({ account }) => account === keys.account.publicKey);
+  return users.filter((user) => ofAgents.some(({ revocations }) => revocations.revoked[user] === undefined));
+}

@@ -1,0 +1,150 @@
+/**
+ * Drops the signing keys that no living agent has, and with them the revocations of their users
+ * (docs/decisions/keys.md).
+ */
+import { dropKeys, FOR_GOOD, newestKey } from '../domain/auth/revocations.ts';
+import { Plane3Error } from '../domain/errors/catalogue.ts';
+import { type LedgerRow, ledgerKey, ledgerSchema } from '../domain/manager/auth-rows.ts';
+import type { Keyring } from '../services/keys/keyring.ts';
+import { roomIn } from '../services/local/account-jwt.ts';
+import { type AgentFile, resignFile, validAgentFiles } from '../services/local/agent-files.ts';
+import { fullError, type SpaceKeys, withNewKey } from '../services/local/auth-store.ts';
+import { numberOfKey, signingPair } from '../services/local/space-keys.ts';
+import { eachOf, isTrouble, type ManagerRows } from './auth-rows.ts';
+
+export interface KeyPorts {
+  readonly rows: ManagerRows;
+  readonly keyring: Keyring;
+}
+
+const READ_AT_ONCE = 64;
+/** What a revocation adds to a JWT at most, and what has to stay free for the signing key that makes room. */
+const REVOCATION_BYTES = 130;
+const RESERVE_BYTES = 200;
+
+/** The ledger rows of all living agents. @throws Plane3Error `agent.list` */
+async function activeRows({ rows }: KeyPorts, { revoked }: SpaceKeys): Promise<LedgerRow[]> {
+  const fail = (why: object): never => {
+    throw new Plane3Error('agent.list', { what: 'the ledger', reason: JSON.stringify(why) });
+  };
+  const listed = await rows.keys({ filter: ledgerKey('*', '*') });
+  if (listed.type !== 'listed') return fail(listed);
+  const found: LedgerRow[] = [];
+  const open = listed.keys.filter((key) => revoked[key.slice(key.lastIndexOf('.') + 1)] !== FOR_GOOD);
+  const trouble = await eachOf(open, READ_AT_ONCE, async (key) => {
+    const read = await rows.read({ key, schema: ledgerSchema });
+    if (read.type === 'unreadable') return { type: 'store.refused', reason: `${key} cannot be read` };
+    if (read.type === 'found' && read.row.state === 'active') found.push(read.row);
+    return isTrouble(read) ? read : undefined;
+  });
+  return trouble === undefined ? found : fail(trouble);
+}
+
+const olderKeys = ({ signingKeys }: SpaceKeys): number[] => signingKeys.slice(0, -1);
+const unusedBy = (keys: SpaceKeys, numbers: readonly number[], issuers: readonly string[]): number[] =>
+  numbers.filter((number) => !issuers.includes(signingPair(keys, number).publicKey));
+const issuersOf = (files: readonly AgentFile[]): string[] => files.map(({ credential }) => credential.claims.iss);
+
+/** The files are looked at first, because the ledger has a row for every agent that there ever was. */
+export async function dropUnusedKeys(ports: KeyPorts): Promise<void> {
+  const { keyring } = ports;
+  const { space: keys } = await keyring.keys();
+  if (olderKeys(keys).length === 0) return;
+  const withoutFile = unusedBy(keys, olderKeys(keys), issuersOf(validAgentFiles(keyring.root, keys)));
+  if (withoutFile.length === 0) return;
+  const living = await activeRows(ports, keys);
+  const unused = unusedBy(
+    keys,
+    withoutFile,
+    living.flatMap(({ sourceChain }) => sourceChain),
+  );
+  if (unused.length > 0) await keyring.change((now) => ({ ...now, ...dropKeys(now, unused) }));
+}
+
+/** Call it before the first write of whatever will revoke these users. @throws Plane3Error `keys.full` */
+export async function makeRoomFor(ports: KeyPorts, users: readonly string[]): Promise<void> {
+  const fits = (keys: SpaceKeys): boolean => {
+    const added = users.filter((user) => keys.revoked[user] === undefined).length;
+    return added === 0 || roomIn(keys) >= added * REVOCATION_BYTES + RESERVE_BYTES;
+  };
+  if (fits((await ports.keyring.keys()).space)) return;
+  await ports.keyring.sync();
+  await dropUnusedKeys(ports);
+  const { space: keys } = await ports.keyring.keys();
+  if (!fits(keys)) throw fullError(keys);
+}
+
+/**
+ * Signs an agent's file with the newest key. The ledger knows that first: a retirement reads there how long its
+ * revocation has to be kept.
+ * @returns False if the ledger has no such agent. @throws Plane3Error `keys.unsigned`
+ */
+export async function resignAgent({ rows }: KeyPorts, file: AgentFile, keys: SpaceKeys): Promise<boolean> {
+  const { principal, member, credential } = file;
+  const fail = (step: string, why: object): never => {
+    throw new Plane3Error('keys.unsigned', { principal, reason: `${step}: ${JSON.stringify(why)}` });
+  };
+  const key = ledgerKey(member.uid, credential.publicKey);
+  const read = await rows.read({ key, schema: ledgerSchema });
+  if (read.type === 'absent' || (read.type === 'found' && read.row.state !== 'active')) return false;
+  if (read.type !== 'found') return fail('reading its ledger row', read);
+  const issuers = [signingPair(keys, newestKey(keys)).publicKey, credential.claims.iss, ...read.row.sourceChain];
+  const value = { ...read.row, sourceChain: livingIssuers(keys, issuers) };
+  const written = await rows.write({ key, value, expect: read.revision });
+  if (written.type !== 'written') return fail('writing its ledger row', written);
+  resignFile(file, keys);
+  return true;
+}
+
+/** For a ledger row: those of the keys that are not dropped, each once. */
+export const livingIssuers = (keys: SpaceKeys, issuers: readonly string[]): string[] =>
+  [...new Set(issuers)].filter((issuer) => numberOfKey(keys, issuer) !== undefined);
+
+export interface Resigned {
+  /** Agents whose file was signed again. Copies of it, as `cotal agent export` writes them, are refused from now on. */
+  readonly signed: readonly { readonly principal: string; readonly credsPath: string }[];
+  /** Agents that had an old key and have no valid file in this workspace. They need `rotateAgent`. */
+  readonly withoutFile: readonly string[];
+  readonly droppedKeys: number;
+  readonly revocations: { readonly before: number; readonly after: number };
+}
+
+/**
+ * Signs the agents that have an older signing key with the newest one, then drops all older keys. If it is interrupted,
+ * nobody is shut out, and the next call continues.
+ * @param asked.all Begins with a new key, so that every credential that the ledger lacks is refused afterwards.
+ * @throws Plane3Error `keys.one-account`, `keys.unsent`, `keys.unsigned`, `agent.list`
+ */
+export async function resignAll(ports: KeyPorts, { all = false }: { all?: boolean | undefined }): Promise<Resigned> {
+  const { keyring } = ports;
+  const count = ({ revoked }: SpaceKeys): number => Object.keys(revoked).length;
+  const keys = await keyring.change((now) => {
+    if (now.plane === undefined) throw new Plane3Error('keys.one-account', { space: now.space });
+    return all || now.signingKeys.length === 1 ? withNewKey(now) : now;
+  });
+  const older = olderKeys(keys);
+  const isOld = (issuers: readonly string[]): boolean => unusedBy(keys, older, issuers).length < older.length;
+  const living = (await activeRows(ports, keys)).filter(({ sourceChain }) => isOld(sourceChain));
+  const users = new Set(living.map(({ credentialId }) => credentialId));
+  const signed: AgentFile[] = [];
+  const unlisted = new Set<string>();
+  for (const file of validAgentFiles(keyring.root, keys)) {
+    if (!users.has(file.credential.publicKey) && !isOld(issuersOf([file]))) continue;
+    if (await resignAgent(ports, file, keys)) signed.push(file);
+    else unlisted.add(file.path);
+  }
+  const after = await keyring.change((now) => {
+    const late = validAgentFiles(keyring.root, now).find(
+      (file) => !unlisted.has(file.path) && isOld(issuersOf([file])),
+    );
+    if (late === undefined) return { ...now, ...dropKeys(now, older) };
+    throw new Plane3Error('keys.unsigned', { principal: late.principal, reason: 'it was changed meanwhile' });
+  });
+  const served = new Set(validAgentFiles(keyring.root, after).map(({ principal }) => principal));
+  return {
+    signed: signed.map(({ principal, path }) => ({ principal, credsPath: path })),
+    withoutFile: [...new Set(living.map((row) => row.holderPrincipal))].filter((each) => !served.has(each)).sort(),
+    droppedKeys: older.length,
+    revocations: { before: count(keys), after: count(after) },
+  };
+}

@@ -1,0 +1,48 @@
+/** The credential files of a workspace's agents. */
+import { dirname, join } from 'node:path';
+import { newestKey } from '../../domain/auth/revocations.ts';
+import { readIdentity } from '../../domain/client/agent-identity.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { type Member, principalOf } from '../../domain/names.ts';
+import type { Credential } from '../credential.ts';
+import { namesIn } from './files.ts';
+import { agentCredsPath, keepCreds, openCreds, signedAgain } from './mint.ts';
+import { admits, type SpaceKeys, signingPair } from './space-keys.ts';
+
+export interface AgentFile {
+  readonly path: string;
+  readonly principal: string;
+  readonly member: Member;
+  readonly credential: Credential;
+}
+
+/** Undefined if the file is missing, cannot be read, or is no agent's. */
+export function agentFile(path: string): AgentFile | undefined {
+  try {
+    const credential = openCreds(path);
+    const member = credential && readIdentity(credential.claims)?.member;
+    return credential && member && { path, principal: principalOf(member), member, credential };
+  } catch (error) {
+    if (error instanceof Plane3Error) return undefined;
+    throw error;
+  }
+}
+
+/** Those that the broker accepts. */
+export function validAgentFiles(root: string, keys: SpaceKeys): AgentFile[] {
+  const folder = dirname(agentCredsPath({ root, space: keys.space }, 'any'));
+  return namesIn(folder)
+    .filter((name) => name.endsWith('.creds'))
+    .sort()
+    .flatMap((name) => agentFile(join(folder, name)) ?? [])
+    .filter(({ credential }) => admits(keys, credential.claims));
+}
+
+/**
+ * Signs a file with the newest signing key, unless it has been replaced since it was read. The time of issue stays, so a
+ * revocation that covers the old credential covers the new one.
+ */
+export function resignFile({ path, credential }: AgentFile, keys: SpaceKeys): void {
+  if (agentFile(path)?.credential.jwt !== credential.jwt) return;
+  keepCreds(path, signedAgain(credential, signingPair(keys, newestKey(keys))));
+}
