@@ -64,7 +64,7 @@ export const groups: readonly Group[] = [
       'integration/writer/{ids,watch-lost}',
       'cli/{purge,store-limit}',
       'model/found',
-      'released/{mesh,upgrade}',
+      'released/{mesh,unfinished,upgrade}',
       'worker/acceptance-in-process',
       'torture/**/*',
       'worker/{backlog,bad-input,faults,hosted-send,interrupted,killed,model,usual-bounds}',

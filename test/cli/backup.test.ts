@@ -1,14 +1,15 @@
 /** One space is backed up while in use, restored on another broker, and from there on a cluster. */
 import { randomBytes } from 'node:crypto';
-import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, lstatSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type Agent, connectAgent, textOf } from '../../src/client/client.ts';
+import { readArchive } from '../../src/launcher/backup/archive.ts';
 import { backUp } from '../../src/launcher/backup/backup.ts';
 import type { Credential } from '../../src/services/credential.ts';
 import { meshKeys } from '../../src/services/local/auth-store.ts';
 import { findMesh } from '../../src/services/local/mesh-registry.ts';
-import { agentCredsPath, mint } from '../../src/services/local/mint.ts';
+import { agentCredsPath, credsPath, mint } from '../../src/services/local/mint.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { startNodes } from '../support/nodes.ts';
 import { until } from '../support/until.ts';
@@ -103,15 +104,36 @@ it('refuses a damaged file, an occupied space and a foreign file before anything
   await expect(connectAgent({ url: urlOf('first'), creds })).rejects.toThrow(/revoked|authorization/i);
 });
 
+it('writes through a symbolic link and to stdout, and warns of rights that return', async () => {
+  const shell = async (line: string, code = 0): Promise<Ran> => {
+    const ran = await ws.shell(line, at('first'));
+    expect(ran.code, `${line}: ${ran.stdout}${ran.stderr}`).toBe(code);
+    return ran;
+  };
+  await shell('mkdir store && ln -s store/kept.backup link');
+  expect((await shell('cotal backup link')).stderr).toBe('');
+  expect(lstatSync(at('first/link')).isSymbolicLink()).toBe(true);
+  expect(readArchive(at('first/store/kept.backup'), () => {})).toMatchObject({ space, version: 2 });
+
+  const { stderr } = await shell('cotal backup - | cotal restore - --root ../piped');
+  expect(stderr).toContain('retired or narrowed since have their old rights again');
+  expect([existsSync(at('first/-')), existsSync(at('piped/.cotal/auth'))]).toEqual([false, true]);
+});
+
 it('delivers what was pending, after a killed restore and again on a cluster', { timeout: 400_000 }, async () => {
   await Promise.all([cotal('first', 'down'), cotal('second', `restore ${FILE}`)]);
-  const killed = ws.start(['up', '--detach', '--port', 0, '--root', at('second')]);
+  const killed = ws.start(['up', '--detach', '--root', at('second')]);
   const state = at('second/.cotal/space.6d61696e/restore.json');
   await until(() => !existsSync(state) || readFileSync(state, 'utf8').includes('INBOX'), killed.stderr, 60_000);
   killed.kill('SIGKILL');
   await killed.ended;
-  await cotal('second', 'up --detach --port 0');
+  await cotal('second', 'up --detach');
   await cotal('second', 'down delivery');
+  // The restored mesh has the port and the keys of the original. A crash would have left this credential there.
+  const credsOf = (root: string) => credsPath(at(root), space, 'delivery');
+  copyFileSync(credsOf('piped'), credsOf('first'));
+  for (const words of ['agent retire bob', 'deliver'])
+    expect((await cotal('first', words, 1)).stderr).toContain(`belongs to ${at('second')}`);
   await cotal('second', `post ${channel} uncopied --as alice`);
   await cotal('second', 'backup second.backup');
   expect(statSync(at('second.backup')).mode & 0o777).toBe(0o600);

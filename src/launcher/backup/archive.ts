@@ -4,14 +4,17 @@ import {
   closeSync,
   existsSync,
   fsyncSync,
+  lstatSync,
   openSync,
+  readlinkSync,
   readSync,
+  realpathSync,
   renameSync,
   rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
-import { dirname } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { z } from 'zod';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { settingsSchema } from '../../domain/launcher/mesh-settings.ts';
@@ -35,7 +38,8 @@ const streamSchema = snapshotSchema.extend({
   ),
 });
 const manifestSchema = z.object({
-  version: z.literal(1),
+  /** 2: its INBOX and keys may have formats that a program which knows only version 1 would misread. */
+  version: z.literal([1, 2]),
   space: z.string(),
   startedAt: z.iso.datetime(),
   serverVersion: z.string(),
@@ -54,11 +58,12 @@ export interface ArchiveWriter {
   append(data: Uint8Array): void;
 }
 
-/** The file appears when it is complete and on disk. It replaces only a backup or an empty file. */
+/** The file appears when it is complete and on disk. It replaces only a backup or an empty file, and follows links. */
 export async function writeArchive(
-  path: string,
+  named: string,
   fill: (writer: ArchiveWriter) => Promise<Manifest>,
 ): Promise<Manifest> {
+  const path = targetOf(named);
   if (existsSync(path) && !beginsAsBackup(path)) throw new Error('it exists and is not a backup');
   const [fresh, hash] = [`${path}.${process.pid}.new`, createHash('sha256')];
   const file = openSync(fresh, 'wx', SECRET_FILE);
@@ -85,6 +90,14 @@ export async function writeArchive(
     closeSync(file);
     rmSync(fresh, { force: true });
   }
+}
+
+/** The file that a path leads to. It need not exist yet. */
+function targetOf(path: string): string {
+  // Unlike `existsSync`, this throws for links that form a loop.
+  if (statSync(path, { throwIfNoEntry: false })) return realpathSync(path);
+  const isLink = lstatSync(path, { throwIfNoEntry: false }) !== undefined;
+  return isLink ? targetOf(resolve(realpathSync(dirname(path)), readlinkSync(path))) : path;
 }
 
 /** @param reached Is told the offset of each chunk. */
@@ -117,7 +130,7 @@ const beginsAsBackup = (path: string): boolean =>
 export type ShowProgress = (step: string, done: number) => void;
 
 /** Checks every byte of the file. @throws Plane3Error `restore.file` */
-export function readArchive(path: string, progress: ShowProgress): Manifest {
+export function readArchive(path: string, progress: ShowProgress, name = path): Manifest {
   try {
     if (!existsSync(path)) throw new Error('there is no such file');
     if (!beginsAsBackup(path)) throw new Error('it was not written by "cotal backup"');
@@ -130,6 +143,6 @@ export function readArchive(path: string, progress: ShowProgress): Manifest {
     if (manifest === undefined) throw new Error('this version of plane3 does not know its format');
     return manifest;
   } catch (error) {
-    throw new Plane3Error('restore.file', { path, reason: messageOf(error) }, { cause: error });
+    throw new Plane3Error('restore.file', { path: name, reason: messageOf(error) }, { cause: error });
   }
 }

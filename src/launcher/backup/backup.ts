@@ -41,7 +41,7 @@ export async function backUp(options: BackupOptions): Promise<Manifest> {
   try {
     return await writeArchive(path, async (writer) => {
       const head = {
-        version: 1,
+        version: 2,
         space: place.space,
         startedAt: new Date().toISOString(),
         settings: settingsOf(place),

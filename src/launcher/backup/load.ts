@@ -4,10 +4,13 @@ import { headers } from '@nats-io/nats-core';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { savedStreams } from '../../domain/wire/saved-streams.ts';
 import { restoreMachine } from '../../machines/launcher/restore.machine.ts';
+import { accountsOf } from '../../services/local/auth-store.ts';
+import { mint } from '../../services/local/mint.ts';
 import { parseDriverError, STREAM_NOT_FOUND } from '../../services/nats/connection/driver-errors.ts';
 import { electionsOn, patiently } from '../../services/nats/connection/elections.ts';
 import { unless } from '../../services/nats/streams/provision.ts';
 import { loadSnapshot } from '../../services/nats/streams/snapshots.ts';
+import { streamOwners } from '../../services/nats/system/stream-owners.ts';
 import { grantedMembers, restoreConsumers } from '../rebuild/agents.ts';
 import { resumeWriter } from '../rebuild/pending.ts';
 import type { RebuildOptions } from '../rebuild/rebuild.ts';
@@ -25,6 +28,8 @@ interface LoadOptions extends StoreAccess, Pick<RebuildOptions, 'journal' | 'cre
 }
 
 const RESTORE_METADATA = 'plane3-restore';
+/** A limit in bytes was made for the old disk, and the broker refuses one that exceeds the new. `up` sets it again. */
+const UNLIMITED = { max_bytes: -1, max_msg_size: -1 };
 const CATCH_UP_MS = 30 * 60_000;
 const LOOK_AGAIN_MS = 100;
 const placeOf = ({ root, keys }: StoreAccess): { root: string; space: string } => ({ root, space: keys.space.space });
@@ -79,7 +84,7 @@ function restore(options: LoadOptions, link: BackupLink, manifest: Manifest, res
           const metadata = { ...config.metadata, [RESTORE_METADATA]: restoring.id };
           await loadSnapshot(
             link.connection,
-            { config: { ...config, metadata, num_replicas: options.replicas }, state },
+            { config: { ...config, ...UNLIMITED, metadata, num_replicas: options.replicas }, state },
             chunksOf(path, from, to, (at) => options.progress(`loading ${name}`, at / total)),
           );
           await storeLater(link, later);
@@ -109,9 +114,21 @@ export async function refuseOccupied(access: StoreAccess): Promise<void> {
   const place = placeOf(access);
   const restoring = readRestoring(place);
   if (restoring === undefined) return;
+  await refuseOtherAccounts(access);
   await withBackupLink(access, (link) => begunStreams(link, place.space, restoring)).catch((error: unknown) => {
     if (parseDriverError(error).kind !== 'unauthorized') throw error;
   });
+}
+
+/** The space may live there with one account, or with a second one that was made after the backup. */
+async function refuseOtherAccounts({ keys, dial }: StoreAccess): Promise<void> {
+  const { space } = keys.space;
+  const connection = await dial(await mint(keys, { profile: { profile: 'health' }, name: 'local.health' }));
+  const place = connection.getServer();
+  const found = (await streamOwners(connection).finally(() => connection.close())).find(
+    ({ account, stream }) => account !== accountsOf(keys.space).plane && savedStreams(space).all.includes(stream),
+  );
+  if (found) throw new Plane3Error('restore.occupied', { space, place, what: `stream ${found.stream}` });
 }
 
 /** A node that has just started may not answer, or say that the account has no JetStream. */

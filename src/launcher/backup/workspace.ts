@@ -6,6 +6,7 @@ import { z } from 'zod';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
 import { parseSpace, spaceKey } from '../../domain/names.ts';
+import { addPlaneAccount, spaceKeys } from '../../services/local/auth-store.ts';
 import {
   namesIn,
   readIfThere,
@@ -54,7 +55,13 @@ export function settingsOf({ root, space }: Place): MeshSettings {
 }
 
 /** A restore that `up` has to complete. Its streams have `id` in their metadata; those in `loaded` are whole. */
-const restoringSchema = z.object({ version: z.literal(1), id: z.string(), loaded: z.array(z.string()) });
+const restoringSchema = z.object({
+  version: z.literal(1),
+  id: z.string(),
+  loaded: z.array(z.string()),
+  /** Of the backup. */
+  startedAt: z.string().optional(),
+});
 export type Restoring = z.infer<typeof restoringSchema>;
 
 export const restorePath = ({ root, space }: Place, part: 'json' | 'backup'): string =>
@@ -71,29 +78,53 @@ export function forgetRestoring(place: Place): void {
 }
 
 /**
- * Writes keys, credentials and settings, and leaves a copy of the backup for `up`. It can be repeated after a kill.
+ * Writes keys, credentials and settings, and leaves a copy of the backup for `up`. It can be repeated until `up` has
+ * loaded it. A space with one account gets its second one now, so that every broker has both from its start.
  * @throws Plane3Error `restore.occupied`; other spaces of the same mesh are no obstacle.
  */
-export function unpack(root: string, path: string, { files, settings, ...manifest }: Manifest): void {
-  const space = parseSpace(manifest.space);
-  const occupied = (what: string) => new Plane3Error('restore.occupied', { space, place: root, what });
-  const [kept, operator] = [readSettings(root), readIfThere(pathOf(root, OPERATOR))];
-  if (existsSync(pathOf(root, keysOf(space)))) throw occupied('this space');
-  if ((kept ?? operator) !== undefined && operator !== files[OPERATOR]) throw occupied('another mesh');
+export async function unpack(root: string, path: string, manifest: Manifest): Promise<void> {
+  const place = { root, space: parseSpace(manifest.space) };
+  const begun = readRestoring(place);
+  refuseOtherMesh(root, manifest);
+  if (!hasSpace(place)) {
+    const copy = restorePath(place, 'backup');
+    mkdirSync(dirname(copy), { recursive: true, mode: SECRET_FOLDER });
+    hideFromGit(root);
+    copyFileSync(path, copy, constants.COPYFILE_FICLONE);
+    chmodSync(copy, SECRET_FILE);
+    syncFolders(copy, root);
+    keepRestoring(place, { version: 1, id: randomUUID(), loaded: [], startedAt: manifest.startedAt });
+    writeFiles(root, manifest, readSettings(root) ?? manifest.settings);
+  } else if (begun?.startedAt !== manifest.startedAt) throw occupied(place, 'this space');
+  if ((await spaceKeys({ ...place, create: false })).plane === undefined) await addPlaneAccount(place);
+}
 
-  const copy = restorePath({ root, space }, 'backup');
-  mkdirSync(dirname(copy), { recursive: true, mode: SECRET_FOLDER });
-  hideFromGit(root);
-  copyFileSync(path, copy, constants.COPYFILE_FICLONE);
-  chmodSync(copy, SECRET_FILE);
-  syncFolders(copy, root);
-  keepRestoring({ root, space }, { version: 1, id: randomUUID(), loaded: [] });
-  for (const name of namesOf(
-    space,
-    Object.keys(files).map((each) => basename(each)),
-  )) {
-    if (name === keysOf(space))
-      saveSettings(root, { ...(kept ?? settings), spaces: { ...kept?.spaces, ...settings.spaces } });
+export const hasSpace = ({ root, space }: Place): boolean => existsSync(pathOf(root, keysOf(space)));
+export const occupied = ({ root, space }: Place, what: string): Plane3Error =>
+  new Plane3Error('restore.occupied', { space, place: root, what });
+
+/** @throws Plane3Error `restore.occupied` */
+export function refuseOtherMesh(root: string, { space, files }: Manifest): void {
+  const operator = readIfThere(pathOf(root, OPERATOR));
+  if ((readSettings(root) ?? operator) !== undefined && operator !== files[OPERATOR])
+    throw occupied({ root, space }, hasSpace({ root, space }) ? 'this space' : 'another mesh');
+}
+
+/**
+ * Writes the files that the workspace lacks, and the settings with the layout that the manifest has for its space.
+ * @param withAgents false leaves out the credentials of agents.
+ */
+export function writeFiles(
+  root: string,
+  { space, files, settings: saved }: Manifest,
+  settings: MeshSettings,
+  { withAgents = true } = {},
+): void {
+  const agentFiles = Object.keys(files)
+    .map((each) => basename(each))
+    .filter((name) => withAgents || !name.endsWith('.creds'));
+  for (const name of namesOf(space, agentFiles)) {
+    if (name === keysOf(space)) saveSettings(root, { ...settings, spaces: { ...settings.spaces, ...saved.spaces } });
     const text = files[name];
     if (text !== undefined && !existsSync(pathOf(root, name))) keep(pathOf(root, name), text);
   }

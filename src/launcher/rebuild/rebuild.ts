@@ -3,7 +3,6 @@ import type { Numbers } from '../../domain/daemon/numbers.ts';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { bucketStream, buckets, FANOUT_CONSUMER, streams } from '../../domain/wire/subjects.ts';
 import { type RefilledPart, rebuildMachine } from '../../machines/launcher/rebuild.machine.ts';
-import { clearStopped, isStopped } from '../../services/local/process-record.ts';
 import { askLiveness } from '../../services/nats/rails/liveness.ts';
 import type { Journal } from '../../services/ports.ts';
 import { Steps } from '../steps.ts';
@@ -146,11 +145,8 @@ async function lostParts(store: Store, { missing, wasCreated, journal }: Rebuild
 
 async function stopWriters({ root, space, manager }: Store, { numbers, journal }: RebuildOptions): Promise<void> {
   for (const what of ['delivery', 'manager'] as const) {
-    const name = { root, space, what };
-    const staysStopped = isStopped(name);
-    const { end, message } = await stopOf({ root, space, numbers, journal }, what);
+    const { end, message } = await stopOf({ root, space, numbers, journal }, what, { staysStopped: false });
     if (end !== 'stopped' && end !== 'absent') throw new Plane3Error('down.failed', { target: what, reason: message });
-    if (!staysStopped) clearStopped(name);
   }
   const others = await askLiveness({
     connection: manager.connection,

@@ -16,8 +16,9 @@ import { readIfThere } from '../local/files.ts';
 import { fsStore } from '../local/fs-store.ts';
 import { findMesh } from '../local/mesh-registry.ts';
 import { credsPath } from '../local/mint.ts';
+import { realFolder } from '../local/processes.ts';
 import { brokerUrl, readSettings, trustOf } from '../local/saved-settings.ts';
-import { authFolder, brokerFolder, workspaceRoot } from '../local/workspace.ts';
+import { authFolder, brokerFolder, configPath, workspaceRoot } from '../local/workspace.ts';
 import { connectOnce, type Dial } from '../nats/connection/connect.ts';
 import { CurrentConnection } from '../nats/connection/current-connection.ts';
 import { parseDriverError, unresolvedName, whyOf } from '../nats/connection/driver-errors.ts';
@@ -102,6 +103,16 @@ export class Start {
       throw new Plane3Error('start.server', { input: server, space, recorded: record.url });
     }
     const root = this.#root;
+    // A workspace with a broker of its own must not serve a restored backup of its space, which takes the same keys.
+    if (
+      record !== undefined &&
+      root !== undefined &&
+      server === undefined &&
+      existsSync(configPath(root)) &&
+      realFolder(record.root) !== realFolder(root)
+    ) {
+      throw new Plane3Error('place.other-root', { space, recorded: record.root, root });
+    }
     const trust = record !== undefined || root === undefined ? record?.tls : trustOf(root, readSettings(root));
     const demanded = tls === undefined ? trust : { ...trust, ...tls };
     this.#broker = {

@@ -14,6 +14,7 @@ import { withFileLock } from './file-lock.ts';
 import { namesIn, readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';
 import { cotalHome } from './nats-binary.ts';
 import { realFolder } from './processes.ts';
+import { readSettings } from './saved-settings.ts';
 
 const recordSchema = z.object({
   version: z.literal(1),
@@ -68,11 +69,26 @@ export function recordMesh({
   if (last !== undefined && hashOf(last.root) !== hashOf(root)) write(pathOf(home, space, last.root), last);
   write(pathOf(home, space), record);
   rmSync(pathOf(home, space, root), { force: true });
-  // Another mesh that had this address has stopped. Its commands must not reach this one.
+  // Another mesh that had this address has stopped. Its commands must not reach this one, which may be its restored
+  // backup, with the same keys. Only servers that somebody else runs can be those of two workspaces.
   for (const other of listMeshes({ home })) {
     if (other.kind !== 'mesh' || other.record.space !== space || other.record.url !== url) continue;
-    if (accountKey !== undefined && other.record.accountKey === accountKey) continue;
+    if (
+      accountKey !== undefined &&
+      other.record.accountKey === accountKey &&
+      usesServers(root) &&
+      usesServers(other.record.root)
+    )
+      continue;
     rmSync(pathOf(home, space, other.record.root), { force: true });
+  }
+}
+
+function usesServers(root: string): boolean {
+  try {
+    return readSettings(root)?.servers !== undefined;
+  } catch {
+    return false;
   }
 }
 
