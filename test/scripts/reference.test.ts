@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { madeOfErrors } from '../../scripts/errors.ts';
 import { numbers } from '../../src/domain/daemon/numbers.ts';
 import { managerNumbers } from '../../src/domain/manager/manager-numbers.ts';
 import { managerOps } from '../../src/domain/manager/manager-rail.ts';
@@ -26,6 +27,10 @@ describe('what an error message refers to', () => {
         .map(([name, value]) => `${variable(name)} ${value}`)
         .sort(),
     );
+  });
+
+  it.each(madeOfErrors)('%s is up to date (npm run generate)', (file, make) => {
+    expect(readFileSync(file, 'utf8')).toBe(make());
   });
 
   it('docs/protocol.md lists each operation of the rails with its arguments', () => {
