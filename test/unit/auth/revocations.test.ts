@@ -24,7 +24,11 @@ const retired = (state: Revocations, users: string[], signer: string): Revocatio
   revoke(state, { users, signer, at: 1, issued: new Map(users.map((user) => [user, FOR_GOOD])) });
 
 it('two copies that add, retire, drop keys and merge in any order never let a retired agent in again', () => {
-  const step = fc.tuple(fc.constantFrom('add', 'add', 'retire', 'retire', 'key', 'drop', 'merge'), fc.nat(1), fc.nat(9));
+  const step = fc.tuple(
+    fc.constantFrom('add', 'add', 'retire', 'retire', 'key', 'drop', 'merge'),
+    fc.nat(1),
+    fc.nat(9),
+  );
   const property = fc.property(fc.array(step, { minLength: 20, maxLength: 40 }), (steps) => {
     const copies = [NOBODY_REVOKED, NOBODY_REVOKED];
     const agents: { user: string; key: number; isRetired: boolean }[] = [];
