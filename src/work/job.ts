@@ -1,6 +1,7 @@
 /** The work on one post. Each method is an effect of the machine `worker`, and returns its fact. */
 import { type Agent, Plane3Error, type Surfaced } from '../client/client.ts';
 import type { CheckFact, ReplyFact, RunFact, SettleFact, Stalled } from '../machines/work/worker.machine.ts';
+import type { Chain } from './chains.ts';
 import { type INPUTS, stdinOf, variablesOf } from './command-input.ts';
 import { REPLY_BYTES, replyId, replyOf, TOO_MUCH } from './reply.ts';
 import { Run } from './run.ts';
@@ -42,6 +43,7 @@ const SETTLED = { type: 'post.settled' } as const;
 export class Job {
   readonly #setting: JobSetting;
   readonly #post: Surfaced;
+  readonly #chain: Chain;
   #run: Run | undefined;
   #attempt = 1;
   /** What is known about the last run. */
@@ -50,9 +52,10 @@ export class Job {
   /** The history has no reply up to this sequence. */
   #searchedTo: number;
 
-  constructor(setting: JobSetting, post: Surfaced) {
+  constructor(setting: JobSetting, post: Surfaced, chain: Chain) {
     this.#setting = setting;
     this.#post = post;
+    this.#chain = chain;
     this.#searchedTo = post.seq ?? 0;
   }
 
@@ -124,7 +127,7 @@ export class Job {
 
   reply(): Promise<ReplyFact> {
     const { agent, mostHops } = this.#setting;
-    const reply = this.#run && replyOf(this.#post, this.#run.stdout, mostHops);
+    const reply = this.#run && replyOf(this.#post, this.#run.stdout, mostHops, this.#chain.replies);
     return this.#asking(async (): Promise<ReplyFact> => {
       if (reply === undefined) return { type: 'reply.settled' };
       if ('unfit' in reply) {
@@ -133,6 +136,7 @@ export class Job {
       }
       try {
         this.#result = { replySeq: (await agent.post(reply)).seq };
+        this.#chain.replies++;
         return { type: 'reply.settled' };
       } catch (error) {
         if (!(error instanceof Plane3Error && error.code === 'post.denied')) throw error;

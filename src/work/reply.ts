@@ -13,11 +13,15 @@ export function replyId({ message: { from, channel, id, ts }, seq }: Surfaced): 
   return `re-${createHash('sha256').update(identity).digest('base64url').slice(0, 32)}`;
 }
 
-/** Undefined if there is nothing to say. */
+/**
+ * Undefined if there is nothing to say.
+ * @param earlier This worker's replies in the post's chain.
+ */
 export function replyOf(
   post: Surfaced,
   stdout: Uint8Array,
   mostHops: number,
+  earlier = 0,
 ): PostRequest | { unfit: string } | undefined {
   const { id, from, contextId } = post.message;
   const text = textIn(stdout)?.replace(/\r?\n$/, '');
@@ -25,6 +29,7 @@ export function replyOf(
   if (text.trim() === '') return undefined;
   const hops = hopsOf(post.message) + 1;
   if (hops > mostHops) return { unfit: `its reply would be hop ${hops} of at most ${mostHops}` };
+  if (earlier >= mostHops) return { unfit: `its question has led to ${earlier} replies of this worker already` };
   const request: PostRequest = {
     channel: post.channel,
     id: replyId(post),

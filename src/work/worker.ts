@@ -3,6 +3,7 @@ import { createActor, type EventObject, toPromise } from 'xstate';
 import type { Surfaced } from '../client/client.ts';
 import { type WorkerInput, workerMachine } from '../machines/work/worker.machine.ts';
 import { ask } from '../services/bind-effects.ts';
+import { Chains } from './chains.ts';
 import { Job, type JobSetting } from './job.ts';
 
 export interface WorkerSetting extends JobSetting, WorkerInput {
@@ -17,6 +18,7 @@ export interface WorkerSetting extends JobSetting, WorkerInput {
 export async function work(setting: WorkerSetting): Promise<void> {
   const { agent, stop, attempts, timeoutMs, graceMs, backOffMs, pauseMs, remaining } = setting;
   let read: AsyncGenerator<Surfaced, void, void> | undefined;
+  const chains = new Chains();
   let job!: Job;
   let fault: unknown;
   /** Keeps the error of an effect, of which the machine hears only the message. */
@@ -36,7 +38,7 @@ export async function work(setting: WorkerSetting): Promise<void> {
         read = agent.read({ follow: true, limit: 1, signal });
         const { value: post } = await read.next();
         if (!post) throw new Error('the read has ended');
-        job = new Job(setting, post);
+        job = new Job(setting, post, chains.of(post));
         return { type: 'post.taken' };
       }),
       checkPost: effect(({ retries }) => job.check(retries)),

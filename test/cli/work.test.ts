@@ -124,6 +124,20 @@ it('parks a post whose output cannot be a reply, and does not wait for an endles
   expect((await replies()).map((reply) => [textOf(reply).length, reply.hops])).toEqual([[900_000, 2]]);
 });
 
+it('a chain that branches gets no more replies than --max-hops, and the next question is answered', async () => {
+  const { replies } = await member(
+    'ned',
+    { text: 'question', id: 'q' },
+    { text: 'one', id: 'a', replyTo: 'q', hops: 1 },
+    { text: 'two', id: 'b', replyTo: 'q', hops: 1 },
+    { text: 'three', replyTo: 'a', hops: 2 },
+    { text: 'a further question', replyTo: 'b' },
+  );
+  const outcomes = await worked('ned', '--reply --max-hops 3 --limit 5', 'cat');
+  expect(outcomes[3]).toMatchObject({ outcome: 'parked', reason: expect.stringContaining('led to 3 replies') });
+  expect((await replies()).map(textOf)).toEqual(['question', 'one', 'two', 'a further question']);
+});
+
 it('a time-out ends the whole process group, and a child that keeps the pipes delays nothing', async () => {
   const { replies } = await member('dan', 'hang', 'leave');
   const script = `read text; if [ $text = hang ]; then (trap '' TERM; exec sleep 600) & echo $! > dan; wait;
