@@ -5,7 +5,9 @@ import { hopsOf } from '../domain/client/reply.ts';
 
 /** As JSON, with the ids that it repeats. The rest of the broker's 1 MiB is for the envelopes. */
 export const REPLY_BYTES = 1_000_000;
-export const TOO_MUCH = `its output exceeds the ${REPLY_BYTES} bytes of a reply`;
+/** What a broker with a lower `max_payload` needs for them. */
+const ENVELOPES = 4_096;
+export const tooMuch = (bytes = REPLY_BYTES): string => `its output exceeds the ${bytes} bytes of a reply`;
 
 /** The same for every run. A sender may use an id again after two hours, or give none, so time and sequence count too. */
 export function replyId({ message: { from, channel, id, ts }, seq }: Surfaced): string {
@@ -13,15 +15,18 @@ export function replyId({ message: { from, channel, id, ts }, seq }: Surfaced): 
   return `re-${createHash('sha256').update(identity).digest('base64url').slice(0, 32)}`;
 }
 
-/**
- * Undefined if there is nothing to say.
- * @param earlier This worker's replies in the post's chain.
- */
+interface Bounds {
+  readonly mostHops: number;
+  /** This worker's replies in the post's chain. */
+  readonly earlier: number;
+  readonly maxPayload: number;
+}
+
+/** Undefined if there is nothing to say. */
 export function replyOf(
   post: Surfaced,
   stdout: Uint8Array,
-  mostHops: number,
-  earlier = 0,
+  { mostHops, earlier, maxPayload }: Bounds,
 ): PostRequest | { unfit: string } | undefined {
   const { id, from, contextId } = post.message;
   const text = textIn(stdout)?.replace(/\r?\n$/, '');
@@ -40,7 +45,8 @@ export function replyOf(
     ...(id !== '' && { replyTo: id }),
     ...(contextId !== undefined && { contextId }),
   };
-  return Buffer.byteLength(JSON.stringify(request)) > REPLY_BYTES ? { unfit: TOO_MUCH } : request;
+  const most = Math.min(REPLY_BYTES, maxPayload - ENVELOPES);
+  return Buffer.byteLength(JSON.stringify(request)) > most ? { unfit: tooMuch(most) } : request;
 }
 
 function textIn(bytes: Uint8Array): string | undefined {

@@ -12,6 +12,7 @@ import { runs } from '../support/workstation.ts';
 const mesh = new RunningMesh();
 const { ws } = mesh;
 const here = { cwd: ws.root };
+const bounds = { mostHops: 8, earlier: 0, maxPayload: 2 ** 20 };
 const read = (name: string): string =>
   existsSync(join(ws.root, name)) ? readFileSync(join(ws.root, name), 'utf8') : '';
 
@@ -124,6 +125,13 @@ it('parks a post whose output cannot be a reply, and does not wait for an endles
   expect((await replies()).map((reply) => [textOf(reply).length, reply.hops])).toEqual([[900_000, 2]]);
 });
 
+it('output above a lowered max_payload is no reply, which the broker would refuse for ever', () => {
+  const post = { channel: 'team.a', seq: 1, message: { id: 'q', ts: 1, from: { id: 'local.ann' } } };
+  const reply = (bytes: number) => replyOf(post, Buffer.alloc(bytes, 'x'), { ...bounds, maxPayload: 65_536 });
+  expect(reply(70_000)).toEqual({ unfit: 'its output exceeds the 61440 bytes of a reply' });
+  expect(reply(60_000)).toMatchObject({ replyTo: 'q' });
+});
+
 it('a chain that branches gets no more replies than --max-hops, and the next question is answered', async () => {
   const { replies } = await member(
     'ned',
@@ -163,7 +171,7 @@ it('a stop ends the command and gives the post back, even if the command then ex
 it('a post whose reply is in the history is confirmed without another run', async () => {
   const { agent } = await member('fay', 'question');
   const { posts, giveBack } = await agent.take();
-  await agent.post(replyOf(posts[0], Buffer.from('stored before a crash'), 8));
+  await agent.post(replyOf(posts[0], Buffer.from('stored before a crash'), bounds));
   await giveBack();
   expect(await worked('fay', '--reply --limit 1', 'touch fay')).toMatchObject([{ outcome: 'confirmed' }]);
   expect(existsSync(join(ws.root, 'fay'))).toBe(false);
