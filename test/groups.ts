@@ -33,6 +33,7 @@ export const groups: readonly Group[] = [
   {
     name: 'clusters',
     long: true,
+    needs: [programs('git')],
     files: ['**/cluster', 'cli/backup', 'integration/daemon/late-commit', 'integration/nats/replicas'],
   },
   { name: 'torture', long: true, needs: [disks], files: ['torture/{plants,scripts}'] },

@@ -7,6 +7,7 @@ import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
 import type { Manifest } from '../launcher/backup/archive.ts';
 import { backUp } from '../launcher/backup/backup.ts';
 import { meshKeys } from '../services/local/auth-store.ts';
+import { gitWarning } from '../services/local/git.ts';
 import { withScratch } from '../services/local/scratch.ts';
 import { connectOnce } from '../services/nats/connection/connect.ts';
 import { dialError } from '../services/nats/connection/dial-error.ts';
@@ -27,6 +28,8 @@ export const define: Define = (command, frame) => {
         const path = resolve(file);
         const { space, startedAt } = await save(call, path);
         const bytes = statSync(path).size;
+        const warning = gitWarning(path);
+        if (warning !== undefined) call.out.remark(warning);
         call.out.answer({ file: path, space, startedAt, bytes }, savedText(space, path, bytes));
         return 0;
       }),

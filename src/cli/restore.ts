@@ -6,8 +6,10 @@ import { filled } from './flags.ts';
 import { type Define, examples } from './frame.ts';
 
 const RIGHTS_RETURN = [
-  '! Rights are those of the backup: agents that were retired or narrowed since have their old rights again.',
-  '  Repeat these commands after "cotal up". Agents that were added since can connect and are not listed.',
+  '! Rights are those of the backup: agents that were retired, narrowed or rotated since have their old rights again.',
+  '  Repeat these commands after "cotal up". Agents that were added since can connect and are not listed:',
+  '  "cotal doctor" names those that are connected, and "cotal agent retire NAME" shuts such a one out.',
+  '  "cotal agent resign --all" shuts out all of them; every exported file must then be written again.',
 ].join('\n');
 
 export const define: Define = (command, frame) => {

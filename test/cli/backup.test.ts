@@ -104,19 +104,20 @@ it('refuses a damaged file, an occupied space and a foreign file before anything
   await expect(connectAgent({ url: urlOf('first'), creds })).rejects.toThrow(/revoked|authorization/i);
 });
 
-it('writes through a symbolic link and to stdout, and warns of rights that return', async () => {
+it('writes through a symbolic link and to stdout, and warns of git and of rights that return', async () => {
   const shell = async (line: string, code = 0): Promise<Ran> => {
     const ran = await ws.shell(line, at('first'));
     expect(ran.code, `${line}: ${ran.stdout}${ran.stderr}`).toBe(code);
     return ran;
   };
-  await shell('mkdir store && ln -s store/kept.backup link');
-  expect((await shell('cotal backup link')).stderr).toBe('');
+  await shell('git init -q . && mkdir store && ln -s store/kept.backup link');
+  expect((await shell('cotal backup link')).stderr).toContain('git would add');
+  expect((await shell('echo store > .gitignore && cotal backup link')).stderr).toBe('');
   expect(lstatSync(at('first/link')).isSymbolicLink()).toBe(true);
   expect(readArchive(at('first/store/kept.backup'), () => {})).toMatchObject({ space, version: 2 });
 
   const { stderr } = await shell('cotal backup - | cotal restore - --root ../piped');
-  expect(stderr).toContain('retired or narrowed since have their old rights again');
+  expect(stderr).toContain('retired, narrowed or rotated since have their old rights again');
   expect([existsSync(at('first/-')), existsSync(at('piped/.cotal/auth'))]).toEqual([false, true]);
 });
 
