@@ -34,7 +34,7 @@ export const groups: readonly Group[] = [
     name: 'clusters',
     long: true,
     needs: [programs('git')],
-    files: ['**/cluster', 'cli/backup', 'integration/daemon/late-commit', 'integration/nats/replicas'],
+    files: ['**/cluster', 'cli/{adoption,backup}', 'integration/daemon/late-commit', 'integration/nats/replicas'],
   },
   { name: 'torture', long: true, needs: [disks], files: ['torture/{plants,scripts}'] },
   { name: 'browser', long: true, needs: [chromium], files: ['browser/**/*'] },

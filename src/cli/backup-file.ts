@@ -1,9 +1,9 @@
-/** The file of `backup` and `restore`. `-` is stdout or stdin, by way of a private temporary file. */
+/** The file of `backup`, `restore` and `adopt`. `-` is stdout or stdin, by way of a private temporary file. */
 import { createWriteStream } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { type Manifest, readArchive, type ShowProgress } from '../launcher/backup/archive.ts';
+import { type Manifest, readArchive } from '../launcher/backup/archive.ts';
 import { SECRET_FILE } from '../services/local/files.ts';
 import { withScratch } from '../services/local/scratch.ts';
 import type { Call } from './frame.ts';
@@ -15,7 +15,7 @@ export const STANDARD_STREAM = '-';
 export function withBackup<T>(
   call: Call,
   file: string,
-  work: (backup: { path: string; manifest: Manifest; progress: ShowProgress }) => Promise<T>,
+  work: (backup: { path: string; manifest: Manifest; progress: Progress['say'] }) => Promise<T>,
 ): Promise<T> {
   const bar = new Progress();
   const open = async (path: string, name = path): Promise<T> => {

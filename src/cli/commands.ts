@@ -34,6 +34,11 @@ const mesh: readonly CommandEntry[] = [
   },
   { name: 'backup', summary: 'save a running space in one file', load: () => import('./backup.ts') },
   { name: 'restore', summary: 'make a workspace from a backup', load: () => import('./restore.ts') },
+  {
+    name: 'adopt',
+    summary: 'make a workspace for a space that lives on its servers',
+    load: () => import('./adopt.ts'),
+  },
   { name: 'deliver', summary: 'run only a delivery daemon, in the foreground', load: () => import('./deliver.ts') },
   { name: 'manager', summary: 'run only a manager, in the foreground', load: () => import('./manager.ts') },
   {

@@ -12,6 +12,7 @@ import { nameWaitMachine } from './daemon/name-wait.machine.ts';
 import { railsMachine } from './daemon/rails.machine.ts';
 import { systemMachine } from './daemon/system.machine.ts';
 import { doorMachine } from './inspector/door.machine.ts';
+import { adoptionMachine } from './launcher/adoption.machine.ts';
 import { childMachine } from './launcher/child.machine.ts';
 import { launcherMachine } from './launcher/launcher.machine.ts';
 import { rebuildMachine } from './launcher/rebuild.machine.ts';
@@ -76,7 +77,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
     storeLimitMachine,
     storeProofMachine,
   ],
-  launcher: [launcherMachine, childMachine, stopMachine, restoreMachine, rebuildMachine],
+  launcher: [launcherMachine, childMachine, stopMachine, restoreMachine, rebuildMachine, adoptionMachine],
   provider: [providerLinkMachine, providerSocketMachine, providerAgentMachine, reaperMachine, repairRunMachine],
   mcp: [inboxCallMachine],
   inspector: [doorMachine],

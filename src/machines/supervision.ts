@@ -138,6 +138,7 @@ export const supervision: readonly Root[] = [
     about: 'keeps a provider connected',
   },
   { name: 'worker', runsIn: 'cotal work', restart: 'never', about: 'runs a command for each post' },
+  { name: 'adoption', runsIn: 'cotal adopt', restart: 'never', about: 'a workspace for a living space' },
   { name: 'repair-run', runsIn: 'cotal repair', restart: 'never', about: 'one step of a repair' },
   { name: 'inbox-call', runsIn: 'cotal mcp', restart: 'per-item', per: 'call', about: 'answer, cancel, confirm' },
   { name: 'question', runsIn: 'an agent', restart: 'per-item', per: 'ask', about: 'asks, and waits for a reply' },

@@ -14,11 +14,26 @@ export const backupErrors = defineErrors({
   'restore.occupied': {
     kind: 'refuse',
     template: 'cannot restore space {space}: {place} already has {what}',
-    help: 'Nothing was changed. A restore overwrites nothing: use a new workspace (--root), and servers without this space.',
+    help: 'Nothing was changed. A restore overwrites nothing: use a new workspace (--root), and servers without this space. If only its workspace is lost, "cotal adopt" takes over the space on its servers.',
   },
   'restore.failed': {
     kind: 'fatal',
     template: 'cannot load {stream} from the backup, which nats-server {version} made: {reason}',
     help: 'Correct the cause, then repeat this "cotal up": it continues the restore.',
+  },
+  'adopt.absent': {
+    kind: 'refuse',
+    template: 'the servers at {url} do not have space {space} of this backup',
+    help: 'Nothing was changed. Name the servers on which it lives, or load the backup with "cotal restore".',
+  },
+  'adopt.occupied': {
+    kind: 'refuse',
+    template: 'cannot adopt space {space}: {root} already has {what}',
+    help: 'Nothing was changed. Use a new workspace (--root).',
+  },
+  'adopt.failed': {
+    kind: 'fatal',
+    template: 'the adoption stopped while {step}: {reason}',
+    help: 'The space keeps running. Correct the cause, then repeat this command: it continues.',
   },
 });

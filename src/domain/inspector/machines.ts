@@ -77,6 +77,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   child: { shown: ['name', 'pid', 'isOwn', 'code', 'signal', 'waitMs'] },
   stop: { shown: ['target', 'pid', 'start', 'end', 'message'] },
   restore: { shown: ['streams', 'reason'] },
+  adoption: { shown: ['state', 'reason'] },
   rebuild: { shown: ['lost', 'reason'] },
 
   // Manager.

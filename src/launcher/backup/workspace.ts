@@ -85,7 +85,7 @@ export function forgetRestoring(place: Place): void {
 export async function unpack(root: string, path: string, manifest: Manifest): Promise<void> {
   const place = { root, space: parseSpace(manifest.space) };
   const begun = readRestoring(place);
-  refuseOtherMesh(root, manifest);
+  if (hasOtherMesh(root, manifest)) throw occupied(place, hasSpace(place) ? 'this space' : 'another mesh');
   if (!hasSpace(place)) {
     const copy = restorePath(place, 'backup');
     mkdirSync(dirname(copy), { recursive: true, mode: SECRET_FOLDER });
@@ -100,14 +100,33 @@ export async function unpack(root: string, path: string, manifest: Manifest): Pr
 }
 
 export const hasSpace = ({ root, space }: Place): boolean => existsSync(pathOf(root, keysOf(space)));
-export const occupied = ({ root, space }: Place, what: string): Plane3Error =>
+const occupied = ({ root, space }: Place, what: string): Plane3Error =>
   new Plane3Error('restore.occupied', { space, place: root, what });
 
-/** @throws Plane3Error `restore.occupied` */
-export function refuseOtherMesh(root: string, { space, files }: Manifest): void {
+function hasOtherMesh(root: string, { files }: Manifest): boolean {
   const operator = readIfThere(pathOf(root, OPERATOR));
-  if ((readSettings(root) ?? operator) !== undefined && operator !== files[OPERATOR])
-    throw occupied({ root, space }, hasSpace({ root, space }) ? 'this space' : 'another mesh');
+  return (readSettings(root) ?? operator) !== undefined && operator !== files[OPERATOR];
+}
+
+export const savedCreds = ({ space, files }: Manifest, principal: string): string | undefined =>
+  files[`${folderOf(space)}/agents/${principal}.creds`];
+
+/** Whether the workspace has another mesh, or a space of this name with other keys. */
+export function hasOtherKeys(root: string, manifest: Manifest): boolean {
+  const name = keysOf(manifest.space);
+  const own = readJsonFile(pathOf(root, name), z.object({ accountSeed: z.string() }));
+  return hasOtherMesh(root, manifest) || (own !== undefined && !manifest.files[name]?.includes(own.accountSeed));
+}
+
+/**
+ * The mark of the restore goes last: without it and without the servers in the settings, `up` would start an empty broker.
+ * The keys become those of the backup again, because `unpack` may have given them a second account.
+ */
+export function abandonRestore(root: string, { space, files }: Manifest, settings: MeshSettings): void {
+  saveSettings(root, settings);
+  const keys = files[keysOf(space)];
+  if (keys !== undefined) keep(pathOf(root, keysOf(space)), keys);
+  forgetRestoring({ root, space });
 }
 
 /**

@@ -1,0 +1,41 @@
+import { adoptionMachine } from '../../../src/machines/launcher/adoption.machine.ts';
+import { samplesOf } from '../../support/paths/samples.ts';
+import { done, ending, inOrder } from './steps.ts';
+
+const FIRST_WRITE = { empty: 'unpackKeys', restoring: 'abandonRestore', keyed: 'saveSettings' };
+const LATER = ['mergeRevocations', 'updateAgents', 'recordMesh'];
+const BEFORE_MERGE = { abandonRestore: 'unpackKeys', unpackKeys: LATER[0], saveSettings: LATER[0] };
+
+export const samples = samplesOf(adoptionMachine, {
+  inputs: { adoption: undefined },
+  events: [],
+  answers: {
+    readWorkspace: Object.keys(FIRST_WRITE).map((state) => ({ type: 'workspace.read', state })),
+    ...Object.fromEntries(['askServers', ...Object.values(FIRST_WRITE), ...LATER].map((effect) => [effect, done])),
+  },
+  clamp: ({ state }) => ({ state }),
+  happy: ['Reading', 'Asking', 'Unpacking', 'Merging', 'Updating', 'Recording', 'Adopted'],
+  promises: [
+    {
+      clause: 'AD1',
+      says: 'the servers are asked first',
+      when: (step) => step.heard('workspace.read'),
+      holds: (step) =>
+        (step.started('askServers') !== undefined && step.after.context.state === step.fact.state) || 'they are not',
+    },
+    {
+      clause: 'AD2',
+      says: 'an empty workspace gets the keys, a restore is abandoned, and keys that are there are kept',
+      when: (step) => step.from === 'askServers' && step.heard('step.done'),
+      holds: (step) => step.started(FIRST_WRITE[step.before.context.state]) !== undefined || 'another step follows',
+    },
+    {
+      clause: 'AD3',
+      says: 'the revocations are merged as soon as the workspace has keys and settings',
+      when: (step) => String(step.from) in BEFORE_MERGE && step.heard('step.done'),
+      holds: (step) => step.started(BEFORE_MERGE[step.from]) !== undefined || `after ${step.from}`,
+    },
+    ...inOrder('AD3', LATER),
+    ...ending('AD4', { recordMesh: 'Adopted' }),
+  ],
+});
