@@ -18,6 +18,7 @@ import { CredentialRenewal } from './services/daemon/credential-renewal.ts';
 import { expiriesOf } from './services/daemon/expiries.ts';
 import { ServingPeriod } from './services/daemon/period.ts';
 import type { Handlers } from './services/daemon/rail-work.ts';
+import { roomHandlers } from './services/daemon/room.ts';
 import { Start } from './services/daemon/start.ts';
 import { Fence, PeriodGate } from './services/fence.ts';
 import { StallRecorder, systemClock } from './services/local/clock.ts';
@@ -30,6 +31,7 @@ import { type KnownFormat, natsLeaseRows } from './services/nats/rows/lease-rows
 import { type Owed, readOwed } from './services/nats/streams/entries.ts';
 import { Sweeper } from './services/nats/system/sweep.ts';
 import type { Clock, Journal, SecretStore, Silent, Stoppable } from './services/ports.ts';
+import { readerShare } from './services/storage/reader-share.ts';
 import { readStoreSize } from './services/storage/store-size.ts';
 import { Tally } from './services/tally.ts';
 import { writeTimers } from './services/timers/timer-writer.ts';
@@ -116,6 +118,7 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
       own: () => start.keeper.current.claims.name,
       sweeper: () => new Sweeper({ source: start.sweepSource, tally, gate, servers }),
     }),
+    ...roomHandlers(() => gated(), space),
     ...renewal.handlers(() => actor.system.get('credential')),
   };
   let period: { serving: ServingPeriod; gate: PeriodGate } | undefined;
@@ -127,9 +130,9 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
   const responder = (): ResponderState =>
     period === undefined || !actor.getSnapshot().hasTag('serving') ? 'unbound' : fence.holds() ? 'bound' : 'stale';
   const why = (): string | undefined => actor.system.get('daemon')?.getSnapshot().context.why ?? undefined;
-  const gated = (): GatedBroker => {
+  const gated = (by = gate): GatedBroker => {
     const { connection, inboxPrefix } = start.connections.current;
-    return new GatedBroker({ connection, inboxPrefix, gate, timeoutMs: numbers.effectTimeoutMs });
+    return new GatedBroker({ connection, inboxPrefix, gate: by, timeoutMs: numbers.effectTimeoutMs });
   };
   const owed = async (): Promise<Owed | undefined> =>
     period && readOwed({ broker: gated(), space, wallMs: clock.now().wallMs });
@@ -165,6 +168,7 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
         space,
         writerIdentity: `${HOLDER}/${incarnation}`,
         window: numbers.windowSize,
+        readerBytes: readerShare(() => readStoreSize(gated(gate.why), space), clock),
         batchSize: numbers.batchSize,
         inventoryFrom: numbers.inventoryFrom,
         quota,

@@ -122,7 +122,7 @@ async function publish(setting: PostingSetting, message: Message): Promise<Poste
     throw new Plane3Error('post.refused', { channel, reason });
   }
   const [outcome, delivery] = await Promise.all([
-    withRoom({ broker, space, bytes: data.length + channel.length, mayRepeat: id !== '' }, () =>
+    withRoom({ broker, space, principal, bytes: data.length + channel.length, mayRepeat: id !== '' }, () =>
       publishOne({
         connection: broker.connection,
         message: { subject, data, ...(msgId === undefined ? {} : { msgId }) },

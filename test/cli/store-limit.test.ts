@@ -50,6 +50,11 @@ it('refuses below --max-store although the history no longer grows, and delivers
   expect(refusal.message).toMatch(/the store is full: .* refused, because they would exceed --max-store/);
   expect(posted).toBeGreaterThan(20);
   expect(told.at(-1)).toContain('the store is full');
+  // A reader that asks for everything at once gets its share of the room.
+  const batch = await carol.take({ limit: posted });
+  expect((await measure()).use.used).toBeLessThan(64 * MIB);
+  expect(batch.posts.length).toBeGreaterThan(1);
+  await batch.confirm();
   expect(await carol.leave('team.a')).toMatchObject({ left: true });
   expect(await firstWords(bob, posted)).toEqual(upTo(posted));
   await until(() => bob.post({ channel: 'team.b', text: 'x'.repeat(1_000_000) }), 'posts do not resume');

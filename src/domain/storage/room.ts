@@ -32,6 +32,8 @@ export interface StoreUse {
   readonly uncopied: number;
   /** Members of the largest channel. */
   readonly members: number;
+  /** Members of any channel. */
+  readonly readers: number;
   /** Undefined if the broker's disk is not on this machine. */
   readonly disk: Disk | undefined;
   readonly maxPayload: number;
@@ -40,7 +42,7 @@ export interface StoreUse {
 /** `low`: the limit is near. `full`: some posts are refused, or all. */
 export type RoomLevel = 'ok' | 'low' | 'full';
 
-/** What CHAT's metadata says to clients and daemons, which can see neither the disk nor the settings. */
+/** What CHAT's metadata says to daemons, which can see neither the disk nor the settings. */
 const noticeSchema = z.object({
   level: z.enum(['ok', 'low', 'full']),
   /** The limit that is reached first. */
@@ -49,7 +51,7 @@ const noticeSchema = z.object({
   capacity: z.number(),
   /** Bytes of the largest post that fits once every earlier one is copied. */
   largest: z.number(),
-  /** Bytes of copies that each member of the largest channel can have at the same time. */
+  /** Bytes of copies that each member can have at the same time. */
   copiesEach: z.number(),
 });
 export type RoomNotice = z.infer<typeof noticeSchema>;
@@ -64,7 +66,7 @@ const LOW_SHARE = 0.75;
 
 /** The room that the limits leave; undefined if there is none. */
 export function roomOf(use: StoreUse, { maxStore = 0, reserve }: StoreLimits): Room | undefined {
-  const { used, copies, uncopied, members, disk, maxPayload } = use;
+  const { used, copies, uncopied, members, readers, disk, maxPayload } = use;
   const kept = disk === undefined ? 0 : (reserve ?? defaultReserve(disk));
   const onDisk = disk === undefined ? Number.POSITIVE_INFINITY : disk.free - kept;
   const room = Math.min(onDisk, maxStore > 0 ? maxStore - used : Number.POSITIVE_INFINITY);
@@ -79,7 +81,7 @@ export function roomOf(use: StoreUse, { maxStore = 0, reserve }: StoreLimits): R
     by: room === onDisk ? 'disk' : 'max-store',
     capacity,
     largest,
-    copiesEach: Math.max(0, Math.floor((copies + room) / Math.max(1, members))),
+    copiesEach: Math.max(0, Math.floor((copies + room) / Math.max(1, readers))),
     allowance: Math.max(0, Math.floor((room - uncopied * (growth - 1)) / growth)),
   };
 }
@@ -112,7 +114,10 @@ export function isCloseEnough(have: ChatLimit, wanted: ChatLimit, bytes: number)
   const left = ({ max_bytes }: ChatLimit): number => (max_bytes < 0 ? -1 : Math.max(0, max_bytes - bytes));
   const near = (one = 0, other = 0): boolean => Math.abs(one - other) <= Math.max(one, other, 0) / 10;
   const [is, should] = [have.notice, wanted.notice];
+  // A sender waits for a post that the notice says will fit.
+  const takesLargest = (limit: ChatLimit): boolean => left(limit) >= (limit.notice?.largest ?? 0);
   return (
+    (takesLargest(have) || !takesLargest(wanted)) &&
     near(left(have), left(wanted)) &&
     near(have.max_msg_size, wanted.max_msg_size) &&
     is?.level === should?.level &&
@@ -153,6 +158,14 @@ export function takenNow(chat: StreamRoom): number {
     max_bytes < 0 ? Number.POSITIVE_INFINITY : Math.max(0, max_bytes - chat.state.bytes),
     max_msg_size < 0 ? Number.POSITIVE_INFINITY : max_msg_size,
   );
+}
+
+/** What a sender whose message was refused is told. It says nothing about the posts of others. */
+export function roomFor(chat: StreamRoom, bytes: number): { fits: boolean; refusal?: string } {
+  if (bytes <= takenNow(chat)) return { fits: true };
+  const { notice } = limitIn(chat);
+  if (notice === undefined) return { fits: false, refusal: 'the stream CHAT is at a limit that plane3 did not set' };
+  return { fits: false, ...(notice.level === 'full' && bytes > notice.largest && { refusal: wordsOfRoom(notice) }) };
 }
 
 /** Below this, hardly a post fits with its envelope. */

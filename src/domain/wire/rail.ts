@@ -143,6 +143,11 @@ export const deliveryOps = {
     args: z.strictObject({ lifecycleUid: uidSchema, wanted: z.number().min(0).optional() }),
     data: z.object({ more: z.boolean() }),
   },
+  /** Whether CHAT takes a message of this size now. `refusal`: why waiting for that does not help. */
+  roomFor: {
+    args: z.strictObject({ bytes: z.int().min(0) }),
+    data: z.object({ fits: z.boolean(), refusal: z.string().optional() }),
+  },
   pendingCount: {
     args: z.strictObject({}),
     data: owedSchema,
@@ -288,6 +293,7 @@ const STORE_READS: readonly DeliveryOp[] = [
   'readHistory',
   'readThread',
   'postRecipients',
+  'roomFor',
   'pendingCount',
   'peekPending',
   'parkPost',

@@ -53,7 +53,7 @@ export class StoreLimit {
   readonly #root: string;
   readonly #space: string;
   readonly #uncopied = new UncopiedBytes();
-  #members = { revision: -1, most: 0 };
+  #members = { revision: -1, most: 0, all: 0 };
 
   constructor({ root, space }: { root: string; space: string }) {
     this.#root = root;
@@ -77,11 +77,13 @@ export class StoreLimit {
     ]);
     const counts = isKept ?? settings?.managers?.[this.#space] !== false;
     const bytes = { history: chat.state.bytes, pending: inbox.state.bytes, copies: dlv.state.bytes };
+    const { most, all } = await this.#countMembers(broker);
     const use: StoreUse = {
       used: bytes.history + bytes.pending + bytes.copies,
       copies: bytes.copies,
       uncopied: this.#uncopied.estimate(chat.state, { floor, posts }),
-      members: counts ? Math.min(dlv.state.consumer_count, await this.#mostMembers(broker)) : 0,
+      members: counts ? Math.min(dlv.state.consumer_count, most) : 0,
+      readers: Math.min(dlv.state.consumer_count, all),
       disk: settings === undefined || settings.servers !== undefined ? undefined : diskOf(this.#root),
       maxPayload: broker.maxPayload,
     };
@@ -125,21 +127,23 @@ export class StoreLimit {
     return must(await broker.api(`STREAM.INFO.${stream}`, {}, streamRoomSchema), 'reply').value;
   }
 
-  /** The most membership rows of one channel, including those of members that have left. */
-  async #mostMembers(broker: GatedBroker): Promise<number> {
+  /** The members of the largest channel, and of all channels, including those that have left. */
+  async #countMembers(broker: GatedBroker): Promise<{ most: number; all: number }> {
     const { members } = buckets(this.#space);
     const revision = (await this.#info(broker, bucketStream(members))).state.last_seq;
-    if (revision === this.#members.revision) return this.#members.most;
+    if (revision === this.#members.revision) return this.#members;
     const listed = await new StreamStore(broker, bucketStream(members)).subjects(keySubject(members, '>'));
     const rows = new Map<string, number>();
+    const all = new Set<string>();
     let most = 0;
     for (const subject of must(listed, 'read').subjects.keys()) {
       const channel = subject.slice(0, subject.indexOf('/'));
+      all.add(subject.slice(channel.length));
       rows.set(channel, (rows.get(channel) ?? 0) + 1);
       most = Math.max(most, rows.get(channel) ?? 0);
     }
-    this.#members = { revision, most };
-    return most;
+    this.#members = { revision, most, all: all.size };
+    return this.#members;
   }
 }
 

@@ -1,5 +1,5 @@
-/** The size of the store as a daemon sees it, for its metrics. */
-import { limitIn, type RoomNotice, streamRoomSchema } from '../../domain/storage/room.ts';
+/** The size of the store as a daemon sees it, for its metrics, its readers and senders that were refused. */
+import { limitIn, type RoomNotice, type StreamRoom, streamRoomSchema } from '../../domain/storage/room.ts';
 import { streams } from '../../domain/wire/subjects.ts';
 import type { GatedBroker } from '../nats/connection/gated-broker.ts';
 import { must } from './must.ts';
@@ -11,9 +11,12 @@ export interface StoreSize {
 }
 
 /** @throws Plane3Error `store.unanswered` */
+export const readStreamRoom = async (broker: GatedBroker, stream: string): Promise<StreamRoom> =>
+  must(await broker.api(`STREAM.INFO.${stream}`, {}, streamRoomSchema), 'reply').value;
+
+/** @throws Plane3Error `store.unanswered` */
 export async function readStoreSize(broker: GatedBroker, space: string): Promise<StoreSize> {
-  const info = async (stream: string) =>
-    must(await broker.api(`STREAM.INFO.${stream}`, {}, streamRoomSchema), 'reply').value;
+  const info = (stream: string) => readStreamRoom(broker, stream);
   const name = streams(space);
   const [chat, inbox, dlv] = await Promise.all([info(name.chat), info(name.inbox), info(name.dlv)]);
   const bytes = { history: chat.state.bytes, pending: inbox.state.bytes, copies: dlv.state.bytes };

@@ -3,7 +3,7 @@ import { GIB, MIB, readSize, sizeText } from '../../../src/domain/sizes.ts';
 import { defaultReserve, isCloseEnough, limitOf, roomOf } from '../../../src/domain/storage/room.ts';
 import { UncopiedBytes } from '../../../src/domain/storage/uncopied.ts';
 
-const use = { used: 0, copies: 0, uncopied: 0, members: 4, disk: undefined, maxPayload: MIB };
+const use = { used: 0, copies: 0, uncopied: 0, members: 4, readers: 4, disk: undefined, maxPayload: MIB };
 const disk = (free: number) => ({ free: free * MIB, size: 400 * MIB });
 
 describe('sizes', () => {
@@ -42,6 +42,11 @@ describe('the room of a store', () => {
     expect(room).toMatchObject({ level: 'ok', allowance: 0 });
   });
 
+  it('shares the room among the readers of all channels, and the shares stay as copies are made', () => {
+    const of = (copies: number) => roomOf({ ...use, readers: 10, used: copies, copies }, { maxStore: 100 * MIB });
+    expect([0, 60 * MIB].map((copies) => of(copies)?.copiesEach)).toEqual([10 * MIB, 10 * MIB]);
+  });
+
   it('is low before any post is refused, also if other files fill the disk', () => {
     const levels = [60, 70, 91].map((used) => roomOf({ ...use, used: used * MIB }, { maxStore: 100 * MIB })?.level);
     expect(levels).toEqual(['ok', 'low', 'full']);
@@ -51,6 +56,12 @@ describe('the room of a store', () => {
   it('never lowers max_bytes on a broker that would delete posts for it', () => {
     const room = roomOf({ ...use, used: 95 * MIB }, { maxStore: 100 * MIB });
     expect(limitOf(room, { bytes: MIB, mayLimitBytes: false })).toMatchObject({ max_bytes: -1, max_msg_size: MIB / 2 });
+  });
+
+  it('renews a limit that refuses a post which its notice promises', () => {
+    const at = (bytes: number) =>
+      limitOf(roomOf({ ...use, used: 95 * MIB + bytes }, { maxStore: 100 * MIB }), { bytes, mayLimitBytes: true });
+    expect([0, 1_000].map((bytes) => isCloseEnough(at(0), at(bytes), bytes))).toEqual([true, false]);
   });
 
   it('changes the limit only if it is more than a tenth off', () => {
