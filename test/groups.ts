@@ -24,7 +24,7 @@ export const groups: readonly Group[] = [
     long: true,
     needs: [disks],
     files: [
-      'cli/{full-disk,full-output,power-cut}',
+      'cli/{flood,full-disk,full-output,power-cut}',
       'integration/launcher/disks',
       'integration/nats/small-disk',
       'scripts/bootstrap',

@@ -65,6 +65,16 @@ it.each([
   for (const member of members) expect(await firstWords(member, 2)).toEqual(['before', 'after']);
 });
 
+it('removes a parked post, and leaves another one parked', async () => {
+  const [worker, poster] = [await mesh.member('worker', 'team.park'), await mesh.member('parker')];
+  const { seq } = await poster.post({ channel: 'team.park', text: 'goes' });
+  await poster.post({ channel: 'team.park', text: 'stays' });
+  for await (const post of worker.read({ follow: true, limit: 2 })) await post.park('it fails');
+  const erased = await ws.run(['purge', '--post', seq, '--yes', '--json']);
+  expect(erased.json()).toMatchObject({ posts: 1, parked: 1 });
+  expect(await usage()).toContainEqual(expect.objectContaining({ channel: 'team.park', posts: 1, parked: 1 }));
+});
+
 it('needs a selection and a daemon, and leaves a mesh that doctor finds whole', async () => {
   const dave = await mesh.member('dave', 'team.gone');
   await (await mesh.member('erin')).post({ channel: 'team.gone', text: 'gone' });
