@@ -41,10 +41,14 @@ export class SpentBodies {
     // Also after silence: the broker may have done it.
     this.entries = {
       ...entries,
-      storeAll: (of) =>
-        entries.storeAll(of).finally(() => {
+      storeAll: async (of) => {
+        const listedTo = this.#listedTo;
+        const outcome = await entries.storeAll(of).finally(() => {
           this.#isBehind ||= of.entries.some((each) => 'part' in each);
-        }),
+        });
+        if (outcome.kind === 'stored' && outcome.lastSeq - of.entries.length < listedTo) this.#listAgain();
+        return outcome;
+      },
       remove: (of) => entries.remove(of).finally(() => this.#after(of.seqs)),
       purge: (of) => entries.purge(of).finally(() => this.#after(of.seqs ?? [], of.seqs ? undefined : of)),
     };
@@ -58,6 +62,13 @@ export class SpentBodies {
     this.#surveyedTo = next.length === SURVEYED ? (next.at(-1)?.seq ?? 0) : 0;
     for (const span of next) this.#due.add(span);
     this.#start();
+  }
+
+  /** The store has lost its end, and assigns sequences again. */
+  #listAgain(): void {
+    this.#spans = [];
+    this.#listedTo = 0;
+    this.#isBehind = true;
   }
 
   #after(seqs: readonly number[], purged?: { channel?: string }): void {
@@ -138,7 +149,11 @@ export class SpentBodies {
     const left = await this.#store.anyBetween({ after: span.seq, upTo: span.last });
     if (left.kind === 'silent') return false;
     if (left.isAny) return true;
-    for (const seq of [span.seq - 1, span.seq])
+    // A store that has lost its end assigns the sequences again, perhaps to entries.
+    const read = await this.#store.spans({ after: span.seq - 1, limit: 1 });
+    if (read.kind === 'silent') return false;
+    const isThere = read.spans.some((now) => now.seq === span.seq && now.span?.count === span.last - span.seq);
+    for (const seq of isThere ? [span.seq - 1, span.seq] : [])
       if ((await this.#store.remove({ seqs: [seq] })).kind !== 'removed') return false;
     span.isGone = true;
     return true;

@@ -1,4 +1,5 @@
 /** Posts of a megabyte: what is sent at once stays small, however many there are and however many members get them. */
+import { setImmediate } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
 import { BATCH_BYTES } from '../../../src/domain/wire/batches.ts';
@@ -157,4 +158,25 @@ it('comes from the history if its body is lost, and blocks no later post if that
   await handOff(keys[0] ?? '', await period());
   expect(copies()).toEqual(['0', '2']);
   expect(journal.told('entry.bodiless')).toHaveLength(1);
+});
+
+it('removes no entry that has got the sequence of a body which the store has lost', async () => {
+  const { serving, broker, fanout, post, copyAll, bodies } = await writing({ posts: 1, members: 2 });
+  const { entries } = serving.ports;
+  const copy = async (...ids: string[]) => {
+    for (const id of ids)
+      broker.chat.publish({ subject: chatSubject(SPACE, 'local.bob', 'ops'), data: post('local.bob', 'ops', id) });
+    await until(() => fanout.position >= broker.chat.lastSeq, 'the posts are received');
+    await copyAll();
+  };
+  await copyAll();
+  await entries.remove({ seqs: [3] });
+  await setImmediate();
+  broker.inbox.rewind(0);
+  await copy('first', 'second');
+  await entries.remove({ seqs: [3, 4] });
+  await copy('large'.padEnd(4_000));
+  await entries.remove({ seqs: [7, 8] });
+  await until(() => bodies().length === 0 && broker.inbox.get(6) === undefined, 'the later body is removed');
+  expect(broker.inbox.all().map(({ seq }) => seq)).toEqual([1, 2]);
 });
