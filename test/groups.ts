@@ -56,6 +56,7 @@ export const groups: readonly Group[] = [
       'cli/{secrets,test-run,timer,usual-bounds,verbs,work}',
       'cli/mcp-confirm',
       'cli/keys',
+      'cli/kept-posts',
       'integration/auth/current-agents',
       'integration/client/slow',
       'integration/daemon/{broker,broker-store,credential,instants,many-spaces,silent-server,sweep}',

@@ -254,6 +254,7 @@ function backup(space: string): Permissions {
       ...keyed.map((name) => `${API}.STREAM.MSG.GET.${name}`),
       ...[channels, members, acl, auth].map((name) => keySubject(name, '>')),
       `cotal.${space}.ept.>`,
+      `cotal.${space}.dinbox.>`,
     ],
     subscribe: [],
   };

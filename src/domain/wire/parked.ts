@@ -13,7 +13,9 @@ import { entrySubject } from './subjects.ts';
 export const PARKED_MAX = 10_000;
 export const REASON_CHARS = 500;
 export const STDERR_CHARS = 2_000;
-const NOTE_HEADER = 'Plane3-Parked';
+export const NOTE_HEADER = 'Plane3-Parked';
+/** Begins the message id of the entry that a retry stores. */
+export const RETRIED = 'retried.';
 
 export const noteSchema = z.object({
   reason: z.string().max(REASON_CHARS),

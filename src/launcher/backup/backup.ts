@@ -4,6 +4,7 @@
  *   1  the writer's floor   Each post up to it has its entries. The restored writer copies the later ones again.
  *   2  INBOX                An entry stays until it is confirmed. Copies and marks are left out: a mark without its
  *                           copy would mean "confirmed", and without both every entry is handed off again.
+ *                           Then the posts that were parked or retried meanwhile.
  *   3  timer requests       A request that is gone has become a timer.
  *   4  timers, rows, files  No entry is newer than its membership, no row newer than the revocations.
  *   5  CHAT                 No entry and no cursor names a post beyond its end.
@@ -18,6 +19,7 @@ import { readLosses } from '../rebuild/losses.ts';
 import { must, type Store, type StoreAccess, withStore } from '../rebuild/store.ts';
 import { type BackupLink, withBackupLink } from './access.ts';
 import { type ArchiveWriter, type Manifest, type SavedStream, type ShowProgress, writeArchive } from './archive.ts';
+import { readMoved } from './moved.ts';
 import { filesOf, readRestoring, settingsOf } from './workspace.ts';
 
 export interface BackupOptions extends StoreAccess {
@@ -74,12 +76,13 @@ async function awaitWriter({ posts, rows }: Store, progress: ShowProgress): Prom
 }
 
 async function save(
-  { root, keys, progress }: BackupOptions,
+  options: BackupOptions,
   link: BackupLink,
   writer: ArchiveWriter,
 ): Promise<Pick<Manifest, 'streams' | 'files' | 'serverVersion'>> {
+  const { root, keys, progress } = options;
   const { space } = keys.space;
-  const { queues, keyed, chat, all } = savedStreams(space);
+  const { inbox, queues, keyed, chat, all } = savedStreams(space);
   const sizes = await Promise.all(all.map(async (name) => (await link.api.streams.info(name)).state.bytes));
   const upTo = (count: number): number => sizes.slice(0, count).reduce((sum, size) => sum + size, 1);
   const streams: SavedStream[] = [];
@@ -89,7 +92,8 @@ async function save(
       writer.append(chunk);
       progress(`saving ${name}`, Math.min(upTo(nth) + writer.offset - from, upTo(nth + 1)) / upTo(all.length));
     });
-    streams.push({ ...snapshot, from, to: writer.offset, later: [] });
+    const later = name === inbox ? await withStore(options, (store) => readMoved(store, snapshot)) : [];
+    streams.push({ ...snapshot, from, to: writer.offset, later });
   };
   for (const name of [...queues, ...keyed]) await take(name);
   let files = filesOf({ root, space });

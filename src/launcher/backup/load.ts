@@ -87,7 +87,13 @@ function restore(options: LoadOptions, link: BackupLink, manifest: Manifest, res
             { config: { ...config, ...UNLIMITED, metadata, num_replicas: options.replicas }, state },
             chunksOf(path, from, to, (at) => options.progress(`loading ${name}`, at / total)),
           );
-          await storeLater(link, later);
+          // A snapshot may reach beyond the end that it named. A row can be stored twice, but a post would be repeated.
+          const isInbox = name === savedStreams(place.space).inbox;
+          const end = isInbox && later.length > 0 ? (await link.api.streams.info(name)).state.last_seq : 0;
+          await storeLater(
+            link,
+            later.filter(({ seq }) => seq > end),
+          );
         }),
         noteWhole: onStream((name) => note([...loaded, name])),
         awaitReplicas: onStream((name) => awaitReplicas(link, name)),

@@ -109,10 +109,10 @@ export class Store {
     return must(info, 'reply').value.state;
   }
 
-  async *messages(stream: string): AsyncGenerator<StoredMessage> {
+  async *messages(stream: string, from = 0): AsyncGenerator<StoredMessage> {
     const reader = new StreamStore(this.daemon, stream);
     let { messages: pending } = await this.state(stream);
-    for (let after = 0; pending > 0; ) {
+    for (let after = from; pending > 0; ) {
       const page = must(await reader.page({ filter: '>', after, limit: PAGE }), 'read');
       yield* page.messages;
       after = page.messages.at(-1)?.seq ?? after;

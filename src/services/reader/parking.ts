@@ -9,7 +9,7 @@ import { isMention } from '../../domain/reader/disposition.ts';
 import { postOfCopy, readEnvelope } from '../../domain/wire/copy.ts';
 import { carriedSize, type Entry, encodeEntry } from '../../domain/wire/entry.ts';
 import { messageSchema, readJson, shaped } from '../../domain/wire/message.ts';
-import { type Note, PARKED_MAX, totalOf } from '../../domain/wire/parked.ts';
+import { type Note, PARKED_MAX, RETRIED, totalOf } from '../../domain/wire/parked.ts';
 import { type ArgsOf, type DataOf, HISTORY_DEFAULT, REPLY_FRAME } from '../../domain/wire/rail.ts';
 import type { Denied, EntryToStore, Parked, Refused, Rows, Silent } from '../ports.ts';
 import { openJudge } from './authorize.ts';
@@ -109,7 +109,7 @@ export async function unparkPost(
   if (found === undefined) return { found: false };
   if (retry) {
     const { entry, post, parkedAt } = found;
-    const [data, id] = [encodeEntry(post, entry), idOf('retry', key, parkedAt)];
+    const [data, id] = [encodeEntry(post, entry), RETRIED + idOf(key, parkedAt)];
     const stored = await ports.enter({ member, key: memberKey(member), channel: entry.channel, data, id, entry, post });
     if (stored.kind !== 'stored') return unstored(stored);
   }

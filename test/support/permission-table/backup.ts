@@ -14,6 +14,7 @@ export const backup: Part = {
     ['raising the format', () => ['INFO', 'UPDATE'].map((verb) => api(`STREAM.${verb}.${kvStream('delivery')}`))],
     ['reading what changed meanwhile', () => KEYED.map(byLeader)],
     ['storing that again', () => [...ROWS.map((bucket) => kv(bucket, 'a.b')), 'cotal.main.ept.flow.i1.3.pause.armed']],
+    ['storing parked and retried posts again', () => ['cotal.main.dinbox.=parked.local/bob/u1.1/team']],
   ],
   subscribe: [],
   neverPublish: [
