@@ -18,6 +18,7 @@ import { agentCredsPath, keepCreds, mint } from '../services/local/mint.ts';
 import { eachOf, isTrouble, type ReadAs } from './auth-rows.ts';
 import { activeRow, type KeptRow } from './bind-family.ts';
 import { listAgents } from './roster.ts';
+import { possibleIssuers } from './signing-keys.ts';
 import type { Workstation } from './workstation.ts';
 
 export interface AdoptedAgent {
@@ -112,7 +113,10 @@ async function adoptAgent(
   const profile = { profile: 'agent', space, member, read, post } as const;
   const credential = await mint(keys, { profile, name: principal, lifeS: null });
   const key = ledgerKey(member.uid, credential.publicKey);
-  const value = activeRow(credential, { holderPrincipal: principal, lifecycleUid: member.uid, post });
+  // With the signers of the key that the agent runs with, so that whoever drops one of them names this file.
+  const issuers = [credential.claims.iss, ...active.flatMap((row) => possibleIssuers(keys.space, row))];
+  const row = activeRow(credential, { holderPrincipal: principal, lifecycleUid: member.uid, post });
+  const value = { ...row, sourceChain: [...new Set(issuers)] };
   const written = await rows.write({ key, value, expect: 0 });
   if (written.type !== 'written') return fail(key, written);
   // A retirement or a grant that has read the ledger before that row was there would leave this key valid.

@@ -56,7 +56,7 @@ export async function dropUnusedKeys(ports: KeyPorts): Promise<void> {
   const unused = unusedBy(
     keys,
     withoutFile,
-    living.flatMap(({ sourceChain }) => sourceChain),
+    living.flatMap((row) => possibleIssuers(keys, row)),
   );
   if (unused.length > 0) await keyring.change((now) => ({ ...now, ...dropKeys(now, unused) }));
 }
@@ -100,6 +100,15 @@ export async function resignAgent({ rows }: KeyPorts, file: AgentFile, keys: Spa
 export const livingIssuers = (keys: SpaceKeys, issuers: readonly string[]): string[] =>
   [...new Set(issuers)].filter((issuer) => numberOfKey(keys, issuer) !== undefined);
 
+/**
+ * The living keys that may have signed the credentials of a ledger row. When `up` signs agents again it cannot write the
+ * ledger: such a row names only dropped keys, and its agent has the oldest one that is left.
+ */
+export function possibleIssuers(keys: SpaceKeys, { sourceChain }: LedgerRow): string[] {
+  const living = livingIssuers(keys, sourceChain);
+  return living.length > 0 ? living : [signingPair(keys, keys.signingKeys[0] ?? 0).publicKey];
+}
+
 export interface Resigned {
   /** Agents whose file was signed again. Copies of it, as `cotal agent export` writes them, are refused from now on. */
   readonly signed: readonly { readonly principal: string; readonly credsPath: string }[];
@@ -124,7 +133,7 @@ export async function resignAll(ports: KeyPorts, { all = false }: { all?: boolea
   });
   const older = olderKeys(keys);
   const isOld = (issuers: readonly string[]): boolean => unusedBy(keys, older, issuers).length < older.length;
-  const living = (await activeRows(ports, keys)).filter(({ sourceChain }) => isOld(sourceChain));
+  const living = (await activeRows(ports, keys)).filter((row) => isOld(possibleIssuers(keys, row)));
   const users = new Set(living.map(({ credentialId }) => credentialId));
   const signed: AgentFile[] = [];
   const unlisted = new Set<string>();

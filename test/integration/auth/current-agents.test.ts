@@ -5,6 +5,8 @@ import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { connectAgent, textOf } from '../../../src/client/client.ts';
 import { ledgerKey, ledgerSchema } from '../../../src/domain/manager/auth-rows.ts';
 import { keyFacts } from '../../../src/launcher/doctor/key-facts.ts';
+import { checkClock, shareKeys } from '../../../src/launcher/keys.ts';
+import { adoptAgents } from '../../../src/manager/adopt-agents.ts';
 import {
   addAgent,
   grantAgent,
@@ -16,10 +18,11 @@ import {
   rotateAgent,
   type Workstation,
 } from '../../../src/manager/embed.ts';
-import { credsText, readCreds, signJwt } from '../../../src/services/credential.ts';
+import { credsText, newPair, readCreds, signJwt } from '../../../src/services/credential.ts';
 import { keyring } from '../../../src/services/keys/keyring.ts';
+import { shutOut } from '../../../src/services/keys/strays.ts';
 import { roomIn } from '../../../src/services/local/account-jwt.ts';
-import { changeSpace } from '../../../src/services/local/auth-store.ts';
+import { changeSpace, withNewKey, withRevoked } from '../../../src/services/local/auth-store.ts';
 import { mint } from '../../../src/services/local/mint.ts';
 import { pushAccounts } from '../../../src/services/nats/system/claims.ts';
 import { joinDurably } from '../../support/agents.ts';
@@ -151,6 +154,31 @@ describe('many revocations', () => {
     expect(await getIn(fresh, brief, old, away)).toEqual([true, false, false, false]);
   });
 
+  it('are kept with the key that `up` gave an agent, also when its file is gone', async () => {
+    const station = await open();
+    const away = await add(station, 'away');
+    await plantRevocations(suite.mesh.root, 11_500);
+    await shareKeys({ root: station.root, space: 'main', dial: station.dial, journal: { tell: () => {} } });
+    const exported = fileOf(away);
+    rmSync(away.credsPath);
+    await ringOf().change(withNewKey);
+    await add(station, 'brief');
+    await retire(station.ports, { principal: 'local.brief' });
+    expect(await getIn(away, exported)).toEqual([false, true]);
+  });
+
+  it('are not dropped without naming an adopted agent whose own credential has the old key', async () => {
+    const running = await add(await open(), 'late');
+    rmSync(running.credsPath);
+    await ringOf().change(withNewKey);
+    const station = await open();
+    await adoptAgents(station, { at: 0, creds: () => undefined });
+    expect(await getIn(running)).toEqual([true]);
+
+    expect((await resignAgents(station)).signed).toEqual([{ principal: 'local.late', credsPath: running.credsPath }]);
+    expect(await getIn(running, fileOf(running))).toEqual([false, true]);
+  });
+
   it('at the limit refuse a retirement before it begins, until the agents are signed again', async () => {
     const station = await open();
     const [alice, bob, away] = [await add(station, 'alice'), await add(station, 'bob'), await add(station, 'away')];
@@ -259,6 +287,19 @@ it('a credential that was issued while the clock was ahead is covered by its rev
   const again = await grantAgent(station, { principal: 'local.alice', post: [] });
   await retire(station.ports, { principal: 'local.bob' });
   expect(await getIn(alice, narrowed, again, bob)).toEqual([false, false, true, false]);
+});
+
+it('`up` names a clock that was ahead at a revocation, and does not take a revocation for good for one', async () => {
+  const tell = vi.fn();
+  const check = () => checkClock({ root: suite.mesh.root, space: 'main', journal: { tell } });
+  await shutOut(ringOf(), [newPair('user').publicKey]);
+  await check();
+  expect(tell).not.toHaveBeenCalled();
+
+  const at = Math.floor(Date.now() / 1000) + 3_600;
+  await ringOf().change((keys) => withRevoked(keys, { users: [newPair('user').publicKey], at }));
+  await check();
+  expect(tell.mock.calls).toEqual([['up.clock', { minutes: 60, at: new Date(at * 1000).toISOString() }]]);
 });
 
 it('an agent gets no answer about CHAT, also with a credential that allows the question', async () => {
