@@ -16,7 +16,7 @@ import { usageText } from './usage-text.ts';
 
 const MAY_HOLD_IT = [
   'agents that have read it or are reading now, and replies that quote it',
-  'backups',
+  'backups, and the files in which cotal mcp keeps long posts',
   "the broker's files: as a copy that was confirmed earlier, until its file is rewritten, and in a cluster's logs",
   'the disk below the file system, and its snapshots',
 ];
