@@ -55,11 +55,17 @@ async function connected(): Promise<Agent> {
   }
 }
 
+/** The size follows from the id, so a schedule need not name it. One post in four is stored once for all its members. */
+function textFor(id: string): string {
+  const n = Number(/^p(\d+)$/.exec(id)?.[1] ?? 1);
+  return `${name} says ${id}`.padEnd(n % 40 === 0 ? 300_000 : n % 4 === 0 ? 3_000 : 0, '.');
+}
+
 async function post(agent: Agent, { channel, id, mentions }: Extract<Order, { do: 'post' }>): Promise<void> {
   const since = Date.now();
   file.write({ kind: 'posting', ...me(), channel, id });
   try {
-    const { seq, duplicate } = await agent.post({ channel, id, mentions, text: `${name} says ${id}` });
+    const { seq, duplicate } = await agent.post({ channel, id, mentions, text: textFor(id) });
     file.write({ kind: 'posted', ...me(), channel, id, seq: seq ?? 0, duplicate, since });
   } catch (error) {
     refused('post', channel, since, error);

@@ -35,6 +35,10 @@ const on =
 const isDurable = (agent: Agent, channel: Channel): boolean =>
   agent.standings().some((each) => each.channel === channel && each.state === 'durable');
 const nextText = (model: Model, channel: Channel): string => `${channel}${model.posts.length + 1}`;
+/** Every third post is large enough to be stored once for all members; a few of them fill an absent member's bytes. */
+function padded({ posts: { length } }: Model, text: string): string {
+  return text.padEnd(length % 12 === 0 ? 300_000 : length % 3 === 0 ? 3_000 : 0);
+}
 const backupOf = (mesh: Mesh): string => join(mesh.ws.folder, 'main.backup');
 
 async function up(model: Model, mesh: Mesh): Promise<void> {
@@ -72,7 +76,7 @@ export const operations = {
         for (let left: number = count; left > 0; left--) {
           const text = `${nextText(model, channel)}${left === 5 ? HARD : ''}`;
           model.post(text, channel);
-          await sender.post({ channel, text });
+          await sender.post({ channel, text: padded(model, text) });
         }
       }),
   }),
@@ -83,7 +87,7 @@ export const operations = {
     async run(model, mesh, channel, name) {
       const text = `${nextText(model, channel)}${HARD}`;
       model.post(text, channel, name);
-      await mesh.as('sender', (sender) => sender.post({ channel, text, mentions: [name] }));
+      await mesh.as('sender', (sender) => sender.post({ channel, text: padded(model, text), mentions: [name] }));
     },
   }),
 
@@ -223,8 +227,8 @@ export const operations = {
         throw new Error(`a look of ${name} failed: ${stdout}${stderr}`);
       for (const line of stdout.split('\n').filter((each) => each !== '')) {
         const { channel, parts } = JSON.parse(line);
-        if (CHANNELS.includes(channel) && !model.agents[name].claims.has(parts[0].text))
-          throw new Error(`a look of ${name} shows ${parts[0].text}, which is not meant for it`);
+        if (CHANNELS.includes(channel) && !model.agents[name].claims.has(parts[0].text.trimEnd()))
+          throw new Error(`a look of ${name} shows ${parts[0].text.trimEnd()}, which is not meant for it`);
       }
     },
   }),

@@ -27,7 +27,7 @@ export class RunningAgent {
   constructor(agent: Agent, name: Name, model: AgentModel, fail: (fault: string) => void) {
     this.agent = agent;
     const handle = async (post: Surfaced): Promise<void> => {
-      const text = client.textOf(post.message);
+      const text = client.textOf(post.message).trimEnd();
       const isFirst = !this.seen.includes(text);
       this.seen.push(text);
       const fault = post.channel === SYNC ? undefined : model.surface(text, post);
