@@ -141,7 +141,7 @@ export const launcherEvents = defineEvents({
   },
   'up.format-raised': {
     level: 'warn',
-    line: '! up: space {space} now has store format {format}: standby daemons of older releases can no longer take over, and must be upgraded',
+    line: '! up: space {space} now has store format {format}: standby daemons of older releases can no longer take over, and must be upgraded; if one runs in this workspace, run "cotal down delivery" and "cotal up"',
     meaning: 'The store of an earlier release was upgraded. That release can no longer serve it.',
   },
   'up.format-waits': {
