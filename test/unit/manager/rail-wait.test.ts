@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { createActor, fromPromise, SimulatedClock } from 'xstate';
+import { readManagerNumbers } from '../../../src/domain/config.ts';
 import { managerNumbers, railWaitBounds } from '../../../src/domain/manager/manager-numbers.ts';
 import { gapBefore } from '../../../src/domain/pacing.ts';
 import { railWaitMachine } from '../../../src/machines/manager/rail-wait.machine.ts';
@@ -10,7 +11,8 @@ const bounds = railWaitBounds(managerNumbers);
 const settle = () => new Promise<void>((resolve) => setImmediate(resolve));
 
 /** Runs a wait against a daemon that binds at this time; answers with when it was asked, and the end. */
-async function waited(bindsAt: number) {
+async function waited(bindsAt: number, env = {}) {
+  const bounds = railWaitBounds(readManagerNumbers(env));
   const clock = new SimulatedClock();
   const asked: number[] = [];
   const machine = railWaitMachine.provide({
@@ -87,4 +89,14 @@ it('attempts come closer together toward the end', () => {
   const shrinking = gaps.slice(gaps.lastIndexOf(Math.max(...gaps)));
   expect(shrinking).toEqual([...shrinking].sort((a, b) => b - a));
   expect(times.at(-1)).toBeLessThanOrEqual(59_950);
+});
+
+it('the settings of the wait for the daemon decide when it is asked', async () => {
+  const { asked, endedAt } = await waited(Number.POSITIVE_INFINITY, {
+    COTAL_MANAGER_RAIL_WAIT_MS: '2000',
+    COTAL_MANAGER_RAIL_FIRST_GAP_MS: '200',
+    COTAL_MANAGER_RAIL_GAP_LIMIT_MS: '500',
+    COTAL_MANAGER_RAIL_GAP_FLOOR_MS: '200',
+  });
+  expect({ asked, endedAt }).toEqual({ asked: [0, 200, 600, 1_100, 1_550, 1_775], endedAt: 2_000 });
 });
