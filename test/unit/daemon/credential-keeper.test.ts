@@ -7,7 +7,7 @@ import { mint } from '../../../src/services/local/mint.ts';
 it('a read that outlives its flight does not replace the candidate of the next one (C2)', async () => {
   const keys = {
     operator: { system: newPair('account') },
-    space: { account: newPair('account'), signing: newPair('account') },
+    space: { account: newPair('account'), signing: newPair('account'), revoked: {} },
   };
   const issue = () => mint(keys, { profile: { profile: 'delivery', space: 'main' }, name: 'local.delivery' });
   const [first, late, next] = [await issue(), await issue(), await issue()];
