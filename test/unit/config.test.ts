@@ -13,7 +13,7 @@ const refusal = (env: Record<string, string>) => {
 };
 
 describe('the environment', () => {
-  it('says nothing: the defaults hold', () => {
+  it('the daemon uses its default settings when no environment variable is set', () => {
     expect(readNumbers({ PATH: '/bin', COTAL_HOME: 'x' })).toEqual(numbers);
   });
 
@@ -24,7 +24,7 @@ describe('the environment', () => {
     expect(readNumbers({ [variable]: String(value) })[name as keyof typeof numbers]).toBe(value);
   });
 
-  it('gives the names that are written down', () => {
+  it('the daemon’s settings have the documented environment variable names', () => {
     expect(
       ['brokerGoneMs', 'brokerGoneBackstopMs', 'pingIntervalMs', 'maxPingOut', 'leaseTtlMs'].map(variableOf),
     ).toEqual([
@@ -37,7 +37,7 @@ describe('the environment', () => {
   });
 
   it.each(['COTAL_DELIVERY_LEASE_TTL', 'COTAL_DELIVERY_', 'COTAL_DELIVERY_NONSENSE', 'COTAL_DELIVERY_lease_ttl_ms'])(
-    'with the unknown setting %s is refused by name',
+    'the daemon refuses the unknown environment variable %s by name',
     (variable) => {
       expect(refusal({ [variable]: '5' })).toMatch(new RegExp(`^config\\.unknown .*${variable}`));
     },
@@ -58,17 +58,17 @@ describe('the environment', () => {
     'NaN',
     'Infinity',
     '٣',
-  ])('with the value "%s" is refused with variable and value', (input) => {
+  ])('the daemon refuses the setting value "%s" and names the variable and the value', (input) => {
     const told = refusal({ COTAL_DELIVERY_LEASE_TTL_MS: input });
     expect(told).toMatch(/^config\.value .*COTAL_DELIVERY_LEASE_TTL_MS/);
     expect(told).toContain(`"${input}"`);
   });
 
-  it('takes the longest time that a timer of the platform can wait', () => {
+  it('a daemon setting accepts the longest delay that a Node timer supports', () => {
     expect(readNumbers({ COTAL_DELIVERY_SURVEY_MS: '2147483647' }).surveyMs).toBe(2_147_483_647);
   });
 
-  it('makes the backstop four windows, and never less than one', () => {
+  it('the broker-gone backstop defaults to four times the broker-gone limit, and is never below it', () => {
     const read = (env: Record<string, string>) => readNumbers(env).brokerGoneBackstopMs;
     expect(read({ COTAL_DELIVERY_BROKER_GONE_MS: '20000' })).toBe(80_000);
     expect(read({ COTAL_DELIVERY_BROKER_GONE_MS: '20000', COTAL_DELIVERY_BROKER_GONE_BACKSTOP_MS: '5' })).toBe(20_000);

@@ -6,20 +6,23 @@ import { accountOfProfile, LIFE_S, PROFILES } from '../../../src/domain/auth/pro
 import { isPublicKey, newPair, pairFromSeed, readSeed } from '../../../src/services/credential.ts';
 
 describe('keys', () => {
-  it.each(['operator', 'account', 'user'] as const)('of an %s are those that the library reads', (kind) => {
-    const pair = newPair(kind);
-    const library = fromSeed(new TextEncoder().encode(pair.seed));
-    expect(library.getPublicKey()).toBe(pair.publicKey);
-    const text = new TextEncoder().encode('signed');
-    expect(library.verify(text, pair.sign(text))).toBe(true);
-    expect(pair.verify(text, library.sign(text))).toBe(true);
-  });
+  it.each(['operator', 'account', 'user'] as const)(
+    'our %s keys and signatures are compatible with the nkeys library',
+    (kind) => {
+      const pair = newPair(kind);
+      const library = fromSeed(new TextEncoder().encode(pair.seed));
+      expect(library.getPublicKey()).toBe(pair.publicKey);
+      const text = new TextEncoder().encode('signed');
+      expect(library.verify(text, pair.sign(text))).toBe(true);
+      expect(pair.verify(text, library.sign(text))).toBe(true);
+    },
+  );
 
   it.each([
     ['operator', createOperator],
     ['account', createAccount],
     ['user', createUser],
-  ] as const)('that the library made for an %s are read by us', (kind, make) => {
+  ] as const)('%s keys made by the nkeys library can be read', (kind, make) => {
     const theirs = make();
     const seed = new TextDecoder().decode(theirs.getSeed());
     expect(readSeed(seed)?.kind).toBe(kind);
@@ -27,7 +30,7 @@ describe('keys', () => {
     expect(isPublicKey(kind, theirs.getPublicKey())).toBe(true);
   });
 
-  it('are refused when a character is wrong, without being repeated', () => {
+  it('a malformed seed or public key is refused, and the error does not quote the seed', () => {
     const { seed, publicKey } = newPair('user');
     const wrong = `${seed.slice(0, 20)}${seed[20] === 'A' ? 'B' : 'A'}${seed.slice(21)}`;
     for (const text of ['', 'SU', wrong, publicKey, seed.toLowerCase()]) {
@@ -43,7 +46,7 @@ describe('claims', () => {
   const jwt = (claims: unknown) =>
     ['{"typ":"JWT"}', JSON.stringify(claims), 'sig'].map((part) => Buffer.from(part).toString('base64url')).join('.');
 
-  it('of a user are read, with the account that it belongs to', () => {
+  it('the claims of a user JWT are read, with the account that it belongs to', () => {
     const claims = readUserClaims(jwt({ sub: 'U', iss: 'A', name: 'ü', iat: 1, nats: { type: 'user' } }));
     expect(claims?.name).toBe('ü');
     expect(claims && accountOf(claims)).toBe('A');
@@ -59,7 +62,7 @@ describe('claims', () => {
     ['two parts', 'a.b'],
     ['characters outside the alphabet', 'a.b!.c'],
     ['not JSON', `a.${Buffer.from('x').toString('base64url')}.c`],
-  ])('of %s are not those of a user', (_, text) => {
+  ])('reading user claims from a JWT gives none for: %s', (_, text) => {
     expect(readUserClaims(text)).toBeUndefined();
   });
 });
@@ -77,14 +80,14 @@ describe('rights', () => {
     permissionsOf({ profile: 'health' }, 'U1'),
   ];
 
-  it('are never an empty list, which the broker would read as everything', () => {
+  it('no credential profile has an empty permission list, which the broker would read as allowing everything', () => {
     for (const { publish, subscribe } of all) {
       expect(publish.length).toBeGreaterThan(0);
       expect(subscribe).toContain(`${inboxPrefix('U1')}.>`);
     }
   });
 
-  it('never reach out of their space', () => {
+  it('no credential profile has permissions outside its own space', () => {
     const foreign = ['cotal.other.dinbox.a.b.c.d', '$JS.API.STREAM.INFO.CHAT_other', '$KV.cotal_members_other.x'];
     for (const { publish, subscribe } of all) {
       for (const subject of foreign) expect(allows([...publish, ...subscribe], subject)).toBe(false);
@@ -99,11 +102,11 @@ describe('rights', () => {
     ['a.>', 'a.>', true],
     ['a.>', 'a', false],
     ['a.b', 'a.*', false],
-  ])('by the line %s cover %s: %s', (line, subject, expected) => {
+  ])('the permission %s covers the subject %s: %s', (line, subject, expected) => {
     expect(allows([line], subject)).toBe(expected);
   });
 
-  it('of the system account end, and so do all others but an agent’s', () => {
+  it('all credentials but an agent’s expire, those of the system account within 30 days', () => {
     for (const profile of PROFILES) {
       if (profile === 'agent') expect(LIFE_S[profile]).toBeUndefined();
       else expect(LIFE_S[profile]).toBeGreaterThan(0);

@@ -23,7 +23,7 @@ const throughJwt = (state: Revocations): Revocations =>
 const retired = (state: Revocations, users: string[], signer: string): Revocations =>
   revoke(state, { users, signer, at: 1, issued: new Map(users.map((user) => [user, FOR_GOOD])) });
 
-it('two copies that add, retire, drop keys and merge in any order never let a retired agent in again', () => {
+it('merging two revocation lists after any order of additions and retirements never readmits a retired agent', () => {
   const step = fc.tuple(
     fc.constantFrom('add', 'add', 'retire', 'retire', 'key', 'drop', 'merge'),
     fc.nat(1),
@@ -57,7 +57,7 @@ it('two copies that add, retire, drop keys and merge in any order never let a re
   fc.assert(property, { seed: 1, numRuns: 25 });
 });
 
-it('one lasting agent keeps only the revocations of its own signing key', () => {
+it('a long-lived agent keeps only the revocations of its own signing key in the account', () => {
   let state = NOBODY_REVOKED;
   for (let round = 0; round < 30; round++) {
     const users = Array.from({ length: REVOCATIONS_PER_KEY }, (_, nth) => `U${round}-${nth}`);
@@ -68,7 +68,7 @@ it('one lasting agent keeps only the revocations of its own signing key', () => 
   expect(Object.keys(state.revoked)).toHaveLength(REVOCATIONS_PER_KEY);
 });
 
-it('a JWT of another operator is not merged', () => {
+it('an account JWT that is malformed or signed by another operator is not read', () => {
   const { accountJwt } = signSpace({ ...space, ...NOBODY_REVOKED }, newPair('operator'));
   for (const jwt of [accountJwt, '', 'nonsense']) expect(readAccountJwt(jwt, operator)).toBeUndefined();
 });

@@ -37,7 +37,7 @@ async function helpOf(...path: string[]): Promise<string> {
 }
 
 describe('completions', () => {
-  it('offer in bash what may come next: commands, commands below them, options, words that an option takes', () => {
+  it('bash completion offers commands, subcommands, options and option values', () => {
     expect(offered('')).toContain('up');
     expect(offered('agent', '')).toEqual(expect.arrayContaining(['add', 'list', '--json']));
     expect(offered('agent', '')).not.toContain('up');
@@ -50,12 +50,12 @@ describe('completions', () => {
     expect(offered('up', '--inspect', '--dur')).toEqual(['--durability']);
   });
 
-  it('offer files for an option that names a file or a directory', () => {
+  it('shell completion offers files for an option that takes a path', () => {
     const dev = commands.find(({ path }) => path.join(' ') === 'hosted dev');
     expect(dev?.options.find(({ long }) => long === '--persist-to')?.takes).toBe('file');
   });
 
-  it.each(shells)('have every command and every option in %s', (shell) => {
+  it.each(shells)('the %s completion script has every command and every option', (shell) => {
     const script = completionsFor(shell, commands);
     for (const { path, options } of commands) {
       expect(script).toContain(path.join(' '));
@@ -63,7 +63,7 @@ describe('completions', () => {
     }
   });
 
-  it('are not broken by what a summary has in it', () => {
+  it('completion scripts escape quotes and shell syntax in command summaries', () => {
     const [first] = commands;
     if (first === undefined) throw new Error('there are no commands');
     const nasty = { ...first, below: [{ name: 'x', about: `it's "so" $(touch no) \`such\` a:b` }] };
@@ -74,7 +74,7 @@ describe('completions', () => {
 });
 
 describe('--help', () => {
-  it('has examples everywhere', async () => {
+  it('the --help of every command has a usage line and examples', async () => {
     expect(commands.length).toBeGreaterThan(20);
     for (const { path } of commands) {
       const help = await helpOf(...path);

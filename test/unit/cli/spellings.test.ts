@@ -16,7 +16,7 @@ it.each([
   'January 31, 2030 13:00 GMT+0100',
   'Thu Jan 31 12:00:00 UTC 2030',
   '1896091200000',
-])('%s is noon of 31 January 2030', (text) => {
+])('the CLI reads the time %s as noon UTC of 31 January 2030', (text) => {
   expect(readTime(text)).toEqual({ at: Date.UTC(2030, 0, 31, 12) });
 });
 
@@ -33,11 +33,11 @@ it.each([
   ['2030-01-31T25:00Z', 'time of day'],
   ['2030-01-31T12:00:61Z', 'time of day'],
   ['2030-01-31T12:00+25:00', 'time zone'],
-])('the time %s is refused: %s', (text, cause) => {
+])('the CLI refuses the time %s and names the cause: %s', (text, cause) => {
   expect(readTime(text)).toEqual({ why: expect.stringContaining(cause) });
 });
 
-it('reads durations, where a bare number keeps the unit of its option', () => {
+it('the CLI reads durations, and a bare number has the unit of its option', () => {
   const seconds = duration('--watch', 's', 1, 86_400);
   expect(['90', '90s', '1m30s', '1 min 30 sec', '1.5m', '90000ms'].map(seconds)).toEqual(Array(6).fill(90));
   for (const text of ['', '5M', '1:30', '1,5h', '1.000s', '1h30', '-5m', '2 months', '2d', '1ms']) {
@@ -45,7 +45,7 @@ it('reads durations, where a bare number keeps the unit of its option', () => {
   }
 });
 
-it('reads lists, and takes no slip for "nothing" or "everything"', () => {
+it('the CLI reads lists of channels and names, and refuses a lone comma or an invalid pattern', () => {
   expect(patterns('#b, c.>,', ['a'])).toEqual(['a', 'b', 'c.>']);
   expect(patterns('')).toEqual([]);
   expect(() => patterns(',')).toThrow('empty');
@@ -53,7 +53,7 @@ it('reads lists, and takes no slip for "nothing" or "everything"', () => {
   expect(names('@a b; c')).toEqual(['@a', 'b', 'c']);
 });
 
-it('finds mentions in a text, but not in addresses and package names', () => {
+it('the CLI finds mentions in a text, but not in addresses and package names', () => {
   const text = "@Ann, (@bob) @local.cy's 请@dee看 @eve. me@x.org @types/node https://x.org/@fay @gus.org @josé";
   expect(mentionsIn(text).map(mentioned)).toEqual(['ann', 'bob', 'cy', 'dee', 'eve']);
 });

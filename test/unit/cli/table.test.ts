@@ -2,7 +2,7 @@ import { styleText } from 'node:util';
 import { expect, it } from 'vitest';
 import { aligned } from '../../../src/cli/table.ts';
 
-it('columns stand below each other, whatever is coloured or left out', () => {
+it('CLI tables align their columns despite colours and empty cells', () => {
   const red = (text: string) => styleText('red', text, { validateStream: false });
   const rows = [
     ['a', red('long'), 'x'],

@@ -47,7 +47,7 @@ describe('a channel that is joined live, whose connection is lost', () => {
     );
   };
 
-  it('is joining, not live, until the broker has answered after it was given the subscription again', async () => {
+  it('after a reconnect, a live channel is joining until the broker has answered its new subscription', async () => {
     await reconnected();
     expect(standing()).toEqual({ channel: CHANNEL, state: 'joining', reason: 'the connection is down' });
     expect(await agent.join(CHANNEL)).toMatchObject({ state: 'joining' });
@@ -56,7 +56,7 @@ describe('a channel that is joined live, whose connection is lost', () => {
     expect(told.map(({ state }) => state)).toEqual(['live', 'joining', 'live']);
   });
 
-  it('is cut off again when the connection is lost before that answer', async () => {
+  it('a live channel stays joining when the connection is lost again before it is resubscribed', async () => {
     await reconnected();
     await reconnected();
     expect(standing()).toMatchObject({ state: 'joining' });
@@ -65,7 +65,7 @@ describe('a channel that is joined live, whose connection is lost', () => {
     expect(told.map(({ state }) => state)).toEqual(['live', 'joining', 'live']);
   });
 
-  it('is left when the broker refuses the subscription this time', async () => {
+  it('the client leaves a live channel when the broker refuses its subscription after a reconnect', async () => {
     await reconnected();
     const subject = broker.lines.findLast((line) => line.startsWith('SUB '))?.split(' ')[1];
     broker.say(`-ERR 'Permissions Violation for Subscription to "${subject}"'`);

@@ -54,7 +54,7 @@ function reader() {
   return { inbox, receiver, stored, hasWaited };
 }
 
-it('a batch that begins with a live post does not wait for the end of the pull', async () => {
+it('the client’s inbox returns a batch that begins with a live post without waiting for the pull to end', async () => {
   const { inbox, receiver, hasWaited } = reader();
   const taking = inbox.take({ waitMs: 60_000 });
   await hasWaited(2_000);
@@ -62,7 +62,7 @@ it('a batch that begins with a live post does not wait for the end of the pull',
   expect((await taking).posts).toMatchObject([{ message: { id: 'a' } }]);
 });
 
-it('pulls again when a copy is overdue', async () => {
+it('the client’s inbox pulls again when a copy is overdue', async () => {
   const { inbox, stored, hasWaited } = reader();
   const next = inbox.read({ follow: true }).next();
   await hasWaited(2_000);

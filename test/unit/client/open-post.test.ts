@@ -17,7 +17,7 @@ afterEach(async () => {
   await broker.close();
 });
 
-it('a post is unanswered when the connection is lost before the broker has answered', async () => {
+it('posting fails with post.unanswered when the connection is lost before the broker answers', async () => {
   broker.answers(false);
   const unanswered = expect(agent.post({ channel: CHANNEL, text: 'lost' })).rejects.toMatchObject({
     code: 'post.unanswered',
@@ -30,7 +30,7 @@ it('a post is unanswered when the connection is lost before the broker has answe
   await unanswered;
 });
 
-it('a post that is too large is refused with its size, and nothing is sent', async () => {
+it('the client refuses a post that is too large and sends nothing', async () => {
   const text = 'x'.repeat(1_048_576);
   await expect(agent.post({ channel: CHANNEL, text })).rejects.toMatchObject({ code: 'post.refused' });
   expect(broker.lines.some((line) => line.startsWith('PUB '))).toBe(false);

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { copyOf, post, receiverOf, uncopied } from '../../support/receiver.ts';
 
-describe('the receiver, told that a post was surfaced', () => {
-  it('confirms the copy of a post that was surfaced live, when the caller says so and not before', async () => {
+describe('the receiver, when the caller confirms a post', () => {
+  it('the receiver confirms the copy of a post surfaced live only when the caller confirms the post', async () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerUncopied(uncopied(post('a')));
     const [live] = takeAll();
@@ -13,7 +13,7 @@ describe('the receiver, told that a post was surfaced', () => {
     expect(copy.confirmed).toBe(1);
   });
 
-  it('confirms a copy that comes after the caller said surfaced, without announcing it', async () => {
+  it('the receiver confirms a copy that arrives after its live post was confirmed, without surfacing it', async () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerUncopied(uncopied(post('a')));
     expect(await takeAll()[0]?.confirm()).toEqual({ kind: 'noted' });
@@ -22,7 +22,7 @@ describe('the receiver, told that a post was surfaced', () => {
     expect([takeAll(), copy.confirmed]).toEqual([[], 1]);
   });
 
-  it('confirms the redelivery of a confirmation that was not answered, without announcing it', async () => {
+  it('the receiver confirms a redelivery after an unanswered confirmation, without surfacing it', async () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerCopy(post('a'), copyOf(1, { answer: { kind: 'unanswered', why: 'timeout' } }));
     expect(await takeAll()[0]?.confirm()).toEqual({ kind: 'unanswered', why: 'timeout' });
@@ -32,7 +32,7 @@ describe('the receiver, told that a post was surfaced', () => {
   });
 
   it.each(['again', 'never again'])(
-    'forgets in its turn what was confirmed without an answer and came %s',
+    'the receiver eventually forgets a post whose confirmation was unanswered and that came %s',
     async (comes) => {
       const { receiver, takeAll } = receiverOf({ remembered: 1 });
       receiver.offerCopy(post('a'), copyOf(1, { answer: { kind: 'unanswered', why: 'timeout' } }));
@@ -48,7 +48,7 @@ describe('the receiver, told that a post was surfaced', () => {
     },
   );
 
-  it('does not hand out again what the caller confirmed while its redelivery was queued', async () => {
+  it('the receiver does not surface a queued redelivery of a post that the caller has confirmed', async () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerCopy(post('a'), copyOf(1));
     const first = receiver.take('none');
@@ -58,7 +58,7 @@ describe('the receiver, told that a post was surfaced', () => {
     expect([takeAll(), again.confirmed]).toEqual([[], 1]);
   });
 
-  it('confirms one that was forgotten and came again meanwhile, and does not hand it out again', async () => {
+  it('the receiver confirms the queued copy of a forgotten post when the caller confirms the original', async () => {
     const { receiver, takeAll } = receiverOf({ remembered: 1 });
     receiver.offerUncopied(uncopied(post('a')));
     const [first] = takeAll();
@@ -70,7 +70,7 @@ describe('the receiver, told that a post was surfaced', () => {
     expect([takeAll(), copy.confirmed]).toEqual([[], 1]);
   });
 
-  it('confirms the copy that went back to the broker when the caller was done reading', async () => {
+  it('the receiver can still confirm a copy that it has given back to the broker', async () => {
     const { receiver, takeAll } = receiverOf();
     const copy = copyOf(1);
     receiver.offerCopy(post('a'), copy);

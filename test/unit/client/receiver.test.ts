@@ -4,7 +4,7 @@ import type { Receiver } from '../../../src/client/receiver.ts';
 import { copyOf, post, receiverOf, uncopied } from '../../support/receiver.ts';
 
 describe('the receiver', () => {
-  it('surfaces a post once, whether it comes live, as history and as a copy, in any order', async () => {
+  it('the receiver surfaces a post once, whether it comes live, as history and as a copy, in any order', async () => {
     const ways = {
       live: (receiver: Receiver) => receiver.offerUncopied(uncopied(post('a'))),
       backfill: (receiver: Receiver) => receiver.offerUncopied(uncopied(post('a'), 101)),
@@ -25,14 +25,14 @@ describe('the receiver', () => {
     }
   });
 
-  it('tells the sequence of the copy where a live post still waits to be taken', () => {
+  it('the receiver surfaces a queued live post with the sequence of its copy once that arrives', () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerUncopied(uncopied(post('a')));
     receiver.offerCopy(post('a'), copyOf(1));
     expect(takeAll()).toMatchObject([{ seq: 101, durable: true, source: 'durable' }]);
   });
 
-  it('announces a redelivery of a copy that was not confirmed again (RDR-11)', async () => {
+  it('the receiver surfaces a redelivery of an unconfirmed copy again', async () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerCopy(post('a'), copyOf(1));
     takeAll();
@@ -44,7 +44,7 @@ describe('the receiver', () => {
     expect(again.confirmed).toBe(1);
   });
 
-  it('announces it again also where the first announcement was a live one that nobody confirmed (RDR-11)', () => {
+  it('the receiver surfaces a redelivered copy of an unconfirmed live post again', () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerUncopied(uncopied(post('a')));
     takeAll();
@@ -54,7 +54,7 @@ describe('the receiver', () => {
     expect(takeAll()).toMatchObject([{ durable: true, redelivered: true }]);
   });
 
-  it('announces the first copy of a live one that whoever read took, did not confirm, and is done with', async () => {
+  it('the receiver surfaces the first copy of a live post that a finished reader left unconfirmed', async () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerUncopied(uncopied(post('a')));
     receiver.offerUncopied(uncopied(post('b')));
@@ -69,14 +69,14 @@ describe('the receiver', () => {
     expect(copies.map(({ confirmed }) => confirmed)).toEqual([1, 1]);
   });
 
-  it('does not announce a redelivery twice while the first announcement still waits', () => {
+  it('the receiver does not queue a redelivery while the first delivery is still queued', () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerCopy(post('a'), copyOf(1));
     receiver.offerCopy(post('a'), copyOf(1, { redelivered: true }));
     expect(takeAll()).toHaveLength(1);
   });
 
-  it('never takes two posts without an id for one, but knows a copy by its own sequence', async () => {
+  it('the receiver never merges posts without an id, but recognizes a redelivered copy by its sequence', async () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerCopy(post(''), copyOf(1));
     receiver.offerCopy(post(''), copyOf(2));
@@ -90,7 +90,7 @@ describe('the receiver', () => {
     expect([takeAll(), again.confirmed]).toEqual([[], 1]);
   });
 
-  it('takes a copy without an id for another one where the broker gave its sequence out again', async () => {
+  it('the receiver surfaces a new copy without an id that reuses the sequence of a confirmed one', async () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerCopy(post(''), copyOf(1, { seq: 7 }));
     await receiver.take('none')?.confirm();
@@ -103,7 +103,7 @@ describe('the receiver', () => {
     ['text', { parts: [{ kind: 'text' as const, text: 'RED' }] }],
     ['time', { ts: 2 }],
     ['sequence only', {}],
-  ])('surfaces a post that was stored under an earlier id with another %s, once', async (_, change) => {
+  ])('the receiver surfaces a post once that reuses an earlier id with another %s', async (_, change) => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerCopy(post('a'), copyOf(1));
     await receiver.take('none')?.confirm();
@@ -118,7 +118,7 @@ describe('the receiver', () => {
     expect(takeAll()).toEqual([]);
   });
 
-  it('takes a live post with the same id and text for a retry, for two hours', () => {
+  it('the receiver treats a live post with the same id and text as a retry, for two hours', () => {
     const now = vi.spyOn(performance, 'now').mockReturnValue(1);
     onTestFinished(() => now.mockRestore());
     const { receiver, takeAll } = receiverOf();
@@ -131,7 +131,7 @@ describe('the receiver', () => {
     expect([hear(3), hear(4)]).toEqual([[3], []]);
   });
 
-  it('repeats only the live posts beyond its memory when their copies come', async () => {
+  it('the receiver repeats only those live posts that it has forgotten when their copies arrive', async () => {
     const { receiver, live, takeAll } = receiverOf({ remembered: 10_000 });
     const ids = Array.from({ length: 10_100 }, (_, n) => String(n));
     for (const id of ids) {
@@ -150,21 +150,28 @@ describe('the receiver', () => {
     expect(repeated).toEqual(ids.slice(0, 100));
   });
 
-  it.each([-20_000, 20_000])('orders a live post and a copy by arrival, with a sender’s clock off by %i ms', (off) => {
-    const { receiver, live, takeAll } = receiverOf();
-    const from = (id: string, ts: number) => ({ ...post(id, { from: `local.${id}` }), ts });
-    const [pending, doubted, copied] = [from('pending', 30_000), from('doubted', 30_001 + off), from('copied', 30_002)];
-    receiver.offerUncopied({ message: doubted, seq: null, copy: 'possible' });
-    receiver.offerUncopied({ message: copied, seq: null, copy: 'expected' });
-    live.routed('team', 'copies', Number.POSITIVE_INFINITY);
-    const surfaced = [pending, copied].flatMap((message, n) => {
-      receiver.offerCopy(message, copyOf(n));
-      return takeAll();
-    });
-    expect(surfaced.map(({ message }) => message.id)).toEqual(['pending', 'doubted', 'copied']);
-  });
+  it.each([-20_000, 20_000])(
+    'the receiver orders a live post and a copy by arrival, with a sender’s clock off by %i ms',
+    (off) => {
+      const { receiver, live, takeAll } = receiverOf();
+      const from = (id: string, ts: number) => ({ ...post(id, { from: `local.${id}` }), ts });
+      const [pending, doubted, copied] = [
+        from('pending', 30_000),
+        from('doubted', 30_001 + off),
+        from('copied', 30_002),
+      ];
+      receiver.offerUncopied({ message: doubted, seq: null, copy: 'possible' });
+      receiver.offerUncopied({ message: copied, seq: null, copy: 'expected' });
+      live.routed('team', 'copies', Number.POSITIVE_INFINITY);
+      const surfaced = [pending, copied].flatMap((message, n) => {
+        receiver.offerCopy(message, copyOf(n));
+        return takeAll();
+      });
+      expect(surfaced.map(({ message }) => message.id)).toEqual(['pending', 'doubted', 'copied']);
+    },
+  );
 
-  it('takes the same id of another sender, or on another channel, for another post', () => {
+  it('the receiver treats the same id from another sender or channel as another post', () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerUncopied(uncopied(post('a')));
     receiver.offerUncopied(uncopied(post('a', { from: 'local.bob' })));
@@ -172,7 +179,7 @@ describe('the receiver', () => {
     expect(takeAll()).toHaveLength(3);
   });
 
-  it('gives back every copy that was not confirmed, taken or not, and keeps live posts', async () => {
+  it('the receiver gives back every copy that was not confirmed, taken or not, and keeps live posts', async () => {
     const { receiver, takeAll } = receiverOf();
     const [confirmed, taken, waiting] = [copyOf(1), copyOf(2), copyOf(3)];
     receiver.offerCopy(post('a'), confirmed);
@@ -188,7 +195,7 @@ describe('the receiver', () => {
     expect(takeAll().map(({ message }) => message.id)).toEqual(['c']);
   });
 
-  it('gives a copy back whose membership is being left, and surfaces it if it comes again afterwards', () => {
+  it('the receiver gives back a copy during a leave, and surfaces it if it is redelivered afterwards', () => {
     let isLeaving = true;
     const { receiver, takeAll } = receiverOf({ isLeaving: ({ generation }) => isLeaving && generation === 1 });
     const left = copyOf(1, { generation: 1 });
@@ -201,7 +208,7 @@ describe('the receiver', () => {
     expect(takeAll()).toMatchObject([{ message: { id: 'a' }, attempt: 1 }]);
   });
 
-  it('forgets what of one channel waits without a copy, and nothing else', () => {
+  it('dropping a channel’s live posts from the receiver keeps its copies and other channels’ posts', () => {
     const { receiver, live, seen, takeAll } = receiverOf({ waitingLive: 2 });
     receiver.offerUncopied(uncopied(post('a')));
     receiver.offerUncopied(uncopied(post('b'), 7));
@@ -214,7 +221,7 @@ describe('the receiver', () => {
     expect(seen.dropped).toBe(0);
   });
 
-  it('remembers a bounded number of posts, however many come', () => {
+  it('the receiver remembers a bounded number of posts, however many come', () => {
     const { receiver, takeAll } = receiverOf({ remembered: 10 });
     for (let n = 0; n < 1_000; n++) {
       receiver.offerUncopied(uncopied(post(`p${n}`)));
@@ -226,7 +233,7 @@ describe('the receiver', () => {
     expect(takeAll()).toHaveLength(1);
   });
 
-  it('drops the oldest live posts where nobody takes them, and no copy', () => {
+  it('the receiver drops the oldest live posts when its queue is full, but never a copy', () => {
     const { receiver, seen, takeAll } = receiverOf({ waitingLive: 2 });
     receiver.offerCopy(post('copy'), copyOf(1));
     for (const id of ['a', 'b', 'c']) receiver.offerUncopied(uncopied(post(id)));
@@ -234,7 +241,7 @@ describe('the receiver', () => {
     expect(takeAll().map(({ message }) => message.id)).toEqual(['copy', 'b', 'c']);
   });
 
-  it('holds over random histories: announced at least once, never again once the caller said surfaced', async () => {
+  it('in random histories, the receiver surfaces every copy at least once and never after its confirmation', async () => {
     type Act = { kind: 'live' | 'copy' | 'take' | 'giveBack'; id: number };
     const act = fc.record<Act>({
       kind: fc.constantFrom('live', 'copy', 'take', 'giveBack'),

@@ -9,10 +9,13 @@ it.each([
   ['to another channel', 'dev', () => {}, 'live'],
   ['after a turn of the event loop', 'ops', () => new Promise(setImmediate), 'live'],
   ['after 50 ms without one', 'ops', () => void vi.advanceTimersByTime(50), 'live'],
-])('only a burst shares a reading: the next post %s', async (_, channel, between, tier) => {
-  const classOf = vi.fn().mockResolvedValueOnce('durable').mockResolvedValue('live');
-  const tiers = new Tiers({ lease: async () => ({ kind: 'missing' }), classOf });
-  tiers.offer(tiers.of('ops'));
-  await between();
-  expect(await tiers.of(channel).tier).toBe(tier);
-});
+])(
+  'the client reuses a channel’s class lookup only within a burst: next post %s',
+  async (_, channel, between, tier) => {
+    const classOf = vi.fn().mockResolvedValueOnce('durable').mockResolvedValue('live');
+    const tiers = new Tiers({ lease: async () => ({ kind: 'missing' }), classOf });
+    tiers.offer(tiers.of('ops'));
+    await between();
+    expect(await tiers.of(channel).tier).toBe(tier);
+  },
+);

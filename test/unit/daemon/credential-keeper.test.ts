@@ -4,7 +4,7 @@ import { CredentialKeeper } from '../../../src/services/daemon/credential-keeper
 import { systemClock } from '../../../src/services/local/clock.ts';
 import { mint } from '../../../src/services/local/mint.ts';
 
-it('a read that outlives its flight does not replace the candidate of the next one (C2)', async () => {
+it('a credential read that finishes late does not replace the result of a newer read', async () => {
   const keys = {
     operator: { system: newPair('account') },
     space: { account: newPair('account'), signing: newPair('account'), revoked: {} },

@@ -6,7 +6,7 @@ import { failed, isWanted, landed, unwanted } from '../../../src/domain/daemon/r
 const HOUR = 3_600_000;
 
 describe('a credential is looked at again', () => {
-  it('between 75 % of its life and its end, whatever its life and however late each tick is (CRD-04)', () => {
+  it('a credential becomes due between 75 % of its life and its expiry, however late each timer fires', () => {
     const lives = fc.integer({ min: 20, max: 30 * 24 * 3600 });
     const late = fc.infiniteStream(fc.double({ min: 0, max: 1, noNaN: true }));
     const property = fc.property(lives, late, fc.nat(), (lifeS, lateness, iat) => {
@@ -22,42 +22,42 @@ describe('a credential is looked at again', () => {
     fc.assert(property, { verbose: true });
   });
 
-  it('at once when it is past that, past its end, or ends before it begins', () => {
+  it('a credential is due at once past 75 % of its life, after its expiry, or if it expires before its issue', () => {
     expect(nextLook({ iat: 0, exp: 100 }, 75_000)).toEqual({ isDue: true, waitMs: 0 });
     expect(nextLook({ iat: 0, exp: 100 }, 500_000).isDue).toBe(true);
     expect(nextLook({ iat: 100, exp: 50 }, 90_000).isDue).toBe(true);
   });
 
-  it('never, when it never ends, but the clock is asked all the same', () => {
+  it('a credential without an expiry is never due, but is still checked periodically', () => {
     const { isDue, waitMs } = nextLook({ iat: 0 }, 50 * HOUR);
     expect(isDue).toBe(false);
     expect(waitMs).toBeGreaterThan(0);
   });
 
-  it('in ticks that a timer of the platform can wait, and that are never none', () => {
+  it('the wait before the next credential check is at least 50 ms and fits a Node timer', () => {
     expect(nextLook({ iat: 0, exp: 2 ** 40 }, 0).waitMs).toBeLessThan(2 ** 31);
     expect(nextLook({ iat: 0, exp: 1 }, 749).waitMs).toBeGreaterThanOrEqual(50);
   });
 
-  it('and is expired from its last second on', () => {
+  it('a credential counts as expired from its expiry second on, and never without an expiry', () => {
     expect(isExpired({ iat: 0, exp: 10 }, 9_999)).toBe(false);
     expect(isExpired({ iat: 0, exp: 10 }, 10_000)).toBe(true);
     expect(isExpired({ iat: 0 }, Number.MAX_SAFE_INTEGER)).toBe(false);
   });
 });
 
-describe('whoever waits for a reload', () => {
+describe('a credential reload request', () => {
   const a = { ticket: '1', expected: 'A' };
   const b = { ticket: '2', expected: 'B' };
 
-  it('is told that it is adopted when the flight ends with what he expects, also when he came late', () => {
+  it('a reload request that arrives mid-reload succeeds if the expected credential is adopted', () => {
     expect(landed({ asked: [], later: [a] }, 'A')).toEqual({
       answers: [{ ticket: '1', answer: { kind: 'adopted', fingerprint: 'A' } }],
       left: [],
     });
   });
 
-  it('is refused by the flight that he was there for, and waits for the next one when he came later', () => {
+  it('a reload request for another credential is refused, or waits for the next reload if it came late', () => {
     expect(landed({ asked: [a, b], later: [b] }, 'A')).toEqual({
       answers: [
         { ticket: '1', answer: { kind: 'adopted', fingerprint: 'A' } },
@@ -67,7 +67,7 @@ describe('whoever waits for a reload', () => {
     });
   });
 
-  it('is told why the flight failed, and what was found when it is not his', () => {
+  it('a reload request is answered with the cause of a failure, or with the unexpected credential found', () => {
     const answer = { kind: 'unusable', why: 'it is missing' } as const;
     expect(failed({ asked: [a], later: [b] }, answer)).toEqual({ answers: [{ ticket: '1', answer }], left: [b] });
     expect(unwanted({ asked: [a], later: [] }, 'B').answers).toEqual([
@@ -75,7 +75,7 @@ describe('whoever waits for a reload', () => {
     ]);
   });
 
-  it('makes the flight adopt only what somebody of them expects; without them it adopts what it finds', () => {
+  it('a reload adopts only a credential that some request expects, or any if there is no request', () => {
     expect(isWanted({ asked: [] }, 'A')).toBe(true);
     expect(isWanted({ asked: [a, b] }, 'B')).toBe(true);
     expect(isWanted({ asked: [a] }, 'B')).toBe(false);

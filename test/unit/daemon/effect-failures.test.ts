@@ -6,7 +6,7 @@ import { Tally } from '../../../src/services/tally.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import { until } from '../../support/until.ts';
 
-it('an effect of the delivery work that fails unexpectedly is logged with its stack trace, though it is tried again', async () => {
+it('the daemon logs an unexpected failure of an effect with its stack trace, and backs off to retry', async () => {
   const journal = new TestJournal();
   const period = () => {
     throw new Error('there is no period');

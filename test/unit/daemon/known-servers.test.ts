@@ -9,7 +9,7 @@ const heard = (id: string, of: { name?: string; host?: string } = {}) => ({
 const urls = (count: number) => Array.from({ length: count }, (_, n) => `10.0.0.${n + 1}:4222`);
 const here = { address: '10.0.0.1:4222', serverId: 'A' };
 
-describe('who has to answer', () => {
+describe('the servers that must answer a connection scan', () => {
   it.each([
     ['nothing is known', undefined, [], [heard('A')], undefined],
     ['no address is told, for there is one server', [], [], [heard('A')], undefined],
@@ -35,16 +35,16 @@ describe('who has to answer', () => {
     ],
     ['one that was heard before is no more among the addresses', urls(2), ['C'], [heard('A'), heard('B')], undefined],
     ['one that was heard before is back with another id', undefined, ['C'], [heard('C2', { name: 'C' })], undefined],
-  ])('%s', (_, told, before, answered, why) => {
+  ])('a connection scan decides whether a server is missing when %s', (_, told, before, answered, why) => {
     const expected = before.map((id) => ({ id, name: id }));
     expect(silenceOf({ urls: told, expected, heard: answered })).toBe(why);
   });
 });
 
-describe('whom earlier scans have heard', () => {
+describe('the servers known from earlier scans', () => {
   const ids = (known: KnownServers, at = here) => known.expect(at).map(({ id }) => id);
 
-  it('is to be heard again, for a minute after it was heard last', () => {
+  it('a connection scan expects an answer from a server for a minute after its last one', () => {
     let nowMs = 0;
     const known = new KnownServers(() => nowMs);
     expect(ids(known)).toEqual([]);
@@ -57,14 +57,14 @@ describe('whom earlier scans have heard', () => {
     expect(ids(known)).toEqual(['A']);
   });
 
-  it('is forgotten when it is back with another id', () => {
+  it('a connection scan stops expecting a server’s old id when it returns with a new one', () => {
     const known = new KnownServers(() => 0);
     known.keep([heard('A', { name: 'one' }), heard('C', { name: 'three' })]);
     known.keep([heard('C2', { name: 'three' })]);
     expect(ids(known)).toEqual(['A', 'C2']);
   });
 
-  it('is forgotten without a name when another one is at its address, and with a name it is not', () => {
+  it('a connection scan stops expecting an unnamed server when another takes its address, but not a named one', () => {
     const known = new KnownServers(() => 0);
     expect(ids(known)).toEqual([]);
     known.keep([heard('A'), heard('C')]);

@@ -10,7 +10,7 @@ import { until } from '../../support/until.ts';
 type News = { type: 'news.heard' } | { type: 'asked.again' };
 
 describe('a state that is left', () => {
-  it('takes its listener with it when the effect beside it fails: nothing is heard any more (PTH-08)', async () => {
+  it('a state’s listener is stopped when an effect invoked beside it fails', async () => {
     let tell: (fact: News) => void = () => {};
     let stopped = 0;
     const machine = setup({
@@ -47,7 +47,7 @@ describe('a state that is left', () => {
     actor.stop();
   });
 
-  it('has its child cleaned up before the next one has its system id, when it is entered anew in one step (PTH-07)', () => {
+  it('re-entering a state stops its child before the new child takes the same system id', () => {
     const order: string[] = [];
     let count = 0;
     const machine = setup({
@@ -85,7 +85,7 @@ describe('a state that is left', () => {
 });
 
 describe('a walk over a machine', () => {
-  it('fires the events that its samples give, with what is in them, and invents none (PTH-04)', async () => {
+  it('the path explorer fires only the events that a machine’s samples give', async () => {
     const entry = catalogue.find(({ name }) => name === 'broker-watch');
     const samples = entry === undefined ? undefined : await samplesFor(entry);
     if (entry === undefined || samples === undefined) throw new Error('broker-watch has no samples');

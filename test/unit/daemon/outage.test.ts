@@ -12,10 +12,10 @@ describe('an outage', () => {
     [{ elapsedMs: 15_000, stalledMs: 0 }, 0],
     [{ elapsedMs: 20_000, stalledMs: 6_000 }, 1_000],
     [{ elapsedMs: 20_000, stalledMs: 99_000 }, 15_000],
-  ])('of %o leaves %i ms of a window of 15 s: stalls of our own do not count (B2)', (outage, left) => {
+  ])('a broker outage of %o leaves %i ms of a 15 s limit, since process stalls do not count', (outage, left) => {
     expect(windowLeft(outage, 15_000)).toBe(left);
   });
-  it('leaves of the backstop what the clock says, whatever stalled (B3)', () => {
+  it('the broker-gone backstop counts all elapsed time, including process stalls', () => {
     expect(backstopLeft({ elapsedMs: 60_000, stalledMs: 59_000 }, 60_000)).toBe(0);
   });
 });
@@ -25,7 +25,7 @@ describe('the stalls of an outage', () => {
     fc.tuple(fc.nat(100), fc.nat(30)).map(([from, length]) => ({ from, to: from + length })),
     { maxLength: 8 },
   );
-  it('are the union of the spans, inside the outage, counted once', () => {
+  it('overlapping process stalls during a broker outage are counted once', () => {
     fc.assert(
       fc.property(spans, fc.nat(60), fc.nat(60), (all, from, length) => {
         const to = from + length;
@@ -35,7 +35,7 @@ describe('the stalls of an outage', () => {
       }),
     );
   });
-  it('never exceed it', () => {
+  it('the stall time counted for a broker outage never exceeds the outage', () => {
     fc.assert(
       fc.property(
         spans,
@@ -60,16 +60,16 @@ describe('the stalls that a process notices', () => {
     stalls.stop();
     return stalls.totalMs;
   }
-  it('are the times by which its timer is late', async () => {
+  it('the stall recorder adds up the time by which its timer is late', async () => {
     expect(await recorded(0, 100, 500, 600)).toBe(300);
   });
-  it('are none if the timer is a fraction of a millisecond early', async () => {
+  it('the stall recorder records nothing if its timer is a fraction of a millisecond early', async () => {
     expect(await recorded(0.9, 100.1, 200.2, 300.1, 400.2)).toBe(0);
   });
 });
 
 describe('back-off', () => {
-  it('doubles from the first up to the limit, and has no overflow', () => {
+  it('back-off doubles from the first delay up to the limit, without overflow', () => {
     expect([1, 2, 3, 4, 8].map((failures) => backOff(failures, 250, 30_000))).toEqual([250, 500, 1_000, 2_000, 30_000]);
     expect([0, -3].map((failures) => backOff(failures, 250, 30_000))).toEqual([250, 250]);
     expect(backOff(1e9, 250, 30_000)).toBe(30_000);
@@ -78,7 +78,7 @@ describe('back-off', () => {
 
 describe('the local fence', () => {
   const at = (monotonicMs: number, wallMs = monotonicMs) => ({ monotonicMs, wallMs });
-  it('holds until its time since the last renewal was sent, by the larger of both clocks (L4)', () => {
+  it('the lease fence expires by whichever of the monotonic and wall clocks has advanced more', () => {
     expect(fenceHolds(undefined, at(0), 25_000)).toBe(false);
     expect(fenceHolds(at(0), at(24_999), 25_000)).toBe(true);
     expect(fenceHolds(at(0), at(25_000), 25_000)).toBe(false);

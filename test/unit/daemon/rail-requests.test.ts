@@ -40,7 +40,7 @@ async function serving() {
   };
 }
 
-it('a list shows the membership of a join that came before it, however long that takes', async () => {
+it('listMemberships waits for an earlier join and shows its membership', async () => {
   const { grant, ask, faults, wait } = await serving();
   grant();
   const lift = faults.silent('posts.frontier');
@@ -98,7 +98,7 @@ it('a leave is answered while posts cannot be copied, and nothing of them is lef
   expect([daemon.tally.get('copies.stored'), broker.inbox.all(), broker.dlv.all()]).toEqual([1, [], []]);
 });
 
-it('a leave that an internal error ends is not answered, and holds up nothing that its sender asks for next', async () => {
+it('a leave that fails with an internal error is not answered, and does not block its sender’s next request', async () => {
   const { daemon, grant, ask, faults, told, wait } = await serving();
   grant();
   await ask('durableJoin', { channel: 'ops' });
@@ -131,7 +131,7 @@ it('a leave is answered though the lane that had to withdraw the copies for it f
   expect(left).toEqual([{ left: true, dropped: 0 }]);
 });
 
-it('a reauthorization that found no ACL row is answered when the row is there, though its lane has ended', async () => {
+it('a reauthorization without an ACL row is answered once the row exists, though its lane has ended', async () => {
   const { grant, ask, wait } = await serving();
   const answered = await ask('reauthorize', { principal: 'local.bob', lifecycleUid });
   await wait(numbers.laneRestMs);

@@ -11,7 +11,7 @@ it('a daemon is ready when its subscription to the confirmations is bound, and n
   expect(await ready()).toEqual([true, true]);
 });
 
-it('one that hears no confirmations any more is not ready until it hears them again, and says why', async () => {
+it('a daemon that loses its subscription to confirmations logs that and is not ready until it is back', async () => {
   const { ready, bind, lose, told } = await startAlone();
   await bind();
   await lose();
@@ -22,7 +22,7 @@ it('one that hears no confirmations any more is not ready until it hears them ag
   expect(await ready()).toEqual([true, true]);
 });
 
-it('one that gets no requests any more is not ready until it gets them again, and says why', async () => {
+it('a daemon that loses its subscription to requests logs that and is not ready until it is back', async () => {
   const { ready, bind, loseRequests, told } = await startAlone();
   await bind();
   await loseRequests();
@@ -31,7 +31,7 @@ it('one that gets no requests any more is not ready until it gets them again, an
   expect(await ready()).toEqual([true, true]);
 });
 
-it('one that may not subscribe to requests goes on asking for it, says why, and does not begin anew for that', async () => {
+it('a daemon denied its subscription to requests logs that and retries within the same serving period', async () => {
   const { daemon, faults, ready, bind, wait, told } = await startAlone({ denied: 'rails.serve' });
   await bind();
   await wait(250);
@@ -45,7 +45,7 @@ it('one that may not subscribe to requests goes on asking for it, says why, and 
 it.each([
   ['open its stores', 'rowWatch.follow'],
   ['open the posts in them', 'posts.open'],
-])('one that may not %s says why, and is ready when it may', async (_what, denied) => {
+])('a daemon that may not %s logs why, and becomes ready once it may', async (_what, denied) => {
   const { daemon, faults, ready, bind, wait, told } = await startAlone({ denied });
   await bind();
   for (let i = 0; i < 3; i++) await wait(500);
@@ -60,7 +60,7 @@ it.each([
 });
 
 it.each(['rowWatch.follow', 'posts.open'])(
-  'one without the right for %s tries again and again, and says so once',
+  'a daemon that is repeatedly denied %s logs that only once',
   async (denied) => {
     const { wait, told } = await startAlone({ denied });
     for (let i = 0; i < 5; i++) await wait(1_000);
@@ -68,7 +68,7 @@ it.each(['rowWatch.follow', 'posts.open'])(
   },
 );
 
-it('one whose posts cannot be opened any more does not say that nothing waits', async () => {
+it('a daemon that cannot reopen its consumer reports the number of waiting posts as unknown, not zero', async () => {
   const { daemon, faults, bind, wait } = await startAlone();
   await bind();
   expect(daemon.serving?.fanout.uncopied).toBe(0);
@@ -79,7 +79,7 @@ it('one whose posts cannot be opened any more does not say that nothing waits', 
   expect(daemon.serving?.fanout.uncopied).toBeUndefined();
 });
 
-it('one whose subscription is refused goes on asking for it, says so each time, and does not begin anew for that', async () => {
+it('a daemon refused its subscription to confirmations logs each refusal and retries in the same serving period', async () => {
   const { ready, bind, wait, told } = await startAlone({ refusals: 2 });
   await bind();
   await wait(1_000);

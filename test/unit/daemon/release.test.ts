@@ -4,7 +4,7 @@ import { releaseLimit } from '../../../src/domain/daemon/lease.ts';
 import { numbers } from '../../../src/domain/daemon/numbers.ts';
 import { startAlone } from '../../support/world/alone.ts';
 
-it('a stop that meets a renewal on a slow broker looks at the row and gives it back', async () => {
+it('a daemon that stops during a slow lease renewal reads the row again and releases the lease', async () => {
   const { daemon, faults, bind, wait, row } = await startAlone();
   await bind();
   faults.delay(3_000, 'leaseRows.*');
@@ -16,7 +16,7 @@ it('a stop that meets a renewal on a slow broker looks at the row and gives it b
   expect([(await row()).kind, daemon.actor.getSnapshot().status]).toEqual(['absent', 'done']);
 });
 
-it('a broker that answers nothing ends the wait before the stop is killed, with time to close', async () => {
+it('a stopping daemon gives up releasing its lease to a silent broker before the grace period ends', async () => {
   const { daemon, faults, bind, wait } = await startAlone();
   await bind();
   faults.hold('leaseRows.*');

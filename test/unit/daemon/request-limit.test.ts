@@ -6,8 +6,8 @@ import { ManualClock } from '../../support/memory/clock.ts';
 
 const RAIL = 'delivery';
 
-describe('requests in hand', () => {
-  it('of one sender that is never answered are taken on up to the limit, and counted above it; another sender is served', async () => {
+describe('the limit on concurrent requests', () => {
+  it('the daemon drops and counts one sender’s requests above the limit, and still serves another sender', async () => {
     const tally = new Tally();
     const requestLimit = new RequestLimit({ tally, clock: new ManualClock() });
     const begun: string[] = [];
@@ -31,7 +31,7 @@ describe('requests in hand', () => {
     await Promise.all(asked);
   });
 
-  it('are given back also when the work fails', async () => {
+  it('a request whose handler fails frees its slot in the request limit', async () => {
     const tally = new Tally();
     const requestLimit = new RequestLimit({ tally, clock: new ManualClock() });
     const from = { rail: RAIL, principal: 'local.eve' } as const;
@@ -61,7 +61,7 @@ describe('reads of the store', () => {
     return { clock, begun, replies, ask, finishOne };
   };
 
-  it('run one at a time for an agent, and are refused above the limit while its join and leave go on', async () => {
+  it('an agent’s read requests run one at a time and are refused above the limit, while its join and leave run', async () => {
     const { begun, replies, ask } = daemon();
     for (let n = 0; n <= IN_FLIGHT_MAX; n++) ask('local.eve');
     ask('local.eve', 'durableJoin');
@@ -73,7 +73,7 @@ describe('reads of the store', () => {
   it.each([
     ['follow each other at once while no other agent asks', false, 2],
     ['are followed by a rest while another agent asks', true, 1],
-  ])('that take long %s', async (_, isOtherActive, count) => {
+  ])('an agent’s slow read requests %s', async (_, isOtherActive, count) => {
     const { clock, begun, ask, finishOne } = daemon();
     for (let n = 0; n < 2; n++) ask('local.eve');
     clock.advance(50);
@@ -84,7 +84,7 @@ describe('reads of the store', () => {
     await expect.poll(reads, { timeout: 60_000 }).toHaveLength(2);
   });
 
-  it('serve an agent that waits before the second read of any other', async () => {
+  it('the daemon serves a waiting agent’s read request before the second read of any other agent', async () => {
     const { begun, ask, finishOne } = daemon();
     for (let n = 0; n < 3 * READERS_AT_ONCE; n++) ask(`local.a${n % READERS_AT_ONCE}`);
     ask('local.bob', 'peekPending');

@@ -22,7 +22,7 @@ const scanned = (...pages: readonly (readonly unknown[])[]): ScanResult => {
 const why = (result: ScanResult) => (result.kind === 'incomplete' ? result.why : 'complete');
 
 describe('a scan', () => {
-  it('is complete when every server has told every page', () => {
+  it('a connection scan is complete when every server has returned every page', () => {
     const result = scanned(
       [answer('s1', [1, 2, 3, 4], { total: 5 }), answer('s2', [1])],
       [answer('s1', [4, 5], { offset: 3, total: 5 })],
@@ -38,7 +38,7 @@ describe('a scan', () => {
     ]);
   });
 
-  it('asks for the next page with an overlap', () => {
+  it('a connection scan asks for the next page with an overlap', () => {
     const scan = AccountScan.ofPrincipals(numbers, NOBODY);
     expect(scan.question()).toEqual({ auth: true, subscriptions: false, offset: 0, limit: 4 });
     scan.take(answer('s1', [1, 2, 3, 4], { total: 9 }));
@@ -98,11 +98,11 @@ describe('a scan', () => {
       [[{ server: { id: 's1' }, data: { offset: 0, total: 1, connections: [{ cid: 7 }] } }]],
       'connection 7 of server s1 does not say whose it is',
     ],
-  ])('is incomplete, by name, when %s', (_, pages, reason) => {
+  ])('a connection scan is incomplete, with its reason, when %s', (_, pages, reason) => {
     expect(why(scanned(...pages))).toBe(reason);
   });
 
-  it('is complete where the account has no connection at all', () => {
+  it('a connection scan of an account without connections is complete', () => {
     expect(scanned([answer('s1', [])])).toEqual({ kind: 'complete', connections: [] });
   });
 });
@@ -111,14 +111,14 @@ describe('what follows from a scan', () => {
   const complete = scanned([answer('s1', [1, 2])]);
   const incomplete = scanned([answer('s1', [1, 2, 3, 4], { total: 9 })], []);
 
-  it('gone is said of a complete scan only, and live of whoever was seen', () => {
+  it('a principal is live if any connection scan saw it, and gone only after a complete scan', () => {
     expect(livenessIn(complete, 'local.c1')).toEqual({ liveness: 'live' });
     expect(livenessIn(complete, 'local.c9')).toEqual({ liveness: 'gone' });
     expect(livenessIn(incomplete, 'local.c1')).toEqual({ liveness: 'live' });
     expect(livenessIn(incomplete, 'local.c9')).toEqual({ liveness: 'unknown', note: 'server s1 still owes a page' });
   });
 
-  it('results have the order of the principals, and verified only what is not there in a complete scan', () => {
+  it('eviction results keep the order of the principals, and verify only absence from a complete scan', () => {
     const last = complete;
     const results = evictionResults(['local.c9', 'local.c2'], {
       last,

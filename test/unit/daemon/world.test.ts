@@ -26,14 +26,17 @@ async function faultsOf(seed: number, of: Parameters<typeof live>[1] = {}): Prom
 
 describe('a world', () => {
   const only = process.env.WORLD_SEED;
-  it.each(kept)('of the kept seed $seed loses nothing, leaks nothing and leaves nothing', async ({ seed, ...of }) => {
-    expect(await faultsOf(seed, of)).toBe('');
-  });
+  it.each(kept)(
+    'a simulated mesh with the regression seed $seed loses, leaks and leaves behind nothing',
+    async ({ seed, ...of }) => {
+      expect(await faultsOf(seed, of)).toBe('');
+    },
+  );
 
   const drawn = process.env.WORLD_SEEDS;
   const first = Number(only ?? (drawn === undefined ? 1 : 1 + Math.floor(Math.random() * 1_000_000)));
   const last = only === undefined ? first + Number(drawn ?? 60) - 1 : first;
-  it(`of each seed from ${first} to ${last} loses nothing, leaks nothing and leaves nothing`, {
+  it(`a simulated mesh with each seed from ${first} to ${last} loses, leaks and leaves behind nothing`, {
     timeout: 600_000,
   }, async () => {
     for (let seed = first; seed <= last; seed++) expect(await faultsOf(seed)).toBe('');

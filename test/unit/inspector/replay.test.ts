@@ -13,12 +13,12 @@ const golden = globSync('*.jsonl', { cwd: folder }).map((file) => ({
 const [first = { name: '', text: '' }] = golden;
 
 describe('recorded histories', () => {
-  it('are there, one for each life that is recorded', () => {
+  it('every golden scenario has exactly one recording', () => {
     expect(golden.map(({ name }) => name).sort()).toEqual(Object.keys(histories).sort());
   });
 
   it.each(golden)(
-    '$name: today’s machines would do the same (where they are meant not to: npm run generate -- golden)',
+    'the recording $name replays unchanged (after an intended change: npm run generate -- golden)',
     ({ name, text }) => {
       const { differences, unknown } = replay(name, text);
       expect(differences.filter(({ machine }) => compared.has(machine))).toEqual([]);
@@ -26,7 +26,7 @@ describe('recorded histories', () => {
     },
   );
 
-  it('name the first step of an actor that comes out otherwise, what was and what is, and how much is left out', () => {
+  it('a replay reports an actor’s first differing step, both outcomes, and how many steps it skipped', () => {
     const lines = first.text.trim().split('\n');
     const at = lines.findIndex((line) => line.includes('"row.stored"') && line.includes('"asked"'));
     const step = JSON.parse(lines[at] ?? '{}') as { actor: string; to: string[]; on: { type: string } };
@@ -40,7 +40,7 @@ describe('recorded histories', () => {
     );
   });
 
-  it('that were cut short by a crash are replayed up to there; others that cannot be read are refused by line', () => {
+  it('a replay accepts a recording truncated by a crash, and refuses a malformed one by line', () => {
     const lines = first.text.trim().split('\n');
     const cut = [...lines.slice(0, 20), (lines[20] ?? '').slice(0, 15)].join('\n');
     expect(replay('x', cut).steps).toBe(19);
@@ -51,7 +51,7 @@ describe('recorded histories', () => {
     expect(() => replay('x', '')).toThrow(/first line is not the head/);
   });
 
-  it('of machines that are not there any more say which', () => {
+  it('a replay names the recorded machines that no longer exist', () => {
     const head = first.text.split('\n')[0] ?? '';
     const step = { actor: 'x:1', machine: 'gone', id: 'g', at: 0, on: { type: 'xstate.init' }, to: ['A'] };
     expect(replay('x', `${head}\n${JSON.stringify(step)}\n`)).toMatchObject({ unknown: ['gone'], differences: [] });

@@ -9,7 +9,7 @@ import { samplesFor } from '../../support/paths/proved.ts';
 const isHidden = (field: string): boolean => (shownFields[field] ?? 'hidden') === 'hidden';
 
 describe('the review of what is shown of each machine', () => {
-  it.each(catalogue)('has a decision for every field of the context of $name, and for no other', async (entry) => {
+  it.each(catalogue)('the inspector lists exactly the context fields of $name as shown or hidden', async (entry) => {
     const review = contextReviews[entry.name];
     expect(review, `src/domain/inspector/machines.ts says nothing of "${entry.name}"`).toBeDefined();
     if (review === undefined) return;
@@ -28,7 +28,7 @@ describe('the review of what is shown of each machine', () => {
     ).toEqual([]);
   });
 
-  it('is about machines of the catalogue alone', () => {
+  it('the inspector’s field lists cover exactly the machines of the catalogue', () => {
     expect(Object.keys(contextReviews).sort()).toEqual(catalogue.map(({ name }) => name).sort());
   });
 });

@@ -22,7 +22,7 @@ function placesFor(field: string, secret: string): unknown[] {
 }
 
 describe('what is shown of a context or an event', () => {
-  it.each(plantedSecrets)('never has a planted secret in it, wherever it was put: $name', ({ secret }) => {
+  it.each(plantedSecrets)('the inspector never shows a secret planted in any field: $name', ({ secret }) => {
     for (const field of Object.keys(shownFields)) {
       for (const value of placesFor(field, secret)) {
         for (const shown of [
@@ -36,21 +36,21 @@ describe('what is shown of a context or an event', () => {
     }
   });
 
-  it('leaves out a field that nobody has decided about, and says that something is missing', () => {
+  it('the inspector hides an unlisted field and shows how many fields are hidden', () => {
     expect(shownObject({ member: 'local.alice.uid', novel: 'x', body: 'y' })).toEqual({
       member: 'local.alice.uid',
       [HIDDEN]: 2,
     });
   });
 
-  it('leaves out what an effect answered unless it is made of known fields', () => {
+  it('the inspector hides an effect’s output unless it consists of known fields', () => {
     expect(shownEvent({ type: 'xstate.done.actor.read', output: 'hunter2' } as never)).toEqual({
       type: 'xstate.done.actor.read',
       [HIDDEN]: 1,
     });
   });
 
-  it('is no longer than its bounds, and says how much is missing', () => {
+  it('the inspector truncates large values and marks the truncation', () => {
     const shown = shownObject({
       members: Array.from({ length: 1_000 }, (_, n) => `m${n}`),
       lanes: Object.fromEntries(Array.from({ length: 1_000 }, (_, n) => [`m${n}`, { id: `lane.${n}`, sent: n }])),
@@ -60,7 +60,7 @@ describe('what is shown of a context or an event', () => {
     expect(JSON.stringify(shown)).toContain('…more');
   });
 
-  it('copies identifiers as they are', () => {
+  it('the inspector shows identifiers unchanged', () => {
     for (const name of [
       'local.alice.abcdefghijklmnopqrstuvwxyz',
       'cotal.main.chat.local.alice.team.general',
@@ -72,7 +72,7 @@ describe('what is shown of a context or an event', () => {
     }
   });
 
-  it('is the same when it is shown again, so that a recording can be compared with a replay', () => {
+  it('redacting a value twice changes nothing, so that a recording can be compared with a replay', () => {
     for (const { secret } of plantedSecrets) {
       for (const value of placesFor('message', secret)) {
         const once = shownObject(value as object, whole);
@@ -84,7 +84,7 @@ describe('what is shown of a context or an event', () => {
 });
 
 describe('the catalogue of shown fields', () => {
-  it('shows nothing of its own of what names key material or a body', () => {
+  it('the inspector never shows the raw value of a field named like a secret or a message body', () => {
     const suspicious = Object.keys(shownFields).filter((field) =>
       /token|jwt|seed|secret|cred|proof|challenge|signature|body|payload|parts|data|password/i.test(field),
     );

@@ -91,7 +91,7 @@ const stepsOf = (records: readonly Seen[], session: string | undefined): Stepped
   records.filter((each) => each.kind === 'stepped' && each.session === session) as Stepped[];
 
 describe('the tap', () => {
-  it('sees every actor begin, what it was told, what followed from it, what it asked for and said, and its end', async () => {
+  it('the inspector’s tap records each actor’s start, events, transitions, effects, reports and end', async () => {
     const { ring, actor, records, failures } = watched();
     const child = () => living(ring).find(({ actor: { id } }) => id === 'lane.local.alice');
     const session = child()?.actor.session;
@@ -131,7 +131,7 @@ describe('the tap', () => {
     expect(failures).toEqual([]);
   });
 
-  it('marks an event that nobody wanted as ignored', () => {
+  it('the inspector’s tap marks an unhandled event as ignored', () => {
     const { actor, records } = watched();
     actor.send({ type: 'nobody.wants' });
     expect(stepsOf(records(), actor.sessionId).at(-1)).toMatchObject({
@@ -140,7 +140,7 @@ describe('the tap', () => {
     });
   });
 
-  it('never keeps a body or a secret in the ring, whatever fact, input, context or answer it came in', async () => {
+  it('the inspector’s ring buffer never holds a message body or a secret', async () => {
     const { ring, records, tap } = watched();
     await until(() => records().some((each) => each.kind === 'stepped' && each.facts.length > 0), 'no fact came');
     const loud = setup({ actors: {} }).createMachine({ id: 'loud', context: ({ input }) => input as object });
@@ -156,7 +156,7 @@ describe('the tap', () => {
     actor.stop();
   });
 
-  it('is bounded: what falls out of the ring is counted, and actors that ended are forgotten (INS-01)', () => {
+  it('the inspector’s ring buffer is bounded and counts dropped records, and ended actors are forgotten', () => {
     const { ring, actor, tap } = watched();
     for (let n = 0; n < 1_000; n++) actor.send({ type: 'members.owed', member: 'local.alice' });
     expect(ring.after(0, 10_000).length).toBe(64);
@@ -166,7 +166,7 @@ describe('the tap', () => {
     expect(tap.size).toBeLessThan(10);
   });
 
-  it('keeps no more steps in a second than it is told, counts the others, and knows where the actor stands all the same', () => {
+  it('the inspector’s ring buffer skips and counts steps above its rate limit, but keeps the current state', () => {
     let now = 1_000;
     const tap = new Tap({ now: () => now });
     const ring = new Ring(tap, { perSecond: 10 });
@@ -183,7 +183,7 @@ describe('the tap', () => {
     expect(stepsOf(ring.after(0, 1_000), actor.sessionId).at(-1)?.event.type).toBe('nobody.wants');
   });
 
-  it('keeps what happens seldom whole, however busy the rest is, and every end of what it saw begin', () => {
+  it('the inspector’s ring buffer keeps rare events and actor ends while it samples frequent events', () => {
     let now = 1_000;
     const tap = new Tap({ now: () => now });
     const ring = new Ring(tap);
@@ -203,7 +203,7 @@ describe('the tap', () => {
     expect(ring.skipped).toBe(980 + 98);
   });
 
-  it('keeps every record while it is read, and samples for as long as the process is busy', () => {
+  it('the inspector’s ring buffer keeps every record while it is read, and samples only under heavy load', () => {
     let now = 1_000;
     const tap = new Tap({ now: () => now });
     const ring = new Ring(tap);
@@ -222,7 +222,7 @@ describe('the tap', () => {
     expect(keptOf(2_000)).toBe(2_000);
   });
 
-  it('sees a machine that is stepped by hand from its first step to its last, and forgets it then', () => {
+  it('the inspector’s tap follows a machine stepped without an actor, and forgets it when it ends', () => {
     const { tap, ring, failures } = watched();
     const gate = setup({}).createMachine({
       id: 'test-gate',
@@ -246,7 +246,7 @@ describe('the tap', () => {
     expect(failures).toEqual([]);
   });
 
-  it('forgets an actor that failed', () => {
+  it('the inspector’s tap forgets an actor that failed', () => {
     const { tap } = watched();
     const before = tap.size;
     const failing = createMachine({
@@ -266,7 +266,7 @@ describe('the tap', () => {
     expect(tap.size).toBe(before);
   });
 
-  it('has a fault of its own to itself', () => {
+  it('an error in a listener of the inspector’s tap does not reach the observed actor', () => {
     const failures: unknown[] = [];
     const tap = new Tap({ failed: (error) => failures.push(error) });
     tap.listen({
@@ -281,7 +281,7 @@ describe('the tap', () => {
     actor.stop();
   });
 
-  it('tells every step at debug, with the machine, the event, the facts and the states before and after', async () => {
+  it('the step log has the machine, the event and the states before and after each handled step', async () => {
     const { tap, actor } = watched();
     const journal = new TestJournal();
     logSteps(tap, journal);

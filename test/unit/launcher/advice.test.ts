@@ -11,14 +11,14 @@ const advice = (...names: string[]) =>
   );
 const DELIVERY = ['delivery.process', 'delivery.lease', 'delivery.rail', 'credential.delivery'];
 
-it('doctor says only the first step where that one helps the rest too', () => {
+it('cotal doctor gives only the first advice when that also fixes the other failed checks', () => {
   expect(advice('broker.process', 'broker.answers', 'manager.process', ...DELIVERY)).toEqual([
     'start the mesh with "cotal up"',
   ]);
   expect(advice(...DELIVERY)).toEqual([expect.stringContaining('start the delivery daemon with "cotal up"')]);
 });
 
-it('doctor names the log of a part that runs and does not serve, and says each advice once', () => {
+it('cotal doctor names the log of a process that runs but does not serve, and gives each advice once', () => {
   expect(advice('manager.lease', 'manager.rail')).toEqual([
     expect.stringContaining('/mesh/.cotal/manager.6d61696e.log'),
   ]);

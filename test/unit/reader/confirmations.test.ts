@@ -33,7 +33,7 @@ it.each([
   ['a batch of removals', 9, 4, [4]],
   ['neither', 9, 3, []],
 ])(
-  'confirmations are reported once, and at once only if they complete something: %s',
+  'the reader reports confirmations once, and without delay only if they complete: %s',
   async (_, copies, upTo, early) => {
     const { counts, confirm } = await awaiting(copies);
     confirm(upTo);
@@ -43,7 +43,7 @@ it.each([
   },
 );
 
-it('a lane that has started since does not count them twice', async () => {
+it('a restarted lane does not count earlier confirmations twice', async () => {
   const { serving, counts, confirm } = await awaiting(9);
   confirm(2);
   serving.laneStates.rest(key);
@@ -52,7 +52,7 @@ it('a lane that has started since does not count them twice', async () => {
   expect(counts).toEqual([0]);
 });
 
-it('a member that keeps up with a busy channel is reported at intervals', async () => {
+it('the reader reports the confirmations of a member on a busy channel at intervals', async () => {
   const { serving, counts, confirm } = await awaiting(0);
   for (let entry = 1; entry <= 11; entry++) {
     serving.laneStates.of(key).awaiting.set(1, entry);

@@ -85,11 +85,11 @@ describe('the disposition of an entry', () => {
     ['without an ACL row', entry(), { kind: 'unknown', why: 'absent' }, member(), unknown],
     ['with a deleted ACL row', entry(), { kind: 'unknown', why: 'deleted' }, member(), unknown],
     ['with an unreadable ACL row', mention, { kind: 'unknown', why: 'unreadable' }, { kind: 'absent' }, unknown],
-  ])('%s', (_what, what, acl, membership, expected) => {
+  ])('the reader decides whether to release an entry %s', (_what, what, acl, membership, expected) => {
     expect(disposition(what, acl, membership)).toEqual(expected);
   });
 
-  it('is a release only of what the ACL covers, in both lists, and of an open generation', () => {
+  it('the reader releases an entry only if both ACL lists cover it and its membership is current', () => {
     const acls = fc.oneof(
       fc.constant<AclState>({ kind: 'retired' }),
       fc.constant<AclState>({ kind: 'unknown', why: 'absent' }),

@@ -46,7 +46,7 @@ async function owedPosts(serving: ServingPeriod) {
   return page.kind === 'read' ? page.entries.map(({ entry }) => entry?.seq) : page;
 }
 
-it('an entry on a reused sequence is not taken for the one that an unconfirmed copy is of', async () => {
+it('confirming an old copy does not remove a new entry that reuses its INBOX sequence', async () => {
   const world = bench();
   await handed(world, 1);
   world.broker.inbox.rewind(0);
@@ -60,7 +60,7 @@ it('an entry on a reused sequence is not taken for the one that an unconfirmed c
   expect(place).toMatchObject({ waiting: 1 });
 });
 
-it('nor does a leave of the channel of the old copy take it', async () => {
+it('leaving the channel of an old copy does not remove a new entry that reuses its INBOX sequence', async () => {
   const world = bench();
   await handed(world, 1);
   world.broker.inbox.rewind(0);
@@ -74,7 +74,7 @@ it('nor does a leave of the channel of the old copy take it', async () => {
   expect(await owedPosts(serving)).toEqual([2]);
 });
 
-it('a verdict that is extended does not make the mark newer than an entry on a reused sequence', async () => {
+it('an entry on a reused sequence stays pending when the lane rechecks a member that it gave up on', async () => {
   const world = bench();
   const before = await handed(world, 2);
   confirm(world, before, 2);
@@ -93,7 +93,7 @@ it('a verdict that is extended does not make the mark newer than an entry on a r
   expect(await serving.lanes.recover(key)).toMatchObject({ settled: 0, waiting: 1 });
 });
 
-it('a mention that a leave dropped does not surface, though the lane was offered it before', async () => {
+it('a mention that a leave dropped is not handed off, though the lane already had it in memory', async () => {
   const { period, grant, entry, broker } = bench();
   grant(ann);
   const serving = await period();
@@ -112,7 +112,7 @@ it.each([
   ['entries.purge', 'silent'],
   ['copies.purge', 'lost'],
   ['entries.purge', 'lost'],
-] as const)('a leave counts what it dropped, though %s is %s once', async (port, how) => {
+] as const)('a leave reports how many entries it dropped, though the answer of %s is %s once', async (port, how) => {
   const world = bench();
   const serving = await handed(world, 4);
   const answer = serving.memberships.withdraw(`ops/${key}`, 0);
@@ -124,7 +124,7 @@ it.each([
   expect(await answer).toMatchObject({ dropped: 4 });
 });
 
-it('a changed grant answers how many entries it took, though an answer was lost in between', async () => {
+it('a review after a grant change reports how many entries it removed, though a broker answer was lost', async () => {
   const world = bench();
   const { ports, laneStates, lanes } = await handed(world, 2);
   const reviews = new Reviews();
@@ -138,7 +138,7 @@ it('a changed grant answers how many entries it took, though an answer was lost 
   expect(await answer).toMatchObject({ removed: 2 });
 });
 
-it('an entry that the lane has read and handed off is not handed off again when its store is answered', async () => {
+it('a lane does not hand off an entry again when the answer to the writer’s store arrives late', async () => {
   const world = bench();
   world.grant(ann);
   const serving = await world.period();
@@ -155,7 +155,7 @@ it('an entry that the lane has read and handed off is not handed off again when 
   expect(world.broker.dlv.size).toBe(0);
 });
 
-it('an entry whose copy was confirmed after the place was found is not handed off again', async () => {
+it('a lane does not hand off an entry again whose copy is confirmed just after recovery', async () => {
   const { period, grant, entry, broker } = bench();
   grant(ann);
   const before = await period();
@@ -174,7 +174,7 @@ it('an entry whose copy was confirmed after the place was found is not handed of
   expect(await serving.lanes.authorize(key, 1)).toMatchObject({ release: 1 });
 });
 
-it('what a leave removes is taken off the counts once', async () => {
+it('entries that a leave removes are subtracted from the pending count only once', async () => {
   const world = bench();
   world.grant(ann);
   const { ports, laneStates, lanes } = await world.period();
@@ -204,14 +204,14 @@ it('entries that a repeated catch-up finds stored are not counted again', async 
   expect(owed.of(key)).toBe(3);
 });
 
-it('the mark of a retired lifecycle is removed in the end, though the broker was silent once', async () => {
+it('removing a retired lifecycle reports a silent broker if the removal of its mark is unanswered', async () => {
   const world = bench();
   const serving = await handed(world, 1);
   world.faults.silent('rows.removeMark', 1);
   expect(await serving.withdrawals.removeEverything(key)).toMatchObject({ type: 'broker.silent' });
 });
 
-it('after sequences were given out again, a late batch is noticed', async () => {
+it('a lane finds a late batch of the previous serving period after INBOX reused sequences', async () => {
   const { period, grant, entry, broker } = bench();
   grant(ann);
   const late = await period();
@@ -226,7 +226,7 @@ it('after sequences were given out again, a late batch is noticed', async () => 
   expect(await handOff(serving)).toMatchObject({ release: 2 });
 });
 
-it('what is to be said of a post is said once, also where its round is made again', async () => {
+it('the writer logs and counts a malformed post once, even if its round is routed twice', async () => {
   const world = bench();
   const subject = chatSubject(SPACE, 'local.bob', 'ops');
   world.broker.chat.publish({ subject, data: new TextEncoder().encode('{"half') });
@@ -276,7 +276,7 @@ async function withheld() {
   return { serving, write, told };
 }
 
-it('posts for a membership that a new daemon cannot read wait for its row, which decides about them', async () => {
+it('entries for an unreadable membership row wait, and are released or refused once it is readable', async () => {
   const { serving, write, told } = await withheld();
   const row = { channel: 'ops', owner: 'local.ann', lifecycleUid: ann.uid, state: 'active', joinCursor: 1 };
   write({ ...row, generation: 3, writerIdentity: 'w', updatedAt: 1 });
@@ -285,14 +285,14 @@ it('posts for a membership that a new daemon cannot read wait for its row, which
   expect(await serving.ports.copies.held({ member: ann })).toMatchObject({ copies: [{ generation: 3, post: 2 }] });
 });
 
-it('they are removed if somebody deletes that row', async () => {
+it('entries that wait for an unreadable membership row are refused when the row is deleted', async () => {
   const { serving, write, told } = await withheld();
   write({}, { 'KV-Operation': 'DEL' });
   await told();
   expect(await handOff(serving)).toMatchObject({ release: 0, refuse: 2 });
 });
 
-it('a post after a join is copied, though the write of its row was not answered and the watch is behind (M1)', async () => {
+it('the writer routes a post to a new member though its row write was unanswered and the watch lags', async () => {
   let news = Promise.resolve();
   const world = bench({ pace: async (verb, leg) => (verb === 'rowWatch.follow' && leg === 'news' ? news : undefined) });
   world.grant(ann);

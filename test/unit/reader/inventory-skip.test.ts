@@ -35,7 +35,7 @@ async function handedOff(posts: number) {
   return { ...world, before, arrive, start, confirm };
 }
 
-it('reads one entry for each member whose entries all have their copies', async () => {
+it('the inventory reads only one entry for a member whose entries all have copies', async () => {
   const { broker, start } = await handedOff(200);
   const pages = vi.spyOn(broker.inbox, 'page');
   const { lanes } = await start();
@@ -43,7 +43,7 @@ it('reads one entry for each member whose entries all have their copies', async 
   expect(pages.mock.results.flatMap(({ value }) => value.kept)).toHaveLength(3);
 });
 
-it('finds what one member confirmed while no daemon ran', async () => {
+it('the inventory finds an entry that its member confirmed while no daemon ran', async () => {
   const { start, confirm, tally } = await handedOff(200);
   confirm();
   const { lanes } = await start();
@@ -52,7 +52,7 @@ it('finds what one member confirmed while no daemon ran', async () => {
   expect(tally.get('lanes.placed', 'counted')).toBe(1);
 });
 
-it('hands off entries that took the sequences of lost ones, although the counts agree', async () => {
+it('a recovered lane hands off entries that reuse lost sequences, although the counts agree', async () => {
   const { broker, before, arrive, start } = await handedOff(200);
   broker.inbox.rewind(3 * 195);
   for (let seq = 201; seq <= 205; seq++) await arrive(before, seq);
@@ -61,7 +61,7 @@ it('hands off entries that took the sequences of lost ones, although the counts 
   expect(await lanes.authorize(key, 1)).toMatchObject({ release: 5 });
 });
 
-it('a copy of a lost entry and a confirmed one do not cancel each other out', async () => {
+it('the inventory finds a confirmed entry although the copy of a lost entry makes the counts agree', async () => {
   const { broker, arrive, start, confirm } = await handedOff(200);
   broker.inbox.rewind(3 * 199);
   const between = await start([]);
@@ -78,13 +78,16 @@ it('a copy of a lost entry and a confirmed one do not cancel each other out', as
 it.each([
   ['by itself', []],
   ['by an inventory', keys],
-])('confirming the copy of a lost entry removes no later entry of that sequence: recovered %s', async (_, counted) => {
-  const { broker, arrive, start, confirm } = await handedOff(1);
-  broker.inbox.rewind(0);
-  const serving = await start(counted);
-  await serving.lanes.recover(key);
-  await arrive(serving, 2, [bob]);
-  serving.lanes.settled({ key, copySeq: confirm(), how: 'confirmed' });
-  await serving.withdrawals.removeSettled(key, 1);
-  expect(broker.inbox.size).toBe(1);
-});
+])(
+  'confirming the copy of a lost entry keeps a later entry on that sequence (lane recovered %s)',
+  async (_, counted) => {
+    const { broker, arrive, start, confirm } = await handedOff(1);
+    broker.inbox.rewind(0);
+    const serving = await start(counted);
+    await serving.lanes.recover(key);
+    await arrive(serving, 2, [bob]);
+    serving.lanes.settled({ key, copySeq: confirm(), how: 'confirmed' });
+    await serving.withdrawals.removeSettled(key, 1);
+    expect(broker.inbox.size).toBe(1);
+  },
+);

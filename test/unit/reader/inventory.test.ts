@@ -88,7 +88,7 @@ const seqsOf = (held: Awaited<ReturnType<Copies['held']>>) =>
   held.kind === 'read' ? held.copies.map(({ seq }) => seq) : [];
 const PLACED = { type: 'place.recovered', waiting: 1, outstanding: 4, settled: 0, refused: 0 };
 
-it('a start reads each message once, however many members wait for their place, and tells of them then', async () => {
+it('the inventory at a start reads each message once for all members, then announces them to the reader', async () => {
   const { serving, survey, isTold, told, read, tally } = await backlog();
   expect(await survey()).toEqual([]);
   await isTold(keys);
@@ -99,14 +99,14 @@ it('a start reads each message once, however many members wait for their place, 
   expect(tally.get('lanes.placed', 'counted')).toBe(members.length);
 });
 
-it('fewer members read each for itself, and are named at once', async () => {
+it('below the inventory threshold, the survey returns members at once and each lane reads for itself', async () => {
   const { survey, serving, tally } = await backlog({ inventoryFrom: 7 });
   expect(((await survey()) as string[]).sort()).toEqual([...keys].sort());
   await serving.lanes.recover(key);
   expect(tally.get('lanes.placed', 'counted')).toBe(0);
 });
 
-it('a lane that comes before it is read reads by itself, and what it does is no other lane’s', async () => {
+it('a lane that starts before the inventory is complete reads for itself and is left out of it', async () => {
   const { serving, survey, isTold, told, faults, arrive } = await backlog();
   const release = faults.hold('entries.pageOfAll', 1);
   await survey();
@@ -123,27 +123,30 @@ it('a lane that comes before it is read reads by itself, and what it does is no 
   expect(await serving.lanes.recover(key)).toMatchObject({ outstanding: 5 });
 });
 
-it.each(['before it is read', 'after it'])('a copy that is confirmed %s is settled, not awaited', async (when) => {
-  const { serving, survey, isTold, faults, broker, copiesOf } = await backlog();
-  const [first = 0] = await copiesOf(key);
-  const confirm = () => {
-    broker.deliveries.take(ann, 1);
-    broker.deliveries.confirm(ann, first);
-    serving.lanes.settled({ key, copySeq: first, how: 'confirmed' });
-  };
-  const release = faults.hold('copies.pageOfAll', 1);
-  await survey();
-  if (when === 'before it is read') confirm();
-  release();
-  await isTold(keys);
-  if (when !== 'before it is read') confirm();
-  expect(await serving.lanes.recover(key)).toMatchObject({ outstanding: 3, settled: 1 });
-  expect(serving.laneStates.of(key).awaiting.has(first)).toBe(false);
-  await serving.withdrawals.removeSettled(key, 1);
-  expect(await serving.ports.entries.counts({ member: ann })).toMatchObject({ counts: new Map([[key, 3]]) });
-});
+it.each(['before it is read', 'after it'])(
+  'the inventory treats a copy as settled that is confirmed %s',
+  async (when) => {
+    const { serving, survey, isTold, faults, broker, copiesOf } = await backlog();
+    const [first = 0] = await copiesOf(key);
+    const confirm = () => {
+      broker.deliveries.take(ann, 1);
+      broker.deliveries.confirm(ann, first);
+      serving.lanes.settled({ key, copySeq: first, how: 'confirmed' });
+    };
+    const release = faults.hold('copies.pageOfAll', 1);
+    await survey();
+    if (when === 'before it is read') confirm();
+    release();
+    await isTold(keys);
+    if (when !== 'before it is read') confirm();
+    expect(await serving.lanes.recover(key)).toMatchObject({ outstanding: 3, settled: 1 });
+    expect(serving.laneStates.of(key).awaiting.has(first)).toBe(false);
+    await serving.withdrawals.removeSettled(key, 1);
+    expect(await serving.ports.entries.counts({ member: ann })).toMatchObject({ counts: new Map([[key, 3]]) });
+  },
+);
 
-it('a post that comes after it was read is handed off, and a grant that was narrowed meanwhile is met', async () => {
+it('a lane recovered from the inventory sees a later post and a grant that was narrowed meanwhile', async () => {
   const { serving, survey, isTold, arrive, grant } = await backlog();
   await survey();
   await isTold(keys);
@@ -155,7 +158,7 @@ it('a post that comes after it was read is handed off, and a grant that was narr
 });
 
 it.each(['copies.barrier', 'copies.pageOfAll', 'rows.mark', 'entries.pageOfAll'])(
-  'everybody reads by himself where %s is not answered',
+  'lanes read for themselves if the inventory gets no answer to %s',
   async (verb) => {
     const { serving, survey, isTold, faults, tally } = await backlog();
     faults.silent(verb, 1);
@@ -166,7 +169,7 @@ it.each(['copies.barrier', 'copies.pageOfAll', 'rows.mark', 'entries.pageOfAll']
   },
 );
 
-it('everybody reads by himself where INBOX gives out again what was read of it', async () => {
+it('the inventory is discarded when INBOX reuses sequences that it has read', async () => {
   const { serving, survey, isTold, told, broker, entry } = await backlog();
   await survey();
   await isTold(keys);
@@ -181,7 +184,7 @@ it('everybody reads by himself where INBOX gives out again what was read of it',
   expect(serving.laneStates.of(key).settled).not.toContain(again);
 });
 
-it('who does not fit into one round is read for when the lanes of the one before took what is theirs', async () => {
+it('the inventory reads members beyond its capacity once the earlier lanes have taken their share', async () => {
   const { serving, survey, isTold, told, tally } = await backlog({ room: 3 * 4 });
   await survey();
   await isTold(keys.slice(0, 3));
@@ -192,7 +195,7 @@ it('who does not fit into one round is read for when the lanes of the one before
   expect(tally.get('lanes.placed', 'counted')).toBe(members.length);
 });
 
-it('nothing that was read is given out when the reader is gone, or has begun anew', async () => {
+it('the inventory is discarded when the reader stops', async () => {
   const { serving, survey, isTold, actor, tally } = await backlog();
   await survey();
   await isTold(keys);
@@ -201,7 +204,7 @@ it('nothing that was read is given out when the reader is gone, or has begun ane
   expect(tally.get('lanes.placed', 'counted')).toBe(0);
 });
 
-it('a batch of the period before that arrives while it is read is found', async () => {
+it('a lane finds a batch of the previous serving period that arrives while the inventory is read', async () => {
   const { serving, before, survey, isTold, faults, arrive } = await backlog();
   const release = faults.hold('entries.pageOfAll', 1);
   await survey();
@@ -213,7 +216,7 @@ it('a batch of the period before that arrives while it is read is found', async 
   expect(await serving.lanes.authorize(key, 1)).toMatchObject({ release: 2 });
 });
 
-it('entries that were never handed off are known to the lanes that hand them off, as many as fit into a window', async () => {
+it('the inventory gives each lane the sequences of its waiting entries, so it needs no page read', async () => {
   const { serving, survey, isTold, arrive, read, before } = await backlog();
   for (let seq = 5; seq <= 14; seq++) await arrive(before, seq);
   const at = vi.spyOn(serving.ports.entries, 'at');
@@ -232,7 +235,7 @@ it('entries that were never handed off are known to the lanes that hand them off
   expect(await serving.lanes.authorize(key, 1)).toMatchObject({ release: 6, met: 1 });
 });
 
-it('entries above what was handed off are read on for only as long as lanes want them', async () => {
+it('the inventory stops reading a deep backlog after about 1000 entries that no lane needs', async () => {
   const { serving, survey, isTold, read, entry } = await backlog();
   const deep = Array.from({ length: 3_000 }, (_, n) => entry(ann, { channel: 'ops', seq: 10 + n, id: `d${n}` }));
   await serving.copier.store(deep);
@@ -244,7 +247,7 @@ it('entries above what was handed off are read on for only as long as lanes want
   expect(await serving.lanes.authorize(key, 1)).toMatchObject({ release: 4, met: 0 });
 });
 
-it('entries are not read on when the windows are full, however many there are', async () => {
+it('the inventory stops reading entries once every member’s window is full', async () => {
   const { survey, isTold, read, entry, serving } = await backlog({ window: 400, room: 100_000 });
   const deep = Array.from({ length: 2_000 }, (_, n) =>
     members.map((member) => entry(member, { channel: 'ops', seq: 10 + n, id: `d${n}` })),
@@ -255,7 +258,7 @@ it('entries are not read on when the windows are full, however many there are', 
   expect(read()).toBeLessThanOrEqual(24 + 24 + members.length * 396 + 1_000 + 2 * 500);
 });
 
-it('what is known of entries is worth nothing where some before them have no copy, and are handed off first', async () => {
+it('a lane recovered from the inventory also hands off an earlier entry that has no copy', async () => {
   const { serving, survey, isTold, arrive, before, broker, copiesOf } = await backlog();
   for (let seq = 5; seq <= 6; seq++) await arrive(before, seq);
   const [, second = 0] = await copiesOf(key);

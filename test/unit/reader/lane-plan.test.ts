@@ -2,26 +2,26 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { planLane } from '../../../src/domain/reader/lane-plan.ts';
 
-describe('the place of a lane after a restart', () => {
-  it('is awaiting with a copy, waiting above the mark, settled at or below it', () => {
+describe('the plan of a lane after a restart', () => {
+  it('lane recovery classes an entry as awaiting with a copy, else waiting above the mark, else settled', () => {
     const entries = [3, 4, 5, 6, 7].map((seq) => ({ seq, storedAt: 10 }));
     const plan = { settled: [3, 5], awaiting: [4, 7], waiting: [6], handedTo: 5 };
     expect(planLane(entries, new Set([4, 7]), { handedTo: 5, storedAt: 10 })).toEqual(plan);
   });
 
-  it('is waiting from the first entry on that is newer than the mark and has no copy', () => {
+  it('lane recovery classes an entry without a copy as waiting if it was stored after the mark', () => {
     const entries = [3, 4, 5, 6, 7].map((seq) => ({ seq, storedAt: seq }));
     const plan = { settled: [3], awaiting: [4, 6], waiting: [5, 7], handedTo: 4 };
     expect(planLane(entries, new Set([4, 6]), { handedTo: 9, storedAt: 3 })).toEqual(plan);
   });
 
-  it('is waiting below the mark where its channel is withheld from there on, and it has no copy', () => {
+  it('lane recovery classes an entry of a withheld channel as waiting, even below the mark', () => {
     const entries = [3, 4, 5, 6, 7].map((seq) => ({ seq, storedAt: 1, channel: seq === 6 ? 'fine' : 'broken' }));
     const plan = { settled: [3, 6], awaiting: [5], waiting: [4, 7], handedTo: 9 };
     expect(planLane(entries, new Set([5]), { handedTo: 9, storedAt: 3, withheld: [['broken', 4]] })).toEqual(plan);
   });
 
-  it('puts every entry into exactly one of the three, in order, and never settles what has a copy or lies above the mark', () => {
+  it('lane recovery gives each entry one class, and never settles one with a copy or above the mark', () => {
     const seqs = fc.uniqueArray(fc.integer({ min: 1, max: 60 })).map((all) => all.sort((a, b) => a - b));
     fc.assert(
       fc.property(seqs, fc.uniqueArray(fc.integer({ min: 1, max: 60 })), fc.nat(60), (entries, copied, mark) => {

@@ -11,7 +11,7 @@ import { until } from '../../support/until.ts';
 const ann = memberNamed('ann');
 const key = memberKey(ann);
 
-it('two stores for one member at a time lose nothing, whichever is answered first and whenever the daemon dies', async () => {
+it('two concurrent stores for one member lose no entry if answered out of order before a crash', async () => {
   const { period, grant, entry, faults, broker } = bench();
   grant(ann);
   const serving = await period();
@@ -31,7 +31,7 @@ it('two stores for one member at a time lose nothing, whichever is answered firs
   await first;
 });
 
-it('a store whose answer was lost is found by the lane, though later entries were handed to it directly', async () => {
+it('a lane finds an entry whose store answer was lost, though it got later entries from the writer', async () => {
   const { period, grant, entry, faults } = bench();
   grant(ann);
   const serving = await period();
@@ -46,7 +46,7 @@ it('a store whose answer was lost is found by the lane, though later entries wer
 });
 
 it.each([0, 1])(
-  'a first lane searches the store only if it has more than the writer told of (%i more)',
+  'a first lane searches INBOX only if it holds more entries than the writer reported (%i more)',
   async (more) => {
     const { period, grant, entry } = bench();
     grant(ann);
@@ -93,7 +93,7 @@ async function unacknowledged() {
   return { ...world, serving, told, deliver };
 }
 
-it('an entry that is acknowledged while it is judged already is not handed off again', async () => {
+it('a lane does not hand off an entry twice whose store is acknowledged during authorization', async () => {
   const { serving, faults, told, deliver } = await unacknowledged();
   const judged = faults.hold('rows.acl', 1);
   const authorized = serving.lanes.authorize(key, 1);
@@ -108,7 +108,7 @@ it('an entry that is acknowledged while it is judged already is not handed off a
   expect(await serving.lanes.authorize(key, 1)).toEqual({ type: 'batch.empty', met: 1 });
 });
 
-it('an entry that is acknowledged when its lane rests already is not handed off again', async () => {
+it('a lane does not hand off an entry twice whose store is acknowledged after the lane went idle', async () => {
   const { serving, told, deliver } = await unacknowledged();
   expect(await serving.lanes.authorize(key, 1)).toMatchObject({ release: 2 });
   await deliver();
@@ -118,7 +118,7 @@ it('an entry that is acknowledged when its lane rests already is not handed off 
   expect(await serving.lanes.authorize(key, 1)).toEqual({ type: 'batch.empty', met: 1 });
 });
 
-it('a batch of the period before that arrives late is found by the lane, though what came after it was handed over directly', async () => {
+it('a lane finds a late batch of the previous serving period, though it got later entries from the writer', async () => {
   const { period, grant, entry } = bench();
   grant(ann);
   const before = await period();
@@ -137,7 +137,7 @@ it('a batch of the period before that arrives late is found by the lane, though 
   expect(await (await period()).lanes.recover(key)).toMatchObject({ settled: 0, outstanding: 3 });
 });
 
-it('nor is one missed that arrives while the lane asks the store', async () => {
+it('a lane hands off an entry that the previous serving period stores during a page read', async () => {
   const { period, grant, entry, faults } = bench();
   grant(ann);
   const before = await period();
@@ -183,7 +183,7 @@ async function handOff({ lanes }: ServingPeriod) {
   return batch;
 }
 
-it('an entry on a sequence that INBOX gave out again is handed off, though its mark is ahead of it', async () => {
+it('a lane hands off an entry on a reused INBOX sequence, though its mark is ahead of it', async () => {
   const { serving, arrive, journal, period } = await rewound();
   await arrive('three');
   await arrive('four');
@@ -194,7 +194,7 @@ it('an entry on a sequence that INBOX gave out again is handed off, though its m
   expect(await (await period()).lanes.recover(key)).toMatchObject({ outstanding: 2, settled: 0 });
 });
 
-it('so is one that comes after the lane found its place, and those behind it are still owed after the next stop', async () => {
+it('entries on reused sequences that arrive after lane recovery are handed off or stay pending', async () => {
   const { serving, arrive, period } = await rewound();
   expect(await serving.lanes.recover(key)).toMatchObject({ waiting: 0, settled: 0 });
   await arrive('three');
@@ -207,7 +207,7 @@ it.each([
   ['looks for its place later when DLV is silent', 'silent', 'broker.silent'],
   ['finds its place though DLV is full', 'refuse', 'place.recovered'],
   ['finds its place though it may not write to DLV', 'deny', 'place.recovered'],
-] as const)('a lane %s', async (_what, fault, answer) => {
+] as const)('on recovery, a lane %s', async (_what, fault, answer) => {
   const { period, grant, faults } = bench();
   grant(ann);
   const { lanes } = await period();
@@ -260,20 +260,17 @@ async function withheld({ window = 256, wrong = { state: 'nonsense' } as object 
 it.each([
   ['cannot be read', { state: 'nonsense' }],
   ['is older than they are', { generation: 1 }],
-])(
-  'entries whose membership row %s are passed over, told of once, and stay when others are removed',
-  async (_what, wrong) => {
-    const { serving, copied, confirm, broker, journal } = await withheld({ wrong });
-    expect(await handOff(serving)).toMatchObject({ release: 2, refuse: 0 });
-    expect(await copied()).toEqual([2, 4]);
-    confirm(serving);
-    await serving.withdrawals.removeSettled(key, 2);
-    expect(broker.inbox.size).toBe(3);
-    expect(journal.told('lane.withheld')).toEqual([{ member: key, channel: 'broken' }]);
-  },
-);
+])('a lane skips and keeps entries whose membership row %s, and logs that once', async (_what, wrong) => {
+  const { serving, copied, confirm, broker, journal } = await withheld({ wrong });
+  expect(await handOff(serving)).toMatchObject({ release: 2, refuse: 0 });
+  expect(await copied()).toEqual([2, 4]);
+  confirm(serving);
+  await serving.withdrawals.removeSettled(key, 2);
+  expect(broker.inbox.size).toBe(3);
+  expect(journal.told('lane.withheld')).toEqual([{ member: key, channel: 'broken' }]);
+});
 
-it('they are handed off when the row can be read, and what was handed off before is not handed off again', async () => {
+it('a lane hands off withheld entries once their row is readable, and repeats no others', async () => {
   const { serving, mend, copied, news } = await withheld();
   await handOff(serving);
   await mend();
@@ -288,7 +285,7 @@ it('they are handed off when the row can be read, and what was handed off before
 });
 
 it.each([1, 2, 256])(
-  'nor is one lost, or handed off twice, when a new daemon comes after every %i entries that were looked at',
+  'no withheld entry is lost or handed off twice if the daemon restarts after every %i entries',
   async (window) => {
     const { serving, period, mend, confirm, broker, journal, tally } = await withheld({ window });
     const goOn = async (daemon: ServingPeriod) => {
@@ -315,7 +312,7 @@ it.each([1, 2, 256])(
   },
 );
 
-it('nor is one lost whose place was found by an inventory', async () => {
+it('a lane recovered from the inventory hands off withheld entries once their row is readable', async () => {
   const { serving, period, mend, tally } = await withheld();
   await handOff(serving);
   await mend();

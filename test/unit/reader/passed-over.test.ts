@@ -30,7 +30,7 @@ async function passedOver(count: number) {
   return { ...world, serving, copies, survey };
 }
 
-it('copies that their durable passed over are handed off again once two surveys saw them, and then surface', async () => {
+it('copies that the member’s consumer skipped are handed off again after two surveys saw them', async () => {
   const { serving, broker, copies, survey, journal, tally } = await passedOver(2);
   expect([await survey(), await survey()]).toEqual([0, 1]);
   expect(await serving.withdrawals.review(key, 1)).toMatchObject({ copies: 0, settled: 0 });
@@ -46,14 +46,14 @@ it('copies that their durable passed over are handed off again once two surveys 
   expect([await survey(), await survey()]).toEqual([1, 1]);
 });
 
-it('a copy that is there at one survey and confirmed at the next is nobody’s suspicion', async () => {
+it('a skipped copy that is gone by the second survey causes no review', async () => {
   const { broker, copies, survey } = await passedOver(1);
   expect(await survey()).toBe(0);
   broker.dlv.remove(copies()[0] ?? 0);
   expect([await survey(), await survey(), copies()]).toEqual([0, 0, []]);
 });
 
-it('a durable that waits for confirmations, or still has to deliver, is left alone', async () => {
+it('the survey asks for no review of a consumer that awaits confirmations or still has to deliver', async () => {
   const world = bench();
   world.grant(ann);
   const serving = await world.period();
@@ -69,7 +69,7 @@ it('a durable that waits for confirmations, or still has to deliver, is left alo
   expect(asked()).toBe(0);
 });
 
-it('whoever stops between the new copy and the end of the old one leaves two of one post, and the next look ends the old one', async () => {
+it('a review interrupted while it replaces a skipped copy leaves a duplicate that the next review removes', async () => {
   const { serving, broker, copies, survey, faults } = await passedOver(1);
   await survey();
   await survey();
@@ -82,7 +82,7 @@ it('whoever stops between the new copy and the end of the old one leaves two of 
   expect(broker.deliveries.take(ann, 9).map(({ seq }) => seq)).toEqual([3]);
 });
 
-it('a copy that was passed over and whose entry is gone is removed, and nothing is made of it', async () => {
+it('a review removes a skipped copy whose entry is gone, and does not replace it', async () => {
   const { serving, broker, copies, survey } = await passedOver(1);
   broker.inbox.purge({ filter: '>', upTo: 99 });
   await survey();
@@ -92,7 +92,7 @@ it('a copy that was passed over and whose entry is gone is removed, and nothing 
   expect(copies()).toEqual([]);
 });
 
-it('a member without a durable, or a broker that does not answer, is no reason to act', async () => {
+it('the survey asks for no review if the member has no consumer or the broker does not answer', async () => {
   const { serving, broker, survey, faults } = await passedOver(2);
   faults.silent('copies.place', 2);
   expect([await survey(), await survey()]).toEqual([0, 0]);

@@ -52,7 +52,7 @@ async function handOff(serving: ServingPeriod): Promise<void> {
 }
 
 it.each([1, 10, 200])(
-  'a post to a member that is away reads nothing, though %i copies are unconfirmed, nor does the next one',
+  'posts to an absent member with %i unconfirmed copies are handed off without reading the store',
   async (pending) => {
     const { serving, arrive, read } = await away(pending);
     await arrive();
@@ -74,7 +74,7 @@ it.each([1, 10, 200])(
   },
 );
 
-it('a member whose lane rests with a full window is not looked at when posts come, and is when it has confirmed one', async () => {
+it('the window of an idle lane counts as full until its member confirms a copy', async () => {
   const { serving, arrive, broker } = await away(4, { window: 4 });
   expect(serving.laneStates.isFull(key, 4)).toBe(true);
   await arrive();
@@ -84,7 +84,7 @@ it('a member whose lane rests with a full window is not looked at when posts com
   expect(await recovered(serving)).toMatchObject({ waiting: 1, outstanding: 3, settled: 1 });
 });
 
-it('a survey names nobody whose window is full, however much is pending and comes, until a copy has left', async () => {
+it('a survey omits a member whose window is full until one of its copies is gone', async () => {
   const { serving, arrive, broker } = await away(4, { window: 4 });
   const survey = async () => {
     const made = await serving.survey.make({ all: false });
@@ -109,7 +109,7 @@ it.each<[what: string, happen: (serving: ServingPeriod, grant: () => void) => un
   ],
   ['a survey of everybody was made', ({ survey }) => survey.make({ all: true })],
   ['the lane was let go for good', ({ laneStates }) => laneStates.drop(key)],
-])('what a resting lane left behind is read again from the store when %s', async (_what, happen) => {
+])('an idle lane reads its state from the store again when %s', async (_what, happen) => {
   const { serving, read, grant } = await away(3);
   await happen(serving, () => grant(ann, ['ops']));
   await until(async () => {
@@ -119,7 +119,7 @@ it.each<[what: string, happen: (serving: ServingPeriod, grant: () => void) => un
   }, 'entries and copies were not read again');
 });
 
-it('places are kept for so many copies together; further lanes ask the store', () => {
+it('idle lanes remember their state only up to a shared limit of copies', () => {
   const laneStates = new LaneStates({ restingCopies: 5 });
   const rest = (member: string, copies: number) => {
     const lane = laneStates.renew(member);
@@ -143,7 +143,7 @@ it('places are kept for so many copies together; further lanes ask the store', (
 it.each<[why: string, happen: (ground: Awaited<ReturnType<typeof away>>) => unknown, read: number]>([
   ['something else was stored before it', ({ broker, arrive }) => [broker.inbox.publish(FOREIGN), arrive()], 1],
   ['nobody knows where it lies', ({ serving, entry }) => serving.copier.storeEach([entry(ann, next)]), 1],
-])('a lane that wakes asks the store when %s', async (_why, happen, messages) => {
+])('a resumed lane reads a new entry from the store when %s', async (_why, happen, messages) => {
   const ground = await away(3);
   await Promise.all([happen(ground)].flat());
   await recovered(ground.serving);
@@ -169,7 +169,7 @@ async function drained(posts: number) {
   return { ...ground, confirm };
 }
 
-it('a lane whose window was full knows where the entries lie that came meanwhile, and reads just those', async () => {
+it('a lane whose window was full reads the entries that arrived meanwhile by sequence, without a search', async () => {
   const { serving, read, confirm } = await drained(5);
   const at = vi.spyOn(serving.ports.entries, 'at');
   expect(await serving.lanes.authorize(key, 1)).toEqual({ type: 'batch.authorized', release: 2, refuse: 0, met: 0 });
@@ -185,7 +185,7 @@ it('a lane whose window was full knows where the entries lie that came meanwhile
   expect(read()).toBe(0);
 });
 
-it('what was removed meanwhile is no batch, nor the end of what is known', async () => {
+it('a lane skips remembered entries that were removed meanwhile and hands off the next ones', async () => {
   const { serving, broker, read } = await drained(5);
   broker.inbox.remove(5);
   broker.inbox.remove(6);
@@ -193,7 +193,7 @@ it('what was removed meanwhile is no batch, nor the end of what is known', async
   expect(read()).toBe(0);
 });
 
-it('where others lie now, what was known is forgotten, and the store is asked', async () => {
+it('a lane searches INBOX when its remembered sequences now hold other entries', async () => {
   const { serving, broker, read } = await drained(5);
   const { data, header } = broker.inbox.get(5) ?? { data: new Uint8Array(), header: () => '' };
   broker.inbox.rewind(4);
@@ -203,13 +203,13 @@ it('where others lie now, what was known is forgotten, and the store is asked', 
   expect(read()).toBe(1);
 });
 
-it('a broker that does not say what lies there is silent', async () => {
+it('a lane reports a silent broker when the read of its remembered sequences is unanswered', async () => {
   const { serving, faults } = await drained(5);
   faults.silent('entries.at', 1);
   expect(await serving.lanes.authorize(key, 1)).toEqual({ type: 'broker.silent' });
 });
 
-it('what is known is forgotten with what was stored below it while it was read', async () => {
+it('a lane drops its remembered sequences when an unknown write reaches INBOX while it reads them', async () => {
   const { serving, faults, broker, arrive, read } = await drained(5);
   const release = faults.hold('entries.at', 1);
   const authorized = serving.lanes.authorize(key, 1);
@@ -254,7 +254,7 @@ function resting(of: ConstructorParameters<typeof LaneStates>[0]) {
   return { laneStates, rest, offer, known };
 }
 
-it('lanes that rest keep no more posts than their window takes, and no more bytes together than are allowed', () => {
+it('idle lanes keep no more posts than fit their window, and stay within a shared byte limit', () => {
   const { laneStates, rest, offer, known } = resting({ restingBytes: 2.5 * POST_BYTES });
   rest('a', 2);
   offer('a', 1, 2);
@@ -274,7 +274,7 @@ it('lanes that rest keep no more posts than their window takes, and no more byte
   ]);
 });
 
-it('where they lie is known of 16 windows of a member, and of so many entries of all of them', () => {
+it('idle lanes remember sequences for at most 16 windows each, and within a shared limit', () => {
   const { rest, offer, known } = resting({ restingEntries: 100 });
   const upTo = (count: number) => Array.from({ length: count }, (_, i) => i + 1);
   rest('a', 4);
@@ -290,7 +290,7 @@ it('where they lie is known of 16 windows of a member, and of so many entries of
   ]);
 });
 
-it('a lane that comes to rest leaves where entries lie, not their posts; nothing where there is no room for it', () => {
+it('a lane that goes idle keeps the sequences of its entries, not their posts, and nothing beyond the limit', () => {
   const { laneStates, rest, offer, known } = resting({ restingEntries: 3 });
   const again = (member: string) => {
     rest(member, 0);

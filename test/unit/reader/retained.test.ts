@@ -12,7 +12,7 @@ function heapBytes() {
   return process.memoryUsage().heapUsed;
 }
 
-it('a resting lane keeps a post without the buffer of the socket', () => {
+it('an idle lane keeps a post without retaining the socket’s buffer', () => {
   const member = memberNamed('ann');
   const target = { member, key: memberKey(member), generation: 1, reason: 'durable-channel' } as const;
   const data = Buffer.alloc(65_536, 'x').subarray(0, 100);
@@ -26,17 +26,20 @@ it('a resting lane keeps a post without the buffer of the socket', () => {
   expect(kept?.post.buffer.byteLength).toBe(100);
 });
 
-it.each(['copies', 'entries'] as const)('an inventory keeps %s without the text around their channel', (kind) => {
-  const [name, count, textBytes] = ['deploys.production', 500, 100_000];
-  const slice = new InventorySlice(count);
-  slice.marked({ handedTo: count }, 0);
-  const before = heapBytes();
-  for (let seq = 1; seq <= count; seq++) {
-    const channel = Buffer.alloc(textBytes, name).toString().slice(0, name.length);
-    const entry = { channel, seq, reason: 'durable-channel', generation: 1 } as const;
-    if (kind === 'copies') slice.takeCopy({ seq, channel, generation: 1, post: seq, entrySeq: seq });
-    else slice.takeEntry({ seq, storedAt: 0, entry, post: new Uint8Array() });
-  }
-  expect(heapBytes() - before).toBeLessThan((count * textBytes) / 10);
-  expect(slice.taken(0, count).backlog[kind].map(({ channel }) => channel)).toEqual(Array(count).fill(name));
-});
+it.each(['copies', 'entries'] as const)(
+  'the inventory keeps %s without retaining the text that their channel name was sliced from',
+  (kind) => {
+    const [name, count, textBytes] = ['deploys.production', 500, 100_000];
+    const slice = new InventorySlice(count);
+    slice.marked({ handedTo: count }, 0);
+    const before = heapBytes();
+    for (let seq = 1; seq <= count; seq++) {
+      const channel = Buffer.alloc(textBytes, name).toString().slice(0, name.length);
+      const entry = { channel, seq, reason: 'durable-channel', generation: 1 } as const;
+      if (kind === 'copies') slice.takeCopy({ seq, channel, generation: 1, post: seq, entrySeq: seq });
+      else slice.takeEntry({ seq, storedAt: 0, entry, post: new Uint8Array() });
+    }
+    expect(heapBytes() - before).toBeLessThan((count * textBytes) / 10);
+    expect(slice.taken(0, count).backlog[kind].map(({ channel }) => channel)).toEqual(Array(count).fill(name));
+  },
+);

@@ -34,7 +34,7 @@ async function handedOff({ copies, bobs = 0 }: { copies: number; bobs?: number }
   return { ...world, serving, key, purge, remove, left, confirm };
 }
 
-it('several go by one write, and nobody else’s with them', async () => {
+it('a lane purges several confirmed entries in one request, and none of another member', async () => {
   const { confirm, left, purge, remove, broker, tally } = await handedOff({ copies: 5, bobs: 7 });
   expect(await confirm(1, 2, 3)).toEqual({ type: 'entries.removed', met: 3 });
   expect([purge.mock.calls.length, remove.mock.calls.length]).toEqual([1, 0]);
@@ -42,7 +42,7 @@ it('several go by one write, and nobody else’s with them', async () => {
   expect(tally.get('entries.settled')).toBe(3);
 });
 
-it('an entry that is not confirmed stays, with those around it gone', async () => {
+it('a lane keeps an unconfirmed entry and removes the confirmed ones around it', async () => {
   const { confirm, left, purge, remove } = await handedOff({ copies: 6 });
   expect(await confirm(1, 2, 4, 6)).toEqual({ type: 'entries.removed', met: 4 });
   expect(await left()).toEqual([3, 5]);
@@ -53,21 +53,21 @@ it('an entry that is not confirmed stays, with those around it gone', async () =
 it.each([
   ['the first is not confirmed', [2, 3, 4]],
   ['there is only one', [1]],
-])('one by one where %s', async (_why, numbers) => {
+])('a lane removes confirmed entries one by one when %s', async (_why, numbers) => {
   const { confirm, purge, remove } = await handedOff({ copies: 4 });
   await confirm(...numbers);
   expect(purge).not.toHaveBeenCalled();
   expect(remove.mock.calls).toEqual([[{ seqs: numbers }]]);
 });
 
-it('an entry that came since and was not looked at yet stays', async () => {
+it('a purge of confirmed entries keeps a newer entry that the lane has not read yet', async () => {
   const { serving, entry, confirm, left, purge } = await handedOff({ copies: 3 });
   await serving.copier.store([entry(ann, { channel: 'ops', seq: 9, id: 'late' })]);
   await confirm(1, 2, 3);
   expect([await left(), purge.mock.calls.length]).toEqual([[4], 1]);
 });
 
-it('over a backlog that takes longer to look through they go one by one', async () => {
+it('a lane removes confirmed entries one by one above the backlog limit', async () => {
   const { confirm, purge, remove } = await handedOff({ copies: 4, bobs: 995 });
   await confirm(1, 2);
   expect(purge).not.toHaveBeenCalled();
@@ -75,14 +75,14 @@ it('over a backlog that takes longer to look through they go one by one', async 
   expect([purge.mock.calls.length, remove.mock.calls]).toEqual([0, [[{ seqs: [996, 997] }], [{ seqs: [998, 999] }]]]);
 });
 
-it('up to that backlog by one write', async () => {
+it('a lane purges confirmed entries in one request below the backlog limit', async () => {
   const { confirm, purge } = await handedOff({ copies: 4, bobs: 497 });
   await confirm(1, 2, 3);
   expect(purge).toHaveBeenCalledTimes(1);
 });
 
 it.each(['entries.purge', 'entries.remove'] as const)(
-  'what %s did not remove is removed the next time',
+  'confirmed entries left by an unanswered %s are removed at the next attempt',
   async (port) => {
     const { serving, key, confirm, left, faults, tally } = await handedOff({ copies: 5 });
     faults.silent(port, 1);
@@ -93,7 +93,7 @@ it.each(['entries.purge', 'entries.remove'] as const)(
   },
 );
 
-it('a leave counts what was owed, though what was confirmed of the same channel goes with it', async () => {
+it('a leave removes confirmed entries of its channel too, but counts only the pending ones as dropped', async () => {
   const { serving, key, broker, entry, left, purge } = await handedOff({ copies: 4 });
   await serving.copier.store([entry(ann, { channel: 'ops', seq: 9, id: 'late' })]);
   for (const copySeq of [1, 2]) {

@@ -44,13 +44,13 @@ async function upToDate(of: Parameters<typeof bench>[0] = {}) {
   return { ...ground, ...serving, post, finish, step, counted, confirm };
 }
 
-it('a post is handed off and its entry removed without a lane', async () => {
+it('the shared lane hands off a post and removes its confirmed entry without starting a lane', async () => {
   const { post, step, counted, confirm, sharedLane } = await upToDate();
   expect([await post(), await step(), await counted('copies')]).toEqual([[], [], [2, 2, 2]]);
   expect([confirm(bob), (await sharedLane.remove(1)).behind, await counted('entries')]).toEqual([[], [], [2, 0, 2]]);
 });
 
-it('permissions are read after the step was chosen, also where no watch has told of the change', async () => {
+it('the shared lane reads permissions after choosing a step, even if no watch reported a change', async () => {
   const { post, step, counted, ports, sharedLane } = await upToDate();
   await post();
   const { acl } = ports.rows;
@@ -62,7 +62,7 @@ it('permissions are read after the step was chosen, also where no watch has told
   expect([await step(), await counted('copies'), sharedLane.serves(ann)]).toEqual([[ann], [1, 2, 2], false]);
 });
 
-it('a step takes no more than one batch, and the next one takes the rest', async () => {
+it('a step of the shared lane takes at most one batch, and the next step takes the rest', async () => {
   const { post, step, finish, counted, sharedLane } = await upToDate({ batchSize: 2 });
   await post();
   expect(await sharedLane.authorize(1)).toMatchObject({ count: 2, met: 0 });
@@ -70,7 +70,7 @@ it('a step takes no more than one batch, and the next one takes the rest', async
   expect([await step(), await counted('copies')]).toEqual([[], [2, 2, 2]]);
 });
 
-it('a member whose entries do not fit into its window gets a lane', async () => {
+it('the shared lane gives a member its own lane when its entries do not fit into its window', async () => {
   const { post, step, confirm } = await upToDate({ window: 2 });
   await post();
   await step();
@@ -78,7 +78,7 @@ it('a member whose entries do not fit into its window gets a lane', async () => 
   expect(await post()).toEqual(keys.filter((key) => key !== bob));
 });
 
-it('a lane that starts during a step waits for it, and hands nothing off twice', async () => {
+it('a lane that starts during a step of the shared lane waits for it and hands nothing off twice', async () => {
   const { post, finish, counted, sharedLane, laneStates, lanes } = await upToDate();
   await post();
   await sharedLane.authorize(1);
@@ -90,7 +90,7 @@ it('a lane that starts during a step waits for it, and hands nothing off twice',
   expect(await counted('copies')).toEqual([2, 2, 2]);
 });
 
-it('after an unanswered hand-off, the lane of that member finds its entry in the store', async () => {
+it('after an unanswered hand-off of the shared lane, the member’s own lane finds the entry in the store', async () => {
   const { post, step, faults, lanes } = await upToDate();
   await post();
   faults.silent('copies.storeAll', 1);
@@ -98,7 +98,7 @@ it('after an unanswered hand-off, the lane of that member finds its entry in the
   expect(await lanes.recover(ann)).toMatchObject({ waiting: 1, outstanding: 1 });
 });
 
-it('a confirmation that overtakes the answer to its hand-off removes the entry', async () => {
+it('the shared lane removes an entry whose confirmation overtakes the answer to its hand-off', async () => {
   const { post, step, counted, sharedLane, lanes, ports } = await upToDate();
   await post();
   const { storeAll } = ports.copies;

@@ -4,7 +4,7 @@ import { bench, memberNamed } from '../../support/period.ts';
 
 const [ann, bob] = [memberNamed('ann'), memberNamed('bob')];
 
-it('a survey names whoever has something to do for the second time, once for the same figures, and again when their lane is gone', async () => {
+it('a survey reports a member after seeing its backlog twice, and again only after its lane is gone', async () => {
   const { period, entry } = bench();
   const { copier, survey } = await period();
   await copier.store([entry(ann, { channel: 'ops', seq: 1, id: 'one' })]);
@@ -23,7 +23,7 @@ it('a survey names whoever has something to do for the second time, once for the
   expect(await ask()).toEqual([memberKey(ann)]);
 });
 
-it('a survey names whoever is owed least first: a member that was away for long keeps nobody waiting who is there', async () => {
+it('a survey lists the members with the fewest pending entries first', async () => {
   const { period, entry } = bench();
   const { copier, survey } = await period();
   const owed = (member: Member, count: number) =>
@@ -38,7 +38,7 @@ it('a survey names whoever is owed least first: a member that was away for long 
   });
 });
 
-it('what is on its way while a survey is made casts no doubt on anybody’s place', async () => {
+it('an entry in transit during a survey does not invalidate the state of an idle lane', async () => {
   const { period, entry, grant } = bench();
   grant(ann);
   const { copier, survey, lanes, laneStates } = await period();
@@ -58,7 +58,7 @@ it('what is on its way while a survey is made casts no doubt on anybody’s plac
   }
 });
 
-it('a survey that the broker does not answer says so', async () => {
+it('a survey reports a silent broker when its request is unanswered', async () => {
   const { period, faults } = bench();
   const { survey } = await period();
   faults.silent('copies.counts', 1);
@@ -66,7 +66,7 @@ it('a survey that the broker does not answer says so', async () => {
   expect(await survey.make({ all: true })).toEqual({ type: 'survey.made', members: [] });
 });
 
-it('a survey removes what lies on subjects that name no member, counts it, and says it once', async () => {
+it('a survey removes and counts INBOX messages whose subject names no member, and logs that once', async () => {
   const { period, broker, tally, journal } = bench();
   const { survey } = await period();
   const forge = (subject: string) => broker.inbox.publish({ subject, data: new Uint8Array() });

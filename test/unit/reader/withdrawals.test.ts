@@ -36,7 +36,7 @@ const reauthorize = ({ broker }: ReturnType<typeof bench>, args: object) =>
   });
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
-it('a reauthorization is answered only once there is a row to judge by, and then by that row (seed 223)', async () => {
+it('a reauthorization is answered only once an ACL row exists, and withdraws what that row forbids', async () => {
   const { serving, broker, grant, answers, ask, news } = await handedOff();
   const rails = serving.serveRails({ bound() {}, lost() {} });
   await turn();
@@ -59,7 +59,7 @@ it('a reauthorization is answered only once there is a row to judge by, and then
   await rails.stop();
 });
 
-it('a copy that is withdrawn settles nothing, though the broker calls it terminated', async () => {
+it('a review does not count a withdrawn copy as confirmed', async () => {
   const { serving, broker, grant } = await handedOff();
   const [copy] = broker.deliveries.take(ann, 1);
   grant(ann, []);

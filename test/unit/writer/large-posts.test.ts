@@ -63,7 +63,7 @@ async function writing(of: { posts: number; members: number; format?: number; ba
   return { ...world, serving, fanout, lanes, copyAll, handOff, bodies, copies, members, keys: members.map(memberKey) };
 }
 
-it('in a store of format 1, one that many members get is stored in several batches', async () => {
+it('in store format 1, the writer splits a large post for many members into several batches', async () => {
   const { broker, copyAll } = await writing({ posts: 1, members: 18, format: 1 });
   const largest = largestOf(broker.inbox);
   expect(await copyAll()).toBe(1);
@@ -71,7 +71,7 @@ it('in a store of format 1, one that many members get is stored in several batch
   expect(largest()).toBeLessThanOrEqual(BATCH_BYTES);
 });
 
-it('its entries are counted once each, also if only some of the batches are stored at first', async () => {
+it('the writer counts each entry of a large post once, even if only some batches are stored at first', async () => {
   const { fanout, faults, tally } = await writing({ posts: 1, members: 18, format: 1 });
   await fanout.route();
   const answer = faults.hold('entries.storeAll', 1);
@@ -84,7 +84,7 @@ it('its entries are counted once each, also if only some of the batches are stor
   expect(tally.get('copies.stored')).toBe(18);
 });
 
-it('many for one member are copied in several rounds, and handed off in several batches', async () => {
+it('many large posts for one member are stored in several rounds and handed off in several batches', async () => {
   const { broker, lanes, copyAll, keys } = await writing({ posts: 18, members: 1 });
   const [key = ''] = keys;
   await lanes.recover(key);
@@ -99,7 +99,7 @@ it('many for one member are copied in several rounds, and handed off in several 
   expect(largest()).toBeLessThanOrEqual(BATCH_BYTES);
 });
 
-it('has one body in each batch of its entries, and a later daemon hands off the whole post', async () => {
+it('a large post has one body per batch of entries, and a later daemon hands off the whole post', async () => {
   const { copyAll, bodies, handOff, copies, keys, period } = await writing({ posts: 2, members: 9, batchSize: 7 });
   await copyAll();
   expect(bodies()).toHaveLength(4);
@@ -108,7 +108,7 @@ it('has one body in each batch of its entries, and a later daemon hands off the 
   expect(copies()).toEqual(keys.flatMap(() => ['0', '1']));
 });
 
-it('is not stored again after its answer was lost', async () => {
+it('the writer does not store a large post again after the broker’s answer was lost', async () => {
   const { fanout, faults, broker, copyAll } = await writing({ posts: 1, members: 5 });
   await fanout.route();
   faults.loseAnswer('entries.storeAll', 1);
@@ -117,7 +117,7 @@ it('is not stored again after its answer was lost', async () => {
   expect(broker.inbox.size).toBe(7);
 });
 
-it('is not stored for each member when a catch-up was first for one of them', async () => {
+it('the writer still shares the body of a large post when a catch-up has stored it for one member', async () => {
   const { fanout, serving, broker, bodies, handOff, copies, keys } = await writing({ posts: 1, members: 16 });
   await serving.memberships.catchUp(`ops/${keys[5]}`, 0);
   await fanout.route();
@@ -129,7 +129,7 @@ it('is not stored for each member when a catch-up was first for one of them', as
   expect(copies()).toHaveLength(16);
 });
 
-it('loses its body with its last entry, and not before', async () => {
+it('the shared body of a large post is removed with its last entry, and not before', async () => {
   const { serving, broker, copyAll, bodies, members } = await writing({ posts: 2, members: 2 });
   await copyAll();
   const { entries } = serving.ports;
@@ -140,7 +140,7 @@ it('loses its body with its last entry, and not before', async () => {
   await until(() => broker.inbox.size === 0, 'the first body is removed');
 });
 
-it('loses a body that a crash has left behind at the next start, also without an answer at first', async () => {
+it('a shared body orphaned by a crash is removed after the next start, even if a request times out', async () => {
   const { broker, faults, copyAll, bodies, period } = await writing({ posts: 3, members: 2 });
   await copyAll();
   for (const seq of [3, 4, 9, 11, 12]) broker.inbox.remove(seq);
@@ -150,7 +150,7 @@ it('loses a body that a crash has left behind at the next start, also without an
   expect(bodies().map(({ seq }) => seq)).toEqual([5]);
 });
 
-it('comes from the history if its body is lost, and blocks no later post if that is lost too', async () => {
+it('a lane reads a large post from CHAT if its body is lost, and skips it if that is lost too', async () => {
   const { broker, journal, copyAll, handOff, copies, keys, period } = await writing({ posts: 3, members: 2 });
   await copyAll();
   for (const seq of [1, 5]) broker.inbox.remove(seq);
@@ -160,7 +160,7 @@ it('comes from the history if its body is lost, and blocks no later post if that
   expect(journal.told('entry.bodiless')).toHaveLength(1);
 });
 
-it('removes no entry that has got the sequence of a body which the store has lost', async () => {
+it('removing shared bodies spares an entry that reuses the sequence of a lost body', async () => {
   const { serving, broker, fanout, post, copyAll, bodies } = await writing({ posts: 1, members: 2 });
   const { entries } = serving.ports;
   const copy = async (...ids: string[]) => {

@@ -34,7 +34,7 @@ async function mentioned() {
   return { ...world, fanout, tell };
 }
 
-it('is copied to them when the grant has been told, and what names nobody does not wait for that', async () => {
+it('the writer holds a mention until it has seen earlier grants, but not a post without mentions', async () => {
   const { fanout, broker, tell } = await mentioned();
   expect(await fanout.route()).toMatchObject({ posts: 1, entries: 0 });
   await fanout.settle();
@@ -45,7 +45,7 @@ it('is copied to them when the grant has been told, and what names nobody does n
   expect(broker.inbox.all().map(({ subject }) => subject.includes(memberKey(ann)))).toEqual([true]);
 });
 
-it('waits where that is not known, and is asked for no more once it is', async () => {
+it('the writer retries a mention while the grant watch is unconfirmed, and stops asking once it is confirmed', async () => {
   const { fanout, faults, tally, tell } = await mentioned();
   tell();
   await fanout.route();

@@ -53,7 +53,7 @@ const names = (message: Message, seq = 5, sender = 'local.zoe') =>
     .sort();
 
 describe('a post on a durable channel', () => {
-  it('goes to every member in whose interval it lies, whatever the row’s state', () => {
+  it('a durable post is routed to every member whose interval contains it, whatever the row’s state', () => {
     join(ann, { joinCursor: 4 });
     join(bob, { joinCursor: 5 });
     join(cid, { joinCursor: 0, leaveCursor: 5, state: 'left' });
@@ -62,19 +62,19 @@ describe('a post on a durable channel', () => {
     expect(names(post('ops'), 6)).toEqual(['ann', 'bob']);
   });
 
-  it('never goes to its sender, in any lifecycle of it (F3)', () => {
+  it('a durable post is never routed to any lifecycle of its sender', () => {
     join(ann);
     join(member('ann', 'another'));
     join(bob);
     expect(names(post('ops'), 5, 'local.ann')).toEqual(['bob']);
   });
 
-  it('carries the generation of the membership, and is routed without any ACL: being a target grants nothing (F2)', () => {
+  it('a durable post is routed with the membership’s generation, and without checking the ACL', () => {
     join(ann, { generation: 7 });
     expect(route(post('ops')).targets).toMatchObject([{ member: ann, generation: 7, reason: 'durable-channel' }]);
   });
 
-  it('does not go to members of other channels, nor of those below it, and mentions nobody', () => {
+  it('a durable post is not routed to members of other or parent channels, nor to agents it mentions', () => {
     join(ann);
     may(bob, grant('bob'));
     expect(names(post('ops.night'))).toEqual([]);
@@ -86,13 +86,13 @@ describe('a mention on a live channel', () => {
   beforeEach(() => live('lobby'));
   const missed = (message: Message) => route(message).misses;
 
-  it('reaches the one whose name it is, without regard to case and blanks, once', () => {
+  it('a live mention is routed once to the named agent, ignoring case and blanks', () => {
     may(ann, grant('Ann'));
     const targets = route(post('lobby', { mentions: [' ANN ', 'ann', 'Ann'] })).targets;
     expect(targets).toMatchObject([{ member: ann, generation: 0, reason: 'live-mention' }]);
   });
 
-  it('reaches nobody where the name is nobody’s, several lifecycles’, or not covered; each is told (F4)', () => {
+  it('a live mention is reported as missed if its name is unknown, ambiguous or not covered by the ACL', () => {
     may(ann, grant('twin'));
     may(bob, grant('twin'));
     may(cid, grant('cid', ['dev']));
@@ -105,7 +105,7 @@ describe('a mention on a live channel', () => {
     ]);
   });
 
-  it('of a name that became one lifecycle’s again reaches that one', () => {
+  it('a live mention is routed again once its name is no longer ambiguous, and follows a rename', () => {
     may(ann, grant('twin'));
     may(bob, grant('twin'));
     may(ann, { kind: 'retired' });
@@ -115,14 +115,14 @@ describe('a mention on a live channel', () => {
     expect(names(post('lobby', { mentions: ['renamed'] }))).toEqual(['bob']);
   });
 
-  it('does not reach a lifecycle whose row is unknown, nor its sender', () => {
+  it('a live mention is routed neither to an agent whose ACL row is deleted nor to its sender', () => {
     may(ann, { kind: 'unknown', why: 'deleted' });
     may(bob, grant('bob'));
     expect(missed(post('lobby', { mentions: ['ann'] }))).toEqual([{ name: 'ann', why: 'nobody' }]);
     expect(names(post('lobby', { mentions: ['bob'] }), 5, 'local.bob')).toEqual([]);
   });
 
-  it('reaches a peer that never joined, and no member that is not mentioned', () => {
+  it('a live mention is routed to an agent that never joined, and to no unmentioned member', () => {
     index.applyMember('lobby', bob, row(bob, { channel: 'lobby' }), ++revision);
     may(ann, grant('ann'));
     expect(names(post('lobby', { mentions: ['ann'] }))).toEqual(['ann']);
@@ -130,7 +130,7 @@ describe('a mention on a live channel', () => {
 });
 
 describe('the class of a channel', () => {
-  it('is its own, else that of the defaults, else durable', () => {
+  it('a channel’s class is its own, else the default class, else durable', () => {
     expect(index.classOf('ops')).toBe('durable');
     index.applyChannel(CHANNEL_DEFAULTS, { deliveryClass: 'live' }, ++revision);
     expect(index.classOf('ops')).toBe('live');
@@ -143,8 +143,8 @@ describe('the class of a channel', () => {
   });
 });
 
-describe('the index', () => {
-  it('is not moved back by a row that is older than what it knows', () => {
+describe('the routing index', () => {
+  it('the routing index ignores a row that is older than the one it has', () => {
     index.applyMember('ops', ann, row(ann, { joinCursor: 3 }), 9);
     index.applyMember('ops', ann, row(ann, { joinCursor: 0 }), 8);
     index.applyMember('ops', ann, undefined, 8);
@@ -157,13 +157,13 @@ describe('the index', () => {
     expect(names(post('ops', { mentions: ['ann'] }))).toEqual(['ann']);
   });
 
-  it('forgets a row that was removed, or that cannot be read', () => {
+  it('the routing index forgets a membership whose row was removed', () => {
     join(ann);
     index.applyMember('ops', ann, undefined, ++revision);
     expect([index.membership('ops', ann), [...index.memberships()], names(post('ops'))]).toEqual([undefined, [], []]);
   });
 
-  it('knows of no channel what it was not told', () => {
+  it('the routing index gives revision 0 for the class of an unknown channel', () => {
     expect(index.classRevision('ops')).toBe(0);
   });
 });

@@ -32,7 +32,7 @@ function recording() {
   return { clock, rows, write, shortfalls: new Shortfalls({ rows, clock }) };
 }
 
-it('a shortfall waits for a row that cannot be read, and is written when it can', async () => {
+it('the writer records a shortfall in an unreadable membership row once the row is readable', async () => {
   const { clock, rows, write, shortfalls } = recording();
   shortfalls.note({ ...place, generation: 1, seq: 7 });
   write({ broken: true });
@@ -43,7 +43,7 @@ it('a shortfall waits for a row that cannot be read, and is written when it can'
   expect(await rows.membership(place)).toMatchObject({ row: { shortfall: { count: 1, firstSeq: 7, lastSeq: 7 } } });
 });
 
-it('one of a membership that nobody could read counts for the generation that its row has', async () => {
+it('a shortfall noted while a membership row was unreadable counts for the row’s generation', async () => {
   const { clock, rows, write, shortfalls } = recording();
   shortfalls.note({ ...place, generation: ANY_GENERATION, seq: 7 });
   write(membership);

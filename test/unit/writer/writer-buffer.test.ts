@@ -34,7 +34,7 @@ async function writing() {
   return { ...world, fanout, memberships, post, hear, received, copied };
 }
 
-it('a post that is delivered again while it cannot be stored waits there once, and is copied once', async () => {
+it('the writer buffers and copies a post once that is redelivered while it cannot be stored', async () => {
   const { fanout, faults, clock, post, hear, received, copied } = await writing();
   hear();
   post('');
@@ -55,7 +55,7 @@ it('a post that is delivered again while it cannot be stored waits there once, a
   expect(await fanout.route()).toBeUndefined();
 });
 
-it('a new post on a sequence that the broker has assigned again is copied beside the one that waits', async () => {
+it('the writer copies both a buffered post and a new one that reuses its CHAT sequence', async () => {
   const { fanout, broker, clock, post, hear, received, copied } = await writing();
   hear();
   post('lost');
@@ -81,7 +81,7 @@ async function strayed() {
   return writer;
 }
 
-it('a post that is found while a later one is stored is not taken for settled with it', async () => {
+it('the writer still copies an earlier post that it discovers while it stores a later one', async () => {
   const { fanout, faults, post, received, copied } = await strayed();
   post('p2');
   await received(2);
@@ -98,7 +98,7 @@ it('a post that is found while a later one is stored is not taken for settled wi
   expect(copied()).toBe(2);
 });
 
-it('a post that went to somebody else is taken over when the next one arrives, and not reported as removed by retention', async () => {
+it('the writer takes over a post delivered to another daemon, and does not log it as removed by retention', async () => {
   const { fanout, journal, post, received } = await strayed();
   post('p2');
   await received(2);
@@ -106,7 +106,7 @@ it('a post that went to somebody else is taken over when the next one arrives, a
   expect(journal.told('posts.skipped')).toEqual([]);
 });
 
-it('posts that retention removed are reported once, as soon as that is certain', async () => {
+it('the writer logs posts that retention removed once, as soon as that is certain', async () => {
   const { fanout, broker, faults, journal, post, hear, received } = await writing();
   for (const id of ['p1', 'p2', 'p3']) post(id);
   for (const seq of [1, 2]) broker.chat.remove(seq);
@@ -119,7 +119,7 @@ it('posts that retention removed are reported once, as soon as that is certain',
   expect(journal.told('posts.skipped')).toMatchObject([{ count: 2, from: 1, to: 2 }]);
 });
 
-it('whoever got entries is told at once, also while the broker does not say where the consumer is', async () => {
+it('the writer reports members with new entries at once, even while its consumer info request hangs', async () => {
   const { fanout, faults, clock, post, hear, received } = await writing();
   hear();
   post('p1');
@@ -133,7 +133,7 @@ it('whoever got entries is told at once, also while the broker does not say wher
   expect(await Promise.race([settled, 'nobody yet'])).toMatchObject({ members: [memberKey(ann)] });
 });
 
-it('a round that is being stored is not replaced by one whose routing was given up', async () => {
+it('an abandoned routing that finishes late does not replace the round that the writer is storing', async () => {
   const { fanout, faults, broker, post, hear, received, copied } = await writing();
   const live = keySubject(buckets(SPACE).channels, 'lobby');
   broker.channels.publish({ subject: live, data: encodeRow({ deliveryClass: 'live' }) });
@@ -157,7 +157,7 @@ it('a round that is being stored is not replaced by one whose routing was given 
   expect(copied()).toBe(2);
 });
 
-it('large posts are pulled ahead up to a number of bytes, and further ones when some are settled', async () => {
+it('the writer pulls large posts ahead up to a byte limit, and more once some are settled', async () => {
   const { fanout, broker, hear, received } = await writing();
   const data = new Uint8Array(broker.maxPayload);
   for (let n = 0; n < 100; n++) broker.chat.publish({ subject: chatSubject(SPACE, 'local.bob', 'ops'), data });
@@ -171,7 +171,7 @@ it('large posts are pulled ahead up to a number of bytes, and further ones when 
   await received(most + 1);
 });
 
-it('nobody knows how many posts wait while the pull is lost', async () => {
+it('the writer’s count of waiting posts is unknown while its consumer is gone', async () => {
   const { fanout, broker, hear } = await writing();
   hear();
   expect(fanout.uncopied).toBe(0);
@@ -225,7 +225,7 @@ async function interrupted() {
 }
 
 it.each(['the same', 'the next'])(
-  '%s daemon repeats a round after its ids expired, and copies nothing twice',
+  '%s daemon repeats a round after its deduplication ids expired, and copies nothing twice',
   async (who) => {
     const world = await interrupted();
     const { fanout } = who === 'the same' ? world : await world.period();
@@ -237,7 +237,7 @@ it.each(['the same', 'the next'])(
   },
 );
 
-it('what is missing of such a round is copied', async () => {
+it('the writer stores the missing entries of a round that it repeats after its deduplication ids expired', async () => {
   const { fanout, broker, copied } = await interrupted();
   broker.inbox.rewind(6);
   await fanout.route();
@@ -245,14 +245,14 @@ it('what is missing of such a round is copied', async () => {
   expect(copied()).toBe(8);
 });
 
-it('a catch-up copies nothing twice after the ids expired', async () => {
+it('a catch-up copies nothing twice after the deduplication ids expired', async () => {
   const { memberships, copied } = await interrupted();
   expect(await memberships.catchUp(memberRowKey('ops', ann), 0)).toMatchObject({ type: 'copies.complete' });
   expect(copied()).toBe(8);
 });
 
 it.each(['a catch-up follows it', 'the first reads fail', 'its entries are removed between two attempts'])(
-  'an old round is not copied twice if %s',
+  'the writer does not copy a day-old unacknowledged round twice if %s',
   async (what) => {
     const { period, faults, broker, entry, tally } = await interrupted();
     if (what.includes('catch-up'))
