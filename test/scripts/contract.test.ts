@@ -4,7 +4,8 @@ import { expect, it } from 'vitest';
 import { filesMatching } from '../support/scan.ts';
 
 it('every guarantee of docs/contract.md names a test', () => {
-  const rows = readFileSync('docs/contract.md', 'utf8').match(/^\| (?!guarantee|-).*/gm) ?? [];
+  const guarantees = readFileSync('docs/contract.md', 'utf8').replace(/^## How a post can be lost.*?^## /ms, '');
+  const rows = guarantees.match(/^\| (?!guarantee|-).*/gm) ?? [];
   expect(rows.length).toBeGreaterThan(30);
   expect(rows.filter((row) => !/\(\.\.\/test\/\S+\.test\.ts\)/.test(row))).toEqual([]);
 });
