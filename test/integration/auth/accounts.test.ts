@@ -133,14 +133,14 @@ describe.each(Object.entries(BROKERS))('two accounts on %s', (_, start) => {
     return [delivered.consumer_seq, subjects.filter(([subject]) => !/mallory|lanes_main\.local\.bob\./.test(subject))];
   }
 
-  it('the table has a request for every permission of an agent', () => {
+  it('the requests that these tests send cover every publish permission of an agent', () => {
     const lines = mallory.credential.claims.nats.pub?.allow ?? [];
     const untried = lines.filter((line) => !requests.some(([subject]) => allows([line], subject)));
     // A broker uses one of the two formats of ack subjects.
     expect(untried.filter((line) => !line.startsWith('$JS.ACK.'))).toEqual([]);
   });
 
-  it.each(Object.entries(TARGETS))('no answer to an agent reaches %s', async (_, of) => {
+  it.each(Object.entries(TARGETS))('an agent cannot redirect a broker reply to %s', async (_, of) => {
     const before = await stored();
     const arrived: string[] = [];
     const watches = of(bob).map((subject) => plane.subscribe(subject, { callback: () => void arrived.push(subject) }));
@@ -157,11 +157,11 @@ describe.each(Object.entries(BROKERS))('two accounts on %s', (_, start) => {
     expect(arrived).toEqual([]);
   });
 
-  it('the member whose subjects were named gets its posts', async () => {
+  it('a member still gets its posts after another agent used its subjects as reply subjects', async () => {
     expect(texts(await bob.read(2, 30_000))).toEqual(['one', 'two']);
   });
 
-  it('a client surfaces no answer that was steered to its channel', async () => {
+  it('a client does not surface a broker reply that another agent redirected to its channel', async () => {
     const client = await connectAgent({ url: mesh.url, creds: credsText(bob.credential) });
     onTestFinished(() => client.close());
     // A durable channel surfaces by its copies, whatever arrives live.
@@ -174,7 +174,7 @@ describe.each(Object.entries(BROKERS))('two accounts on %s', (_, start) => {
     expect(seen).toEqual(['live', 'real']);
   });
 
-  it('a reader that has ended leaves no pull behind that swallows the next post', async () => {
+  it('a closed client leaves no pending pull that would swallow the next post', async () => {
     const carol = await Agent.add(mesh, 'carol');
     await carol.join('news');
     const api = await jetstreamManager(plane, { checkAPI: false });
@@ -194,7 +194,7 @@ describe.each(Object.entries(BROKERS))('two accounts on %s', (_, start) => {
 });
 
 describe('the acknowledgement of a post', () => {
-  it('is no duplicate because another agent has used its id up', async () => {
+  it('a post is not acknowledged as a duplicate because another agent used its message id first', async () => {
     const mesh = await startMesh();
     onTestFinished(mesh.dispose);
     const [alice, mallory] = [await Agent.add(mesh, 'alice'), await Agent.add(mesh, 'mallory')];
@@ -208,7 +208,7 @@ describe('the acknowledgement of a post', () => {
     expect(await client.post(post)).toMatchObject({ seq: 2, duplicate: true });
   });
 
-  it('is not an answer that a subscriber steers to the reply subject of the post', async () => {
+  it('a client does not take a reply that a subscriber redirected for the acknowledgement of its post', async () => {
     const mesh = await startMesh();
     onTestFinished(mesh.dispose);
     const [alice, mallory] = [await Agent.add(mesh, 'alice'), await Agent.add(mesh, 'mallory')];

@@ -25,7 +25,7 @@ const mode = (path: string) => (statSync(path).mode & 0o777).toString(8);
 const auth = () => join(root, '.cotal', 'auth');
 
 describe('the keys of a mesh', () => {
-  it('are made once and are the same ever after, also when two ask at once', async () => {
+  it('the keys of a space are created once and then reused, also by two concurrent callers', async () => {
     const [one, two] = await Promise.all([1, 2].map(() => spaceKeys({ root, space: 'main', create: true })));
     expect(one?.account.publicKey).toBe(two?.account.publicKey);
     const later = await spaceKeys({ root, space: 'main', create: false });
@@ -36,14 +36,14 @@ describe('the keys of a mesh', () => {
     expect(spacesOf(root)).toEqual(['main', 'other']);
   });
 
-  it('lie where only their owner reads', async () => {
+  it('key files and their folder are readable only by their owner', async () => {
     await spaceKeys({ root, space: 'main', create: true });
     expect(mode(auth())).toBe('700');
     expect(readdirSync(auth()).sort()).toEqual(['operator.json', 'space.6d61696e.json']);
     for (const name of readdirSync(auth())) expect(mode(join(auth(), name))).toBe('600');
   });
 
-  it('are refused by name where there are none, and none are made', async () => {
+  it('loading keys that do not exist fails with a clear error and creates none', async () => {
     await expect(spaceKeys({ root, space: 'main', create: false })).rejects.toThrow('no keys for space main');
     await expect(operatorKeys({ root, create: false })).rejects.toThrow('no keys for the operator');
     expect(readdirSync(root)).toEqual([]);
@@ -53,7 +53,7 @@ describe('the keys of a mesh', () => {
     ['is not JSON', () => 'SUnonsense{'],
     ['has a damaged seed', (text: string) => text.replace(/"accountSeed": "SA.../, '"accountSeed": "SAAAA')],
     ['lacks a field', (text: string) => text.replace('"revoked"', '"revokedd"')],
-  ])('are refused by path and left as they are when the file %s', async (_, damage) => {
+  ])('loading keys fails with the path and leaves the key file unchanged when it %s', async (_, damage) => {
     await spaceKeys({ root, space: 'main', create: true });
     const path = join(auth(), 'space.6d61696e.json');
     const damaged = damage(readFileSync(path, 'utf8'));
@@ -66,7 +66,7 @@ describe('the keys of a mesh', () => {
 });
 
 describe('a credential', () => {
-  it('reads back as it was kept, in a file that only its owner reads', async () => {
+  it('a saved credential reads back unchanged, from a file that only its owner can read', async () => {
     const keys = {
       operator: await operatorKeys({ root, create: true }),
       space: await spaceKeys({ root, space: 'main', create: true }),
@@ -89,7 +89,7 @@ describe('a credential', () => {
     ['has no key', (text: string) => text.slice(0, text.indexOf('-----BEGIN USER')), 'no key seed'],
     ['has a damaged JWT', (text: string) => text.replace(/eyJ[\w-]+\./, 'eyJxx.'), 'not a user JWT'],
     ['has a damaged key', (text: string) => text.replace(/\nSU..../, '\nSUAAAA'), 'not a user key'],
-  ])('is refused by path when its file %s, without a secret in the error', async (_, damage, reason) => {
+  ])('reading a credential file that %s fails with its path and no secret in the error', async (_, damage, reason) => {
     const keys = { operator: await operatorKeys({ root, create: true }) };
     const text = credsText(await mint(keys, { profile: { profile: 'claims' }, name: 'local.claims' }));
     const damaged = reason === 'not a user JWT' ? text.replace(/^[\w-]+\.[\w-]+\./m, 'a.b.') : damage(text);
@@ -99,7 +99,7 @@ describe('a credential', () => {
     expect(read).not.toThrow(/SU[A-Z2-7]{10}/);
   });
 
-  it("is refused when its JWT and its key are two different users'", async () => {
+  it('a credential is rejected when its JWT and its key belong to different users', async () => {
     const keys = { operator: await operatorKeys({ root, create: true }) };
     const claims = () => mint(keys, { profile: { profile: 'claims' }, name: 'local.claims' });
     const [one, two] = [await claims(), await claims()];
@@ -107,7 +107,7 @@ describe('a credential', () => {
     expect(() => readCreds(mixed, 'x')).toThrow('its JWT belongs to another key');
   });
 
-  it('that the broker would not take is not minted', async () => {
+  it('a credential that is too large for the broker is not minted', async () => {
     const keys = {
       operator: await operatorKeys({ root, create: true }),
       space: await spaceKeys({ root, space: 'main', create: true }),
@@ -118,7 +118,7 @@ describe('a credential', () => {
     await expect(mint(keys, { profile, name: 'local.a' })).rejects.toThrow(/credential of local\.a would be \d+ bytes/);
   });
 
-  it('of the greatest size that is minted is taken by the broker', async () => {
+  it('the broker accepts a credential close to the largest size that can be minted', async () => {
     mesh = await startMesh();
     const read = Array.from({ length: 98 }, (_, i) => `${'x'.repeat(73)}.c${i}`);
     const alice = await mesh.addAgent({ name: 'alice', read });
@@ -128,7 +128,7 @@ describe('a credential', () => {
 });
 
 describe('a revoked user', () => {
-  it('is kept out at once by a pushed account, also after a restart, and nobody else is', async () => {
+  it('a revoked user is locked out at once and after a broker restart, and other users are not', async () => {
     mesh = await startMesh();
     const [alice, bob] = [await mesh.addAgent({ name: 'alice' }), await mesh.addAgent({ name: 'bob' })];
     const claims = await mesh.connect('claims');
@@ -146,7 +146,7 @@ describe('a revoked user', () => {
     await expect(mesh.connect(alice.credential)).rejects.toThrow(/authorization/i);
   });
 
-  it('is kept out after the next start when the push failed', async () => {
+  it('a revocation that could not be pushed takes effect at the next broker start', async () => {
     mesh = await startMesh();
     const alice = await mesh.addAgent({ name: 'alice' });
     const push = () => Promise.resolve({ kind: 'failed' } as const);
@@ -157,7 +157,7 @@ describe('a revoked user', () => {
     await expect(mesh.connect(alice.credential)).rejects.toThrow(/authorization/i);
   });
 
-  it('is forgotten an hour after the end of its last credential, and one whose credential lives on stays refused', async () => {
+  it('a revocation is dropped an hour after its credential expired, and kept while the credential is valid', async () => {
     mesh = await startMesh();
     const [short, long] = [await mesh.credsFor('session', { lifeS: 1 }), await mesh.credsFor('session')];
     const agent = (await mesh.addAgent({ name: 'alice' })).credential;
@@ -188,7 +188,7 @@ describe('a revoked user', () => {
     await expect(mesh.connect(short)).rejects.toThrow(/expired|authorization/i);
   });
 
-  it('for good stays so when it is revoked again with an end', async () => {
+  it('a permanent revocation stays permanent when the user is revoked again with an expiry', async () => {
     const [operator, space] = [
       await operatorKeys({ root, create: true }),
       await spaceKeys({ root, space: 'main', create: true }),
@@ -207,7 +207,7 @@ describe('a revoked user', () => {
     expect(keys.revoked).toEqual({ [publicKey]: 200 });
   });
 
-  it('of something that is no user key is refused, and the keys of the space can still be read', async () => {
+  it('revoking something that is not a user key fails and leaves the keys of the space intact', async () => {
     await operatorKeys({ root, create: true });
     const before = await spaceKeys({ root, space: 'main', create: true });
     const of = { root, space: 'main', at: 100, push: async () => {} };
@@ -215,7 +215,7 @@ describe('a revoked user', () => {
     expect((await spaceKeys({ root, space: 'main', create: false })).accountJwt).toBe(before.accountJwt);
   });
 
-  it('two revocations at once both hold', async () => {
+  it('concurrent revocations all take effect', async () => {
     mesh = await startMesh();
     const { root: at, addAgent } = mesh;
     const agents = await Promise.all(['a', 'b', 'c'].map((name) => addAgent({ name })));
@@ -234,7 +234,7 @@ describe('a revoked user', () => {
     for (const { credential } of agents) await expect(mesh.connect(credential)).rejects.toThrow(/authorization/i);
   });
 
-  it('is refused by name and subject where a credential may not push', async () => {
+  it('pushing accounts with a credential that may not do so is reported as denied, with the subject', async () => {
     mesh = await startMesh();
     const connection = await mesh.connect('observer');
     const outcome = await pushAccounts(connection, mesh.keys);
@@ -244,7 +244,7 @@ describe('a revoked user', () => {
     });
   });
 
-  it('of an account that another operator signed stays out, whatever was pushed', async () => {
+  it('the broker rejects a user whose account was signed by another operator, even after a push', async () => {
     mesh = await startMesh();
     const keys = {
       operator: await operatorKeys({ root, create: true }),
@@ -256,7 +256,7 @@ describe('a revoked user', () => {
     await expect(mesh.connect(stranger)).rejects.toThrow(/authorization/i);
   });
 
-  it('is not revoked by a push that the broker cannot read, and that is said', async () => {
+  it('pushing an account JWT that the broker cannot read is reported as refused', async () => {
     mesh = await startMesh();
     const connection = await mesh.connect('claims');
     expect((await pushAccounts(connection, { accountJwt: 'nonsense' })).kind).toBe('refused');
@@ -267,7 +267,7 @@ describe('a revoked user', () => {
 const BEFORE = 'ffffffff-0000-0000-0000-000000000000';
 
 describe('a lock on a file', () => {
-  it('is refused with the pid of a holder that lives', async () => {
+  it('taking a file lock that a running process holds fails with the pid of that process', async () => {
     const path = join(root, 'x');
     await withFileLock({
       path,
@@ -282,14 +282,14 @@ describe('a lock on a file', () => {
   it.each([
     ['of a process that is gone', () => `${spawnSync('true').pid} -`],
     ['of a pid that is another process since the machine started again', () => `${process.pid} ${BEFORE} 1`],
-  ])('%s is taken over', async (_, text) => {
+  ])('a file lock %s is taken over', async (_, text) => {
     const path = join(root, 'x');
     symlinkSync(text(), `${path}.lock`);
     expect(await withFileLock({ path, work: () => Promise.resolve('done'), waitMs: 0 })).toBe('done');
     expect(readdirSync(root)).toEqual([]);
   });
 
-  it('is given back when the work fails', async () => {
+  it('a file lock is released when the work under it fails', async () => {
     const path = join(root, 'x');
     await expect(withFileLock({ path, work: () => Promise.reject(new Error('no')) })).rejects.toThrow('no');
     expect(readdirSync(root)).toEqual([]);

@@ -68,7 +68,7 @@ async function asReleased({ ports: { rows } }: Workstation, { lifecycleUid, cred
 }
 
 describe('an older copy of the workspace', () => {
-  it('takes no revocation back, and does not grant again what was taken away', async () => {
+  it('an older copy of the workspace neither undoes a revocation nor restores a removed permission', async () => {
     const station = await open();
     const [alice, bob, carol] = [await add(station, 'alice'), await add(station, 'bob'), await add(station, 'carol')];
     const older = await open(copy());
@@ -83,7 +83,7 @@ describe('an older copy of the workspace', () => {
     expect(await getIn(carol, granted)).toEqual([false, true]);
   });
 
-  it('learns which signing keys were added and dropped, and signs with the newest', async () => {
+  it('an older copy of the workspace learns which signing keys were added and dropped, and signs with the newest', async () => {
     const station = await open();
     const [alice, bob] = [await add(station, 'alice'), await add(station, 'bob')];
     const older = await open(copy());
@@ -95,7 +95,7 @@ describe('an older copy of the workspace', () => {
     expect(await keysOf(older.root)).toMatchObject({ revoked: {}, droppedKeys: [0] });
   });
 
-  it('that has overwritten the revocations is noticed, and retiring again repairs it', async () => {
+  it('the checks detect revocations overwritten by an older workspace copy, and retiring again restores them', async () => {
     const station = await open();
     const bob = await add(station, 'bob');
     const root = copy();
@@ -114,7 +114,7 @@ describe('an older copy of the workspace', () => {
   });
 });
 
-it('a connection that the ledger lacks is named, and is shut out by retiring or rotating its name', async () => {
+it('a connected agent that the ledger lacks is reported, and locked out by retiring or rotating its name', async () => {
   const station = await open();
   const bob = await add(station, 'bob');
   const stray = async (actor: string) => {
@@ -136,7 +136,7 @@ it('a connection that the ledger lacks is named, and is shut out by retiring or 
 });
 
 describe('many revocations', () => {
-  it('are forgotten with their signing key when its last agent is retired, and not before', async () => {
+  it('revocations are dropped with their signing key when its last agent is retired, and not before', async () => {
     const station = await open();
     const [old, away] = [await add(station, 'old'), await add(station, 'away')];
     rmSync(away.credsPath);
@@ -154,7 +154,7 @@ describe('many revocations', () => {
     expect(await getIn(fresh, brief, old, away)).toEqual([true, false, false, false]);
   });
 
-  it('are kept with the key that `up` gave an agent, also when its file is gone', async () => {
+  it('the signing key that `up` gave an agent is kept, also when the agent’s credential file is gone', async () => {
     const station = await open();
     const away = await add(station, 'away');
     await plantRevocations(suite.mesh.root, 11_500);
@@ -167,7 +167,7 @@ describe('many revocations', () => {
     expect(await getIn(away, exported)).toEqual([false, true]);
   });
 
-  it('are not dropped without naming an adopted agent whose own credential has the old key', async () => {
+  it('signing agents again includes an adopted agent whose credential still has the old signing key', async () => {
     const running = await add(await open(), 'late');
     rmSync(running.credsPath);
     await ringOf().change(withNewKey);
@@ -179,7 +179,7 @@ describe('many revocations', () => {
     expect(await getIn(running, fileOf(running))).toEqual([false, true]);
   });
 
-  it('at the limit refuse a retirement before it begins, until the agents are signed again', async () => {
+  it('a full revocation list makes retiring fail without changes until the agents are signed again', async () => {
     const station = await open();
     const [alice, bob, away] = [await add(station, 'alice'), await add(station, 'bob'), await add(station, 'away')];
     rmSync(away.credsPath);
@@ -214,7 +214,7 @@ describe('many revocations', () => {
   });
 });
 
-it('a grant that is too large changes nothing: the agent gets in, and its posts are pending', async () => {
+it('a grant that is too large changes nothing: the agent still connects and gets its pending posts', async () => {
   const station = await open();
   const [alice, bob] = [await connect(await add(station, 'alice')), await add(station, 'bob')];
   const first = await connect(bob);
@@ -234,7 +234,7 @@ async function firstPostOf(who: { creds: string }): Promise<unknown> {
 }
 
 describe('a new key', () => {
-  it('ends the old one for good, and keeps permissions, memberships and pending posts', async () => {
+  it('rotating an agent’s key revokes the old key and keeps permissions, memberships and pending posts', async () => {
     const station = await open();
     const [alice, bob] = [await connect(await add(station, 'alice')), await add(station, 'bob')];
     await asReleased(station, bob);
@@ -255,7 +255,7 @@ describe('a new key', () => {
     expect(await getIn(bob, rotated)).toEqual([false, false]);
   });
 
-  it('is completed by a second attempt, and needs to be told what only a lost file said', async () => {
+  it('an interrupted key rotation can be repeated, and asks for post permissions that only a lost file held', async () => {
     const station = await open();
     const [bob, away] = [await add(station, 'bob'), await add(station, 'away')];
     await Promise.all([asReleased(station, bob), asReleased(station, away)]);
@@ -289,7 +289,7 @@ it('a credential that was issued while the clock was ahead is covered by its rev
   expect(await getIn(alice, narrowed, again, bob)).toEqual([false, false, true, false]);
 });
 
-it('`up` names a clock that was ahead at a revocation, and does not take a revocation for good for one', async () => {
+it('`up` warns of a revocation dated in the future, but not of a permanent one', async () => {
   const tell = vi.fn();
   const check = () => checkClock({ root: suite.mesh.root, space: 'main', journal: { tell } });
   await shutOut(ringOf(), [newPair('user').publicKey]);
@@ -302,7 +302,7 @@ it('`up` names a clock that was ahead at a revocation, and does not take a revoc
   expect(tell.mock.calls).toEqual([['up.clock', { minutes: 60, at: new Date(at * 1000).toISOString() }]]);
 });
 
-it('an agent gets no answer about CHAT, also with a credential that allows the question', async () => {
+it('an agent cannot get the stream info of CHAT, even with a credential that permits the request', async () => {
   const { creds } = await add(await open(), 'bob');
   const { jwt, pair, claims } = readCreds(creds, '');
   const body = JSON.parse(Buffer.from(jwt.split('.')[1] ?? '', 'base64url').toString());

@@ -103,25 +103,25 @@ const facts = (): Facts => ({
 const rows = (of: readonly Row[]) => of.map(([what, subjects]) => ({ what, subjects }));
 
 describe.each(PROFILES)('the credential %s', (name) => {
-  it.each(rows(TABLE[name].publish))('may publish: $what', async ({ subjects }) => {
+  it.each(rows(TABLE[name].publish))('a credential may publish: $what', async ({ subjects }) => {
     expect([...(await deniedPublishes(of(name).connection, subjects(facts())))]).toEqual([]);
   });
 
-  it.each(rows(TABLE[name].subscribe))('may subscribe: $what', async ({ subjects }) => {
+  it.each(rows(TABLE[name].subscribe))('a credential may subscribe: $what', async ({ subjects }) => {
     expect([...(await deniedSubscriptions(of(name).connection, subjects(facts())))]).toEqual([]);
   });
 
-  it.each(rows(TABLE[name].neverPublish))('never publishes: $what', async ({ subjects }) => {
+  it.each(rows(TABLE[name].neverPublish))('a credential may not publish: $what', async ({ subjects }) => {
     const all = subjects(facts());
     expect([...(await deniedPublishes(of(name).connection, all))].sort()).toEqual([...new Set(all)].sort());
   });
 
-  it.each(rows(TABLE[name].neverSubscribe))('never subscribes: $what', async ({ subjects }) => {
+  it.each(rows(TABLE[name].neverSubscribe))('a credential may not subscribe: $what', async ({ subjects }) => {
     const all = subjects(facts());
     expect([...(await deniedSubscriptions(of(name).connection, all))].sort()).toEqual([...new Set(all)].sort());
   });
 
-  it('has its own inbox, and nobody else has it', async () => {
+  it('a credential may subscribe to its own reply inbox, and no other profile may', async () => {
     const { credential, connection } = of(name);
     const inbox = `${inboxPrefix(credential.publicKey)}.>`;
     expect([...(await deniedSubscriptions(connection, [inbox]))]).toEqual([]);
@@ -130,7 +130,7 @@ describe.each(PROFILES)('the credential %s', (name) => {
     }
   });
 
-  it('has no right that the table does not have', () => {
+  it('a credential has no permission that the permission table does not list', () => {
     const rights = permissionsOf(profileOf(name), of(name).credential.publicKey);
     const inTable = (of: readonly Row[]) => of.flatMap(([, subjects]) => subjects(facts()));
     const unknown = (lines: readonly string[], subjects: readonly string[]) =>
@@ -139,7 +139,7 @@ describe.each(PROFILES)('the credential %s', (name) => {
     expect(unknown(rights.subscribe, inTable(TABLE[name].subscribe))).toEqual([]);
   });
 
-  it('is allowed by the broker exactly what the rules say, for every subject that any profile has', async () => {
+  it('the broker allows a credential exactly what its permissions say, on the subjects of all profiles', async () => {
     const rights = permissionsOf(profileOf(name), of(name).credential.publicKey);
     const lists = PROFILES.map((each) => permissionsOf(profileOf(each), of(each).credential.publicKey));
     const published = [...new Set(lists.flatMap((list) => list.publish.map(under)))];
@@ -177,7 +177,7 @@ const asked = (stream: string): string[] => [
 
 // Last, because whoever may delete a stream does so here.
 describe.each(PROFILES)('the credential %s, of every stream and bucket', (name) => {
-  it('is allowed by the broker exactly what the rules say of whatever the API can do with it', async () => {
+  it('the broker allows a credential exactly the stream and bucket API calls that its permissions list', async () => {
     const rights = permissionsOf(profileOf(name), of(name).credential.publicKey);
     const subjects = [...everyStream.flatMap(asked), ...BUCKETS.map((bucket) => kv(bucket, 'some.key'))];
     const denied = await deniedPublishes(of(name).connection, subjects);

@@ -31,7 +31,7 @@ const stream = streams('main');
 const bucket = buckets('main');
 
 describe('the delivery credential', () => {
-  it('takes posts from the fan-out consumer and acknowledges them', async () => {
+  it('the delivery credential can pull posts from the fan-out consumer and acknowledge them', async () => {
     const agent = await mesh.connect(alice.credential);
     await jetstream(agent).publish(chatSubject('main', alice.principal, 'team.a'), 'x');
     const consumer = await jetstream(await mesh.connect('delivery')).consumers.get(stream.chat, FANOUT_CONSUMER);
@@ -39,14 +39,14 @@ describe('the delivery credential', () => {
     expect(await post?.ackAck()).toBe(true);
   });
 
-  it('makes the fan-out consumer again from a sequence', async () => {
+  it('the delivery credential can recreate the fan-out consumer from a sequence', async () => {
     const manager = await jetstreamManager(await mesh.connect('delivery'), { checkAPI: false });
     const { config } = await manager.consumers.info(stream.chat, FANOUT_CONSUMER);
     await manager.consumers.delete(stream.chat, FANOUT_CONSUMER);
     await manager.consumers.add(stream.chat, { ...config, deliver_policy: 'by_start_sequence', opt_start_seq: 1 });
   });
 
-  it('watches each bucket that it reads', async () => {
+  it('the delivery credential can watch each bucket that the daemon reads', async () => {
     const kvm = new Kvm(await mesh.connect('delivery'));
     for (const name of [bucket.acl, bucket.members, bucket.lanes, bucket.channels, bucket.delivery]) {
       const kv = await kvm.open(name);
@@ -60,7 +60,7 @@ describe('the delivery credential', () => {
     }
   });
 
-  it('reads entries in batches by direct get, removes one, and purges up to a sequence', async () => {
+  it('the delivery credential can read entries in batches, delete one, and purge up to a sequence', async () => {
     const connection = await mesh.connect('delivery');
     const manager = await jetstreamManager(connection, { checkAPI: false });
     for (const body of ['1', '2', '3']) {
@@ -82,7 +82,7 @@ describe('the delivery credential', () => {
     expect(Object.values(info.state.subjects ?? {})).toEqual([1]);
   });
 
-  it("hears a member's confirmation as a sample", async () => {
+  it('the delivery credential receives the ack metric when a member confirms a copy', async () => {
     const daemon = await mesh.connect('delivery');
     const metrics = daemon.subscribe(`$JS.EVENT.METRIC.CONSUMER.ACK.${stream.dlv}.>`, { max: 1 });
     await daemon.flush();
@@ -96,7 +96,7 @@ describe('the delivery credential', () => {
     }
   });
 
-  it('answers a request on the rail, under the subject that the agent chose below its own', async () => {
+  it('the delivery credential can answer an agent’s rail request on the reply subject that the agent chose', async () => {
     const daemon = await mesh.connect('delivery');
     daemon.subscribe(railSubjects('main', 'delivery'), { callback: (_, message) => void message.respond('answer') });
     await daemon.flush();
@@ -110,7 +110,7 @@ describe('the delivery credential', () => {
     expect(reply.string()).toBe('answer');
   });
 
-  it('arms a timer that the broker fires', async () => {
+  it('the delivery credential can store a scheduled timer message', async () => {
     const connection = await mesh.connect('delivery');
     const armed = await publishOne({
       connection,
@@ -130,7 +130,7 @@ describe('the delivery credential', () => {
 });
 
 describe('the agent credential', () => {
-  it('reads the class of a channel and the lease row, and tells its presence', async () => {
+  it('the agent credential can read channel defaults and the lease row, and write its presence', async () => {
     const agent = await mesh.connect(alice.credential);
     const of = (name: string, key: string) => ({ connection: agent, bucket: name, key });
     const defaults = `$JS.API.DIRECT.GET.KV_${bucket.channels}.$KV.${bucket.channels}.=defaults`;
@@ -142,7 +142,7 @@ describe('the agent credential', () => {
 });
 
 describe('the manager credential', () => {
-  it('reads what it wrote into the auth bucket, which nobody reads directly', async () => {
+  it('the manager credential can read the auth bucket through the stream API, but not by direct get', async () => {
     const connection = await mesh.connect('manager');
     const row = { connection, bucket: bucket.auth, key: `uid.${alice.member.uid}` };
     expect((await readGuardedRow(row)).kind).toBe('found');
@@ -150,7 +150,7 @@ describe('the manager credential', () => {
     expect((await readGuardedRow({ ...row, key: 'uid.nobody' })).kind).toBe('absent');
   });
 
-  it('watches its buckets', async () => {
+  it('the manager credential can watch its buckets', async () => {
     const kvm = new Kvm(await mesh.connect('manager'));
     for (const name of [bucket.auth, bucket.acl, bucket.members, bucket.lanes, bucket.manager]) {
       const watch = await (await kvm.open(name)).watch();
@@ -160,7 +160,7 @@ describe('the manager credential', () => {
 });
 
 describe('the provisioner credential', () => {
-  it('sets the class of a channel', async () => {
+  it('the provisioner credential can set the class of a channel', async () => {
     const connection = await mesh.connect('provisioner');
     const row = { connection, bucket: bucket.channels, key: 'team.a' };
     const written = await writeRow({ ...row, value: { deliveryClass: 'live' }, expect: 0 });
@@ -171,7 +171,7 @@ describe('the provisioner credential', () => {
 });
 
 describe('the observer credential', () => {
-  it('lists the connections of its account, by the key of who is connected', async () => {
+  it('the observer credential can list the connections of its account with their user keys', async () => {
     await mesh.connect(alice.credential);
     const observer = await mesh.connect('observer');
     const reply = await observer.request(

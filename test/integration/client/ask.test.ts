@@ -22,7 +22,7 @@ function asked(agent: Agent, id: string, waitMs = 60_000) {
   });
 }
 
-it('asks from inside a handler, passes over what is no reply to it, and uses up no post', async () => {
+it('ask() works inside a read loop, ignores posts that are not its reply, and consumes no post', async () => {
   await ground.serve();
   const [alice, bob, carol] = await agents('alice', 'bob', 'carol');
   await joinDurably(alice, channel);
@@ -41,7 +41,7 @@ it('asks from inside a handler, passes over what is no reply to it, and uses up 
   expect((await alice.take()).posts.map(({ attempt }) => attempt)).toEqual([1, 1, 1]);
 });
 
-it('finds a reply behind 600 posts, and asks no second time after the broker has forgotten the id', async () => {
+it('a repeated ask() finds its reply among 600 posts and does not post again after the duplicate window', async () => {
   await ground.serve();
   const [alice, bob] = await agents('alice', 'bob');
   const admin = await connectAsAccount(ground.mesh);
@@ -61,7 +61,7 @@ it('finds a reply behind 600 posts, and asks no second time after the broker has
   expect((await api('INFO')).state.last_seq).toBe(before);
 });
 
-it('hears a reply without a daemon, says that the history is unknown, and reads it once a daemon serves', async () => {
+it('ask() gets a live reply without a daemon, and an earlier reply from history once a daemon serves', async () => {
   const [alice, bob] = await agents('alice', 'bob');
   const live = await asked(alice, 'q');
   await bob.post({ channel, text: 'yes', replyTo: 'q' });
@@ -72,7 +72,7 @@ it('hears a reply without a daemon, says that the history is unknown, and reads 
   expect(textOf(await again.reply)).toBe('yes');
 });
 
-it('does not ask where no reply could be seen, tells strangers nothing, and ends with its signal or client', async () => {
+it('ask() rejects unreadable channels and bad input, and ends on abort or when the client closes', async () => {
   await ground.serve();
   const [alice, bob] = await agents('alice', 'bob');
   const deaf = await ground.connect(await ground.add('deaf', { read: ['team.other'] }));

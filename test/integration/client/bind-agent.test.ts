@@ -8,7 +8,7 @@ import { bindAgent, createNode } from '../../../src/provider/engine/nodes.ts';
 import { sql } from '../../../src/provider/storage/port.ts';
 import { openSqlite, sqliteStorage } from '../../../src/provider/storage/sqlite.ts';
 
-it('an agent that two nodes ask for at once is bound to one of them, and the other is told so', async () => {
+it('when two nodes bind one agent at once, one succeeds and the other gets a location conflict', async () => {
   const storage = sqliteStorage(openSqlite(':memory:'));
   const engine: Engine = { storage, limits: parseLimits({}), now: () => Date.now(), newId: randomId };
   const { id: workspace } = await addWorkspace(engine, { name: 'test' });

@@ -9,7 +9,7 @@ const CHANNEL = 'team.general';
 const CLOSED = { code: 'client.closed' };
 
 describe('a client that is closed', () => {
-  it('refuses every call, of what it knows and of what it does not, and begins nothing', async () => {
+  it('a closed client rejects every call with client.closed, for joined and new channels alike', async () => {
     await ground.serve();
     const agent = await ground.connect(await ground.add('bob'));
     await joinDurably(agent, CHANNEL);
@@ -25,7 +25,7 @@ describe('a client that is closed', () => {
     expect(agent.standings().map(({ channel }) => channel)).toEqual([CHANNEL]);
   });
 
-  it('ends what it was asked and has no answer to', async () => {
+  it('closing a client rejects its unanswered calls with client.closed', async () => {
     // It hears every question, and answers none.
     const mute = await ground.mesh.connect('delivery');
     let heard = 0;
@@ -50,7 +50,7 @@ describe('a client that is closed', () => {
 });
 
 describe('a leave', () => {
-  it('is answered by the daemon also where it is asked for while a standing is being told', async () => {
+  it('a leave that is called from the onStanding callback is answered by the daemon', async () => {
     await ground.serve();
     const leaving = Promise.withResolvers<Left>();
     const agent: Agent = await ground.connect(await ground.add('bob'), {

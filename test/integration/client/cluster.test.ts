@@ -9,7 +9,7 @@ import { joinDurably, readAll, textOf, untilHandedOff } from '../../support/agen
 import { SERVERS, type ServerName, startCluster } from '../../support/cluster.ts';
 import { startInProcess } from '../../support/delivery/daemon.ts';
 
-it('in a cluster, every copy arrives in order at its first delivery, though the end of a pull overtakes it', async () => {
+it('in a cluster, copies arrive in order on first delivery, even if the end-of-pull status overtakes them', async () => {
   const cluster = await startCluster();
   onTestFinished(cluster.dispose);
   const space = cluster.at('broker.1');

@@ -33,7 +33,7 @@ async function consumerOf(added: AddedAgent) {
 }
 
 describe('the inbox', () => {
-  it('surfaces nothing again that was confirmed just before the broker was killed', async () => {
+  it('the client surfaces nothing again that was confirmed just before the broker was killed', async () => {
     const { bob, back } = await owed(['one', 'two', 'three']);
     for await (const post of back.read({ limit: 2 })) await post.confirm();
     await ground.mesh.killBroker();
@@ -43,7 +43,7 @@ describe('the inbox', () => {
     expect((await readAll(await ground.connect(bob))).map(textOf)).toEqual(['three']);
   });
 
-  it('surfaces to a member that was away what was posted meanwhile, once, until it is confirmed', async () => {
+  it('the client surfaces posts that a member missed while offline once, and confirming clears them', async () => {
     const { back } = await owed(['one', 'two']);
     const read = await readAll(back);
     expect(read.map(textOf)).toEqual(['one', 'two']);
@@ -53,7 +53,7 @@ describe('the inbox', () => {
     await until(async () => (await back.pendingCount()).pending === 0, 'it is owed still');
   });
 
-  it('surfaces what was not confirmed again, at once, to whoever reads next (RDR-11)', async () => {
+  it('the client surfaces unconfirmed posts again at once to the next reader', async () => {
     const { bob, back } = await owed(['one', 'two']);
     for await (const post of back.read({ idleMs: 500 })) expect(textOf(post)).toMatch(/one|two/);
     const again = await readAll(await ground.connect(bob), { idleMs: 500 });
@@ -61,7 +61,7 @@ describe('the inbox', () => {
     expect(again.every(({ redelivered }) => redelivered)).toBe(true);
   });
 
-  it('confirms after the loop what was read in it; it does not come again', async () => {
+  it('a post can be confirmed after its read loop has ended, and is not redelivered', async () => {
     const { bob, back } = await owed(['one', 'two']);
     const read: Surfaced[] = [];
     for await (const post of back.read()) read.push(post);
@@ -70,7 +70,7 @@ describe('the inbox', () => {
     expect(await readAll(await ground.connect(bob), { idleMs: 0 })).toEqual([]);
   });
 
-  it('surfaces what came live and was not confirmed again, to the next loop of the same client', async () => {
+  it('an unconfirmed live post surfaces again in the next read loop of the same client', async () => {
     await ground.serve();
     const [alice, bob] = [await ground.add('alice'), await ground.add('bob')];
     const [sender, here] = [await ground.connect(alice), await ground.connect(bob)];
@@ -85,7 +85,7 @@ describe('the inbox', () => {
     expect(await readAll(here, { idleMs: 0 })).toEqual([]);
   });
 
-  it('pulls exactly what is wanted: the rest is never taken, and the next reader has it at once', async () => {
+  it('a read with a limit pulls only that many copies, and the next reader gets the rest at once', async () => {
     const { bob, back } = await owed(['one', 'two', 'three', 'four', 'five']);
     const [first, second] = await readAll(back, { limit: 2 });
     expect([first, second].map((post) => post && textOf(post))).toEqual(['one', 'two']);
@@ -96,7 +96,7 @@ describe('the inbox', () => {
     expect(rest.every(({ redelivered }) => !redelivered)).toBe(true);
   });
 
-  it('gives back what it pulled when the loop is left by a break, by an error and by an abort', async () => {
+  it('a read loop gives back the copies it pulled when it ends by break, error or abort', async () => {
     const { bob, back } = await owed(['one', 'two', 'three']);
     for await (const _post of back.read({ idleMs: 500 })) break;
     await expect(
@@ -110,7 +110,7 @@ describe('the inbox', () => {
     expect(read.map(textOf).sort()).toEqual(['one', 'three', 'two']);
   });
 
-  it('terminates and counts what is no copy for this member, and never surfaces it', async () => {
+  it('the client discards and counts messages that are not valid copies for its member', async () => {
     const { bob, back } = await owed(['genuine']);
     const journal = new TestJournal();
     const victim = await ground.connect(bob, { journal });
@@ -151,7 +151,7 @@ describe('the inbox', () => {
     expect(await readAll(back, { idleMs: 0 })).toEqual([]);
   });
 
-  it('says that a confirmation was not answered, and settles it silently when the copy comes again', async () => {
+  it('confirm() reports a broker that does not answer, and the post does not surface a second time', async () => {
     const { bob } = await owed(['one']);
     const agent = await ground.connect(bob, { timeoutMs: 2_000 });
     const reading = agent.read({ follow: true });
@@ -165,7 +165,7 @@ describe('the inbox', () => {
     await until(async () => (await agent.pendingCount()).pending === 0, 'it is owed still');
   });
 
-  it('goes on after a broker restart, without a reconnect of its own', async () => {
+  it('a following read continues after a broker restart', async () => {
     const { sender, back } = await owed(['before']);
     const seen: unknown[] = [];
     const abort = new AbortController();
@@ -193,7 +193,7 @@ describe('the inbox', () => {
     expect(seen).toEqual(['before', 'after']);
   });
 
-  it('is read by one loop at a time, and ends with the reason when the client is closed under it', async () => {
+  it('a client allows one read loop at a time, ends it on close, and rejects reads afterwards', async () => {
     const { back } = await owed([]);
     const reading = back.read({ follow: true });
     const next = reading.next();
@@ -203,7 +203,7 @@ describe('the inbox', () => {
     await expect(back.read().next()).rejects.toMatchObject({ code: 'client.closed' });
   });
 
-  it('is closed by whoever has a post in hand, in the loop and beside it; what was pulled is there for the next one', async () => {
+  it('closing a client during a read ends the loop and leaves unconfirmed posts for the next reader', async () => {
     const { bob, back } = await owed(['one', 'two', 'three']);
     const seen: unknown[] = [];
     for await (const post of back.read({ follow: true })) {
@@ -221,7 +221,7 @@ describe('the inbox', () => {
     expect(rest.map(textOf).sort()).toEqual(['one', 'three', 'two']);
   });
 
-  it('waits on its close for the confirmation of what is in hand, and for its answer', async () => {
+  it('closing a client waits for the answer to a confirmation in progress', async () => {
     const { bob, back } = await owed(['one', 'two']);
     const reading = back.read({ follow: true });
     const first = (await reading.next()).value ?? undefined;
@@ -231,7 +231,7 @@ describe('the inbox', () => {
     expect((await readAll(await ground.connect(bob), { idleMs: 0 })).map(textOf)).toEqual(['two']);
   });
 
-  it('is refused where the durable is gone; it is never made by the agent', async () => {
+  it('reading and connecting fail with client.no-durable when the agent’s consumer was deleted', async () => {
     const { bob, back } = await owed([]);
     const manager = await jetstreamManager(await ground.mesh.connect('manager'), { checkAPI: false });
     const refused = expect(back.read({ idleMs: 60_000 }).next()).rejects.toMatchObject({ code: 'client.no-durable' });

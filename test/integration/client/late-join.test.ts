@@ -81,7 +81,7 @@ describe('a leave', () => {
       () => daemon.asked,
     );
 
-  it('closes the membership that the daemon was still granting', async () => {
+  it('a leave closes the membership of a join that the daemon was still processing', async () => {
     const { daemon, agent } = await start();
     const granting = Promise.withResolvers<void>();
     daemon.held = granting.promise;
@@ -97,7 +97,7 @@ describe('a leave', () => {
     expect(await joining).toEqual({ channel: CHANNEL, state: 'left' });
   });
 
-  it('is not undone by a join that was still to be sent', async () => {
+  it('a leave is not undone by a join that was still to be sent', async () => {
     const { daemon, agent } = await start();
     await agent.join(CHANNEL);
     await ground.setClass(CHANNEL, 'live');
@@ -115,7 +115,7 @@ describe('a leave', () => {
     expect(agent.standings()).toEqual([{ channel: CHANNEL, state: 'left' }]);
   });
 
-  it('closes what a join opened whose answer was lost, also after an earlier membership', async () => {
+  it('a leave closes a membership whose join answer was lost, also after an earlier membership', async () => {
     const { daemon, agent } = await start();
     await agent.join(CHANNEL);
     await agent.leave(CHANNEL);
@@ -126,7 +126,7 @@ describe('a leave', () => {
     expect(daemon.row).toMatchObject({ state: 'left', generation: 2 });
   });
 
-  it('that was not answered is carried out before the next join, also if the answer of the last join was lost', async () => {
+  it('an unanswered leave is completed before the next join, also if the last join’s answer was lost', async () => {
     const { daemon, agent } = await start();
     await agent.join(CHANNEL);
     await agent.leave(CHANNEL);

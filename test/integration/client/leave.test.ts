@@ -7,7 +7,7 @@ const ground = groundOfEachTest();
 const CHANNEL = 'team.general';
 
 describe('a leave', () => {
-  it('surfaces nothing after a leave of what still waited for its copy', async () => {
+  it('after a leave, the client does not surface a live post that was still waiting for its copy', async () => {
     await ground.serve();
     const alice = await ground.connect(await ground.add('alice'));
     const bob = await ground.connect(await ground.add('bob'), { preferDurableMs: 50 });
@@ -24,7 +24,7 @@ describe('a leave', () => {
   });
 
   it.each(['answered', 'unanswered'])(
-    'that is %s surfaces nothing that a fast reader has fetched ahead',
+    'after an %s leave, the client surfaces none of the copies it had prefetched',
     async (how) => {
       await ground.serve();
       const [alice, added] = [await ground.connect(await ground.add('alice')), await ground.add('bob')];
@@ -42,7 +42,7 @@ describe('a leave', () => {
     },
   );
 
-  it('is not taken for settled while nobody knows whether there is a membership', async () => {
+  it('a leave reports failure, with the reason, when the membership row cannot be read', async () => {
     await ground.serve();
     const bob = await ground.add('bob');
     await joinDurably(await ground.connect(bob), CHANNEL);
@@ -60,7 +60,7 @@ describe('a leave', () => {
     });
   });
 
-  it('surfaces nothing after a leave of the history that was still on its way', async () => {
+  it('after a leave, the client does not surface backfill that it had already requested', async () => {
     await ground.serve();
     const alice = await ground.connect(await ground.add('alice'));
     for (const text of ['old one', 'old two']) await alice.post({ channel: CHANNEL, text });

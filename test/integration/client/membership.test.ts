@@ -11,7 +11,7 @@ const ground = groundOfEachTest();
 const CHANNEL = 'team.general';
 
 describe('a membership', () => {
-  it('that is joined again before its leave was answered is a new generation, also when the leave was carried out (torture seed 2)', async () => {
+  it('a rejoin before the leave was answered starts a new generation of the membership', async () => {
     await ground.serve();
     const bob = await ground.add('bob');
     const proxy = await TcpProxy.to(ground.mesh.url);
@@ -31,7 +31,7 @@ describe('a membership', () => {
     await proxy.close();
   });
 
-  it('is joined live without a daemon, with cause and age, and becomes durable by itself when one comes (REG-02)', async () => {
+  it('a join without a daemon is live, reports why, and becomes durable once a daemon starts', async () => {
     const journal = new TestJournal();
     const standings: Standing[] = [];
     const carol = await ground.add('carol');
@@ -54,7 +54,7 @@ describe('a membership', () => {
     expect(standings.map(({ state }) => state)).toEqual(['live', 'durable']);
   });
 
-  it('delivers live with no daemon at all', async () => {
+  it('a joined client receives posts live when no daemon runs', async () => {
     const [alice, bob] = [
       await ground.connect(await ground.add('alice')),
       await ground.connect(await ground.add('bob')),
@@ -67,7 +67,7 @@ describe('a membership', () => {
     expect(read[0]).toMatchObject({ durable: false, seq: null, source: 'live' });
   });
 
-  it('warns, where no lease is ready, of the durable, the space and the condition, and advises to reconnect', async () => {
+  it('a client warns on connect when no daemon is ready, naming its consumer, the space and the cause', async () => {
     const journal = new TestJournal();
     const bob = await ground.add('bob');
     await ground.connect(bob, { journal });
@@ -80,7 +80,7 @@ describe('a membership', () => {
     expect(quiet.lines()).toEqual([]);
   });
 
-  it('is refused by the broker outside the read grant, and nothing is joined', async () => {
+  it('a join outside the read grant or with a wildcard is rejected and creates no membership', async () => {
     await ground.serve();
     const agent = await ground.connect(await ground.add('bob', { read: ['team.general'] }));
     await expect(agent.join('other')).rejects.toMatchObject({ code: 'join.refused' });
@@ -89,7 +89,7 @@ describe('a membership', () => {
     expect(await agent.memberships()).toEqual([]);
   });
 
-  it('surfaces a post once to a member that is here, as its copy', async () => {
+  it('a connected member sees each post once, as its durable copy', async () => {
     await ground.serve();
     const [alice, bob] = [
       await ground.connect(await ground.add('alice')),
@@ -107,7 +107,7 @@ describe('a membership', () => {
     await until(async () => (await bob.pendingCount()).pending === 0, 'a copy was not confirmed');
   });
 
-  it('surfaces posts without an id once each to a member that is here, by their copies', async () => {
+  it('a connected member sees each post without an id once, as its durable copy', async () => {
     await ground.serve();
     const alice = await ground.connect(await ground.add('alice'));
     const bob = await ground.connect(await ground.add('bob'));
@@ -120,7 +120,7 @@ describe('a membership', () => {
     ]);
   });
 
-  it('surfaces a post that is too large for a copy live, though it has no id or a copy is preferred', async () => {
+  it('a post that is too large for a copy surfaces live, also without an id and with preferDurableMs', async () => {
     await ground.serve();
     const stock = await ground.mesh.connect((await ground.add('alice')).credential);
     const bob = await ground.connect(await ground.add('bob'), { preferDurableMs: 600_000 });
@@ -134,7 +134,7 @@ describe('a membership', () => {
     }
   });
 
-  it('waits for the copy of a live post where that is preferred, and surfaces the post with its sequence', async () => {
+  it('with preferDurableMs, the client waits for the copy of a live post and surfaces it with its sequence', async () => {
     await ground.serve();
     const alice = await ground.connect(await ground.add('alice'));
     const bob = await ground.connect(await ground.add('bob'), { preferDurableMs: 30_000 });
@@ -144,7 +144,7 @@ describe('a membership', () => {
     expect(await reading).toMatchObject([{ durable: true, seq, source: 'durable' }]);
   });
 
-  it('is the same after a join that is repeated, and after one whose answer was lost (REG-05, REG-03)', async () => {
+  it('a membership is unchanged by a repeated join, also after a join whose answer was lost', async () => {
     await ground.serve();
     const [alice, bob] = [await ground.add('alice'), await ground.add('bob')];
     const raw = await ground.mesh.connect(bob.credential);
@@ -170,7 +170,7 @@ describe('a membership', () => {
     expect((await readAll(agent, { idleMs: 0 })).map(textOf).sort()).toEqual(['one', 'two']);
   });
 
-  it('drops on a leave what was owed, surfaces nothing of it, not even what was pulled, and history still has it', async () => {
+  it('a leave drops pending posts, including those already pulled, and history still has them', async () => {
     await ground.serve();
     const [alice, bob] = [
       await ground.connect(await ground.add('alice')),
@@ -194,7 +194,7 @@ describe('a membership', () => {
     expect((await bob.join(CHANNEL)).generation).toBe(3);
   });
 
-  it('closes on a leave what an earlier process joined, and says so when there is nothing to close', async () => {
+  it('a leave closes a membership that an earlier process opened, and reports when there is none', async () => {
     await ground.serve();
     const bob = await ground.add('bob');
     const first = await ground.connect(bob);
@@ -210,7 +210,7 @@ describe('a membership', () => {
     expect(await third.leave('team.never')).toEqual({ channel: 'team.never', ...nothing });
   });
 
-  it('tells a leave that no daemon answered, and closes it by itself when one comes', async () => {
+  it('a leave without a daemon reports failure, and the client completes it once a daemon starts', async () => {
     await ground.serve();
     const agent = await ground.connect(await ground.add('bob'));
     await agent.join(CHANNEL);
@@ -227,7 +227,7 @@ describe('a membership', () => {
     expect(await agent.memberships()).toMatchObject([{ state: 'left' }]);
   });
 
-  it('is not opened again by a client that learns that somebody else left with its identity', async () => {
+  it('a reconnecting client does not rejoin a channel that another process left with its identity', async () => {
     await ground.serve();
     const bob = await ground.add('bob');
     const resident = await ground.connect(bob);
@@ -242,7 +242,7 @@ describe('a membership', () => {
     await until(async () => (await resident.memberships())[0]?.state === 'left', 'it was opened again');
   });
 
-  it('is joined and left on request, although another process has left or joined meanwhile', async () => {
+  it('join and leave still work after another process with the same identity has left or joined', async () => {
     await ground.serve();
     const bob = await ground.add('bob');
     const [resident, passing] = [await ground.connect(bob), await ground.connect(bob)];
@@ -255,7 +255,7 @@ describe('a membership', () => {
     expect(await resident.memberships()).toMatchObject([{ state: 'left', generation: 3 }]);
   });
 
-  it('follows the class of its channel: live with the reason, and durable by itself again (M8)', async () => {
+  it('a membership switches between live and durable when the class of its channel changes', async () => {
     await ground.serve();
     const agent = await ground.connect(await ground.add('bob'));
     await ground.setClass(CHANNEL, 'live');
@@ -283,7 +283,7 @@ describe('a membership', () => {
     expect(await agent.join('team.other')).toMatchObject({ state: 'live' });
   });
 
-  it('marks history as history, and brings no second copy of it once the backstop is there (RDR-07)', async () => {
+  it('backfilled posts are marked as backfill and are not delivered again as durable copies', async () => {
     const [alice, bob] = [await ground.add('alice'), await ground.add('bob')];
     const sender = await ground.connect(alice);
     await ground.serve();

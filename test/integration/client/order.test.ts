@@ -62,7 +62,7 @@ it('a reader that waits gets the posts of a crashed one in order', async () => {
   expect((await readAll(bob, { limit: 6, idleMs })).map(textOf)).toEqual(numbers(6));
 });
 
-it('a post surfaces whose id was used before the broker’s window', async () => {
+it('a post that reuses an id after the broker’s duplicate window surfaces as a new post', async () => {
   const { alice, bob, manager } = await pending(0);
   const { chat, inbox } = streams('main');
   for (const stream of [chat, inbox]) await manager.streams.update(stream, { duplicate_window: 100e6 });
@@ -76,7 +76,7 @@ it('a post surfaces whose id was used before the broker’s window', async () =>
   }
 });
 
-it('`inspect` gets the events of the client’s actors, and a post costs none', async () => {
+it('the client’s `inspect` option gets the events of its actors, but not one for each post', async () => {
   const { bob, events } = await pending(15);
   expect(events).toEqual(expect.arrayContaining(['join.requested', 'live.bound']));
   events.length = 0;

@@ -26,7 +26,7 @@ async function parkedOf(agent: Agent) {
   return items;
 }
 
-it('more parked posts than a window block nothing, are not pending, and outlast the daemon', async () => {
+it('more parked posts than a window holds block nothing, are not pending, and survive a daemon restart', async () => {
   const { daemon, bob, post } = await start();
   await Promise.all(Array.from({ length: 260 }, (_, n) => post(`${n}`)));
   await post('good');
@@ -41,7 +41,7 @@ it('more parked posts than a window block nothing, are not pending, and outlast 
   expect(new Set((await parkedOf(bob)).map(({ msg }) => textIn(msg))).size).toBe(260);
 });
 
-it('a retried post surfaces again to the client that parked it, once, and a dropped one never', async () => {
+it('a parked post surfaces once more when it is retried, and never when it is dropped', async () => {
   const { bob, post } = await start();
   await post('dropped');
   await post('retried');
@@ -93,7 +93,7 @@ it('a leave removes and counts the parked posts of its channel, and a later join
   expect((await parkedOf(bob)).map(({ msg }) => textIn(msg))).toEqual(['kept']);
 });
 
-it('a post that came without a copy is refused by name', async () => {
+it('parking a live post, which has no copy, fails with park.no-copy', async () => {
   const { bob, post } = await start();
   await ground.setClass('team.live', 'live');
   await bob.join('team.live');

@@ -20,7 +20,7 @@ const ground = groundOfEachTest();
 const CHANNEL = 'team.general';
 
 describe('posting', () => {
-  it('answers with how far the post is taken care of: durable, queued, live (FAN-08)', async () => {
+  it('post() reports the delivery of a post as durable, queued or live', async () => {
     const alice = await ground.connect(await ground.add('alice'));
     expect((await alice.post({ channel: CHANNEL, text: 'no daemon' })).delivery).toBe('queued');
     await ground.serve();
@@ -29,7 +29,7 @@ describe('posting', () => {
     expect((await alice.post({ channel: 'team.live', text: 'live' })).delivery).toBe('live');
   });
 
-  it('refuses a post that leaves no room for the envelope of a copy, unless it needs no copy', async () => {
+  it('post() refuses a post that leaves no room for the envelope of a copy, unless it needs no copy', async () => {
     const alice = await ground.connect(await ground.add('alice'));
     await ground.setClass('team.live', 'live');
     const text = 'x'.repeat(1_048_576 - 1_500);
@@ -39,7 +39,7 @@ describe('posting', () => {
     expect(await alice.post({ channel: 'team.live', text })).toMatchObject({ delivery: 'live', seq: 1 });
   });
 
-  it('recognizes a post that is sent again with the same id, and never two without an id', async () => {
+  it('post() reports a repeated id as a duplicate, and never posts without an id', async () => {
     const alice = await ground.connect(await ground.add('alice'));
     const first = await alice.post({ channel: CHANNEL, text: 'one', id: 'same' });
     const again = await alice.post({ channel: CHANNEL, text: 'one', id: 'same' });
@@ -53,7 +53,7 @@ describe('posting', () => {
     expect([a.duplicate, b.duplicate, (b.seq ?? 0) - (a.seq ?? 0)]).toEqual([false, false, 1]);
   });
 
-  it('keeps the form of its message ids, so that a repeat after an upgrade of the client is recognized', async () => {
+  it('the client keeps the format of its message ids, so that a repeat after an upgrade is recognized', async () => {
     const added = await ground.add('alice');
     const { seq } = await (await ground.connect(added)).post({ channel: CHANNEL, text: 'one', id: 'p1' });
     const delivery = await ground.mesh.connect('delivery');
@@ -62,7 +62,7 @@ describe('posting', () => {
     expect(stored.headers?.get('Nats-Msg-Id')).toBe(id.digest('base64url').slice(0, 16));
   });
 
-  it('is refused clearly where the broker denies it, and nothing is stored', async () => {
+  it('a post that the broker denies fails with post.denied, and nothing is stored', async () => {
     const alice = await ground.connect(await ground.add('alice', { post: ['team.general'] }));
     await expect(alice.post({ channel: 'team.other', text: 'x' })).rejects.toMatchObject({
       code: 'post.denied',
@@ -71,7 +71,7 @@ describe('posting', () => {
     expect((await alice.post({ channel: CHANNEL, text: 'x' })).seq).toBe(1);
   });
 
-  it('refuses what is not a post before anything is sent', async () => {
+  it('post() rejects a wildcard channel and empty, malformed or oversized content', async () => {
     const alice = await ground.connect(await ground.add('alice'));
     await expect(alice.post({ channel: 'team.*', text: 'x' })).rejects.toMatchObject({ code: 'name.channel.wildcard' });
     await expect(alice.post({ channel: CHANNEL })).rejects.toMatchObject({ code: 'post.malformed' });
@@ -83,7 +83,7 @@ describe('posting', () => {
     });
   });
 
-  it('says that nobody knows where the broker did not answer, and is safe to repeat with the same id', async () => {
+  it('a post that the broker does not answer fails with post.unanswered, and is safe to repeat with its id', async () => {
     const alice = await ground.connect(await ground.add('alice'), { timeoutMs: 2_000 });
     await freezeBroker(ground.mesh);
     const lost = alice.post({ channel: CHANNEL, text: 'x', id: 'x' });
@@ -92,7 +92,7 @@ describe('posting', () => {
     expect(await alice.post({ channel: CHANNEL, text: 'x', id: 'x' })).toMatchObject({ seq: 1, duplicate: true });
   });
 
-  it('surfaces a mention on a live channel to the one who is away, and not twice', async () => {
+  it('a mention on a live channel surfaces once to an agent that was offline', async () => {
     await ground.setClass('team.live', 'live');
     const [alice, bob] = [await ground.connect(await ground.add('alice')), await ground.add('Bob')];
     // A daemon that starts has read every row; one that runs may meet the post before the rows.
@@ -105,7 +105,7 @@ describe('posting', () => {
     expect(read[0]?.message.mentions).toEqual(['bob']);
   });
 
-  it('does not surface an agent its own posts', async () => {
+  it('the client does not surface an agent’s own posts', async () => {
     await ground.serve();
     const alice = await ground.connect(await ground.add('alice'));
     await alice.join(CHANNEL);
@@ -115,7 +115,7 @@ describe('posting', () => {
 });
 
 describe('the rail', () => {
-  it('keeps silence and refusal apart', async () => {
+  it('the client distinguishes a missing daemon (rail.silent) from a refused request (rail.refused)', async () => {
     const agent = await ground.connect(await ground.add('bob', { read: ['team.general'] }));
     await expect(agent.pendingCount()).rejects.toMatchObject({ code: 'rail.silent' });
     await expect(agent.history(CHANNEL)).rejects.toMatchObject({ code: 'rail.silent' });
@@ -130,7 +130,7 @@ describe('the rail', () => {
 });
 
 describe('connecting', () => {
-  it('says who it is by its credential alone, and refuses one that is no agent’s', async () => {
+  it('a client takes its identity from its credential, and rejects a credential that is not an agent’s', async () => {
     const bob = await ground.add('bob');
     const agent = await ground.connect(bob);
     expect([agent.space, agent.principal, agent.member]).toEqual(['main', 'local.bob', bob.member]);
@@ -143,7 +143,7 @@ describe('connecting', () => {
     });
   });
 
-  it('names the broker that is not there', async () => {
+  it('connecting to a stopped broker fails with broker.unreachable and its URL', async () => {
     const bob = await ground.add('bob');
     await ground.mesh.stopBroker();
     await expect(ground.connect(bob)).rejects.toMatchObject({
@@ -153,7 +153,7 @@ describe('connecting', () => {
     await ground.mesh.startBroker();
   });
 
-  it('says that it is here, and what it does, as long as it is', async () => {
+  it('a client publishes its presence and status, and removes them when it closes', async () => {
     const bob = await ground.add('bob');
     const agent = await ground.connect(bob, { presence: { kind: 'agent' } });
     const looking = await connectAsAccount(ground.mesh);
@@ -174,7 +174,7 @@ describe('connecting', () => {
 });
 
 describe('an open mesh', () => {
-  it('is live only: joins say so, posts reach who is subscribed and are stored nowhere', async () => {
+  it('an open mesh is live only: joins report that, and posts reach subscribers without being stored', async () => {
     const mesh = await startMesh({ open: true, space: 'dev' });
     const agents: Agent[] = [];
     const connectOpen = async (name: string) => {

@@ -45,7 +45,7 @@ function loopOf(agent: Agent): () => Promise<Surfaced> {
 }
 
 describe('after a clean close', () => {
-  it('nothing comes again that a reader confirmed while it was behind the sender', async () => {
+  it('after a clean close, no post is redelivered that a lagging reader had confirmed', async () => {
     const { bob, reader, send } = await joined();
     await send(1, 140);
     expect((await readAll(reader, { limit: 140, idleMs })).map(textOf)).toEqual(texts(1, 140));
@@ -54,7 +54,7 @@ describe('after a clean close', () => {
     expect((await readAll(await ground.connect(bob), { limit: 1, idleMs })).map(textOf)).toEqual(['141']);
   });
 
-  it('nothing comes again that was confirmed live while no daemon ran', async () => {
+  it('after a clean close, no post is redelivered that was confirmed live while no daemon ran', async () => {
     const { bob, reader, send } = await joined();
     await ground.unserve();
     await send(1, 5);
@@ -66,7 +66,7 @@ describe('after a clean close', () => {
     expect((await readAll(await ground.connect(bob), { idleMs: 0 })).map(textOf)).toEqual(['4', '5']);
   });
 
-  it('a mention on a live channel does not come again, and had its place among the other posts', async () => {
+  it('a mention on a live channel surfaces in order and is not redelivered after a clean close', async () => {
     const { alice, bob, reader } = await joined();
     await ground.unserve();
     await ground.setClass('team.live', 'live');
@@ -86,19 +86,22 @@ describe('a durable channel surfaces in order', () => {
     { daemon: true, backfill: 0 },
     { daemon: true, backfill: 10 },
     { daemon: false, backfill: 0 },
-  ])('when a member joins with 100 pending and a new post comes: %o', async ({ daemon, backfill }) => {
-    const { bob, reader, send } = await joined();
-    await send(1, 100);
-    await untilHandedOff(reader, 100);
-    await reader.close();
-    if (!daemon) await ground.unserve();
-    const back = await ground.connect(bob);
-    await back.join(channel, { backfill });
-    await send(101, 101);
-    expect((await readAll(back, { limit: 101, idleMs })).map(textOf)).toEqual(texts(1, 101));
-  });
+  ])(
+    'posts surface in order when a member joins with 100 pending and a new post arrives: %o',
+    async ({ daemon, backfill }) => {
+      const { bob, reader, send } = await joined();
+      await send(1, 100);
+      await untilHandedOff(reader, 100);
+      await reader.close();
+      if (!daemon) await ground.unserve();
+      const back = await ground.connect(bob);
+      await back.join(channel, { backfill });
+      await send(101, 101);
+      expect((await readAll(back, { limit: 101, idleMs })).map(textOf)).toEqual(texts(1, 101));
+    },
+  );
 
-  it('when posts that came live still wait as the membership becomes durable', async () => {
+  it('posts surface in order when live posts are still queued as the membership becomes durable', async () => {
     const { send } = await joined();
     await ground.unserve();
     const carol = await ground.connect(await ground.add('carol'));
@@ -110,7 +113,7 @@ describe('a durable channel surfaces in order', () => {
     expect((await readAll(carol, { limit: 6, idleMs })).map(textOf)).toEqual(texts(1, 6));
   });
 
-  it('and goes on live when the channel becomes live before the client has noticed', async () => {
+  it('posts surface in order when the channel becomes live before the client has noticed', async () => {
     const { bob, send } = await joined();
     const reader = await ground.connect(bob, { watch: { urgentMs: 600_000, calmMs: 600_000 } });
     await joinDurably(reader, channel);
@@ -124,7 +127,7 @@ describe('while the agent handles a post', () => {
   /** Lets the second pass for which a post may outlive its withdrawal, and shows that the broker has none. */
   const nothingComesTo = async (agent: Agent) => expect(await readAll(agent, { idleMs: 1_000 })).toEqual([]);
 
-  it.each([1, 40])('a leave by another process ends the channel at post %i', async (at) => {
+  it.each([1, 40])('a leave by another process stops a reader’s posts of that channel at post %i', async (at) => {
     const { alice, bob, reader, send } = await joined();
     await joinDurably(reader, 'team.other');
     await send(1, at + 29);
@@ -144,7 +147,7 @@ describe('while the agent handles a post', () => {
     );
   });
 
-  it('a narrowed grant ends the backfill that waits', async () => {
+  it('narrowing a grant discards the backfill that the client has not surfaced yet', async () => {
     const { alice, send } = await joined();
     await send(1, 30);
     const carol = await ground.add('carol');
@@ -167,7 +170,7 @@ describe('while the agent handles a post', () => {
     expect(textOf(await next())).toBe('other');
   });
 
-  it('a second reader gets all other posts, and none that is held, however many ack waits pass', async () => {
+  it('a second reader gets every post except those the first one holds, however many ack waits pass', async () => {
     const { bob, reader, send } = await joined({ ackWaitMs: 2_000 });
     const second = await ground.connect(bob);
     await joinDurably(second, channel);
@@ -186,7 +189,7 @@ describe('while the agent handles a post', () => {
 });
 
 describe('a handler that throws', () => {
-  it('sees its attempts counted across clients, puts the post off, and gets the later ones', async () => {
+  it('the attempts of a failing post are counted across clients, and retryLater lets later posts through', async () => {
     const { bob, send } = await joined();
     await send(1, 5);
     const seen: string[] = [];
@@ -205,7 +208,7 @@ describe('a handler that throws', () => {
     expect(seen).toEqual(['1/1', '2/1', '2/2', '2/3', '3/1', '4/1', '5/1']);
   });
 
-  it.each(['durable', 'live'])('gets a %s post again that it put off, and not before its time', async (source) => {
+  it.each(['durable', 'live'])('retryLater surfaces a %s post again, and not before its delay', async (source) => {
     const { reader, send } = await joined();
     if (source === 'live') await ground.unserve();
     await send(1, 1);

@@ -16,7 +16,7 @@ vi.mock('@nats-io/nats-core', async () => {
 const ground = groundOfEachTest();
 const channel = 'team.general';
 
-it('with nats-core installed twice, live posts surface without a daemon, and refusals have their names', async () => {
+it('with nats-core installed twice, live posts still surface and errors keep their codes', async () => {
   expect((await import('@nats-io/nats-core')).TimeoutError).not.toBe(transport.TimeoutError);
   await ground.serve();
   const [alice, bob] = [await ground.connect(await ground.add('alice')), await ground.connect(await ground.add('bob'))];

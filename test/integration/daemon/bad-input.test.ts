@@ -47,7 +47,7 @@ describe.concurrent('a lease row', () => {
     ['that is dated in the future', { ...row, since: future, acquiredAt: future }, 'local.delivery'],
     ['that is no row', { holder: 7 }, '(an unreadable row)'],
   ] as const)(
-    '%s is not touched, and is taken over when the broker has let it end',
+    'a lease row %s blocks a daemon’s start until it expires, then a standby takes over',
     async ([, value, holder], context) => {
       const { expect } = context;
       const mesh = await open(context);
@@ -89,7 +89,7 @@ describe.concurrent('a bucket of the lease', () => {
       'its rows end after 2.5 s, and a holder goes by its lease for 2.5 s',
     ],
   ] as const)(
-    'whose rows %s is refused by name before the lease, and nothing is written (LSE-11)',
+    'a daemon refuses to start, and writes no lease, when the lease bucket’s rows %s',
     async ([, ageMs, why], context) => {
       const { expect } = context;
       const mesh = await open(context);
@@ -112,7 +112,7 @@ describe.concurrent('a bucket of the lease', () => {
     },
   );
 
-  it('that says nothing when a row ends: the holder knows by its own clock, makes it again, and serves on (LSE-12, LSE-15)', async (context) => {
+  it('a daemon whose lease expires without a delete marker notices by its own clock and serves again', async (context) => {
     const { expect } = context;
     const mesh = await startMesh({ leaseTtlMs: 2_000 });
     context.onTestFinished(() => mesh.dispose());
@@ -152,7 +152,7 @@ describe.concurrent('a clock that jumps', () => {
   it.for([
     ['an hour ahead', 3_600_000],
     ['an hour back', -3_600_000],
-  ] as const)('%s: what it doubts it asks about, and it serves on', async ([, jumpMs], context) => {
+  ] as const)('a daemon keeps delivering after the wall clock jumps %s', async ([, jumpMs], context) => {
     const { expect } = context;
     const mesh = await open(context);
     const [alice, bob] = [await Agent.add(mesh, 'alice'), await Agent.add(mesh, 'bob')];

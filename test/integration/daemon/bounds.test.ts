@@ -13,7 +13,7 @@ const CHANNEL = 'team.general';
 describe('a member at its quota', () => {
   const suite = deliverySuite({ daemonQuota: 3 });
 
-  it('gets no further copies, which is told in its row and by join and pending, and gets them again when there is room', async () => {
+  it('a member at its quota misses posts, is informed by join and pendingCount, and gets new ones after reading', async () => {
     const [alice, bob, carol] = [await suite.agent('alice'), await suite.agent('bob'), await suite.agent('carol')];
     await bob.join(CHANNEL);
     await carol.join(CHANNEL);
@@ -52,7 +52,7 @@ describe('a member at its quota', () => {
 describe('a member at its quota over a restart of the daemon', () => {
   const suite = deliverySuite({ daemonQuota: 1 });
 
-  it('everything that it missed is told as one range, of all its channels, until it leaves', async () => {
+  it('posts missed over quota are reported as one range across channels and daemon restarts, until a leave', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     const missed = async (count: number) => {
       await until(
@@ -82,10 +82,10 @@ describe('a member at its quota over a restart of the daemon', () => {
   });
 });
 
-describe('retention takes posts while no daemon copies', () => {
+describe('retention removes posts while no daemon runs', () => {
   const suite = deliverySuite({ history: 5 });
 
-  it('that is told with its range, kept over restarts, and added to; what is left surfaces (F7)', async () => {
+  it('posts that retention removed before delivery are reported as a range that accumulates across restarts', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     const manager = await suite.mesh.connect('manager');

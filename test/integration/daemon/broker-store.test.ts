@@ -13,7 +13,7 @@ describe.concurrent('a broker that goes into lame duck mode', () => {
   /** What `nats-server --signal ldm` sends. */
   const goLame = ({ mesh }: Ground) => process.kill(mesh.pid(), 'SIGUSR2');
 
-  it('and is started again stores nothing from then on: nobody is served, what was confirmed to its sender comes afterwards', async (context) => {
+  it('the daemon pauses while its broker is in lame duck mode, and loses no post once the broker restarts', async (context) => {
     const ground = await open(context);
     const [alice, bob] = [await Agent.add(ground.mesh, 'alice'), await Agent.add(ground.mesh, 'bob')];
     const running = await serving(ground, {
@@ -48,7 +48,7 @@ describe.concurrent('a broker that goes into lame duck mode', () => {
     context.expect(running.journal.lines().filter((line) => line.startsWith('✗'))).toEqual([]);
   });
 
-  it('and stays away: the daemon ends by the window, with the line', async (context) => {
+  it('the daemon exits with an error when a lame duck broker stays away past the outage limit', async (context) => {
     const ground = await open(context);
     const running = await serving(ground);
     goLame(ground);
@@ -57,7 +57,7 @@ describe.concurrent('a broker that goes into lame duck mode', () => {
 });
 
 describe('a broker whose store is not up yet', () => {
-  it('answers that nobody is there: nothing is given up and nobody is served, and everything goes on when it is, timers too (RAIL-06)', async (context) => {
+  it('the daemon waits while the broker has no JetStream, then resumes delivery and timers', async (context) => {
     const ground = await open(context);
     const [alice, bob] = [await Agent.add(ground.mesh, 'alice'), await Agent.add(ground.mesh, 'bob')];
     const running = await serving(ground, {
@@ -93,7 +93,7 @@ describe('a broker whose store is not up yet', () => {
 });
 
 describe('a broker whose disk is full', () => {
-  it('stores nothing any more: the daemon serves nobody and says so, and serves on when the broker is back with room', async (context) => {
+  it('the daemon pauses while the broker’s disk is full, and resumes when the broker is back with room', async (context) => {
     const ground = await open(context);
     const [alice, bob] = [await Agent.add(ground.mesh, 'alice'), await Agent.add(ground.mesh, 'bob')];
     const running = await serving(ground, {

@@ -27,7 +27,7 @@ const process = ({ mesh, proxy, ends }: Ground, env: Record<string, string> = {}
   return daemon;
 };
 describe.concurrent('a broker', () => {
-  it('that is killed and stays away: the daemon ends by the window, with the line', async (context) => {
+  it('the daemon exits with an error when a killed broker stays away past the outage limit', async (context) => {
     const ground = await open(context);
     const running = await serving(ground);
     const began = performance.now();
@@ -35,7 +35,7 @@ describe.concurrent('a broker', () => {
     await endsAsGone(running, context, began);
   });
 
-  it('that is stopped and stays away: the same', async (context) => {
+  it('the daemon exits with an error when a stopped broker stays away past the outage limit', async (context) => {
     const ground = await open(context);
     const running = await serving(ground);
     const began = performance.now();
@@ -43,7 +43,7 @@ describe.concurrent('a broker', () => {
     await endsAsGone(running, context, began);
   });
 
-  it('that is killed and back within the window: the daemon serves on, and says nothing', async (context) => {
+  it('the daemon resumes without logging an error when a killed broker returns within the outage limit', async (context) => {
     const ground = await open(context);
     const bob = await Agent.add(ground.mesh, 'bob');
     const running = await serving(ground, { ...QUICK, COTAL_DELIVERY_BROKER_GONE_MS: '30000' });
@@ -58,14 +58,14 @@ describe.concurrent('a broker', () => {
     context.expect(running.journal.lines().filter((line) => line.startsWith('✗'))).toEqual([]);
   });
 
-  it('that stops answering without closing the socket: noticed by unanswered pings, then the window (WDG-04)', async (context) => {
+  it('the daemon detects a frozen broker whose socket stays open, and exits after the outage limit', async (context) => {
     const ground = await open(context);
     const running = await serving(ground);
     ground.mesh.freeze();
     await endsAsGone(running, context);
   });
 
-  it('that answers nobody for a while, shorter than the window: the daemon serves on', async (context) => {
+  it('the daemon keeps delivering after a broker freeze that is shorter than the outage limit', async (context) => {
     const ground = await open(context);
     const [alice, bob] = [await Agent.add(ground.mesh, 'alice'), await Agent.add(ground.mesh, 'bob')];
     const running = await serving(ground, { ...QUICK, COTAL_DELIVERY_BROKER_GONE_MS: '30000' });
@@ -78,7 +78,7 @@ describe.concurrent('a broker', () => {
     context.expect(texts(await bob.read(1, 10_000))).toEqual(['after the freeze']);
   });
 
-  it("that is another account's in its place: nothing is done there, and the daemon ends by the window", async (context) => {
+  it('the daemon writes nothing to a foreign broker at its broker’s address, and exits after the outage limit', async (context) => {
     const ground = await open(context);
     const running = await serving(ground);
     const other = await startMesh();
@@ -92,14 +92,14 @@ describe.concurrent('a broker', () => {
     context.expect(inbox.json<{ state: { messages: number } }>().state.messages).toBe(0);
   });
 
-  it('behind a link that swallows everything: noticed by unanswered pings, then the window', async (context) => {
+  it('the daemon detects a link that passes no traffic, and exits after the outage limit', async (context) => {
     const ground = await open(context);
     const running = await serving(ground);
     ground.proxy.hold('toBroker', 'toClient');
     await endsAsGone(running, context);
   });
 
-  it('behind a link that swallows for a while: nothing is said of anybody else, and the burst does no harm (WDG-06)', async (context) => {
+  it('the daemon delivers and discards no entry after the link held back the broker’s replies for a while', async (context) => {
     const ground = await open(context);
     const [alice, bob] = [await Agent.add(ground.mesh, 'alice'), await Agent.add(ground.mesh, 'bob')];
     const running = await serving(ground, { ...QUICK, COTAL_DELIVERY_BROKER_GONE_MS: '30000' });
@@ -113,7 +113,7 @@ describe.concurrent('a broker', () => {
     context.expect(running.daemon.tally.get('entries.refused')).toBe(0);
   });
 
-  it('that is two seconds away: everything takes longer, nothing ends, with the bounds as they are by default', async (context) => {
+  it('with default timeouts, the daemon keeps serving over a link with a round trip of two seconds', async (context) => {
     const ground = await open(context);
     const [alice, bob] = [await Agent.add(ground.mesh, 'alice'), await Agent.add(ground.mesh, 'bob')];
     const running = await serving(ground, {});
@@ -127,7 +127,7 @@ describe.concurrent('a broker', () => {
 });
 
 describe.concurrent('a daemon that does not get to run', () => {
-  it('while its broker is there survives, however long, also when the connection was cut just before (B7, WDG-01)', async (context) => {
+  it('a daemon paused past the outage limit survives if its broker is up, also after a cut connection', async (context) => {
     const ground = await open(context);
     const bob = await Agent.add(ground.mesh, 'bob');
     const daemon = process(ground);
@@ -144,7 +144,7 @@ describe.concurrent('a daemon that does not get to run', () => {
     context.expect(daemon.stderr()).not.toContain('✗');
   });
 
-  it('while its broker is gone ends past the backstop, by the clock, with that line (B3)', async (context) => {
+  it('a daemon paused past the backstop timeout while its broker is gone exits 1 and logs why', async (context) => {
     const ground = await open(context);
     // The window leaves a busy machine the time to stop it within.
     const daemon = process(ground, { COTAL_DELIVERY_BROKER_GONE_MS: '5000' });

@@ -19,7 +19,7 @@ const LEASE = {
   COTAL_DELIVERY_LEASE_TTL_MS: '10000',
 };
 
-it('a server of three that goes into lame duck mode is left for another one by daemon and agents: what was confirmed surfaces, and the daemon serves on', {
+it('daemon and agents move to another server when one of three enters lame duck mode, and lose no post', {
   timeout: 300_000,
 }, async () => {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-lame-'));

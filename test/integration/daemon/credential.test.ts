@@ -73,7 +73,7 @@ async function forged(mesh: Mesh): Promise<Credential> {
 }
 
 describe.concurrent('a credential that expires', () => {
-  it('is told of at once, never presented again, and a proved renewal brings everything back (C1, C7, CRD-11)', async (test) => {
+  it('the daemon logs an expired credential, never presents it again, and resumes with a renewed one', async (test) => {
     const ground = await open(test);
     const [alice, bob] = [await Agent.add(ground.mesh, 'alice'), await Agent.add(ground.mesh, 'bob')];
     const old = await short(ground.mesh);
@@ -104,7 +104,7 @@ describe.concurrent('a credential that expires', () => {
     expect(texts(await bob.read(1, 10_000))).toEqual(['after the renewal']);
   });
 
-  it('may come back under another key', async (test) => {
+  it('the daemon accepts a credential with a different key after its own has expired', async (test) => {
     const ground = await open(test);
     const bob = await Agent.add(ground.mesh, 'bob');
     const old = await short(ground.mesh);
@@ -118,7 +118,7 @@ describe.concurrent('a credential that expires', () => {
     expect((await bob.asked('pendingCount', {})).pending).toBe(0);
   });
 
-  it('without a renewal ends the daemon by the backstop, with its own line, whatever became of the broker meanwhile', async (test) => {
+  it('the daemon exits 1 and blames its expired credential when no renewal comes, even if the broker is gone', async (test) => {
     const ground = await open(test);
     const running = await start(ground, await short(ground.mesh), {
       COTAL_DELIVERY_BROKER_GONE_BACKSTOP_MS: '4000',
@@ -134,7 +134,7 @@ describe.concurrent('a credential that expires', () => {
     expect(lines.join('\n')).not.toContain('broker connection unavailable');
   });
 
-  it('while the broker was away is not presented to it either, and waits for its renewal all the same', async (test) => {
+  it('the daemon does not present a credential that expired during an outage, and waits for its renewal', async (test) => {
     const ground = await open(test);
     const old = await short(ground.mesh);
     const running = await start(ground, old, { COTAL_DELIVERY_BROKER_GONE_MS: '20000' });
@@ -151,7 +151,7 @@ describe.concurrent('a credential that expires', () => {
     expect(presentedAs(ground, old)).toHaveLength(before);
   });
 
-  it('whose renewal is proved when no further connection can be made ends as a broker that is gone (C7)', async (test) => {
+  it('the daemon ends as broker-gone when it adopts a renewed credential but cannot reconnect', async (test) => {
     const ground = await open(test);
     const old = await short(ground.mesh);
     const running = await start(ground, old);
@@ -170,8 +170,8 @@ describe.concurrent('a credential that expires', () => {
   });
 });
 
-describe.concurrent('the re-read at 75 %', () => {
-  it('adopts a renewal before the old one ends; nothing is lost, and the old end passes unnoticed (C2)', async (test) => {
+describe.concurrent('re-reading the credential at 75 % of its lifetime', () => {
+  it('the daemon adopts a renewed credential before the old one expires, and keeps delivering', async (test) => {
     const ground = await open(test);
     const [alice, bob] = [await Agent.add(ground.mesh, 'alice'), await Agent.add(ground.mesh, 'bob')];
     // Long enough that also a busy machine has the last quarter of it to adopt the renewal in.
@@ -194,7 +194,7 @@ describe.concurrent('the re-read at 75 %', () => {
     expect(texts(await bob.read(1, 10_000))).toEqual(['still there']);
   });
 
-  it('that finds the same one says so by name and comes less and less often, without a connection (CRD-03)', async (test) => {
+  it('the daemon logs a credential that was not renewed and re-reads it without opening a connection', async (test) => {
     const ground = await open(test);
     const running = await start(ground, await ground.mesh.credsFor('delivery', { lifeS: 14 }), {
       COTAL_DELIVERY_CREDENTIAL_RETRY_MS: '100',
@@ -211,7 +211,7 @@ describe.concurrent('the re-read at 75 %', () => {
 });
 
 describe('reloadCreds', () => {
-  it('adopts the renewal that is expected: the answer first, then the swap, and the daemon serves on', async (test) => {
+  it('reloadCreds adopts the expected credential, answers, reconnects once, and the daemon keeps serving', async (test) => {
     const ground = await open(test);
     const bob = await Agent.add(ground.mesh, 'bob');
     const old = await ground.mesh.credsFor('delivery');
@@ -261,23 +261,20 @@ describe('reloadCreds', () => {
         return { kept };
       },
     ],
-  ] as const)(
-    'of %s is refused, adopts nothing, and leaves the connection alone (C4, CRD-06)',
-    async ([, code, make], test) => {
-      const ground = await open(test);
-      const running = await start(ground, await ground.mesh.credsFor('delivery'));
-      const made: { kept: Credential | string | undefined; expected?: string } = await make(ground.mesh);
-      running.keep(made.kept);
-      const expected = made.expected ?? fingerprintOf((made.kept as Credential).jwt);
-      expect(await reload(ground.mesh, { expected })).toMatchObject({ kind: 'refused', code });
-      expect(running.journal.count('credential.adopted')).toBe(0);
-      expect(running.journal.count('daemon.quiesced')).toBe(0);
-      expect(running.daemon.actor.getSnapshot().context.connection).toBe(1);
-      await running.started();
-    },
-  );
+  ] as const)('reloadCreds refuses a credential and keeps the connection: %s', async ([, code, make], test) => {
+    const ground = await open(test);
+    const running = await start(ground, await ground.mesh.credsFor('delivery'));
+    const made: { kept: Credential | string | undefined; expected?: string } = await make(ground.mesh);
+    running.keep(made.kept);
+    const expected = made.expected ?? fingerprintOf((made.kept as Credential).jwt);
+    expect(await reload(ground.mesh, { expected })).toMatchObject({ kind: 'refused', code });
+    expect(running.journal.count('credential.adopted')).toBe(0);
+    expect(running.journal.count('daemon.quiesced')).toBe(0);
+    expect(running.daemon.actor.getSnapshot().context.connection).toBe(1);
+    await running.started();
+  });
 
-  it('is refused while the daemon has not finished starting: its lease is ready, and the watch of it is not bound (C4)', async (test) => {
+  it('reloadCreds is refused until the daemon has finished starting', async (test) => {
     const ground = await open(test);
     let bind: (() => void) | undefined;
     const { api } = GatedBroker.prototype;
@@ -315,7 +312,7 @@ describe('reloadCreds', () => {
     expect(await reload(ground.mesh, { expected })).toMatchObject({ data: { adopted: true } });
   });
 
-  it('ends by its own deadline where the store does not answer, before the caller gives up (C3)', async (test) => {
+  it('reloadCreds is refused before the caller times out when the secret store hangs, and works afterwards', async (test) => {
     const ground = await open(test);
     const running = await start(ground, await ground.mesh.credsFor('delivery'), {
       COTAL_DELIVERY_CREDENTIAL_FLIGHT_MS: '2500',
@@ -349,7 +346,7 @@ describe('a start', () => {
     ['that is expired', (mesh: Mesh) => mesh.credsFor('delivery', { lifeS: -5 }), 'delivery.creds expired at', 0],
     ['that cannot be read', async () => '-----BEGIN', 'cannot read the credential delivery.creds', 0],
   ] as const)(
-    'with a credential %s fails at once by name, with no connection left behind (CRD-10)',
+    'a daemon with a credential %s fails to start, says why, and leaves no connection',
     async ([, make, message, dials], test) => {
       const ground = await open(test);
       const running = await startStored(ground.mesh, {

@@ -31,7 +31,7 @@ async function daemonOf(mesh: Mesh, standby = false, env: Record<string, string>
 }
 
 describe('a daemon', () => {
-  it('that meets a fault after the lease says where it came from, gives the lease back, and ends with 1 (D3)', async () => {
+  it('a daemon that hits an unexpected error logs the stack, releases the lease, and exits 1', async () => {
     const mesh = await open();
     const planted = vi.spyOn(ServingPeriod.prototype, 'open').mockRejectedValue(new Error('planted'));
     onTestFinished(() => planted.mockRestore());
@@ -47,7 +47,7 @@ describe('a daemon', () => {
     expect(row.kind).toBe('absent');
   });
 
-  it('that stands by says whom it waits for once for each holder, and takes over when that one is gone', async () => {
+  it('a standby daemon logs each lease holder once, and takes over when the holder stops', async () => {
     // The row outlives every stall of a busy machine: it changes hands because it is given back.
     const mesh = await open(20_000);
     const patient = { ...QUICK, COTAL_DELIVERY_LEASE_TTL_MS: '20000', COTAL_DELIVERY_LEASE_FENCE_MS: '16000' };
@@ -89,7 +89,7 @@ describe('a daemon', () => {
     );
   });
 
-  it('that has ended is asked to stop in vain, and nobody is told of it', async () => {
+  it('stopping a daemon that has already ended prints no warning', async () => {
     const daemon = createDaemon({ space: 'main', root: '/nonexistent', journal: new TestJournal(), signals: false });
     expect((await daemon.run()).end).toBe('refused');
     const warned = vi.spyOn(console, 'warn');
@@ -97,7 +97,7 @@ describe('a daemon', () => {
     expect(warned).not.toHaveBeenCalled();
   });
 
-  it('with an injected store needs no .cotal, and never asks the registry of the machine', async () => {
+  it('a daemon with an injected secret store ignores the machine’s mesh registry', async () => {
     const mesh = await open();
     const home = join(mesh.root, 'home');
     recordMesh({
@@ -123,7 +123,7 @@ describe('a daemon', () => {
     execFileSync('prlimit', ['--pid', String(process.pid), '--fsize=0:0']);
   const filesOf = (mesh: Mesh) => readdirSync(join(mesh.root, '.cotal')).filter((file) => file.startsWith('delivery'));
 
-  it('whose own disk is full does not start: it names the file that it could not write, and claims and leaves nothing', async () => {
+  it('a daemon on a full disk fails to start, names the file it could not write, and leaves no lease or file', async () => {
     const mesh = await open();
     const daemon = startProcess(mesh, { env: { ...QUICK, COTAL_HOME: mesh.root } });
     onTestFinished(() => daemon.kill());
@@ -139,7 +139,7 @@ describe('a daemon', () => {
     expect(row).toEqual({ kind: 'absent', revision: 0 });
   });
 
-  it('whose own disk is full while it serves goes on serving, and removes its record when it stops', async () => {
+  it('a daemon whose disk fills up keeps serving, and removes its process record when it stops', async () => {
     const mesh = await open();
     const [alice, bob] = [await Agent.add(mesh, 'alice'), await Agent.add(mesh, 'bob')];
     const daemon = startProcess(mesh, { env: { ...QUICK, COTAL_HOME: mesh.root } });

@@ -10,7 +10,7 @@ import { TestJournal } from '../../support/delivery/daemon.ts';
 import { startMesh } from '../../support/mesh.ts';
 import { until } from '../../support/until.ts';
 
-it('delivers and stops in order although its journal throws at every event', async () => {
+it('an embedded daemon delivers and stops cleanly although its journal throws at every event', async () => {
   const mesh = await startMesh();
   onTestFinished(() => mesh.dispose());
   const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
@@ -37,7 +37,7 @@ it('delivers and stops in order although its journal throws at every event', asy
 it.each([
   ['open', /is an open mesh/],
   ['auth', /"cotal down" removes it/],
-])('says why a workspace in mode %s has no delivery credential', async (mode, reason) => {
+])('an embedded daemon says why a workspace in mode %s has no delivery credential', async (mode, reason) => {
   const root = mkdtempSync(join(tmpdir(), 'plane3-embedded-'));
   onTestFinished(() => rmSync(root, { recursive: true }));
   const spaces = { main: { history: 10, quota: 10 } };

@@ -19,7 +19,7 @@ function setClockAhead(): void {
   onTestFinished(() => ahead.mockRestore());
 }
 
-it('a lease whose time has passed, and that the broker still has, fails no start', async () => {
+it('a daemon starts although the broker still holds an expired lease row', async () => {
   const env = {
     COTAL_DELIVERY_LEASE_TTL_MS: '3000',
     COTAL_DELIVERY_LEASE_RENEW_MS: '300',

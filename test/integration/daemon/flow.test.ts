@@ -6,7 +6,7 @@ import { until } from '../../support/until.ts';
 
 const POSTS = 150;
 
-it('a broker that is killed and back within the window while posts flow: every one comes, once, and nothing stays half alive (WDG-05)', async () => {
+it('every post arrives once and in order when the broker is killed and restarted while posts flow', async () => {
   const mesh = await startMesh();
   onTestFinished(() => mesh.dispose());
   const running = await startStored(mesh, {

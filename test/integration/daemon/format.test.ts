@@ -61,7 +61,7 @@ async function released() {
   return { connection, streams, upgrade, lease, alice, bob, carol, pending };
 }
 
-it('is not raised under a daemon of that release, and then keeps it from taking the lease', async () => {
+it('the store format is not upgraded while an old daemon holds the lease, and afterwards locks it out', async () => {
   const { upgrade, lease } = await released();
   await writeRow({ ...lease, value: OLD_ROW });
   expect(await upgrade()).toContain('up.format-waits');
@@ -72,7 +72,7 @@ it('is not raised under a daemon of that release, and then keeps it from taking 
   expect((await readRow(lease)).kind).toBe('found');
 });
 
-it('gets no body until it is raised, and its daemon serves on through that', async () => {
+it('the daemon stores shared post bodies only after the format upgrade, and keeps serving through it', async () => {
   const { connection, upgrade, alice, bob, carol, pending } = await released();
   const { journal } = await ground.serve({ COTAL_DELIVERY_LEASE_RENEW_MS: '100' });
   for (const member of [bob, carol]) await member.join('logs');
@@ -90,7 +90,7 @@ it('gets no body until it is raised, and its daemon serves on through that', asy
   expect(journal.count('daemon.quiesced')).toBe(0);
 });
 
-it('applies its quota only to later posts, and exactly, also to many in one round', async () => {
+it('after a store upgrade the quota applies only to later posts, and exactly, also within one round', async () => {
   const { upgrade, alice, bob, pending } = await released();
   const post = (count: number) => Promise.all(Array.from({ length: count }, () => alice.post('logs')));
   await ground.serve();
@@ -115,7 +115,7 @@ it('applies its quota only to later posts, and exactly, also to many in one roun
   expect(await bob.asked('pendingCount', {})).toMatchObject({ pending: 5, behind: true });
 });
 
-it('of a later release is refused by its format, also by a standby that is waiting', async () => {
+it('a waiting standby daemon exits 1 when the store gets the format of a later release', async () => {
   const { mesh } = ground;
   const { streams } = await jetstreamManager(await connectAsAccount(mesh), { checkAPI: false });
   await ground.serve();

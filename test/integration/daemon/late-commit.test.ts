@@ -19,7 +19,9 @@ import { until } from '../../support/until.ts';
 const PATIENCE_MS = 90_000;
 const POSTS = 18;
 
-it('copies posts that a new leader commits although their sender got no answer', { timeout: 400_000 }, async () => {
+it('the daemon delivers posts that a new cluster leader commits although their sender got no answer', {
+  timeout: 400_000,
+}, async () => {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-late-'));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const ground = await Ground.make({ folder, servers: 3, durability: 'strict', leaseTtlMs: 30_000, ackWaitMs: 4_000 });

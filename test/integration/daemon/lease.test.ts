@@ -90,7 +90,7 @@ describe('the lease: one daemon serves a space', () => {
     return { daemon, journal, ended: daemon.run() };
   };
 
-  it('a second daemon does not bind, says whose the lease is, and leaves the first its record', async () => {
+  it('a second daemon exits 1 and leaves the first daemon’s lease and process record alone', async () => {
     const mesh = await open();
     const first = asProcess(mesh);
     await first.serving();
@@ -106,7 +106,7 @@ describe('the lease: one daemon serves a space', () => {
     expect((await row(mesh))?.incarnation).toBe(before?.incarnation);
   });
 
-  it('a write that the credential may not make is a denial with subject and operation, never another holder (LSE-03)', async () => {
+  it('a denied lease write ends the daemon as lease-denied with the subject, not as a lease conflict', async () => {
     const mesh = await open();
     const pair = newPair('user');
     const subject = keySubject(buckets(mesh.space).delivery, LEASE_WRITE_KEY);
@@ -129,7 +129,7 @@ describe('the lease: one daemon serves a space', () => {
     expect(await row(mesh)).toBeUndefined();
   });
 
-  it('a renewal whose answer is lost is read back and carried on with (LSE-07)', async () => {
+  it('a daemon keeps its lease and resumes serving when the answer to a renewal is held up', async () => {
     const mesh = await open(DOUBTS_SOON);
     const proxy = await TcpProxy.to(mesh.url);
     ends.push(() => proxy.close());
@@ -147,7 +147,7 @@ describe('the lease: one daemon serves a space', () => {
     expect((await ended).end).toBe('stopped');
   });
 
-  it('in doubt it answers nobody and copies nothing; once it knows, it goes on (LSE-06)', async () => {
+  it('a daemon that is unsure of its lease answers and copies nothing, and resumes once it is confirmed', async () => {
     const mesh = await open(DOUBTS_SOON);
     const [alice, bob] = [await Agent.add(mesh, 'alice'), await Agent.add(mesh, 'bob')];
     const proxy = await TcpProxy.to(mesh.url);
@@ -167,7 +167,7 @@ describe('the lease: one daemon serves a space', () => {
     await ended;
   });
 
-  it('another writer on the row takes it: the loser ends without touching it again', async () => {
+  it('a daemon whose lease row is overwritten by another exits 1 without writing the row again', async () => {
     const mesh = await open();
     const running = await inProcess(mesh);
     const connection = await mesh.connect('delivery');
@@ -188,7 +188,7 @@ describe('the lease: one daemon serves a space', () => {
     expect(after).toMatchObject({ kind: 'found', revision: written.kind === 'stored' ? written.revision : 0 });
   });
 
-  it('a row that is gone with nobody else on it is made again, and serving goes on (LSE-12, LSE-15)', async () => {
+  it('a daemon recreates its deleted lease row and resumes serving', async () => {
     const mesh = await open();
     const bob = await Agent.add(mesh, 'bob');
     const running = await inProcess(mesh);
@@ -209,7 +209,7 @@ describe('the lease: one daemon serves a space', () => {
     expect((await bob.asked('pendingCount', {})).pending).toBe(0);
   });
 
-  it('a daemon that is paused past its lease makes it again when it wakes, if nobody took it', async () => {
+  it('a daemon paused until its lease expired takes the lease again on waking, if nobody else did', async () => {
     const mesh = await open(EXPIRES_SOON);
     const [alice, bob] = [await Agent.add(mesh, 'alice'), await Agent.add(mesh, 'bob')];
     const daemon = asProcess(mesh, { env: EXPIRES_SOON });
@@ -224,7 +224,7 @@ describe('the lease: one daemon serves a space', () => {
     expect((await row(mesh))?.incarnation).toBe(before?.incarnation);
   });
 
-  it('a paused holder whose lease was taken ends when it wakes, and has no effect before', async () => {
+  it('a paused daemon whose lease was taken exits on waking without delivering anything', async () => {
     const mesh = await open(EXPIRES_SOON);
     const [alice, bob] = [await Agent.add(mesh, 'alice'), await Agent.add(mesh, 'bob')];
     const first = asProcess(mesh, { env: EXPIRES_SOON });
@@ -243,7 +243,7 @@ describe('the lease: one daemon serves a space', () => {
     expect(texts(await bob.take(1, 1_000))).toEqual([]);
   });
 
-  it('what daemons in a row had in hand when they died is copied at once by the next one, whatever was settled in between', async () => {
+  it('a new daemon at once delivers posts that a dead daemon had pulled, also after repeated crashes', async () => {
     const mesh = await open();
     const [alice, bob] = [await Agent.add(mesh, 'alice'), await Agent.add(mesh, 'bob')];
     const connection = await mesh.connect('delivery');

@@ -16,7 +16,7 @@ const CHANNEL = 'team.general';
 describe('entries', () => {
   const suite = deliverySuite({ env: { COTAL_DELIVERY_LANE_REST_MS: '200' } });
 
-  it('copies that a daemon before this one had on the way are delivered too, though they come between those of this one', async () => {
+  it('an entry that the previous daemon stores late, between those of the current one, is still delivered', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     await alice.post(CHANNEL, { text: 'one' });
@@ -45,7 +45,7 @@ describe('entries', () => {
     expect(texts(await bob.read(2)).sort()).toEqual(['late', 'two']);
   });
 
-  it('a post comes though INBOX gives sequences out again that its reader was handed before, and that is told', async () => {
+  it('a post is delivered, with a warning, after a recreated INBOX reuses sequence numbers', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     for (const text of ['one', 'two']) await alice.post(CHANNEL, { text });
@@ -71,10 +71,10 @@ describe('entries', () => {
   });
 });
 
-describe('a durable that lost its place', () => {
+describe('a member’s consumer that skipped a copy', () => {
   const suite = deliverySuite({ env: { COTAL_DELIVERY_SURVEY_MS: '200', COTAL_DELIVERY_LANE_REST_MS: '200' } });
 
-  it('gets the copies again that it counts as settled and that lie there, and the others stay as they are', async () => {
+  it('a copy that a member’s consumer skipped is handed off again, and confirmed copies are not', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     for (const text of ['one', 'two']) await alice.post(CHANNEL, { text });

@@ -47,7 +47,7 @@ async function told(each: MeshSpace): Promise<string[]> {
 }
 
 describe('twenty spaces on one broker', () => {
-  it('are all served, each by its own daemon, which delivers to its own members and to nobody else', async () => {
+  it('twenty spaces on one broker are each served by their own daemon, only to their own members', async () => {
     for (const each of spaces()) expect(await told(each)).toEqual([`told in ${each.space}`]);
     for (const [name, { daemon, state }] of daemons) {
       await until(() => daemon.tally.get('entries.settled') === 1, state);

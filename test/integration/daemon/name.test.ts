@@ -1,4 +1,4 @@
-/** A start whose broker has a name that does not resolve, for a while or for good (UPD-21, D6). */
+/** A start whose broker has a name that does not resolve, for a while or for good. */
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { startProcess } from '../../support/delivery/daemon.ts';
 import { startStored } from '../../support/delivery/stored.ts';
@@ -24,7 +24,7 @@ const lineOf = (seconds: number) =>
   `! delivery: the name of the broker, ${NAME}, does not resolve (EAI_AGAIN); next try in ${seconds} s`;
 
 describe('a start whose broker has a name that does not resolve', () => {
-  it('for a while waits with longer and longer rests, says so each time, and serves when it does (UPD-21)', async () => {
+  it('a starting daemon retries an unresolvable broker name with logged backoff, and serves once it resolves', async () => {
     let tries = 0;
     resolving(NAME, () => ++tries > 4);
     const running = await started(QUICK);
@@ -32,7 +32,7 @@ describe('a start whose broker has a name that does not resolve', () => {
     expect(running.journal.lines().filter((line) => line.includes(NAME))).toEqual([0.02, 0.04, 0.05, 0.05].map(lineOf));
   });
 
-  it('any more when the endpoint is opened goes back to the dial, and serves', async () => {
+  it('a starting daemon dials again and serves when the broker name fails to resolve on its second lookup', async () => {
     let tries = 0;
     resolving(NAME, () => ++tries !== 2);
     const running = await started(QUICK);
@@ -40,7 +40,7 @@ describe('a start whose broker has a name that does not resolve', () => {
     expect(running.journal.lines().filter((line) => line.includes(NAME))).toEqual([lineOf(0.02)]);
   });
 
-  it('for longer than it waits is refused by that name, with one error and exit 1', async () => {
+  it('a daemon exits 1 with one error when the broker name does not resolve in time', async () => {
     const resolver = resolving(NAME, () => false);
     const running = await started({ ...QUICK, COTAL_DELIVERY_NAME_WAIT_MS: '300' });
     const message = `the name of the broker, ${NAME}, does not resolve: EAI_AGAIN`;
@@ -49,7 +49,7 @@ describe('a start whose broker has a name that does not resolve', () => {
     expect(running.journal.count('start.nameless')).toBe(resolver.asked() - 1);
   });
 
-  it('is stopped at once while it waits, with the line of a stop', async () => {
+  it('a daemon that waits for the broker name to resolve stops at once on request', async () => {
     resolving(NAME, () => false);
     const running = await started({
       COTAL_DELIVERY_NAME_RETRY_MS: '60000',
@@ -60,7 +60,7 @@ describe('a start whose broker has a name that does not resolve', () => {
     expect(running.journal.count('daemon.signalled')).toBe(1);
   });
 
-  it('as the system’s own resolver says it is waited for and refused too, by a process of its own', async () => {
+  it('a daemon process retries, then exits 1, when the system resolver cannot resolve the broker name', async () => {
     const mesh = await startMesh();
     onTestFinished(() => mesh.dispose());
     const env = { ...QUICK, COTAL_DELIVERY_NAME_WAIT_MS: '1' };

@@ -52,20 +52,20 @@ describe('ctl.delivery', () => {
     ],
     ['a limit above 200', 'readHistory', { channel: 'a', limit: 201 }, 'readHistory: limit: '],
     ['a limit of 0', 'readHistory', { channel: 'a', limit: 0 }, 'readHistory: limit: '],
-  ])('refuses %s by name', async (_, op, args, message) => {
+  ])('the delivery rail refuses %s and names the problem', async (_, op, args, message) => {
     const bob = await suite.agent('bob');
     const reply = await bob.ask(op, args);
     expect(reply.ok).toBe(false);
     expect(reply.error?.message).toContain(message);
   });
 
-  it('refuses a request that says it is from somebody else', async () => {
+  it('the delivery rail refuses a request whose from.id differs from the sender in its subject', async () => {
     const bob = await suite.agent('bob');
     const reply = await bob.ask('pendingCount', {}, { from: { id: 'local.alice', name: 'alice' } });
     expect(reply.error?.message).toBe('pendingCount: from.id is "local.alice", but the subject says local.bob');
   });
 
-  it('refuses what is not JSON', async () => {
+  it('the delivery rail refuses a request that is not JSON', async () => {
     const bob = await suite.agent('bob');
     const subject = railSubject(suite.mesh.space, 'delivery', bob.principal);
     const reply = await bob.connection.request(subject, 'nonsense', {
@@ -76,7 +76,7 @@ describe('ctl.delivery', () => {
     expect(reply.json()).toMatchObject({ ok: false, error: { code: 'rail.bad-args' } });
   });
 
-  it('drops a request whose reply subject lies outside its own subtree', async () => {
+  it('the delivery rail drops a request whose reply subject is outside the sender’s subtree', async () => {
     // From the agents' account, no reply subject reaches the daemon at all.
     const inside = await connectAsAccount(suite.mesh);
     const subject = railSubject(suite.mesh.space, 'delivery', 'local.bob');
@@ -91,7 +91,7 @@ describe('ctl.delivery', () => {
     expect(journal.told).toContainEqual({ name: 'rail.dropped', facts: { rail: 'delivery', subject } });
   });
 
-  it('fits history to the payload and says what it left out', async () => {
+  it('readHistory trims its reply to the payload limit and marks it incomplete', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     for (let i = 0; i < 3; i++) await alice.post(CHANNEL, { id: String(i), text: 'x'.repeat(500_000) });
     const history = await bob.asked('readHistory', { channel: CHANNEL });
@@ -99,7 +99,7 @@ describe('ctl.delivery', () => {
     expect(history.complete).toBe(false);
   });
 
-  it('reads from the broker little more than the history that it answers with', async () => {
+  it('readHistory reads from the broker little more than the history that it answers with', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     const size = 600_000;
     for (let i = 0; i < 20; i++) await alice.post(CHANNEL, { id: String(i), text: 'x'.repeat(size) });
@@ -110,13 +110,13 @@ describe('ctl.delivery', () => {
     expect(read.filter(({ data }) => data.length > size).length).toBeLessThanOrEqual(3);
   });
 
-  it('refuses a request above 64 KiB with its size', async () => {
+  it('the delivery rail refuses a request above 64 KiB and names its size', async () => {
     const bob = await suite.agent('bob');
     const { error } = await bob.ask('readHistory', { channel: CHANNEL, padding: 'x'.repeat(70_000) });
     expect(error?.message).toMatch(/^request: 70\d+ bytes, more than the limit of 65536/);
   });
 
-  it('gives the last posts of a channel, oldest first, at most as many as asked for', async () => {
+  it('readHistory gives the last posts of a channel, oldest first, at most as many as asked for', async () => {
     const [alice, carol, bob] = [await suite.agent('alice'), await suite.agent('carol'), await suite.agent('bob')];
     for (let i = 0; i < 12; i++) {
       await (i % 2 === 0 ? alice : carol).post(CHANNEL, { text: String(i) });
@@ -129,7 +129,7 @@ describe('ctl.delivery', () => {
     }
   });
 
-  it('answers nobody once the daemon has stopped', async () => {
+  it('the delivery rail does not answer once the daemon has stopped', async () => {
     const bob = await suite.agent('bob');
     await suite.running.stop();
     const asked = bob.ask('pendingCount', {}, { timeoutMs: 1_000 });
@@ -140,7 +140,7 @@ describe('ctl.delivery', () => {
     await suite.restart();
   });
 
-  it('answers each of many requests at once', async () => {
+  it('the delivery rail answers all of 200 concurrent requests', async () => {
     const bob = await suite.agent('bob');
     const replies = await Promise.all(Array.from({ length: 200 }, () => bob.ask('pendingCount', {})));
     expect(replies.every((reply) => reply.ok)).toBe(true);

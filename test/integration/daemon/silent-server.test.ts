@@ -15,7 +15,7 @@ import { until } from '../../support/until.ts';
 /** A cluster elects its leaders for as long as a busy machine lets it. */
 const PATIENCE_MS = 90_000;
 
-it('from a server that stands still nothing is concluded, and one that has left the cluster is not waited for', {
+it('a subscriber scan is incomplete while a cluster server is frozen, and completes once it has left', {
   timeout: 300_000,
 }, async () => {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-silent-'));

@@ -1,6 +1,6 @@
 /**
  * A stop that looks for its process just as a standby becomes the space's, or just as a daemon ceases to be: one of its two
- * files is there at every moment, and whoever looks at both in the right order finds it (S6).
+ * files is there at every moment, and whoever looks at both in the right order finds it.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -64,7 +64,7 @@ async function recorded(how: 'takes over' | 'leaves') {
 }
 
 describe.each(['takes over', 'leaves'] as const)('a process that %s at that moment', (how) => {
-  it('is found by a stop, and ended', async () => {
+  it('stopping the daemon finds and ends a process whose record moves during the lookup', async () => {
     const { root, name, pid } = await recorded(how);
     const journal = new TestJournal();
     const ended = await stopOf({ root, space: 'main', numbers, journal }, 'delivery');
@@ -72,13 +72,13 @@ describe.each(['takes over', 'leaves'] as const)('a process that %s at that mome
     expect(knownProcesses(name)).toEqual({ record: { kind: 'none' }, starting: [] });
   });
 
-  it('keeps the broker that it needs', async () => {
+  it('a daemon whose process record moves during the lookup still counts as depending on the broker', async () => {
     const { root, pid } = await recorded(how);
     expect(dependantsOf(root)).toEqual([`delivery of space main (process ${pid})`]);
   });
 });
 
-it('takes no record away that is still being written', () => {
+it('listing processes does not delete a process record that is still being written', () => {
   const root = mkdtempSync(join(tmpdir(), 'plane3-handover-'));
   onTestFinished(() => rmSync(root, { recursive: true, force: true }));
   const half = join(root, '.cotal', 'delivery.6d61696e.starting.7.7.0a1b2c3d.new');

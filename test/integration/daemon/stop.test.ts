@@ -1,5 +1,5 @@
 /**
- * The one stop of a daemon that dies by itself just as the kill timer fires (UPD-14). The daemons are stand-ins: processes
+ * The one stop of a daemon that dies by itself just as the kill timer fires. The daemons are stand-ins: processes
  * whose command line names one, with a parent that takes them away as the system does, so that fifty are cheap.
  * `STOP_SEED` repeats a run.
  */
@@ -86,7 +86,7 @@ async function stop(root: string, space: string) {
 }
 
 describe('the stop of a daemon that dies by itself', () => {
-  it('just as the kill timer fires is a success, fifty times around that moment: no record, no credential (UPD-14)', async () => {
+  it('stopping a daemon that dies just as the kill timer fires succeeds and removes its record and credential', async () => {
     const root = openRoot();
     const random = new Random(seed);
     const runs = Array.from({ length: RUNS }, (_, n): Run => {
@@ -110,7 +110,7 @@ describe('the stop of a daemon that dies by itself', () => {
   });
 
   it.each(['SIGTERM', 'SIGKILL'])(
-    'between the look at it and its %s, when its number is nobody’s: a success (UPD-14)',
+    'stopping a daemon succeeds when it dies between the process check and %s',
     async (last) => {
       const root = openRoot();
       const { name, pid, creds } = await startStandIn(root, { space: 'main', end: 'crashes', afterMs: 30_000 });

@@ -36,7 +36,7 @@ describe.concurrent('a post reaches a member that was away', () => {
     return { mesh, start, startOverDead, alice: await Agent.add(mesh, 'alice'), bob: await Agent.add(mesh, 'bob') };
   };
 
-  it('it reads each post once when it comes back, in order', async (test) => {
+  it('a member that was offline reads each post once and in order', async (test) => {
     const { mesh, alice, bob } = await stage(test, {});
     const { daemon, stop } = await startInProcess(mesh);
     expect(await bob.join(CHANNEL)).toMatchObject({ durable: true, generation: 1 });

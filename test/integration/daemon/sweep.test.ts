@@ -39,7 +39,7 @@ async function untilLive(principal: string): Promise<void> {
 }
 
 describe('evictPrincipals', () => {
-  it('ends every connection of those that were revoked, with one shared sweep, and nobody else', async () => {
+  it('evictPrincipals leaves revoked principals no connection, shares its scans, and spares other agents', async () => {
     const [alice, bob, carol] = [await connected('alice'), await connected('bob'), await connected('carol')];
     await suite.mesh.connect(alice.credential);
     await revoke(suite.mesh, alice.credential);
@@ -64,7 +64,7 @@ describe('evictPrincipals', () => {
     expect(await ask('principalLiveness', { principal: 'local.bob' })).toMatchObject({ data: { liveness: 'live' } });
   });
 
-  it('sees a client that was not revoked and comes back at once', async () => {
+  it('evictPrincipals reports a client that was not revoked and reconnects as remaining', async () => {
     const { connection } = await connected('alice');
     let last: unknown;
     // How soon the client is back is its own affair: a sweep that is over before has not seen it.
@@ -94,7 +94,7 @@ describe('evictPrincipals', () => {
     expect(connection.isClosed()).toBe(false);
   });
 
-  it('does not kick whoever connects with a newer credential while the sweep runs (EVC-09)', async () => {
+  it('evictPrincipals does not kick a client that connects with a newer credential during the scan', async () => {
     const old = await connected('alice');
     await revoke(suite.mesh, old.credential);
     // Revoking ends its connection: a second one of the same principal is what the sweep meets.
@@ -120,7 +120,7 @@ describe('evictPrincipals', () => {
     await stays.close();
   });
 
-  it('says that it is incomplete when a server of the cluster owes a page, and verifies nobody', async () => {
+  it('evictPrincipals reports an incomplete scan when a server omits a page of its connections', async () => {
     const { credential } = await suite.mesh.addAgent({ name: 'elsewhere' });
     const connections = [{ cid: 9, authorized_user: credential.publicKey, jwt: credential.jwt }];
     await secondServer(suite.mesh, ({ offset }) =>
@@ -135,7 +135,7 @@ describe('evictPrincipals', () => {
     });
   });
 
-  it('says that it is incomplete when a server that an earlier sweep has heard is silent, and verifies nobody', async () => {
+  it('evictPrincipals reports an incomplete scan when a server known from an earlier scan is silent', async () => {
     const { credential } = await suite.mesh.addAgent({ name: 'elsewhere' });
     const connections = [{ cid: 9, authorized_user: credential.publicKey, jwt: credential.jwt }];
     let isSilent = false;
@@ -152,7 +152,7 @@ describe('evictPrincipals', () => {
     });
   });
 
-  it('kicks also what only the second scan found, where a server owed its answer to the first', async () => {
+  it('evictPrincipals also kicks a connection that only its second scan found', async () => {
     const { credential } = await suite.mesh.addAgent({ name: 'elsewhere' });
     let connections = [{ cid: 9, authorized_user: credential.publicKey, jwt: credential.jwt }];
     const kicked = await systemUser(suite.mesh);
@@ -175,7 +175,7 @@ describe('evictPrincipals', () => {
     });
   });
 
-  it('refuses by the name of the file while there is no evictor, and kicks nobody (EVC-07)', async () => {
+  it('evictPrincipals is refused while evictor.creds is missing, names the file, and kicks nobody', async () => {
     const { connection } = await connected('alice');
     const path = credsPath(suite.mesh.root, suite.mesh.space, 'evictor');
     renameSync(path, `${path}.away`);
@@ -194,17 +194,17 @@ describe('evictPrincipals', () => {
   it.each([
     ['is missing', 'observer.creds is missing', async (path: string) => rmSync(path)],
     [
-      "is another account's (EVC-02)",
+      "is another account's",
       'observer.creds may not look at account',
       async (path: string) =>
         keepCreds(path, await suite.mesh.credsFor('observer', { account: suite.mesh.operator.system.publicKey })),
     ],
     [
-      'has expired (CRD-08)',
+      'has expired',
       'observer.creds expired at',
       async (path: string) => keepCreds(path, await suite.mesh.credsFor('observer', { lifeS: -10 })),
     ],
-  ])('refuses by name when the observer %s by now', async (_, reason, spoil) => {
+  ])('eviction and liveness requests are refused when the observer credential %s', async (_, reason, spoil) => {
     await spoil(credsPath(suite.mesh.root, suite.mesh.space, 'observer'));
     for (const answer of [
       await ask('evictPrincipals', { principals: ['local.alice'] }),
@@ -220,14 +220,14 @@ describe('evictPrincipals', () => {
     ['what is no principal', ['local'], 'principals.0: not a principal (owner.actor)'],
     ['one of them twice', ['a.b', 'a.b'], 'a.b is named twice'],
     ['the daemon itself', ['local.delivery'], 'local.delivery is this daemon itself'],
-  ])('refuses to evict %s', async (_, principals, message) => {
+  ])('evictPrincipals refuses a list that names %s', async (_, principals, message) => {
     const answer = await ask('evictPrincipals', { principals });
     expect(answer).toMatchObject({ kind: 'refused', message: expect.stringContaining(message) });
   });
 });
 
 describe('reloadStoreIdentity', () => {
-  it('is answered with the store, the challenge and the incarnation, signed by the key that the lease row attests', async () => {
+  it('reloadStoreIdentity returns store, challenge and incarnation, signed by the key in the lease row', async () => {
     const challenge = 'c'.repeat(32);
     const answer = await ask('reloadStoreIdentity', { challenge });
     const { connection } = await managerOf(suite.mesh);
@@ -244,7 +244,7 @@ describe('reloadStoreIdentity', () => {
     expect(isSignedBy(seed?.publicKey ?? '', attested, row.proofAttestation)).toBe(true);
   });
 
-  it('refuses a challenge that is too short to be one', async () => {
+  it('reloadStoreIdentity refuses a challenge that is too short', async () => {
     expect(await ask('reloadStoreIdentity', { challenge: 'x' })).toMatchObject({
       kind: 'refused',
       message: expect.stringContaining('reloadStoreIdentity: challenge: '),
@@ -262,7 +262,7 @@ describe('who is subscribed', () => {
     });
   };
 
-  it('is read with their subjects', async () => {
+  it('a subscriber scan lists each connection with its subjects', async () => {
     const { credential, connection } = await connected('alice');
     connection.subscribe(`${inboxPrefix(credential.publicKey)}.there`);
     await connection.flush();
@@ -272,7 +272,7 @@ describe('who is subscribed', () => {
     expect(alice?.subjects).toContain(`${inboxPrefix(credential.publicKey)}.there`);
   });
 
-  it('is not concluded from a server that owes a page', async () => {
+  it('a subscriber scan is incomplete when a server omits a page of its connections', async () => {
     const connections = Array.from({ length: 1_024 }, (_, n) => ({ cid: n + 1, authorized_user: 'U', jwt: '' }));
     await secondServer(suite.mesh, ({ offset }) =>
       offset === 0 ? { server: { id: 'NSECOND' }, data: { offset, total: 1_025, connections } } : undefined,

@@ -40,7 +40,7 @@ describe('trouble in the store and with members', () => {
     };
   }
 
-  it('at most a window of copies is with a member; the rest follows as it confirms', async () => {
+  it('a member has at most 256 copies at a time, and gets the rest as it confirms', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     for (let i = 0; i < 6; i++)
@@ -62,7 +62,7 @@ describe('trouble in the store and with members', () => {
     );
   });
 
-  it('a member that terminates a copy has settled it', async () => {
+  it('a post is no longer pending once its member terminates the copy', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     await alice.post(CHANNEL, { text: 'one' });
@@ -80,7 +80,7 @@ describe('trouble in the store and with members', () => {
     expect(suite.running.daemon.tally.get('copies.settled', 'terminated')).toBe(1);
   });
 
-  it('a removal that is refused is tried again, and given up after ten times; the entry is kept and met by the next start', async () => {
+  it('the reader gives up a refused entry removal after ten retries, and the next daemon completes it', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     await alice.post(CHANNEL, { text: 'one' });
@@ -101,7 +101,7 @@ describe('trouble in the store and with members', () => {
     expect(texts(await bob.take(1, 1_000))).toEqual([]);
   });
 
-  it('whoever asks about a retired lifecycle whose removal is refused is refused by name when it is given up, and answered when it is made (K4)', async () => {
+  it('reauthorize fails with rail.not-removed until a retired agent’s copies can be purged', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     await alice.post(CHANNEL, { text: 'one' });
@@ -123,7 +123,7 @@ describe('trouble in the store and with members', () => {
     expect(await ask('reauthorize', args)).toMatchObject({ kind: 'answered', data: { removed: 1 } });
   });
 
-  it('a retired lifecycle whose removal is refused is retried, and a stop in between decides nothing', async () => {
+  it('a refused purge of a retired agent’s copies is retried, and completed after a daemon restart', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     await alice.post(CHANNEL, { text: 'one' });
@@ -152,7 +152,7 @@ describe('trouble in the store and with members', () => {
     );
   });
 
-  it('a post that does not fit with its envelope ends in one named refusal with its size, and the next one comes', async () => {
+  it('a post too large for its envelope is skipped and logged once with its size, and the next is delivered', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     await alice.post(CHANNEL, { id: 'big', text: 'x'.repeat(1_048_576 - 300) });
@@ -170,7 +170,7 @@ describe('trouble in the store and with members', () => {
     expect(invalid).toMatchObject([{ sender: alice.principal, lastSeq: 1, reason: expect.stringMatching(/^larger/) }]);
   });
 
-  it('ten small posts come through beside one that is as large as may be (RDR-15)', async () => {
+  it('ten small posts are delivered in order after one of nearly the maximum size', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     await alice.post(CHANNEL, { id: 'large', text: 'x'.repeat(1_048_576 - 2_000) });
@@ -182,7 +182,7 @@ describe('trouble in the store and with members', () => {
     ]);
   });
 
-  it('poison is dropped, logged once for each mistake, and holds nobody up', async () => {
+  it('malformed posts are dropped, counted and logged, and do not block later posts', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     const subject = `cotal.${suite.mesh.space}.chat.${alice.principal}.${CHANNEL}`;
@@ -220,7 +220,7 @@ describe('trouble in the store and with members', () => {
     expect(suite.running.journal.count('post.poison')).toBe(7);
   });
 
-  it('after a broker restart everything goes on by itself, twice, and changed rows are honoured (RDR-09, REG-08, WDG-05)', async () => {
+  it('the daemon resumes delivery after each of two broker restarts, and sees later joins and retirements', async () => {
     const [alice, bob, carol] = [await suite.agent('alice'), await suite.agent('bob'), await suite.agent('carol')];
     await bob.join(CHANNEL);
     for (const text of ['one', 'two']) {
@@ -275,7 +275,7 @@ describe('trouble in the store and with members', () => {
     expect(texts(await bob.take(1, 1_000))).toEqual([]);
   });
 
-  it('many members and many rows: a late-listed owner is never taken for one without a row (REG-06)', async () => {
+  it('a starting daemon finds a member’s ACL row behind 1,500 others while the bucket is being written', async () => {
     const alice = await suite.agent('alice');
     await addRows(suite.mesh, { channel: 'crowd', count: 1_500, acl: true });
     const bob = await suite.agent('bob');

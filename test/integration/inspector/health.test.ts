@@ -70,7 +70,7 @@ const becomes = (name: string, is: (value: number | undefined) => boolean) =>
   );
 
 describe('metrics and health', () => {
-  it('are true from before the start to after the end: ready only while it serves, alive only while it runs', async () => {
+  it('/readyz is 200 only while the daemon serves, and /healthz only while it runs', async () => {
     expect([await statusOf('/healthz'), await statusOf('/readyz')]).toEqual([503, 503]);
     const ended = start();
     await until(
@@ -104,7 +104,7 @@ describe('metrics and health', () => {
     expect([await statusOf('/healthz'), await statusOf('/readyz')]).toEqual([503, 503]);
   });
 
-  it('say that a daemon which stops is not ready any more, however long its end takes', async () => {
+  it('/readyz is 503 as soon as the daemon begins to stop, however long stopping takes', async () => {
     const ended = start();
     await until(
       async () => (await statusOf('/readyz')) === 200,
@@ -118,7 +118,7 @@ describe('metrics and health', () => {
     await ended;
   });
 
-  it('say that a daemon which cannot copy a post is not ready, until it has; the rails answer all the while', async () => {
+  it('/readyz is 503 while the daemon cannot copy a post, and the rails keep answering', async () => {
     const ended = start();
     const becomesReady = (status: number) =>
       until(
@@ -147,7 +147,7 @@ describe('metrics and health', () => {
     await ended;
   });
 
-  it('say why a daemon that serves cannot open the posts', async () => {
+  it('/readyz gives the reason when the daemon cannot open the stream CHAT', async () => {
     const ended = start();
     await until(
       async () => (await statusOf('/readyz')) === 200,
@@ -171,7 +171,7 @@ describe('metrics and health', () => {
     await ended;
   });
 
-  it('count posts, copies, hand-offs and confirmations, what is owed and since when, and the steps of machines', async () => {
+  it('the metrics count posts, copies, hand-offs, confirmations, pending entries and machine transitions', async () => {
     const ended = start();
     await until(
       async () => (await statusOf('/readyz')) === 200,

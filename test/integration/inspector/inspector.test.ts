@@ -111,7 +111,7 @@ const asked = (port: number, lines: string[]): Promise<string> =>
 const stepsOf = (frames: readonly Frame[]) => frames.filter((frame) => frame.type === '@xstate.snapshot');
 
 describe('who may look', () => {
-  it('shows nothing without the token, or with another one: not the page, not a chart, not the socket', async () => {
+  it('the inspector refuses page, charts and socket without the right token', async () => {
     const { url, address, journal } = await inspectedProcess();
     const other = `http://127.0.0.1:${address.port}/${'A'.repeat(address.token.length)}/`;
     for (const path of ['', 'chart/lease', 'socket', 'inspector.js', 'panzoom.js', 'overview', 'members']) {
@@ -127,7 +127,7 @@ describe('who may look', () => {
     expect(journal.told.filter(({ name }) => name === 'viewer.refused').length).toBe(1);
   });
 
-  it('refuses another page, whatever it knows, and lets its own in', async () => {
+  it('the inspector refuses requests from another origin, even with the token, and accepts its own', async () => {
     const { url, address } = await inspectedProcess();
     const socket = `${url.replace(/^http/, 'ws')}socket`;
     for (const origin of ['https://evil.example', 'null', `https://127.0.0.1:${address.port}`, 'http://127.0.0.1:1']) {
@@ -137,14 +137,14 @@ describe('who may look', () => {
     expect(await refusedWith(socket, { Origin: `http://127.0.0.1:${address.port}` })).toBe('open');
   });
 
-  it('refuses a name that only resolves to this machine (DNS rebinding)', async () => {
+  it('the inspector refuses a foreign Host header (DNS rebinding)', async () => {
     const { address } = await inspectedProcess();
     const get = `GET /${address.token}/ HTTP/1.1`;
     expect(await asked(address.port, [get, 'Host: evil.example'])).toMatch(/^HTTP\/1\.1 421 /);
     expect(await asked(address.port, [get, `Host: 127.0.0.1:${address.port}`])).toMatch(/^HTTP\/1\.1 200 /);
   });
 
-  it('takes nothing in: other methods are refused, and a viewer that says something is closed', async () => {
+  it('the inspector is read-only: it refuses POST and disconnects a viewer that sends a message', async () => {
     const { url, actor } = await inspectedProcess();
     const root = actor();
     expect((await fetch(url, { method: 'POST', body: '{}' })).status).toBe(405);
@@ -158,7 +158,7 @@ describe('who may look', () => {
     await once(huge, 'close');
   });
 
-  it('serves files of its own and nothing beside them', async () => {
+  it('the inspector serves no file outside its own assets', async () => {
     const { url } = await inspectedProcess();
     for (const path of [
       'chart/..%2f..%2fpackage.json',
@@ -174,7 +174,7 @@ describe('who may look', () => {
     expect(await page.text()).not.toMatch(/https?:/);
   });
 
-  it('keeps the token in a file that its owner alone can read, and takes it away at the end', async () => {
+  it('the inspector keeps its token in a file that only the owner can read, and removes it on close', async () => {
     const { name, watch } = await inspectedProcess();
     expect(statSync(addressPath(name)).mode & 0o777).toBe(0o600);
     watch.close();
@@ -184,7 +184,7 @@ describe('who may look', () => {
 });
 
 describe('what a viewer is shown', () => {
-  it('who comes late sees every actor that lives and where it stands, and what happened last (INS-03)', async () => {
+  it('an inspector viewer that connects late sees every live actor, its state, and later transitions', async () => {
     const { url, actor } = await inspectedProcess();
     const actors = Array.from({ length: 300 }, (_, n) => actor({ id: `a${n}` }));
     for (const each of actors) each.send({ type: 'tick' });
@@ -215,7 +215,7 @@ describe('what a viewer is shown', () => {
     );
   });
 
-  it("speaks Stately's protocol with definitions and events where it is asked to", async () => {
+  it('the inspector sends definitions and events in Stately’s protocol when a viewer asks for them', async () => {
     const { url, actor } = await inspectedProcess();
     const root = actor();
     const { frames } = await view(url, { query: '?whole' });
@@ -238,7 +238,7 @@ describe('what a viewer is shown', () => {
     }
   });
 
-  it('never a secret, whatever event, context or message it came in', async () => {
+  it('the inspector shows no secret from an event, a context or a message', async () => {
     const { url, actor } = await inspectedProcess();
     const { frames, text } = await view(url);
     const root = actor(Object.fromEntries(plantedSecrets.map(({ secret }, n) => [`f${n}`, secret])));
@@ -289,7 +289,7 @@ describe('a viewer that reads nothing', () => {
     return { deaf, sent, ring, busy };
   }
 
-  it('is given no more than its share, however long it goes on, also where it claims to have read', async () => {
+  it('the inspector bounds the unread bytes of a stalled viewer, even if it answers pings', async () => {
     const { deaf } = await deafViewer({ signs: true });
     await until(
       () => deaf.bufferedAmount >= 10_000,
@@ -298,7 +298,7 @@ describe('a viewer that reads nothing', () => {
     expect(deaf.bufferedAmount).toBeLessThan(15_000);
   });
 
-  it('costs nothing after the first helping: nothing is made for it until it has read that', async () => {
+  it('the inspector builds no frames for a stalled viewer until it has read the first batch', async () => {
     const { deaf, sent, ring, busy } = await deafViewer({ signs: false });
     await until(
       () => sent.length > 2,
@@ -317,7 +317,7 @@ describe('a viewer that reads nothing', () => {
     );
   });
 
-  it('is told how much it missed when it reads again, and where everything stands', async () => {
+  it('a stalled inspector viewer that resumes gets the number of missed frames and the current states', async () => {
     const { url, actor } = await inspectedProcess();
     const root = actor();
     const { socket, frames } = await view(url);
@@ -339,7 +339,7 @@ describe('a viewer that reads nothing', () => {
     expect(frames.find((frame) => frame.type === '@plane3.dropped')?.count).toBeGreaterThan(5_000);
   });
 
-  it('and eight of them leave no room for a ninth, until one goes', async () => {
+  it('the inspector refuses a ninth viewer until one of the eight disconnects', async () => {
     const { url } = await inspectedProcess();
     const viewers = await Promise.all(Array.from({ length: 8 }, () => view(url)));
     for (const { socket } of viewers) socket.pause();
@@ -351,7 +351,7 @@ describe('a viewer that reads nothing', () => {
 });
 
 describe('a process', () => {
-  it('is not watched at all unless somebody asked for it (INS-01)', () => {
+  it('a process has no inspector unless one was requested', () => {
     expect(
       watchProcess({
         root: '/nowhere',
@@ -363,7 +363,7 @@ describe('a process', () => {
     ).toBeUndefined();
   });
 
-  it('whose port is taken says so once and goes on; the inspector opens when the port is free', async () => {
+  it('an inspector whose port is taken logs that once, and opens when the port is free', async () => {
     const root = mkdtempSync(join(tmpdir(), 'plane3-inspect-'));
     const taken = createServer().listen(0, '127.0.0.1');
     await once(taken, 'listening');

@@ -15,7 +15,7 @@ afterEach(() => mesh.dispose());
 
 describe('a recording of a real daemon', () => {
   it.each(Object.keys(histories))(
-    'of %s is replayed to the same, and has no body, token or key in it',
+    'a daemon recording of %s replays identically and contains no body, token or key',
     async (name) => {
       const file = await recordHistory({ mesh, name, folder: mesh.root });
       const text = readFileSync(file, 'utf8');
@@ -29,7 +29,7 @@ describe('a recording of a real daemon', () => {
     },
   );
 
-  it('replaces no file, and starts nothing where it cannot be written', () => {
+  it('a recording fails to start when its file already exists or cannot be created', () => {
     const name = { root: mesh.root, what: 'delivery', space: mesh.space, journal: new TestJournal() } as const;
     expect(() => watchProcess({ ...name, inspect: 0, record: new URL(import.meta.url).pathname })).toThrow(
       /cannot write the recording .*: it already exists/,

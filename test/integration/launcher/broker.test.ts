@@ -44,7 +44,7 @@ async function start(more: Partial<BrokerStart> = {}): Promise<BrokerOutcome> {
 }
 
 describe('starting a broker', () => {
-  it('answers with its pid and the URL of the port that it took', async () => {
+  it('starting a broker returns its pid and the URL of the port that it took', async () => {
     const started = await start();
     if (started.kind !== 'started') throw new Error(JSON.stringify(started));
     expect(started.url).toMatch(/^nats:\/\/127\.0\.0\.1:\d+$/);
@@ -55,11 +55,11 @@ describe('starting a broker', () => {
     await until(() => log().includes('Server is ready'), log);
   });
 
-  it('waits while it reads its store: the time limit for an answer starts when it listens', async () => {
+  it('the timeout of a broker start begins only once the broker listens', async () => {
     expect(await start({ timeoutMs: 0 })).toMatchObject({ kind: 'started' });
   });
 
-  it('names the port when somebody else has it, and leaves nothing running', async () => {
+  it('starting a broker on a port that is taken reports port-in-use with the port', async () => {
     other = createServer().listen(0, '127.0.0.1');
     await until(() => other?.listening, 'the listener of the test');
     const address = other.address();
@@ -67,7 +67,7 @@ describe('starting a broker', () => {
     expect(await start({ port })).toEqual({ kind: 'port-in-use', port });
   });
 
-  it('is not fooled by another broker that answers on the port', async () => {
+  it('starting a broker reports port-in-use when another broker answers on the port', async () => {
     const first = await start();
     if (first.kind !== 'started') throw new Error(JSON.stringify(first));
     const elsewhere = mkdtempSync(join(tmpdir(), 'plane3-broker-'));
@@ -84,24 +84,24 @@ describe('starting a broker', () => {
     expect(second).toEqual({ kind: 'port-in-use', port });
   });
 
-  it('refuses a binary that is too old, by version, and writes nothing', async () => {
+  it('starting a broker refuses a binary that is too old, names its version, and writes no config', async () => {
     const binary = { path: '/bin/false', version: '2.9.25', source: 'path' as const };
     expect(await start({ binary })).toEqual({ kind: 'too-old', version: '2.9.25', need: '2.12.0' });
     expect(existsSync(configPath(root))).toBe(false);
   });
 
-  it('tells the last lines of one that ends at once', async () => {
+  it('starting a broker that exits at once reports its last log lines', async () => {
     const ended = await start({ tls: { certFile: '/not/there.pem', keyFile: '/not/there.key' } });
     expect(ended).toMatchObject({ kind: 'exited', code: 1, signal: null });
     expect(ended.kind === 'exited' ? ended.lastLines.join('\n') : '').toContain('/not/there.pem');
   });
 
-  it('tells that a binary cannot be started at all', async () => {
+  it('starting a broker whose binary is missing reports that it exited', async () => {
     const binary = { path: join(root, 'absent'), version: '2.14.0', source: 'env' as const };
     expect(await start({ binary })).toMatchObject({ kind: 'exited', code: null });
   });
 
-  it('leaves none running that could not be recorded', async () => {
+  it('a started broker is ended when its process cannot be recorded', async () => {
     let pid = 0;
     const unrecorded = (started: number) => {
       pid = started;
@@ -111,7 +111,7 @@ describe('starting a broker', () => {
     await until(() => lookAt(pid).kind === 'gone', `process ${pid} runs`);
   });
 
-  it('ends one that runs but does not answer, and says what the last connection said', async () => {
+  it('a started broker that does not answer is ended, and the last connection error is reported', async () => {
     let url = '';
     const silent = await start({
       timeoutMs: 100,
@@ -129,23 +129,23 @@ describe('the config of a broker', () => {
   const settings = { root: '/r', port: 4222 } as const;
   const rendered = (more: object = {}) => JSON.parse(renderConfig({ ...settings, durability: 'strict', ...more }));
 
-  it('syncs before it acknowledges when strict, and not when relaxed', () => {
+  it('the broker config syncs every write with strict durability, and not with relaxed', () => {
     expect(rendered().jetstream.sync_interval).toBe('always');
     expect(rendered({ durability: 'relaxed' }).jetstream).not.toHaveProperty('sync_interval');
   });
 
-  it('listens on loopback unless told otherwise, and takes long lines', () => {
+  it('the broker config listens on loopback by default and allows control lines of 16 KiB', () => {
     expect(rendered()).toMatchObject({ host: '127.0.0.1', port: 4222, max_control_line: 16_384 });
     expect(rendered({ host: '0.0.0.0' }).host).toBe('0.0.0.0');
   });
 
-  it('has no accounts in open mode, and no TLS unless asked', () => {
+  it('the broker config has no accounts in open mode, and no TLS unless asked', () => {
     expect(Object.keys(rendered())).not.toContain('operator');
     expect(Object.keys(rendered())).not.toContain('tls');
     expect(rendered({ tls: { certFile: 'c', keyFile: 'k' } }).tls.handshake_first).toBe('auto');
   });
 
-  it('is readable by its owner alone: it carries the accounts', async () => {
+  it('the broker config file is readable only by its owner', async () => {
     await start();
     expect(statSync(configPath(root)).mode & 0o777).toBe(0o600);
   });

@@ -14,14 +14,14 @@ beforeEach(() => {
 afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 describe('the certificate of a server', () => {
-  it('stays what it is while it is good', async () => {
+  it('a valid server certificate is reused', async () => {
     const { certFile } = await keepCertificates({ root, host: '127.0.0.1' });
     const before = readFileSync(certFile, 'utf8');
     await keepCertificates({ root, host: '127.0.0.1' });
     expect(readFileSync(certFile, 'utf8')).toBe(before);
   });
 
-  it('is made anew when a start that was cut short left it beside another key', async () => {
+  it('a server certificate is reissued when an interrupted start left it with the wrong key', async () => {
     const { certFile, keyFile } = await keepCertificates({ root, host: '127.0.0.1' });
     const before = readFileSync(certFile);
     await keepCertificates({ root, host: 'another.test' });
@@ -32,7 +32,7 @@ describe('the certificate of a server', () => {
   });
 });
 
-it('an authority near its end fails its check, and once renewed, verifies the same servers as before', async () => {
+it('a certificate authority near expiry fails its check, and once renewed still verifies the same servers', async () => {
   vi.useFakeTimers({ toFake: ['Date'], now: Date.now() - 3_300 * 86_400_000 });
   const { caFile } = await keepCertificates({ root, host: '127.0.0.1' }).finally(() => vi.useRealTimers());
   const old = new X509Certificate(readFileSync(caFile));

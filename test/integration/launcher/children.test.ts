@@ -32,7 +32,7 @@ const children = (plane: PlaneProbe = noBroker) =>
   });
 const spawn = (): Promise<unknown> => children().spawn('delivery', new AbortController().signal);
 
-it('a process that cannot be recorded is gone when the start is refused', async () => {
+it('the launcher ends a child process that it cannot record before it fails the start', async () => {
   writeFileSync(join(root, '.cotal'), 'not a folder');
   const error = await spawn().catch((thrown: unknown) => thrown);
   if (!(error instanceof Plane3Error)) throw error;
@@ -40,12 +40,12 @@ it('a process that cannot be recorded is gone when the start is refused', async 
   expect(lookAt(Number(pid))).toEqual({ kind: 'gone' });
 });
 
-it('a process that the system does not start is a refused start, and nothing else fails', async () => {
+it('the launcher reports a child process that cannot be spawned as a failed start', async () => {
   rmSync(root, { recursive: true });
   await expect(spawn()).rejects.toThrow('could not be started');
 });
 
-it('the next start of a daemon waits for the lease of the last one, that of a manager does not', async () => {
+it('the launcher times a daemon’s restart by the remaining lease, but not a manager’s', async () => {
   const lease = { kind: 'held', holder: 'local.delivery', incarnation: 'a', ready: true, ageMs: 29_000 } as const;
   const { explain } = children({ ...noBroker, look: async () => ({ lease, answers: [] }) });
   const exit = { pid: 0, code: 1, signal: null };

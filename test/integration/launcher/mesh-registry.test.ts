@@ -23,7 +23,7 @@ const record = (more: Partial<MeshRecord> = {}): Omit<MeshRecord, 'version'> => 
 const pathOf = (name: string) => join(home, 'meshes', name);
 
 describe('the registry of meshes', () => {
-  it('gives a record back as it was written, from a file that only its owner reads', () => {
+  it('the mesh registry returns a record as written, from a file that only its owner can read', () => {
     const written = record({ tls: { caFile: '/srv/ca.pem' } });
     recordMesh({ record: written, home });
     expect(findMesh({ space: 'main', home })).toEqual({ version: 1, ...written });
@@ -31,7 +31,7 @@ describe('the registry of meshes', () => {
     expect(statSync(pathOf('space.6d61696e.json')).mode & 0o777).toBe(0o600);
   });
 
-  it('replaces an older record of the same space and keeps the others', () => {
+  it('the mesh registry replaces an older record of the same space and keeps the others', () => {
     recordMesh({ record: record(), home });
     recordMesh({ record: record({ space: 'other' }), home });
     recordMesh({ record: record({ url: 'nats://127.0.0.1:5000' }), home });
@@ -39,7 +39,7 @@ describe('the registry of meshes', () => {
     expect(listMeshes({ home })).toHaveLength(2);
   });
 
-  it('keeps the record of each workspace, until another mesh takes its address', () => {
+  it('the mesh registry keeps the record of each workspace, until another mesh takes its address', () => {
     const start = (root: string, port: number) =>
       recordMesh({ record: record({ root, url: `nats://h:${port}` }), home });
     const found = () => ['/a', '/b', '/c', undefined].map((root) => findMesh({ space: 'main', root, home })?.root);
@@ -52,7 +52,7 @@ describe('the registry of meshes', () => {
     expect(listMeshes({ home })).toHaveLength(2);
   });
 
-  it('has nothing to say of a space that it does not know', () => {
+  it('the mesh registry finds nothing for an unknown space', () => {
     expect(findMesh({ space: 'main', home })).toBeUndefined();
     expect(listMeshes({ home })).toEqual([]);
   });
@@ -63,7 +63,7 @@ describe('the registry of meshes', () => {
     ['has a root that is not absolute', JSON.stringify({ version: 1, ...record({ root: 'here' }) })],
     ['is of another version', JSON.stringify({ ...record(), version: 2 })],
     ["is another space's", JSON.stringify({ version: 1, ...record({ space: 'other' }) })],
-  ])('names a record by its path when it %s, and lists the good ones beside it', (_, text) => {
+  ])('the mesh registry reports a record that %s by path, and still lists the valid ones', (_, text) => {
     recordMesh({ record: record({ space: 'good' }), home });
     writeFileSync(pathOf('space.6d61696e.json'), text);
     expect(() => findMesh({ space: 'main', home })).toThrow(pathOf('space.6d61696e.json'));

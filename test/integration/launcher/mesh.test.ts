@@ -15,7 +15,7 @@ afterEach(async () => {
 });
 
 describe('the mesh of a test', () => {
-  it('lets an agent post, and read its own handed-off copies', async () => {
+  it('the test mesh lets an agent post, and read its own handed-off copies', async () => {
     const { space, addAgent, connect } = await start();
     const alice = await addAgent({ name: 'alice', read: ['team.>'], post: ['team.>'] });
     const agent = await connect(alice.credential);
@@ -29,7 +29,7 @@ describe('the mesh of a test', () => {
     expect(await copy?.ackAck()).toBe(true);
   });
 
-  it('keeps its port and its store over a restart and over a kill -9', async () => {
+  it('the test mesh keeps its port and its store over a restart and over a kill -9', async () => {
     const { space, addAgent, connect, url, ...broker } = await start();
     const bob = await addAgent({ name: 'bob', post: ['x'] });
     const agent = await connect(bob.credential);
@@ -45,7 +45,7 @@ describe('the mesh of a test', () => {
     expect((await post('three')).seq).toBe(3);
   });
 
-  it('refuses a plaintext client when it has TLS, and a TLS client when it has none', async () => {
+  it('the test mesh refuses a plaintext client when it has TLS, and a TLS client when it has none', async () => {
     const secure = await start({ tls: true });
     const credential = await secure.credsFor('provisioner');
     await expect(connectOnce({ url: secure.url, name: 'plain', credential })).rejects.toThrow();
@@ -57,7 +57,7 @@ describe('the mesh of a test', () => {
     ).rejects.toThrow(/tls/i);
   });
 
-  it('is open to everyone in open mode, and to nobody without a credential otherwise', async () => {
+  it('the test mesh accepts a client without a credential only in open mode', async () => {
     const open = await start({ open: true });
     const anyone = await connectOnce({ url: open.url, name: 'anyone' });
     await anyone.close();

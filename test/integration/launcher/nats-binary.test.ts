@@ -31,12 +31,12 @@ const search = (options: SearchOptions, env: Record<string, string> = {}) =>
   });
 
 describe('the search for a nats-server', () => {
-  it('takes what COTAL_NATS_SERVER names before everything else', async () => {
+  it('the nats-server search prefers the binary that COTAL_NATS_SERVER names', async () => {
     const path = fakeServer('own', '2.13.4');
     expect(await search({}, { COTAL_NATS_SERVER: path })).toEqual({ path, version: '2.13.4', source: 'env' });
   });
 
-  it('refuses what COTAL_NATS_SERVER names when it is too old, by version, and looks no further', async () => {
+  it('the nats-server search fails, naming the version, when COTAL_NATS_SERVER is too old', async () => {
     const path = fakeServer('own', '2.9.25');
     await expect(search({}, { COTAL_NATS_SERVER: path })).rejects.toThrow(
       `COTAL_NATS_SERVER is ${path}, which is nats-server 2.9.25; at least 2.12.0 is required`,
@@ -46,26 +46,26 @@ describe('the search for a nats-server', () => {
   it.each([
     ['that is missing', 'no such file', undefined],
     ['that is another program', 'it is another program', 'hello'],
-  ])('refuses a COTAL_NATS_SERVER %s', async (_, reason, says) => {
+  ])('the nats-server search refuses a COTAL_NATS_SERVER %s', async (_, reason, says) => {
     const path = says === undefined ? join(home, 'absent') : fakeServer('own', '', says);
     await expect(search({}, { COTAL_NATS_SERVER: path })).rejects.toThrow(reason);
   });
 
-  it('passes over a too old one on PATH and takes the next', async () => {
+  it('the nats-server search skips a binary on PATH that is too old and takes the next', async () => {
     fakeServer('old', '2.9.25');
     const path = fakeServer('new', '2.12.0');
     const found = await search({ sources: ['path'] }, { PATH: `${join(home, 'old')}:${join(home, 'new')}` });
     expect(found).toEqual({ path, version: '2.12.0', source: 'path' });
   });
 
-  it('names the too old one among what was tried when there is no other', async () => {
+  it('a failed nats-server search names the binary that was too old', async () => {
     const path = fakeServer('old', '2.9.25');
     await expect(search({ sources: ['path'] }, { PATH: join(home, 'old') })).rejects.toThrow(
       `tried: path (${path}: 2.9.25, too old)`,
     );
   });
 
-  it('lists every place when none has one', async () => {
+  it('a failed nats-server search lists every source that it tried', async () => {
     const releases = await serveRelease({});
     const failure = await search({ releases }).catch((error: Error) => error.message);
     for (const place of ['env (', 'path (', 'home (', 'release (SHA256SUMS']) {
@@ -73,7 +73,7 @@ describe('the search for a nats-server', () => {
     }
   });
 
-  it('fetches a release whose checksum fits, and finds it in the home afterwards', async () => {
+  it('the nats-server search downloads a release with a matching checksum, and later finds it in COTAL_HOME', async () => {
     const { name, archive, sha } = releaseFiles();
     const releases = await serveRelease({ SHA256SUMS: `${sha}  ${name}\n`, [name]: archive });
     const lines: string[] = [];
@@ -91,7 +91,7 @@ describe('the search for a nats-server', () => {
     [{ HTTP_PROXY: 'http://PROXY' }, true],
     [{ all_proxy: 'PROXY' }, true],
     [{ http_proxy: 'http://PROXY', NO_PROXY: 'example.com, 127.0.0.1' }, false],
-  ])('with %j, a download goes through the proxy: %s', async (variables, isProxied) => {
+  ])('with %j, the nats-server download uses the proxy: %s', async (variables, isProxied) => {
     const { name, archive, sha } = releaseFiles();
     const releases = await serveRelease({ SHA256SUMS: `${sha}  ${name}\n`, [name]: archive });
     const tunnels = [];
@@ -111,7 +111,7 @@ describe('the search for a nats-server', () => {
     expect(tunnels).toEqual(isProxied ? [releases, releases] : []);
   });
 
-  it('prefers a download to older ones on PATH and in the home, and downloads once', async () => {
+  it('the nats-server search prefers a download to older installed binaries, and downloads only once', async () => {
     fakeServer('old', '2.15.0');
     fakeServer('bin', '2.14.0');
     const { name, archive, sha } = releaseFiles();
@@ -121,7 +121,7 @@ describe('the search for a nats-server', () => {
     expect(await search({ releases }, env)).toMatchObject({ version: RELEASE, source: 'home' });
   });
 
-  it('takes the newest of the older ones when nothing can be downloaded, and says why', async () => {
+  it('the nats-server search falls back to the newest installed binary when the download fails, and says why', async () => {
     fakeServer('old', '2.12.0');
     const path = fakeServer('bin', '2.14.3');
     const lines: string[] = [];
@@ -133,7 +133,7 @@ describe('the search for a nats-server', () => {
   it.each([
     ['differs', (name: string) => `${'0'.repeat(64)}  ${name}\n`, 'the release says 000'],
     ['is missing', () => `${'0'.repeat(64)}  something-else\n`, 'has no line for'],
-  ])('keeps nothing of a release whose checksum %s', async (_, sums, reason) => {
+  ])('the nats-server download keeps no file when the checksum %s', async (_, sums, reason) => {
     const { name, archive } = releaseFiles();
     const releases = await serveRelease({ SHA256SUMS: sums(name), [name]: archive });
     await expect(search({ sources: ['release'], releases })).rejects.toThrow(reason);
@@ -148,7 +148,7 @@ describe('the Debian mirror of the machine', () => {
     ['a comment', '# deb http://mirror.test/debian bookworm main', undefined],
     ['the security archive', 'URIs: http://mirror.test/debian-security', undefined],
     ['a vendor', 'deb http://vendor.test/apt stable main', undefined],
-  ])('reads %s', (_, text, expected) => {
+  ])('the Debian mirror lookup handles apt sources with %s', (_, text, expected) => {
     expect(mirrorIn(['', text])).toBe(expected);
   });
 });

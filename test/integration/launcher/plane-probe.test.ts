@@ -3,7 +3,9 @@ import { expect, it } from 'vitest';
 import { planeProbe } from '../../../src/launcher/plane-probe.ts';
 import { startMesh } from '../../support/mesh.ts';
 
-it('looks at daemon and manager at once over one connection, and leaves none open', async ({ onTestFinished }) => {
+it('the launcher probes daemon and manager over one connection, and closes it afterwards', async ({
+  onTestFinished,
+}) => {
   const mesh = await startMesh();
   onTestFinished(() => mesh.dispose());
   const connections: NatsConnection[] = [];

@@ -15,7 +15,7 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }));
 const MODULE = new URL('../../../src/services/local/reservation.ts', import.meta.url).href;
 
 describe('a reservation', () => {
-  it('is held by one, refused with its pid, free after it was released, and leaves no other file', () => {
+  it('a lock reservation has one holder, names its pid to others, and leaves no file once released', () => {
     const path = join(folder, 'lock');
     const first = reserve(path);
     expect(first.kind).toBe('taken');
@@ -34,7 +34,7 @@ describe('a reservation', () => {
     ],
     ['nobody that can be read', (path: string) => symlinkSync('rubbish', path)],
     ['a file that is no reservation', (path: string) => writeFileSync(path, `${process.pid} -`)],
-  ])('of %s is taken over', (_, leave) => {
+  ])('a lock reservation of %s is taken over', (_, leave) => {
     const path = join(folder, 'lock');
     leave(path);
     expect(holderNow(path)).toBeUndefined();
@@ -43,7 +43,7 @@ describe('a reservation', () => {
     expect(readdirSync(folder)).toEqual(['lock']);
   });
 
-  it('of a dead holder is inherited by exactly one of many, in every round', async () => {
+  it('exactly one of several competing processes takes over the lock reservation of a dead holder', async () => {
     for (let round = 0; round < 3; round++) {
       const path = join(folder, `lock${round}`);
       symlinkSync(`${spawnSync('true').pid} -`, path);
@@ -66,7 +66,7 @@ describe('a reservation', () => {
 });
 
 describe('a look at a process', () => {
-  it('tells its start and command line, and that a zombie is gone', async () => {
+  it('a process lookup gives the start time of a live process, and treats a zombie as gone', async () => {
     const seen = lookAt(process.pid);
     expect(seen).toMatchObject({ kind: 'alive', start: startOf(process.pid) });
     // A shell that never waits for its child leaves a zombie.
@@ -80,7 +80,7 @@ describe('a look at a process', () => {
     }
   });
 
-  it('asks ps where the system has no process files', () => {
+  it('a process lookup falls back to ps on a system without /proc', () => {
     expect(lookAt(process.pid, join(folder, 'no-proc'))).toMatchObject({ kind: 'alive', cwd: process.cwd() });
     expect(lookAt(spawnSync('true').pid, join(folder, 'no-proc'))).toEqual({ kind: 'gone' });
   });

@@ -74,7 +74,7 @@ describe('an answer to evictPrincipals that is', () => {
       'local.h0 was asked for, local.h2 was answered',
     ],
     [
-      'of a sweep to which a page is owed',
+      'from an incomplete scan',
       results((names) => names.map((name) => ({ ...gone(name), verifiedGone: false, scanComplete: false }))),
       'the sweep was incomplete',
     ],
@@ -84,7 +84,7 @@ describe('an answer to evictPrincipals that is', () => {
       'evictPrincipals is not served',
     ],
     ['silence', () => undefined, 'nobody answered evictPrincipals on ctl.delivery-admin within 6 s'],
-  ])('%s leaves the gate frozen, and the reason is in log and exit', async (_, reply, reason) => {
+  ])('a bad eviction reply (%s) ends the manager, gate still frozen', async (_, reply, reason) => {
     await fakeHolder(mesh, reply);
     const { end, code, message, log } = await start(SHORT);
     expect([end, code]).toEqual(['registration', 1]);
@@ -94,7 +94,7 @@ describe('an answer to evictPrincipals that is', () => {
     expect(await stand.row(registrationKey('manager', instance))).toBeUndefined();
   });
 
-  it('late, after its attempt was given up, counts for nothing', async () => {
+  it('the manager ignores an eviction reply that arrives after its attempt timed out', async () => {
     let again = () => {};
     const late = new Promise<void>((resolve) => {
       again = resolve;
@@ -131,7 +131,7 @@ describe('a responder', () => {
       'not signed by the key of the lease row',
     ],
     ['beside a lease row that cannot be read', { incarnation: 7 }, 'the lease row cannot be read'],
-  ])('%s is not believed: nothing is begun, and the reason is in log and exit', async (_, row, reason) => {
+  ])('the manager exits with the reason, and changes no gate, on a responder %s', async (_, row, reason) => {
     const daemon = await fakeHolder(mesh, provesAll, row);
     const { end, code, message, log } = await start();
     expect([end, code]).toEqual(['rail', 1]);
@@ -153,7 +153,7 @@ describe('a row', () => {
       { v: 2, opId: 'op1', freezeToken: '1', through: '', count: 0, digest: '', beyond: [] },
       'the repair cursor belongs to another freeze (operation op1)',
     ],
-  ])('%s that cannot be used refuses the repair, and stays as it is', async (_, key, row, reason) => {
+  ])('an unusable row %s makes the manager refuse the gate repair unchanged', async (_, key, row, reason) => {
     await fakeHolder(mesh, provesAll);
     await stand.put(gate, frozenBy('local.dead'));
     await stand.put(key(), row);
@@ -166,7 +166,7 @@ describe('a row', () => {
   });
 });
 
-it('what a probe of the holder says that is no liveness refuses the repair (holder-unknown)', async () => {
+it('the manager refuses to repair a gate when the liveness of its holder is unknown', async () => {
   await fakeHolder(mesh, (asked) =>
     asked.op === 'principalLiveness'
       ? { ok: true, data: { liveness: 'unknown', note: 'a page is owed' } }

@@ -15,7 +15,7 @@ const principal = 'local.holder';
 const liveness = async () => (await managerOf(suite.mesh)).ask('principalLiveness', { principal });
 
 it.each(['session', 'serve'] as const)(
-  'a %s holder is live, and gone and kept out once it is revoked',
+  'a connected %s credential is reported live, and gone and locked out once revoked',
   async (profile) => {
     const credential = await suite.mesh.credsFor(profile, { principal });
     await suite.mesh.connect(credential);
@@ -28,23 +28,29 @@ it.each(['session', 'serve'] as const)(
   },
 );
 
-it.each(['agents', 'plane'] as const)('nobody is gone while the scan of the %s account fails', async (which) => {
-  const server = await systemUser(suite.mesh);
-  server.subscribe(`$SYS.REQ.ACCOUNT.${accountsOf(suite.mesh.keys)[which]}.CONNZ`, {
-    callback: (_, message) => void message.respond('{}'),
-  });
-  await server.flush();
-  expect(await liveness()).toMatchObject({ data: { liveness: 'unknown' } });
-});
+it.each(['agents', 'plane'] as const)(
+  'principalLiveness answers unknown while the scan of the %s account fails',
+  async (which) => {
+    const server = await systemUser(suite.mesh);
+    server.subscribe(`$SYS.REQ.ACCOUNT.${accountsOf(suite.mesh.keys)[which]}.CONNZ`, {
+      callback: (_, message) => void message.respond('{}'),
+    });
+    await server.flush();
+    expect(await liveness()).toMatchObject({ data: { liveness: 'unknown' } });
+  },
+);
 
-it.each(['agents', 'plane'] as const)('an observer of the %s account alone is refused', async (which) => {
-  const { root, space, keys, credsFor } = suite.mesh;
-  keepCreds(credsPath(root, space, 'observer'), await credsFor('observer', { account: accountsOf(keys)[which] }));
-  expect(await liveness()).toMatchObject({
-    kind: 'refused',
-    message: expect.stringContaining('may not look at account'),
-  });
-});
+it.each(['agents', 'plane'] as const)(
+  'principalLiveness is refused when the observer credential covers only the %s account',
+  async (which) => {
+    const { root, space, keys, credsFor } = suite.mesh;
+    keepCreds(credsPath(root, space, 'observer'), await credsFor('observer', { account: accountsOf(keys)[which] }));
+    expect(await liveness()).toMatchObject({
+      kind: 'refused',
+      message: expect.stringContaining('may not look at account'),
+    });
+  },
+);
 
 it('retiring an agent does not end the waiting pull of another', async () => {
   const [alice, bob, carol] = [await suite.agent('alice'), await suite.agent('bob'), await suite.agent('carol')];

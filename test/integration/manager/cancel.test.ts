@@ -170,7 +170,7 @@ it('a retirement that was cancelled before any of its requests is completed by t
   expect(new Set(next)).toEqual(new Set(['retired ']));
 });
 
-it('an attach that is cancelled while its credential is made ends the holder that it became', async () => {
+it('an attach that is cancelled while its credential is issued revokes it and leaves no holder', async () => {
   await fakeDaemon(mesh, provesAll);
   const family = { endpoint: 'manager', instance: 'i1' };
   await stand.put(endpointGateKey('manager', 'i1'), { state: 'open', generation: 1, processEpoch: 1 });

@@ -44,7 +44,7 @@ const verifiedNow = async () => {
 };
 
 describe('eviction', () => {
-  it('1,000 holders are four requests of at most 256, each recorded before the next leaves', async () => {
+  it('the manager evicts 1,000 holders in four requests, and records progress before each next one', async () => {
     const recorded: number[] = [];
     const daemon = await fakeDaemon(mesh, async (asked) => {
       recorded.push(await verifiedNow());
@@ -56,7 +56,7 @@ describe('eviction', () => {
     expect(recorded).toEqual([0, 256, 512, 768]);
   });
 
-  it('cut short after each record, it goes on after the last one, and asks for nobody twice (EVC-05)', async () => {
+  it('an interrupted eviction resumes from its recorded progress and asks about no holder twice', async () => {
     const asked: string[] = [];
     let stop = new AbortController();
     await fakeDaemon(mesh, async (question, nth) => {
@@ -79,7 +79,7 @@ describe('eviction', () => {
     expect(asked).toEqual(holders);
   });
 
-  it('a set of 100,000 is recorded in a row that does not grow, and goes on from there', async () => {
+  it('an eviction of 100,000 holders records its progress in a small row and resumes from it', async () => {
     // Larger requests than a daemon takes, so that it is about the row and not about their number.
     const large = await standOf(mesh, { principal: 'local.other', numbers: { evictionBatch: 4_000 } });
     const holders = namesOf(100_000);
@@ -131,7 +131,7 @@ describe('eviction', () => {
       () => ({ ok: false, error: { code: 'rail.unknown-op', message: 'evictPrincipals is not known' } }),
       'evictPrincipals is not known',
     ],
-  ])('a reply that is %s verifies nobody, with the reason', async (_, reply, reason) => {
+  ])('an eviction reply that is %s verifies no holder, and the reason is reported', async (_, reply, reason) => {
     await fakeDaemon(mesh, reply);
     const outcome = await evictHolders(stand.ports, { ...FREEZE, holders: namesOf(3) });
     expect(outcome).toMatchObject({ end: 'unverified', verified: 0, reason: expect.stringContaining(reason) });
@@ -155,7 +155,7 @@ describe('eviction', () => {
       { v: 2, opId: 'op1', freezeToken: '7', through: 'local.b', count: 1, digest: '', beyond: ['local.a'] },
       'cannot be read',
     ],
-  ])('a cursor %s is left as it is, and nobody is asked for', async (_, cursor, reason) => {
+  ])('an eviction cursor %s is left unchanged, and nobody is evicted', async (_, cursor, reason) => {
     await stand.put(CURSOR, cursor);
     const daemon = await fakeDaemon(mesh, provesAll);
     const outcome = await evictHolders(stand.ports, { ...FREEZE, holders: namesOf(3) });
@@ -166,7 +166,7 @@ describe('eviction', () => {
 });
 
 describe('registration', () => {
-  it('freezes, evicts, commits and reopens; the next one is an epoch and a generation later, and adds no holder', async () => {
+  it('a registration freezes the gate, evicts, and reopens it with the next epoch and generation', async () => {
     await giveHolders(stand, INSTANCE, namesOf(300));
     const daemon = await fakeDaemon(mesh, async (asked) => {
       expect(await stand.row(GATE)).toMatchObject({
@@ -190,7 +190,7 @@ describe('registration', () => {
     expect(daemon.asked).toHaveLength(4);
   });
 
-  it('a daemon that does not have the verb leaves the gate frozen, and says so', async () => {
+  it('a registration leaves the gate frozen, with the reason, when the daemon lacks evictPrincipals', async () => {
     await giveHolders(stand, INSTANCE, ['local.h0']);
     await fakeDaemon(mesh, ({ op }) => ({
       ok: false,
@@ -205,7 +205,7 @@ describe('registration', () => {
     });
   });
 
-  it('a ledger row that cannot be read leaves the gate frozen, and is named', async () => {
+  it('a registration leaves the gate frozen and names the row when a ledger row cannot be read', async () => {
     await stand.put(endpointLedgerKey('manager', 'i1', 'Ux'), { state: 'lost' });
     await fakeDaemon(mesh, provesAll);
     expect(await register(stand.ports, { ...INSTANCE, incarnation: 'one' })).toMatchObject({
@@ -216,7 +216,7 @@ describe('registration', () => {
   });
 
   it.each(['lost', 'unanswered'] as const)(
-    'a commit whose write is %s ends in one registration and an open gate (EVC-06)',
+    'a registration whose commit is %s still registers once and opens the gate',
     async (trouble) => {
       await fakeDaemon(mesh, provesAll);
       let left = 1;
@@ -230,7 +230,7 @@ describe('registration', () => {
     },
   );
 
-  it('two at once: one registers, and the gate is never open under the other', async () => {
+  it('of two concurrent registrations at least one succeeds, and the gate ends open', async () => {
     await giveHolders(stand, INSTANCE, ['local.h0']);
     const other = await standOf(mesh, { principal: 'local.rival' });
     const daemon = await fakeDaemon(mesh, provesAll);
@@ -248,7 +248,7 @@ describe('registration', () => {
 });
 
 describe('a real daemon', () => {
-  it('revokes before it kicks, verifies gone, and a live one that was not revoked keeps the gate frozen', async () => {
+  it('a registration revokes and evicts old holders, and leaves the gate frozen while one stays connected', async () => {
     const running = await startInProcess(mesh);
     const stale = await mesh.credsFor('manager', { principal: 'local.stale' });
     const connection = await mesh.connect(stale);
@@ -278,7 +278,7 @@ describe('a real daemon', () => {
     await running.stop();
   });
 
-  it('a page of connections that never comes leaves the gate frozen, and so does the repair after it', async () => {
+  it('registration and gate repair leave the gate frozen when a server omits a page of its connections', async () => {
     const running = await startInProcess(mesh);
     await giveHolders(stand, INSTANCE, ['local.h0']);
     const { publicKey, jwt } = await mesh.credsFor('session');
@@ -303,7 +303,7 @@ describe('a real daemon', () => {
     await running.stop();
   });
 
-  it('repairs the gate of a manager that is gone, and refuses that of one that is there (EVC-03)', async () => {
+  it('gate repair opens the gate of a manager that is gone, and refuses while that manager is connected', async () => {
     const running = await startInProcess(mesh);
     const frozen = { state: 'frozen', generation: 3, processEpoch: 5, op: { opId: 'op9', kind: 'registration' } };
     const instance = { ...INSTANCE, waitMs: 30_000 };
@@ -330,7 +330,7 @@ describe('gate repair', () => {
     ...more,
   });
 
-  it('completes a registration whose commit had landed', async () => {
+  it('gate repair completes a registration whose commit was already stored', async () => {
     await stand.put(GATE, frozen());
     await stand.put(registrationKey('manager', 'i1'), {
       opId: 'op9',
@@ -349,7 +349,7 @@ describe('gate repair', () => {
     ['wrong-op-kind', frozen({ op: { opId: 'op9', kind: 'takeover' } })],
     ['holder-unknown', frozen({ principal: undefined })],
     ['store', { state: 'ajar' }],
-  ])('refuses as %s and changes nothing', async (end, gate) => {
+  ])('gate repair refuses as %s and changes nothing', async (end, gate) => {
     if (gate !== undefined) await stand.put(GATE, gate);
     const before = await stand.row(GATE);
     await fakeDaemon(mesh, provesAll);
@@ -357,7 +357,7 @@ describe('gate repair', () => {
     expect(await stand.row(GATE)).toEqual(before);
   });
 
-  it('refuses with the blocker of the lease when nobody answers for the holder', async () => {
+  it('gate repair is refused, and names the missing delivery lease, when no daemon answers', async () => {
     await stand.put(GATE, frozen());
     expect(await repairGate(stand.ports, { ...INSTANCE, waitMs: 500 })).toMatchObject({
       end: 'liveness-unestablishable',
@@ -365,7 +365,7 @@ describe('gate repair', () => {
     });
   });
 
-  it('refuses as raced when the gate moves under it', async () => {
+  it('gate repair ends as raced when the gate changes during the repair', async () => {
     await stand.put(GATE, frozen());
     await fakeDaemon(mesh, async (asked) => {
       if (asked.op === 'principalLiveness')

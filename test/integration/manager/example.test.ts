@@ -21,14 +21,14 @@ function run(...args: string[]) {
   return { child, lines, ended: once(child, 'exit') };
 }
 
-it('it proves the store, finds no gate to repair, and registers', async () => {
+it('the embedded manager example verifies the store, finds no gate to repair, and registers', async () => {
   const { lines, ended } = run(suite.mesh.root, suite.mesh.space, suite.mesh.url);
   expect(await ended).toEqual([0, null]);
   expect(lines[0]).toContain('"end":"matched"');
   expect(lines.slice(1)).toEqual(['repair: {"end":"no-gate"}', 'registration: {"end":"registered","epoch":1}']);
 });
 
-it('it can be cancelled while it waits for a daemon', async () => {
+it('the embedded manager example stops on SIGTERM while it waits for a daemon', async () => {
   await suite.running.stop();
   const { child, lines, ended } = run(suite.mesh.root, suite.mesh.space, suite.mesh.url);
   // Connected: its signals are armed by then.

@@ -40,7 +40,7 @@ function manager(killAtRecord?: number) {
   return { child, said: () => said, ended: once(child, 'exit') as Promise<[number | null, NodeJS.Signals | null]> };
 }
 
-it('killed after each of two records, the next manager goes on after it; everybody is asked for once, and it serves', async () => {
+it('after two managers are killed during eviction, the third resumes, evicts each holder once, and serves', async () => {
   const stand = await standOf(suite.mesh);
   const { instance } = await managerIdentity(suite.mesh);
   const family = { endpoint: 'manager', instance };
@@ -81,7 +81,7 @@ it('killed after each of two records, the next manager goes on after it; everybo
   await stand.ports.close();
 }, 240_000);
 
-it('a window that is over after two requests ends in a registration on the second try, and the next one verifies everybody again (EVC-05)', async () => {
+it('a registration that runs out of time resumes on the second try, and a later one verifies all holders again', async () => {
   await suite.running.stop();
   const family = { endpoint: 'manager', instance: 'i1' };
   const holders = namesOf(700);

@@ -23,7 +23,7 @@ import { until } from '../../support/until.ts';
 const suite = deliverySuite();
 const patient = { numbers: { railWaitMs: 60_000 } };
 
-it('retirement: revoked, evicted, everything removed, a tombstone; the name is free for a successor who gets nothing of it', async () => {
+it('retiring an agent disconnects it, removes its data, and frees its name for a successor that inherits nothing', async () => {
   const stand = await standOf(suite.mesh, patient);
   const [old, sender] = [await suite.agent('alice'), await suite.agent('sam')];
   await old.ask('durableJoin', { channel: 'team' });
@@ -71,7 +71,7 @@ it('retirement: revoked, evicted, everything removed, a tombstone; the name is f
   await stand.ports.close();
 });
 
-it('an agent that was added half has no credential and holds its name, until it is retired', async () => {
+it('an agent whose addition failed halfway is listed as incomplete and holds its name until it is retired', async () => {
   const { space, keys, url } = suite.mesh;
   const pair = newPair('user');
   const rights = permissionsOf({ profile: 'manager', space, principal: 'local.manager' }, pair.publicKey);
@@ -98,14 +98,14 @@ it('an agent that was added half has no credential and holds its name, until it 
   await stand.ports.close();
 });
 
-it('an agent with a name of the daemon, the manager or a session is refused: it could never be retired', async () => {
+it('adding an agent with a name reserved for the daemon, the manager or a session is refused', async () => {
   for (const name of ['delivery', 'cli', 'manager_serve', 'session_s1']) {
     await expect(suite.mesh.addAgent({ name })).rejects.toThrow(`no agent can be called local.${name}`);
   }
   expect(await suite.mesh.addAgent({ name: 'delivery', owner: 'ann' })).toMatchObject({ principal: 'ann.delivery' });
 });
 
-it('a retirement that is not verified stays retiring with its reason, and goes on under the same operation', async () => {
+it('a retirement whose eviction is unverified stays retiring, and a retry resumes the same operation', async () => {
   await suite.running.stop();
   const stand = await standOf(suite.mesh);
   const { member } = await suite.mesh.addAgent({ name: 'bob' });
@@ -123,7 +123,7 @@ it('a retirement that is not verified stays retiring with its reason, and goes o
   await stand.ports.close();
 });
 
-it('ten attaches add ten holders to the family, their ends take them away, and a session has one', async () => {
+it('ten attached sessions add one holder each, a second attach is refused, and ending them removes all', async () => {
   const stand = await standOf(suite.mesh, patient);
   const family = { endpoint: 'manager', instance: 'i1' };
   await stand.put('epgate.manager.i1', { state: 'open', generation: 1, processEpoch: 1 });
@@ -190,45 +190,42 @@ class UnheardRows extends ManagerRows {
 }
 
 it.each([
-  ['stored, and nobody hears of it', 'write', false],
-  ['to be taken away again because the gate moved, and nobody hears of that', 'remove', true],
-] as const)(
-  'an attach whose row is %s ends its holder, and the session is attached the next time',
-  async (_, verb, moves) => {
-    const stand = await standOf(suite.mesh, patient);
-    const family = { endpoint: 'manager', instance: 'i1' };
-    const open = { state: 'open', generation: 1, processEpoch: 1 };
-    await stand.put('epgate.manager.i1', open);
-    const meanwhile = async () => {
-      if (moves) await stand.put('epgate.manager.i1', { ...open, generation: 2 });
-    };
-    const rows = new UnheardRows({ stand, verb, meanwhile });
-    const revoked: string[] = [];
-    const ports: Parameters<typeof attach>[0] = {
-      ...stand.ports,
-      rows,
-      family,
-      lifecycleUid: 'a'.repeat(26),
-      issue: ({ principal }) => suite.mesh.credsFor('session', { principal }),
-      revoke: (of) => {
-        revoked.push(...of.users);
-        return stand.ports.revoke(of);
-      },
-    };
-    expect(await attach(ports, { session: 's1' })).toMatchObject({
-      refused: { end: 'failed', reason: 'the store did not answer' },
-    });
-    expect(revoked).toHaveLength(1);
-    expect(await familyRows(ports, family)).toMatchObject({ type: 'rows', rows: new Map() });
-    const second = await attach(ports, { session: 's1' });
-    if ('refused' in second) throw new Error(JSON.stringify(second));
-    expect(second.credential.publicKey).not.toBe(revoked[0]);
-    expect(await second.end()).toMatchObject({ end: 'ended', reason: '' });
-    await stand.ports.close();
-  },
-);
+  ['stored without an answer', 'write', false],
+  ['not removed after the gate changed', 'remove', true],
+] as const)('an attach revokes its credential and can be repeated when its row is %s', async (_, verb, moves) => {
+  const stand = await standOf(suite.mesh, patient);
+  const family = { endpoint: 'manager', instance: 'i1' };
+  const open = { state: 'open', generation: 1, processEpoch: 1 };
+  await stand.put('epgate.manager.i1', open);
+  const meanwhile = async () => {
+    if (moves) await stand.put('epgate.manager.i1', { ...open, generation: 2 });
+  };
+  const rows = new UnheardRows({ stand, verb, meanwhile });
+  const revoked: string[] = [];
+  const ports: Parameters<typeof attach>[0] = {
+    ...stand.ports,
+    rows,
+    family,
+    lifecycleUid: 'a'.repeat(26),
+    issue: ({ principal }) => suite.mesh.credsFor('session', { principal }),
+    revoke: (of) => {
+      revoked.push(...of.users);
+      return stand.ports.revoke(of);
+    },
+  };
+  expect(await attach(ports, { session: 's1' })).toMatchObject({
+    refused: { end: 'failed', reason: 'the store did not answer' },
+  });
+  expect(revoked).toHaveLength(1);
+  expect(await familyRows(ports, family)).toMatchObject({ type: 'rows', rows: new Map() });
+  const second = await attach(ports, { session: 's1' });
+  if ('refused' in second) throw new Error(JSON.stringify(second));
+  expect(second.credential.publicKey).not.toBe(revoked[0]);
+  expect(await second.end()).toMatchObject({ end: 'ended', reason: '' });
+  await stand.ports.close();
+});
 
-it('the store proof: matched, another store with both names (CRD-05), and whoever answers without the lease', async () => {
+it('the store proof matches the daemon’s store, reports a different one, and distrusts a responder without a lease', async () => {
   const stand = await standOf(suite.mesh, patient);
   const store = fsStore({ root: suite.mesh.root, space: suite.mesh.space });
   expect(await proveStore(stand.ports, { store })).toMatchObject({ end: 'matched' });

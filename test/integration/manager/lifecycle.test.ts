@@ -28,7 +28,7 @@ const authRow = async (key: string) => {
 };
 
 describe('adding an agent', () => {
-  it('tells its own unanswered write from that of another, on a cluster', async () => {
+  it('on a cluster, adding an agent distinguishes its own unanswered write from another writer’s row', async () => {
     const connection = await mesh.connect('manager');
     const rows = patientRows({ info: { cluster: 'c' }, isClosed: () => false } as typeof connection);
     const request = connection.request.bind(connection);
@@ -45,7 +45,7 @@ describe('adding an agent', () => {
     expect(connection.request).toHaveBeenCalledTimes(6);
   });
 
-  it('writes uid, head, gate, ledger row and ACL row, and makes the durable', async () => {
+  it('adding an agent writes its uid, head, gate, ledger and ACL rows, and creates its consumer', async () => {
     const { member, principal, credential } = await mesh.addAgent({
       name: 'Alice',
       read: ['team.>', 'team.>'],
@@ -78,12 +78,15 @@ describe('adding an agent', () => {
     expect(config).toMatchObject({ sample_freq: '100', ack_policy: 'explicit', ack_wait: 60_000_000_000 });
   });
 
-  it.each(['bob', 'BOB', 'Bob'])('is refused when the name is there already, also as %s', async (name) => {
-    await mesh.addAgent({ name: 'bob' }).catch(() => {});
-    await expect(mesh.addAgent({ name })).rejects.toThrow('agent local.bob already exists (active)');
-  });
+  it.each(['bob', 'BOB', 'Bob'])(
+    'adding an agent is refused when its name exists, in any letter case (%s)',
+    async (name) => {
+      await mesh.addAgent({ name: 'bob' }).catch(() => {});
+      await expect(mesh.addAgent({ name })).rejects.toThrow('agent local.bob already exists (active)');
+    },
+  );
 
-  it('lets one of two that differ in case win at most, and leaves no second ACL row', async () => {
+  it('of two agents added at once whose names differ only in case, at most one is created', async () => {
     const both = await Promise.allSettled([mesh.addAgent({ name: 'carol' }), mesh.addAgent({ name: 'CAROL' })]);
     expect(both.filter(({ status }) => status === 'fulfilled').length).toBeLessThanOrEqual(1);
     const connection = await mesh.connect('manager');
@@ -93,7 +96,7 @@ describe('adding an agent', () => {
     expect((await mesh.addAgent({ name: 'carol2' })).principal).toBe('local.carol2');
   });
 
-  it('takes a name again after its lifecycle was retired, with a new uid', async () => {
+  it('the name of a retired agent can be added again, and gets a new uid', async () => {
     const first = await mesh.addAgent({ name: 'dave' });
     const connection = await mesh.connect('manager');
     const row = { connection, bucket: bucket.auth, key: 'lifecycle.local.dave' };
@@ -109,7 +112,7 @@ describe('adding an agent', () => {
     [{ name: 'x', read: ['a..b'] }, '"a..b"'],
     [{ name: 'x', post: ['>.a'] }, '">.a"'],
     [{ name: 'x', owner: 'a-b' }, '"a-b"'],
-  ])('refuses %j by name and writes nothing', async (asked, named) => {
+  ])('adding the invalid agent %j names the bad value and writes nothing', async (asked, named) => {
     const connection = await mesh.connect('manager');
     const uids = async () => listKeys({ connection, bucket: bucket.auth, filter: 'uid.*' });
     const before = await uids();
@@ -117,7 +120,7 @@ describe('adding an agent', () => {
     expect(await uids()).toEqual(before);
   });
 
-  it('leaves nothing behind when the credential would be too large', async () => {
+  it('adding an agent leaves nothing behind when the credential would be too large', async () => {
     const connection = await mesh.connect('manager');
     const read = Array.from({ length: 200 }, (_, i) => `${'x'.repeat(80)}.c${i}`);
     await expect(mesh.addAgent({ name: 'eve', read })).rejects.toThrow('credential of local.eve would be');
@@ -125,13 +128,13 @@ describe('adding an agent', () => {
     expect(head.kind).toBe('absent');
   });
 
-  it('makes uids that do not repeat', () => {
+  it('a thousand new lifecycle uids are all distinct', () => {
     expect(new Set(Array.from({ length: 1000 }, newUid)).size).toBe(1000);
   });
 });
 
 describe('a channel of the greatest length', () => {
-  it('can be posted to and can have a member row', async () => {
+  it('a channel with a name of the maximum length can be posted to and can have a member row', async () => {
     const frank = await mesh.addAgent({ name: 'frank', read: ['>'], post: ['>'] });
     const channel = `${'segment.'.repeat(511)}12345678`;
     expect(channel).toHaveLength(4096);

@@ -62,7 +62,7 @@ function door(): { opened: Promise<void>; open(): void } {
 it.each([
   ['has revoked its key and not marked it', 'revoked'],
   ['has marked its key revoked and evicts', 'marked'],
-] as const)('a grant under a retirement that %s hands nothing out, and the row ends revoked', async (_, at) => {
+] as const)('a grant during a retirement that %s issues no credential', async (_, at) => {
   await suite.running.stop();
   const [reached, released] = [door(), door()];
   const daemon = await fakeDaemon(suite.mesh, async (asked: Asked) => {
@@ -153,7 +153,7 @@ async function addRetired(
   return { told, uid };
 }
 
-it('an agent that is retired while it is added, after its ledger was looked at, gets no credential and leaves no durable', async () => {
+it('an agent that is retired while it is being added gets no credential and leaves no consumer', async () => {
   const stand = await standOf(suite.mesh, patient);
   const { told, uid } = await addRetired(stand);
   expect(told).toContain('agent local.bob: reading the gate again failed');
@@ -163,7 +163,7 @@ it('an agent that is retired while it is added, after its ledger was looked at, 
   await stand.ports.close();
 });
 
-it('an agent whose ACL row meets the tombstone of its retirement leaves no active ledger row, and is told to be retired', async () => {
+it('adding an agent fails and leaves no active ledger row when it is retired before its ACL row is written', async () => {
   const stand = await standOf(suite.mesh, patient);
   const aclRow = keySubject(buckets(suite.mesh.space).acl, 'local.bob');
   const { told, uid } = await addRetired(stand, async (subject, goOn) => {
@@ -196,8 +196,8 @@ it('a join that the daemon still carries out while its agent is retired leaves n
 
 it.each([
   ['leaves the successor alone', true],
-  ['does so without a successor too', false],
-])('a retirement that another attempt has overtaken says that its lifecycle is retired, and %s', async (_, reused) => {
+  ['does so when there is no successor', false],
+])('a retirement that another attempt has overtaken reports success, and %s', async (_, reused) => {
   const stand = await standOf(suite.mesh, patient);
   const first = await suite.mesh.addAgent({ name: 'bob', read: ['team.>'], post: [] });
   const head = headKey('local.bob');
@@ -220,7 +220,7 @@ it.each([
   await stand.ports.close();
 });
 
-it('whoever retires an agent takes its credential away, and leaves that of a successor which is there already', async () => {
+it('retiring an agent deletes its credential file, but not that of a successor with the same name', async () => {
   const { root, space, operator, keys } = suite.mesh;
   const stand = await standOf(suite.mesh, patient);
   let successor: Record<string, unknown> | undefined;

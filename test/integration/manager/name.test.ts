@@ -1,4 +1,4 @@
-/** A manager whose broker has a name that does not resolve when it starts, for a while or for good (UPD-21). */
+/** A manager whose broker has a name that does not resolve when it starts, for a while or for good. */
 import { readdirSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { type ManagerOptions, openManager } from '../../../src/manager/process.ts';
@@ -22,7 +22,7 @@ function opening(more: Pick<ManagerOptions, 'env' | 'signal'>) {
 const lineOf = (seconds: number) =>
   `! manager: the name of the broker, ${NAME}, does not resolve (EAI_AGAIN); next try in ${seconds} s`;
 
-it('a name that does not resolve for a while is waited for with longer and longer rests, told each time, and then it serves (UPD-21)', async () => {
+it('a starting manager retries an unresolvable broker name with logged backoff, and serves once it resolves', async () => {
   let tries = 0;
   resolving(NAME, () => ++tries > 3);
   const { journal, manager } = opening({ env: QUICK });
@@ -38,7 +38,7 @@ it('a name that does not resolve for a while is waited for with longer and longe
   expect(await ended).toMatchObject({ end: 'stopped', code: 0 });
 });
 
-it('a name that does not resolve in time ends the start by that name, and leaves no record', async () => {
+it('a manager fails to start, and leaves no process record, when the broker name does not resolve in time', async () => {
   resolving(NAME, () => false);
   const { journal, manager, starting } = opening({ env: { ...QUICK, COTAL_MANAGER_NAME_WAIT_MS: '200' } });
   await expect(manager).rejects.toMatchObject({ code: 'start.nameless', facts: { host: NAME, reason: 'EAI_AGAIN' } });
@@ -46,7 +46,7 @@ it('a name that does not resolve in time ends the start by that name, and leaves
   expect(starting()).toEqual([]);
 });
 
-it('a start that waits for a name can be found, and is over at once when it is asked to stop', async () => {
+it('a manager that waits for the broker name to resolve has a process record and stops at once on request', async () => {
   resolving(NAME, () => false);
   const stop = new AbortController();
   const env = { COTAL_MANAGER_NAME_RETRY_MS: '60000', COTAL_MANAGER_NAME_RETRY_LIMIT_MS: '60000' };

@@ -54,7 +54,7 @@ const holders = async () => {
   return found.type === 'rows' ? [...found.rows.values()].map(({ holderPrincipal }) => holderPrincipal).sort() : found;
 };
 
-it('ten restarts add no holder, and each is an epoch later', async () => {
+it('ten manager restarts add no credential holder, and each raises the epoch by one', async () => {
   for (let epoch = 1; epoch <= 10; epoch++) {
     const { manager, journal, ended, state } = await serving();
     expect(journal.told.find(({ name }) => name === 'manager.registered')?.facts, state()).toMatchObject({
@@ -68,7 +68,7 @@ it('ten restarts add no holder, and each is an epoch later', async () => {
   expect(await holders()).toEqual(['local.manager_goal_writer', 'local.manager_serve', 'local.manager_session_ledger']);
 }, 240_000);
 
-it('says ready only when its rail answers: on a slow line too, whoever asks at that moment is answered', async () => {
+it('the manager reports ready only once its rail answers, also over a slow link', async () => {
   const { root, space, url } = suite.mesh;
   const proxy = await TcpProxy.to(url);
   proxy.slow(100);
@@ -92,7 +92,7 @@ it('says ready only when its rail answers: on a slow line too, whoever asks at t
   await proxy.close();
 });
 
-it('whose rail is cut off says so in its lease row, and says ready again when the rail is bound again', async () => {
+it('a manager whose rail connection is cut marks its lease row not ready until the rail is back', async () => {
   const { root, space, url } = suite.mesh;
   let serve: Socket | undefined;
   const proxy = await TcpProxy.to(url, (client) => {
@@ -130,7 +130,7 @@ it('whose rail is cut off says so in its lease row, and says ready again when th
   await proxy.close();
 });
 
-it('whose connections all went dead without an end serves again over new ones', async () => {
+it('a manager whose connections all die silently serves again over new ones', async () => {
   const proxy = await TcpProxy.to(suite.mesh.url);
   const { manager, journal, ended, state } = await serving({ COTAL_MANAGER_PING_INTERVAL_MS: '1000' }, proxy.url);
   proxy.strand();
@@ -141,7 +141,7 @@ it('whose connections all went dead without an end serves again over new ones', 
   await proxy.close();
 });
 
-it('whose machine was suspended for more than a day connects again with the credentials that it has', async () => {
+it('a manager reconnects with its existing credentials after a suspension of more than a day', async () => {
   const proxy = await TcpProxy.to(suite.mesh.url);
   // All that a process sees of a suspension is that the wall clock has jumped.
   vi.setSystemTime(Date.now() - 25 * 3_600_000);
@@ -154,7 +154,7 @@ it('whose machine was suspended for more than a day connects again with the cred
   await proxy.close();
 });
 
-it('whose credential the broker does not accept any more ends by name, instead of waiting for its lease forever', async () => {
+it('a manager whose credential is revoked exits 1 with an authorization error', async () => {
   let publicKey = '';
   const proxy = await TcpProxy.to(suite.mesh.url, (client) => {
     client.on('data', (bytes) => {
@@ -173,7 +173,7 @@ it('whose credential the broker does not accept any more ends by name, instead o
   await proxy.close();
 });
 
-it('a stop that meets a renewal of its lease on a slow line gives the row back all the same', async () => {
+it('a manager that is stopped during a slow lease renewal still releases its lease', async () => {
   const proxy = await TcpProxy.to(suite.mesh.url);
   const { manager, ended, state } = await serving({ COTAL_MANAGER_LEASE_RENEW_MS: '500' }, proxy.url);
   proxy.slow(500);
@@ -185,7 +185,7 @@ it('a stop that meets a renewal of its lease on a slow line gives the row back a
   await proxy.close();
 });
 
-it('a second one is refused by the lease, and the first one serves on', async () => {
+it('a second manager is refused by the lease, and the first keeps serving', async () => {
   const first = await serving();
   const second = await started();
   expect(await second.ended).toMatchObject({ end: 'lease-refused', code: 1 });
@@ -194,7 +194,7 @@ it('a second one is refused by the lease, and the first one serves on', async ()
   await first.ended;
 });
 
-it('a gate that a live one holds frozen refuses the start with its name and the command (RAIL-09); a dead one is repaired at boot', async () => {
+it('a starting manager refuses a gate frozen by a live manager, and repairs one frozen by a dead manager', async () => {
   const stand = await standOf(suite.mesh, { principal: 'local.other_manager' });
   const { instance } = await managerIdentity(suite.mesh);
   const gate = endpointGateKey('manager', instance);
@@ -218,7 +218,7 @@ it('a gate that a live one holds frozen refuses the start with its name and the 
   await stand.ports.close();
 });
 
-it('without an evictor a start with nobody to verify serves; one with somebody is refused by the name of the file, until it is there (EVC-07)', async () => {
+it('without evictor.creds, a manager starts only if it has no holder to evict, and otherwise names the file', async () => {
   const { root, space } = suite.mesh;
   const path = credsPath(root, space, 'evictor');
   rmSync(path);
@@ -237,7 +237,7 @@ it('without an evictor a start with nobody to verify serves; one with somebody i
   await last.ended;
 });
 
-it('a standing credential past half of its life is signed again with its own key, and offered to the daemon', async () => {
+it('the manager renews a credential past half of its lifetime with the same key, and the daemon adopts it', async () => {
   const { root, space, keys, operator } = suite.mesh;
   const path = credsPath(root, space, 'delivery');
   const before = openCreds(path);
@@ -258,7 +258,7 @@ it('a standing credential past half of its life is signed again with its own key
   await ended;
 });
 
-it('where the daemon re-reads another store it serves, says so, and renews nothing', async () => {
+it('a manager whose secret store differs from the daemon’s serves, logs that, and renews nothing', async () => {
   const { root, space } = suite.mesh;
   const path = credsPath(root, space, 'delivery');
   const before = openCreds(path);

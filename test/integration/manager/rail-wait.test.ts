@@ -28,7 +28,7 @@ const identity = ({ args }: Asked) => ({
   data: { identity: { kind: 'fs', root: '/x' }, challenge: args.challenge, incarnation: 'i', signature: 's' },
 });
 
-it('a daemon that binds late in the wait is found (RAIL-04)', async () => {
+it('the wait for the daemon’s rail finds a daemon that starts after the wait began', async () => {
   const waiting = waitForRail(stand.ports, { waitMs: 30_000 });
   const spy = await mesh.connect('manager');
   await spy.flush();
@@ -37,14 +37,14 @@ it('a daemon that binds late in the wait is found (RAIL-04)', async () => {
   expect(daemon.asked).toHaveLength(1);
 });
 
-it('one that hears and stays silent is asked again, and its answer to a later attempt counts', async () => {
+it('the wait for the daemon’s rail asks a silent daemon again, and accepts its later answer', async () => {
   stand = await standOf(mesh, { numbers: { railAttemptMs: 100 } });
   const daemon = await fakeDaemon(mesh, (asked, nth) => (nth < 3 ? undefined : identity(asked)));
   expect(await waitForRail(stand.ports, { waitMs: 30_000 })).toMatchObject({ type: 'wait.answered' });
   expect(daemon.asked.length).toBeGreaterThanOrEqual(3);
 });
 
-it('a request whose connection is lost is sent again on the next one', async () => {
+it('the wait for the daemon’s rail sends its request again after a lost connection', async () => {
   const proxy = await TcpProxy.to(mesh.url);
   const cut = await standOf(mesh, { url: proxy.url });
   const daemon = await fakeDaemon(mesh, (asked, nth) => {
@@ -67,13 +67,13 @@ it.each([
   ['a truncated reply', () => '{"ok":true,"data":{"ident', { type: 'wait.unreadable' }],
   ['a reply of another shape', () => ({ ok: true, data: { identity: 7 } }), { type: 'wait.unreadable' }],
   ['a refusal without a reason', () => ({ ok: false }), { type: 'wait.unreadable' }],
-])('%s ends the wait at once', async (_, reply, outcome) => {
+])('%s ends the wait for the daemon’s rail at once', async (_, reply, outcome) => {
   const daemon = await fakeDaemon(mesh, reply);
   expect(await waitForRail(stand.ports, { waitMs: 60_000 })).toMatchObject(outcome);
   expect(daemon.asked).toHaveLength(1);
 });
 
-it('silence to the end names the rail, the operation and the last reason (RAIL-05)', async () => {
+it('a timed-out wait for the daemon’s rail names the rail, the operation and the last reason', async () => {
   const outcome = await waitForRail(stand.ports, { waitMs: 2_000 });
   expect(outcome).toMatchObject({ type: 'wait.silent' });
   expect('message' in outcome && outcome.message).toMatch(
@@ -81,7 +81,7 @@ it('silence to the end names the rail, the operation and the last reason (RAIL-0
   );
 });
 
-it('it ends also while a dial hangs, and nothing is sent after it', async () => {
+it('the wait for the daemon’s rail times out also while connecting hangs, and sends nothing', async () => {
   const sockets: Socket[] = [];
   let bytes = 0;
   const mute = createServer((socket) => {
@@ -103,7 +103,7 @@ it('it ends also while a dial hangs, and nothing is sent after it', async () => 
   await new Promise((resolve) => mute.close(resolve));
 });
 
-it('one that is cancelled rejects with the reason, and asks nobody any more', async () => {
+it('a cancelled wait for the daemon’s rail rejects with the reason and sends no more requests', async () => {
   stand = await standOf(mesh, { numbers: { railAttemptMs: 50 } });
   const stop = new AbortController();
   const daemon = await fakeDaemon(mesh, () => undefined);
@@ -121,7 +121,7 @@ it('one that is cancelled rejects with the reason, and asks nobody any more', as
   expect(await waitForRail(stand.ports, { waitMs: 200 }, { signal: stop.signal }).catch(String)).toContain('Ctrl-C');
 });
 
-it('a broker whose greeting comes after the end is told nothing any more', async () => {
+it('the wait for the daemon’s rail sends nothing to a broker whose greeting arrives after the timeout', async () => {
   const callers = new Callers();
   const proxy = await TcpProxy.to(mesh.url, callers.look);
   const held = await standOf(mesh, { url: proxy.url });
@@ -138,7 +138,7 @@ it('a broker whose greeting comes after the end is told nothing any more', async
   await proxy.close();
 });
 
-it('a reply that comes after its attempt was given up answers nobody', async () => {
+it('the wait for the daemon’s rail ignores a reply that arrives after its attempt timed out', async () => {
   stand = await standOf(mesh, { numbers: { railAttemptMs: 200 } });
   let second = () => {};
   const late = new Promise<void>((resolve) => {
@@ -200,7 +200,7 @@ describe('the wait of 60 s over a real broker, a hundred times slower, with a cl
   }
 
   it.each([500, 30_000, 59_000, 59_900])(
-    'a daemon that binds at %i ms is found, and asked once (RAIL-04)',
+    'the rail wait finds a daemon that starts at %i ms, and asks it once',
     async (at) => {
       let asked: Asked[] = [];
       const come = async () => {
@@ -213,7 +213,7 @@ describe('the wait of 60 s over a real broker, a hundred times slower, with a cl
     },
   );
 
-  it('without one it ends at 60 s, and whoever binds then is sent nothing in the minute after it', async () => {
+  it('the wait for the daemon’s rail ends at 60 s, and sends nothing to a daemon that starts later', async () => {
     let asked: Asked[] = [];
     const come = async () => {
       asked = (await fakeDaemon(mesh, identity)).asked;

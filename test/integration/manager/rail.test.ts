@@ -57,7 +57,7 @@ const holders = async () => {
 };
 
 describe('attach', () => {
-  it('ten sessions add ten holders with a credential each; one has one holder; their ends take all ten away', async () => {
+  it('attach gives each of ten sessions one holder and a credential, and detach revokes and removes them', async () => {
     const sessions = Array.from({ length: 10 }, (_, n) => `s${n}`);
     const files: string[] = [];
     for (const session of sessions) {
@@ -92,7 +92,7 @@ describe('attach', () => {
     expect(await ask('detach', { session: 's3' })).toMatchObject({ ok: true, data: { end: 'ended' } });
   });
 
-  it('two at once for one session: one is attached, and the family has one holder of it', async () => {
+  it('of two concurrent attaches of one session, exactly one succeeds', async () => {
     const replies = await Promise.all([ask('attach', { session: 'twin' }), ask('attach', { session: 'twin' })]);
     expect(replies.filter(({ ok }) => ok)).toHaveLength(1);
     expect(await holders()).toEqual([...KEPT, 'local.session_twin']);
@@ -102,7 +102,7 @@ describe('attach', () => {
 });
 
 describe('the gate', () => {
-  it('is reconciled over the rail: open it is left, frozen it is refused by name, nothing is attached, and the manager serves on', async () => {
+  it('reconcileGate on a serving manager changes neither an open nor a frozen gate, and gives the reason', async () => {
     const key = endpointGateKey(family.endpoint, family.instance);
     expect(await ask('reconcileGate')).toMatchObject({ ok: true, data: { end: 'not-frozen' } });
     const frozen = { state: 'frozen', generation: 7, processEpoch: 1, op: { opId: 'op0', kind: 'registration' } };
@@ -128,7 +128,7 @@ describe('the gate', () => {
   });
 });
 
-it('what is asked wrongly is refused by name, and nothing is changed', async () => {
+it('the manager’s rail refuses malformed requests, names the problem, and changes nothing', async () => {
   const wrong: [body: string, code: string, named: string][] = [
     ['{"op":"att', 'rail.bad-args', 'not a JSON object'],
     ['{"args":{}}', 'rail.bad-args', 'not a JSON object with op and args'],

@@ -104,7 +104,7 @@ async function managing(more: Partial<ManagerOptions> = {}) {
   };
 }
 
-it('the manager renews in an injected store what the daemon re-reads there, and the daemon adopts exactly that; no file is touched', async () => {
+it('the manager renews the delivery credential in an injected store, the daemon adopts it, and no file changes', async () => {
   const store = await vault();
   const file = fsStore({ root: mesh.root, space: mesh.space });
   const before = await file.read('delivery');
@@ -121,7 +121,7 @@ it('the manager renews in an injected store what the daemon re-reads there, and 
   await stop();
 });
 
-it('of two managers over one store exactly one renews, and the other one says who does', async () => {
+it('of two managers with one secret store exactly one renews credentials, and the other names it', async () => {
   const store = await vault();
   daemon = await startInProcess(mesh, {}, { store });
   await makeDue(store);
@@ -151,7 +151,7 @@ it('of two managers over one store exactly one renews, and the other one says wh
   for (const each of [one, two]) await each.end();
 });
 
-it('a manager whose store is not the one that the daemon re-reads names both roots, serves, and signs nothing (CRD-05)', async () => {
+it('a manager whose secret store is not the daemon’s names both roots, serves, and signs nothing', async () => {
   daemon = await startInProcess(mesh);
   const elsewhere = mkdtempSync(join(tmpdir(), 'plane3-elsewhere-'));
   const store = fsStore({ root: elsewhere, space: mesh.space });
@@ -167,7 +167,7 @@ it('a manager whose store is not the one that the daemon re-reads names both roo
   rmSync(elsewhere, { recursive: true });
 });
 
-it('a daemon that serves with a credential from another place than its store is not renewed for by that store (CRD-07)', async () => {
+it('the store proof reports a mismatch when the daemon’s credential comes from a file outside its store', async () => {
   const creds = join(mesh.root, 'apart.creds');
   keepCreds(creds, await mesh.credsFor('delivery'));
   daemon = await startInProcess(mesh, {}, { creds });
@@ -180,7 +180,7 @@ it('a daemon that serves with a credential from another place than its store is 
   await stand.ports.close();
 });
 
-it('what the broker does not accept is recorded as refused, with the reason; the daemon keeps what it has (CRD-06)', async () => {
+it('a renewed credential that the broker rejects is logged as refused, and the daemon keeps its old one', async () => {
   const store = await vault();
   daemon = await startInProcess(mesh, {}, { store });
   await makeDue(store);
@@ -194,7 +194,7 @@ it('what the broker does not accept is recorded as refused, with the reason; the
   await end();
 });
 
-it('what somebody put into the store in place of a refused one is offered next, and adopted', async () => {
+it('a valid credential that replaces a refused renewal in the store is offered next, and adopted', async () => {
   const store = await vault();
   daemon = await startInProcess(mesh, {}, { store });
   await makeDue(store);
@@ -212,7 +212,7 @@ it('what somebody put into the store in place of a refused one is offered next, 
   await end();
 });
 
-it('a store that keeps the expired credential is named, and the daemon is not asked to reload anything (CRD-03)', async () => {
+it('a renewal that the store does not keep is logged as failed, and the daemon is not asked to reload', async () => {
   const store = await vault();
   daemon = await startInProcess(mesh, {}, { store });
   await makeDue(store);
@@ -230,7 +230,7 @@ it('a store that keeps the expired credential is named, and the daemon is not as
   await end();
 });
 
-it('a daemon whose credential ended while the store could not be written serves again once it can (CRD-11)', async () => {
+it('a daemon whose credential expired while the store was unwritable serves again once renewal succeeds', async () => {
   const store = await vault(await mesh.credsFor('delivery', { lifeS: 10 }));
   daemon = await startInProcess(mesh, {}, { store });
   const { sign } = standingCredentials({ keys: keys(), space: mesh.space, store });
@@ -252,7 +252,7 @@ it('a daemon whose credential ended while the store could not be written serves 
   await end();
 });
 
-it('a manager whose keys the broker does not know is refused at once by name, with one dial and no connection left (CRD-10)', async () => {
+it('a manager whose keys the broker does not know fails with manager.unauthorized after one connection', async () => {
   const root = mkdtempSync(join(tmpdir(), 'plane3-rotated-'));
   await operatorKeys({ root, create: true });
   await spaceKeys({ root, space: mesh.space, create: true });

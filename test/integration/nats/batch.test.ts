@@ -39,7 +39,7 @@ async function stored(): Promise<number> {
 }
 
 describe('an atomic batch', () => {
-  it('is stored whole, and tells the last sequence and the number', async () => {
+  it('an atomic batch is stored whole, and reports its last sequence and message count', async () => {
     const first = await batch([message()]);
     expect(first).toMatchObject({ kind: 'stored', count: 1 });
     const three = await batch([message(), message({ subject: subject('b') }), message({ subject: subject('c') })]);
@@ -47,7 +47,7 @@ describe('an atomic batch', () => {
     expect(await stored()).toBe(4);
   });
 
-  it('stores nothing at all when one of its ids is there already', async () => {
+  it('an atomic batch stores nothing when one of its ids is already in the stream', async () => {
     const ids = (...all: string[]) => all.map((msgId) => message({ msgId: `${place}/${msgId}` }));
     expect((await batch(ids('1', '2'))).kind).toBe('stored');
     expect(await batch(ids('3', '2', '4'))).toEqual({ kind: 'duplicate' });
@@ -57,14 +57,14 @@ describe('an atomic batch', () => {
     expect(await stored()).toBe(4);
   });
 
-  it('stores nothing when one id is in it twice', async () => {
+  it('an atomic batch stores nothing when it contains one id twice', async () => {
     const twice = () => message({ msgId: `${place}/same` });
     expect(await batch([twice(), twice()])).toEqual({ kind: 'duplicate' });
     expect(await stored()).toBe(0);
   });
 
   it.each([999_999, 0])(
-    'is in conflict when a subject is not at the expected sequence (%i), and stores nothing',
+    'an atomic batch conflicts and stores nothing when a subject is not at sequence %i',
     async (seq) => {
       await batch([message()]);
       expect(await batch([message({ subject: subject('b') }), message({ expectLastSubjectSeq: seq })])).toEqual({
@@ -74,7 +74,7 @@ describe('an atomic batch', () => {
     },
   );
 
-  it('takes 1000 messages and is refused before anything is sent with 1001 or with none', async () => {
+  it('an atomic batch takes 1000 messages, and is rejected with 1001 or with none', async () => {
     const many = (count: number) => Array.from({ length: count }, () => message());
     expect(await batch(many(BATCH_MAX))).toMatchObject({ kind: 'stored', count: 1000 });
     await expect(batch(many(BATCH_MAX + 1))).rejects.toThrow('a batch cannot have 1001 messages, only 1 to 1000');
@@ -83,7 +83,7 @@ describe('an atomic batch', () => {
   });
 
   it.each([0, 1, 2])(
-    'is denied by subject when message %i is on a subject that is not ours, and stores nothing',
+    'an atomic batch is denied and stores nothing when message %i has a forbidden subject',
     async (at) => {
       const messages = ['a', 'b', 'c'].map((name) => message({ subject: subject(name) }));
       const foreign = `cotal.main.chat.local.other.team${place}x${at}`;
@@ -93,7 +93,7 @@ describe('an atomic batch', () => {
     },
   );
 
-  it('is refused by name and size when a message does not fit the payload limit, before anything is sent', async () => {
+  it('an atomic batch is refused and stores nothing when a message exceeds the payload limit', async () => {
     const limit = connection.info?.max_payload ?? 0;
     const outcome = await batch([message(), message({ data: new Uint8Array(limit) })]);
     expect(outcome).toMatchObject({ kind: 'refused', code: 10054 });
@@ -101,19 +101,19 @@ describe('an atomic batch', () => {
     expect(await stored()).toBe(0);
   });
 
-  it("is refused with the broker's own words when a message asks for what the stream has not", async () => {
+  it('an atomic batch is refused with the broker’s error when a message uses a feature that the stream lacks', async () => {
     const outcome = await batch([message(), message({ headers: { 'Nats-TTL': '5s' } }), message()]);
     expect(outcome).toEqual({ kind: 'refused', code: 10166, message: 'per-message TTL is disabled' });
   });
 
-  it('is unanswered, not refused, while the broker is frozen', async () => {
+  it('an atomic batch is unanswered, not refused, while the broker is frozen', async () => {
     await freezeBroker(mesh);
     const outcome = await batch([message(), message()], 100);
     mesh.thaw();
     expect(outcome).toEqual({ kind: 'unanswered', why: 'timeout' });
   });
 
-  it('is unanswered when its connection is closed while it waits', async () => {
+  it('an atomic batch is unanswered when its connection is closed while it waits', async () => {
     const leaving = await mesh.connect('delivery');
     await freezeBroker(mesh);
     const waiting = publishBatch({ connection: leaving, messages: [message(), message()], timeoutMs: 60_000 });
@@ -122,7 +122,7 @@ describe('an atomic batch', () => {
     expect(await waiting).toEqual({ kind: 'unanswered', why: 'disconnected' });
   });
 
-  it('is unanswered on a closed connection', async () => {
+  it('an atomic batch is unanswered on a closed connection', async () => {
     const closed = await mesh.connect('delivery');
     await closed.close();
     const outcome = await publishBatch({ connection: closed, messages: [message(), message()], timeoutMs: 100 });
@@ -131,7 +131,7 @@ describe('an atomic batch', () => {
 });
 
 describe('messages published singly', () => {
-  it('have their outcomes in their order, denied and refused ones included', async () => {
+  it('publishEach returns one outcome for each message in order, including denials and conflicts', async () => {
     const outcomes = await publishEach({
       connection,
       messages: [
@@ -146,34 +146,37 @@ describe('messages published singly', () => {
     expect(outcomes.map(({ kind }) => kind)).toEqual(['stored', 'denied', 'duplicate', 'conflict', 'stored']);
   });
 
-  it.each(['the fence has lapsed', 'the broker does not answer'])('are not sent any further once %s', async (why) => {
-    let lapsed: string | undefined;
-    const broker = new GatedBroker({ connection, inboxPrefix: '', timeoutMs: 1_000, gate: () => lapsed });
-    const isFrozen = why !== 'the fence has lapsed';
-    if (isFrozen) await freezeBroker(mesh);
-    const sending = broker.each(Array.from({ length: 600 }, () => message()));
-    if (!isFrozen) lapsed = why;
-    await sending;
-    mesh.thaw();
-    await connection.flush();
-    expect(await stored()).toBeLessThan(300);
-  });
+  it.each(['the lease is in doubt', 'the broker does not answer'])(
+    'publishing messages one by one stops once %s',
+    async (why) => {
+      let lapsed: string | undefined;
+      const broker = new GatedBroker({ connection, inboxPrefix: '', timeoutMs: 1_000, gate: () => lapsed });
+      const isFrozen = why !== 'the lease is in doubt';
+      if (isFrozen) await freezeBroker(mesh);
+      const sending = broker.each(Array.from({ length: 600 }, () => message()));
+      if (!isFrozen) lapsed = why;
+      await sending;
+      mesh.thaw();
+      await connection.flush();
+      expect(await stored()).toBeLessThan(300);
+    },
+  );
 
-  it('are kept apart by nothing when they have no id', async () => {
+  it('publishEach does not deduplicate messages without an id', async () => {
     const outcomes = await publishEach({ connection, messages: [message(), message()], timeoutMs: 10_000 });
     expect(outcomes.map(({ kind }) => kind)).toEqual(['stored', 'stored']);
   });
 });
 
 describe("the client's errors", () => {
-  it('tell no responders, by subject', async () => {
+  it('parseDriverError reports a request without responders, with its subject', async () => {
     const subject = 'cotal.main.ctl.delivery-admin.local.manager';
     const manager = await mesh.connect('manager');
     const failure = await manager.request(subject, '', { timeout: 10_000 }).catch(parseDriverError);
     expect(failure).toEqual({ kind: 'no-responders', subject });
   });
 
-  it('tell a store that is not there yet as no responders, not as a refusal', async () => {
+  it('a publish to a stream that does not exist yet is reported as no responders, not as a refusal', async () => {
     const outcome = await publishOne({
       connection,
       message: message({ subject: 'cotal.main.ept.x' }),
@@ -187,13 +190,13 @@ describe("the client's errors", () => {
     expect(nobody).toEqual({ kind: 'unanswered', why: 'no-responders' });
   });
 
-  it('tell a refusal by its number', async () => {
+  it('parseDriverError reports a JetStream refusal with its error code', async () => {
     const manager = await jetstreamManager(connection, { checkAPI: false });
     const failure = await manager.consumers.info('DLV_main', 'nobody').catch(parseDriverError);
     expect(failure).toEqual({ kind: 'refused', code: 10014, message: 'consumer not found' });
   });
 
-  it('tell an unknown error as unexpected, with its words', () => {
+  it('parseDriverError reports an unknown error as unexpected, with its message', () => {
     expect(parseDriverError(new Error('odd'))).toEqual({ kind: 'unexpected', message: 'odd' });
   });
 });

@@ -79,7 +79,7 @@ it('a connection of a test outlasts two authentication timeouts', async () => {
   expect([timeouts >= 2, connection.isClosed()]).toEqual([true, false]);
 });
 
-it('a connection outlasts single refusals, and ends with the reason after two in a row', async () => {
+it('a connection survives single authorization failures, and closes with the reason after two in a row', async () => {
   const mesh = await startMeshWith({});
   const credential = await mesh.credsFor('delivery');
   let refusals = 0;
@@ -161,7 +161,7 @@ it('a watch goes on after its answer to flow control was lost, also with v2 subj
   expect([seen.length, dropped.split('.').length]).toEqual([60, 7]);
 });
 
-it('asks for less than may be pending on a connection, however much is to be read', async () => {
+it('large reads keep the data that they request below the broker’s max_pending limit', async () => {
   const mesh = await startMeshWith({ max_pending: 64 * 2 ** 20 });
   const alice = await Agent.add(mesh, 'alice');
   for (let n = 0; n < 70; n++) await alice.post('news', { text: 'x'.repeat(1_000_000) });

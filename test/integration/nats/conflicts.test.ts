@@ -1,4 +1,4 @@
-/** A lost compare-and-set comes with either of two numbers (LSE-09); a broker of the test's own answers with the one it is told. */
+/** A lost compare-and-set comes with either of two numbers; a broker of the test's own answers with the one it is told. */
 import type { NatsConnection } from '@nats-io/nats-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { buckets, keySubject, LEASE_KEY } from '../../../src/domain/wire/subjects.ts';
@@ -58,11 +58,11 @@ describe.each([10071, 10164])('a lost compare-and-set with the number %i', (numb
     ['created', () => lease().write({ row, revision: 0 })],
     ['renewed', () => lease().write({ row, revision: 5 })],
     ['given back', () => lease().remove({ revision: 5 })],
-  ] as const)('is a conflict where the lease is %s', async (_, ask) => {
+  ] as const)('a lost compare-and-set is reported as a conflict when the lease is %s', async (_, ask) => {
     expect(await ask()).toEqual({ kind: 'conflict' });
   });
 
-  it('is a conflict where any other row is written or removed, and in a batch', async () => {
+  it('a lost compare-and-set is reported as a conflict for row writes, deletes and batches', async () => {
     expect(await writeRow({ ...address(), value: row, expect: 5 })).toEqual({ kind: 'conflict' });
     expect(await deleteRow({ ...address(), expect: 5 })).toEqual({ kind: 'conflict' });
     const subject = keySubject(buckets(mesh.space).delivery, 'x');

@@ -54,7 +54,7 @@ async function flipBit(stream: string, text: string): Promise<void> {
 }
 
 it.each(['first', 'last'])(
-  'the %s membership row is damaged: the others get their posts, its member after the repair',
+  'when the %s membership row is damaged, others get their posts, and its member after the repair',
   async (which) => {
     running = await startInProcess(mesh);
     const [sender, hurt, healthy] = [
@@ -85,7 +85,7 @@ it.each(['first', 'last'])(
 it.each([
   [bucket.acl, readRow],
   [bucket.auth, readGuardedRow],
-])('a damaged row of %s is not absent to the manager', async (name, read) => {
+])('the manager reads a damaged row of %s as a failure, not as absent', async (name, read) => {
   const row = { connection: await mesh.connect('manager'), bucket: name, key: 'hurt' };
   await writeRow({ ...row, value: { text: 'damage here' } });
   await flipBit(bucketStream(name), 'damage');
@@ -112,7 +112,7 @@ it.each([
   expect(running.journal.names()).toContain('copies.damaged');
 });
 
-it('a damaged entry is not the end of a list, nor settled, nor removed', async () => {
+it('a damaged entry is not mistaken for the end of a list, a settled entry or a removed one', async () => {
   const { member } = await mesh.addAgent({ name: 'hurt' });
   const filter = `cotal.main.dinbox.${memberKey(member)}.hosted.node.dm`;
   for (const text of ['removed', 'whole', 'damage here'])
@@ -130,7 +130,7 @@ it('a damaged entry is not the end of a list, nor settled, nor removed', async (
   expect(await store.remove([3])).toMatchObject({ kind: 'refused', code: '10057' });
 });
 
-it('the end of a list is also proven over more subjects than one request may name', async () => {
+it('a damaged last entry is detected also when the list spans more subjects than one request may name', async () => {
   const data = new TextEncoder().encode('damage here');
   await broker.each(Array.from({ length: 1100 }, (_, n) => ({ subject: `cotal.main.dinbox.c${n}`, data })));
   await flipBit(inbox, 'damage');

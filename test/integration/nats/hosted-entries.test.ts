@@ -5,7 +5,7 @@ import { startMesh } from '../../support/mesh.ts';
 import { memberNamed } from '../../support/period.ts';
 import { until } from '../../support/until.ts';
 
-it('a link finds the entry that it stored last, after the broker has forgotten its id', async () => {
+it('storing the last hosted entry again returns its sequence, also after the broker’s duplicate window', async () => {
   const mesh = await startMesh({ open: true });
   onTestFinished(mesh.dispose);
   const connection = await mesh.connect('delivery');

@@ -35,7 +35,7 @@ const layoutOf = (name: string) => {
 };
 
 describe('provisioning a space', () => {
-  it('makes everything once, and finds nothing to do the second time', async () => {
+  it('provisioning creates all streams and consumers once, and nothing the second time', async () => {
     const { connection } = await begin();
     const first = await provision({ connection, space: 'main' });
     const wanted = streamLayouts({ space: 'main' }).length + standingConsumers('main').length;
@@ -43,7 +43,7 @@ describe('provisioning a space', () => {
     expect(await provision({ connection, space: 'main' })).toEqual({ kind: 'ready', created: [] });
   });
 
-  it('makes what is missing beside what is there', async () => {
+  it('provisioning creates only the streams that are missing', async () => {
     const { connection } = await begin();
     const manager = await jetstreamManager(connection, { checkAPI: false });
     await manager.streams.add(layoutOf('CHAT_main'));
@@ -53,7 +53,7 @@ describe('provisioning a space', () => {
   });
 
   it.each([120e9, 7_200e9])(
-    'accepts the duplicate windows of 0.1.0, and updates only them: %i in CHAT',
+    'provisioning accepts the duplicate windows of 0.1.0, and the update changes only them (%i)',
     async (window) => {
       const { mesh, connection } = await begin();
       const { streams } = await jetstreamManager(connection, { checkAPI: false });
@@ -68,7 +68,7 @@ describe('provisioning a space', () => {
     },
   );
 
-  it('names each difference, changes nothing and makes nothing', async () => {
+  it('provisioning reports each stream setting that differs, and changes and creates nothing', async () => {
     const { connection } = await begin();
     const manager = await jetstreamManager(connection, { checkAPI: false });
     await manager.streams.add({ ...layoutOf('CHAT_main'), max_msgs_per_subject: 500, allow_atomic: false });
@@ -80,7 +80,7 @@ describe('provisioning a space', () => {
     await expect(manager.streams.info('INBOX_main')).rejects.toThrow('stream not found');
   });
 
-  it('names a bucket of an older layout in which leases would never end', async () => {
+  it('provisioning reports a bucket of an older layout in which leases would never expire', async () => {
     const { connection } = await begin();
     const manager = await jetstreamManager(connection, { checkAPI: false });
     const { max_age, subject_delete_marker_ttl, allow_msg_ttl, ...older } = layoutOf('KV_cotal_delivery_main');
@@ -92,7 +92,7 @@ describe('provisioning a space', () => {
     ]);
   });
 
-  it('names another quota and another history', async () => {
+  it('provisioning reports a quota and a history limit that differ from the stored ones', async () => {
     const { connection } = await begin();
     await provision({ connection, space: 'main' });
     expect(told(await provision({ connection, space: 'main', history: 5, quota: 7 }))).toEqual([
@@ -101,7 +101,7 @@ describe('provisioning a space', () => {
     ]);
   });
 
-  it('names a fan-out consumer that has another acknowledgement deadline', async () => {
+  it('provisioning reports a fan-out consumer with a different ack wait', async () => {
     const { connection } = await begin();
     const manager = await jetstreamManager(connection, { checkAPI: false });
     for (const layout of streamLayouts({ space: 'main' })) await manager.streams.add(layout);
@@ -112,7 +112,7 @@ describe('provisioning a space', () => {
     ]);
   });
 
-  it('reports what a credential may not do by subject and operation', async () => {
+  it('provisioning reports a denied request with its subject and operation', async () => {
     const { mesh } = await begin();
     const outcome = await provision({ connection: await mesh.connect('claims'), space: 'main' });
     expect(outcome).toMatchObject({
@@ -122,7 +122,7 @@ describe('provisioning a space', () => {
     });
   });
 
-  it('reports what the broker refuses: replicas on a single server', async () => {
+  it('provisioning reports the broker’s refusal of three replicas on a single server', async () => {
     const { connection } = await begin();
     const outcome = await provision({ connection, space: 'main', replicas: 3 });
     expect(outcome).toMatchObject({ kind: 'failed', failure: { kind: 'refused' } });
@@ -130,7 +130,7 @@ describe('provisioning a space', () => {
 });
 
 describe('the store of a space', () => {
-  it('takes the durables of more than a thousand members', async () => {
+  it('the stream DLV accepts the consumers of more than a thousand members', async () => {
     mesh = await startMesh();
     const connection = await mesh.connect('manager');
     const make = (i: number) =>
@@ -140,7 +140,7 @@ describe('the store of a space', () => {
     expect(info.state.consumer_count).toBe(1001);
   });
 
-  it('ends a lease row that is not renewed, and says so on the watch', async () => {
+  it('a lease row that is not renewed expires, watchers see that, and one of three claims wins', async () => {
     // Its delete marker lives as long: the claims must come while it is there.
     mesh = await startMesh({ leaseTtlMs: 4_000 });
     const connection = await mesh.connect('delivery');

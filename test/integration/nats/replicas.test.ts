@@ -79,7 +79,7 @@ const entry = (seq: number): Outgoing => ({
 });
 
 describe('a replica that is cut off from the others', () => {
-  it('is believed no permission: a grant that was narrowed meanwhile is not read from it, nor while it catches up', async () => {
+  it('a stale grant is never read from a replica that is cut off or catching up', async () => {
     const { follower, store, broker } = await leaderAndFollower(acl, SILENT_SOON);
     const rows = natsRows({ broker, space: SPACE });
     const before = await store(aclRow([CHANNEL], 1));
@@ -108,7 +108,7 @@ describe('a replica that is cut off from the others', () => {
     expect(new Set(answers)).toEqual(new Set([narrowed]));
   });
 
-  it('is believed no end: entries that were stored meanwhile are not missing from what a member is owed', async () => {
+  it('a replica that is cut off does not make a member’s list of entries look complete', async () => {
     const { follower, store, broker } = await leaderAndFollower(inbox, SILENT_SOON);
     const entries = natsEntries({ broker, space: SPACE, incarnation: 'test' });
     const first = await store(entry(1));
@@ -135,7 +135,7 @@ describe('a replica that is cut off from the others', () => {
     expect(new Set(answers)).toEqual(new Set([second]));
   });
 
-  it('is not believed that an entry is gone that it never had: a bridge acknowledges nothing by its word', async () => {
+  it('a hosted entry is not reported as gone because a replica that is cut off never received it', async () => {
     const { follower, store, broker } = await leaderAndFollower(inbox, SILENT_SOON);
     const entries = new HostedEntries({
       space: SPACE,
@@ -179,8 +179,8 @@ describe('a replica that is cut off from the others', () => {
   });
 });
 
-describe('a watch that a replica feeds which is cut off', () => {
-  it('is not taken for complete: a grant that was written meanwhile is not told, so the watch is lost', async () => {
+describe('a watch fed by a replica that is cut off', () => {
+  it('a watch fed by a replica that is cut off is reported as lost, not as caught up', async () => {
     const { follower, store, broker } = await leaderAndFollower(acl, SILENT_SOON);
     const asking = await anybodyOn(follower);
     const leader = await cluster.leaderOf(asking, acl);
@@ -232,7 +232,7 @@ describe('a watch that a replica feeds which is cut off', () => {
 });
 
 describe('a replica whose group knows no leader', () => {
-  it('is not taken for the leader, though it answers for the stream', async () => {
+  it('reads are not trusted from a replica that answers for a stream without a leader', async () => {
     const { follower, store, broker } = await leaderAndFollower(acl, SILENT_SOON);
     const ports = { broker, space: SPACE };
     const before = await store(aclRow([CHANNEL], 300));
@@ -268,7 +268,7 @@ describe('a replica whose group knows no leader', () => {
 });
 
 describe('a replica that is a moment behind', () => {
-  it('is not believed either: what was stored is read at once, wherever one is connected', async () => {
+  it('a row that was just stored is read at its new revision, also through a lagging replica', async () => {
     const { store, broker } = await leaderAndFollower(acl, { timeoutMs: 10_000 });
     const rows = natsRows({ broker, space: SPACE });
     // Leaders may change yet, after what was cut off came back: then nobody answers for a moment.

@@ -29,7 +29,7 @@ async function meshWithDiskAt(pattern: string) {
   return { mesh, folder };
 }
 
-it('takes posts while the disk has room, also after a restart', async () => {
+it('a broker on a small disk accepts posts while there is room, also after a restart', async () => {
   const { mesh } = await meshWithDiskAt('jetstream');
   const alice = await Agent.add(mesh, 'alice');
   for (let seq = 1; seq <= 15; seq++) {

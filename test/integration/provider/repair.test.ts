@@ -64,7 +64,7 @@ const applied = async (): Promise<string> => {
 };
 
 describe('the repair', () => {
-  it('finds exactly the poisoned agents, with what lies above their cursors, and writes nothing', async () => {
+  it('the repair’s dry run lists exactly the affected agents with their backlog, and writes nothing', async () => {
     const before = dumpOf(file);
     const { end, rows, report } = await run('dry-run');
     expect({ end, rows }).toEqual({ end: 'surveyed', rows: 3 });
@@ -83,7 +83,7 @@ describe('the repair', () => {
     expect(dumpOf(file)).toBe(before);
   });
 
-  it('changes exactly the provider of exactly what the dry-run named', async () => {
+  it('the repair changes only the provider, and only of the agents that the dry run listed', async () => {
     const before = dumpOf(file, REPAIRS);
     const survey = (await run('dry-run')).report.rows?.map((row) => row.agent_id);
     const snapshot = await taken();
@@ -95,7 +95,7 @@ describe('the repair', () => {
     expect(dumpOf(file, REPAIRS)).toBe(before);
   });
 
-  it('applied twice changes nothing more, and a third run neither', async () => {
+  it('applying the repair a second and third time changes nothing', async () => {
     const snapshot = await applied();
     const after = dumpOf(file, ['repair_audit']);
     for (const _ of [2, 3]) {
@@ -107,7 +107,7 @@ describe('the repair', () => {
     expect(dumpOf(file, ['repair_audit'])).toBe(after);
   });
 
-  it('keeps the first snapshot, however often one is taken', async () => {
+  it('the repair keeps the first snapshot, however often one is taken', async () => {
     const first = await taken();
     changed(file, "UPDATE agents SET delivery_ack_seq = 4 WHERE id = 'agent_a'");
     const after = dumpOf(file);
@@ -121,7 +121,7 @@ describe('the repair', () => {
     ['released', 'released_at = 9', 'released_since'],
     ['moved to another node', "location_node_id = 'node_legacy'", 'moved_since'],
     ['given to another provider', "provider_name = 'other'", 'provider_changed_since'],
-  ])('leaves an agent alone that was %s meanwhile, and names it', async (_, change, why) => {
+  ])('the repair skips and reports an agent that was %s after the snapshot', async (_, change, why) => {
     const snapshot = await taken();
     changed(file, `UPDATE agents SET ${change} WHERE id = 'agent_b'`);
     const { report } = await run('apply', { snapshot });
@@ -131,7 +131,7 @@ describe('the repair', () => {
     expect(rolled.report.changed).toEqual(['agent_a', 'agent_c']);
   });
 
-  it('changes nobody when a legitimate default provider came meanwhile', async () => {
+  it('the repair changes no agent when a real default provider came online after the snapshot', async () => {
     const snapshot = await taken();
     changed(file, `UPDATE node_providers SET status = 'online' WHERE id = 'node/default'`);
     const { report } = await run('apply', { snapshot });
@@ -143,7 +143,7 @@ describe('the repair', () => {
     ]);
   });
 
-  it('does not apply again what somebody stamped default after it was applied', async () => {
+  it('the repair is not reapplied to an agent that was set back to the default provider', async () => {
     const snapshot = await applied();
     changed(file, "UPDATE agents SET provider_name = 'default' WHERE id = 'agent_a'");
     expect((await run('apply', { snapshot })).report.changed).toEqual([]);
@@ -152,7 +152,7 @@ describe('the repair', () => {
     expect(verified.report.leftAlone).toEqual([{ agent_id: 'agent_a', why: 'provider_changed_since' }]);
   });
 
-  it('verifies by reading alone: every applied agent with what is due to it', async () => {
+  it('the repair’s verify step lists each repaired agent with its backlog, and writes nothing', async () => {
     const snapshot = await applied();
     const before = dumpOf(file);
     const { end, rows, report } = await run('verify', { snapshot });
@@ -161,7 +161,7 @@ describe('the repair', () => {
     expect(dumpOf(file)).toBe(before);
   });
 
-  it('is rolled back exactly, once', async () => {
+  it('a rollback restores the rows from before the repair, and a second rollback changes nothing', async () => {
     const before = dumpOf(file, REPAIRS);
     const snapshot = await applied();
     expect(dumpOf(file, REPAIRS)).not.toBe(before);
@@ -175,7 +175,7 @@ describe('the repair', () => {
     expect(providersOf(file).agent_a).toBe('broker');
   });
 
-  it('does not roll back an agent whose cursor moved since, unless it is told to', async () => {
+  it('a repair rollback skips an agent whose cursor has moved, unless includeUsed is set', async () => {
     const snapshot = await applied();
     changed(file, "UPDATE agents SET delivery_ack_seq = 3 WHERE id = 'agent_c'");
     const first = await run('rollback', { snapshot });
@@ -186,7 +186,7 @@ describe('the repair', () => {
     expect((await run('rollback', { snapshot, includeUsed: true })).report.changed).toEqual(['agent_c']);
   });
 
-  it('spares and lists an agent that recovered, and one that was sent a message and has not acknowledged it', async () => {
+  it('a repair rollback skips and lists agents that were seen or sent a message since the repair', async () => {
     changed(file, `UPDATE agents SET last_seen_at = ${NOW - 1}; UPDATE deliveries SET delivered_at = ${NOW - 1}`);
     const snapshot = await applied();
     changed(file, `UPDATE agents SET last_seen_at = ${NOW} WHERE id = 'agent_a'`);
@@ -198,7 +198,7 @@ describe('the repair', () => {
   });
 
   it.each(['', 'yes', 'apply snap_1 2', 'rollback snap_1 3', 'APPLY snap_1 3'])(
-    'changes nothing when "%s" is typed',
+    'the repair changes nothing when the wrong approval "%s" is typed',
     async (typed) => {
       const snapshot = await taken();
       const before = dumpOf(file);
@@ -209,7 +209,7 @@ describe('the repair', () => {
   );
 
   it.each(['apply', 'verify', 'rollback'] as const)(
-    'refuses %s without its snapshot, or before it was applied',
+    'the repair refuses %s without its snapshot, or out of order',
     async (step) => {
       expect(await run(step, { snapshot: 'snap_none' })).toMatchObject({ end: 'refused', refusal: 'no-snapshot' });
       const snapshot = await taken();
@@ -218,7 +218,7 @@ describe('the repair', () => {
     },
   );
 
-  it('writes a row of the audit with every change, in the same transaction', async () => {
+  it('the repair writes an audit row for each snapshot, apply and rollback', async () => {
     const snapshot = await applied();
     await run('rollback', { snapshot });
     const storage = sqliteStorage(openSqlite(file));
@@ -233,7 +233,7 @@ describe('the repair', () => {
     ]);
   });
 
-  it('interrupted after each statement of each step, it leaves nothing half-done, and a repeat finishes it', async () => {
+  it('a repair step that fails after any statement changes nothing, and a repeat completes it', async () => {
     /** Fails after so many statements of the next change: the whole of it is undone by the database. */
     const interrupted = (after: number): RepairDatabase & { readonly met: () => boolean } => {
       let isMet = false;
@@ -265,7 +265,7 @@ describe('the repair', () => {
     expect(Object.values(providersOf(file)).filter((name) => name === 'broker').length).toBe(1);
   });
 
-  it('a change whose answer was lost is found by the repeat, which changes nothing more', async () => {
+  it('repeating a repair step whose answer was lost changes nothing more', async () => {
     const lost: RepairDatabase = {
       read: database.read,
       async change(statements) {
@@ -281,7 +281,7 @@ describe('the repair', () => {
     expect(await run('verify', { snapshot })).toMatchObject({ end: 'verified', rows: 3 });
   });
 
-  it('what was written out takes effect once, whatever became of its rows when it is run again', async () => {
+  it('the repair’s SQL statements take effect once, even when run again after the rows changed', async () => {
     const of = { snapshot: await taken(), run: 'run_once', now: NOW, approvedAs: 'apply' };
     await database.change(statements.apply(of));
     const undo = { ...of, run: 'run_back', approvedAs: 'rollback' };
@@ -302,7 +302,7 @@ describe('the repair', () => {
     expect(dumpOf(file)).toBe(after);
   });
 
-  it('never tells a token, a body or a name', () => {
+  it('the repair’s reports contain no token, message body or name', () => {
     const all = JSON.stringify(outcomes);
     expect(outcomes.length).toBeGreaterThan(20);
     for (const secret of SECRETS) expect(all).not.toContain(secret);

@@ -12,7 +12,7 @@ describe('nobody reads what they may not', () => {
   const suite = deliverySuite({ env: { COTAL_DELIVERY_GIVE_UP_SPACING_MS: '20' } });
   const delivery = () => suite.mesh.connect('delivery');
 
-  it('what was handed over and not taken is withdrawn when the grant is narrowed, and does not come back when it is widened', async () => {
+  it('unread copies are withdrawn when a grant is narrowed, and do not return when it is widened', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob', { read: ['team.>', 'ops'] })];
     await bob.join(CHANNEL);
     await bob.join('ops');
@@ -34,7 +34,7 @@ describe('nobody reads what they may not', () => {
     expect(texts(await bob.take(1, 1_000))).toEqual([]);
   });
 
-  it('a row that is wider than what the credential was issued for releases nothing more (RDR-14)', async () => {
+  it('an ACL row that is wider than the issued credential gives no access to further channels', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob', { read: ['team.>'] })];
     await changeAcl(suite.mesh, bob.member, (row) => ({ ...row, allowSubscribe: ['team.>', 'secret'], revision: 2 }));
     expect(await bob.join('secret')).toMatchObject({ durable: false });
@@ -45,7 +45,7 @@ describe('nobody reads what they may not', () => {
     expect(texts(await bob.read(1))).toEqual(['allowed']);
   });
 
-  it('a retired lifecycle with many entries loses them on the first meeting, and a second start meets none', async () => {
+  it('the reader removes all 1,000 entries of a retired agent, and a restarted daemon finds none', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     for (let i = 0; i < 40; i++)
@@ -69,7 +69,7 @@ describe('nobody reads what they may not', () => {
     expect(suite.running.journal.count('lane.removal-given-up')).toBe(0);
   });
 
-  it('without an ACL row an entry is met eleven times, kept, told of once, and surfaces when the row appears', async () => {
+  it('entries of a member without an ACL row are kept after eleven attempts, and surface once the row appears', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     let row: object = {};
@@ -106,7 +106,7 @@ describe('nobody reads what they may not', () => {
     expect(texts(await bob.read(2))).toEqual(['kept', 'also kept']);
   });
 
-  it('a membership row that cannot be read holds up its own channel only, by name, until it can be read again (F5, R5)', async () => {
+  it('an unreadable membership row is logged and blocks only its own channel, until it is readable again', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join('broken');
     await bob.join('fine');
@@ -147,7 +147,7 @@ describe('nobody reads what they may not', () => {
     );
   });
 
-  it('a hundred members without a row do not delay a healthy one', async () => {
+  it('a hundred members without an ACL row do not delay delivery to a healthy one', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     const lost = await addRows(suite.mesh, { channel: CHANNEL, count: 100, acl: false });

@@ -55,7 +55,7 @@ async function away(posts: number) {
   };
 }
 
-it('one read takes all of them from a later daemon, the member is bounded again after it, and no body is left', async () => {
+it('a returning member reads its whole backlog at once, its copies are limited again, and no body is left', async () => {
   const { bob, carol, connect, post, has, restart, inInbox } = await away(40);
   expect(await inInbox('cotal.main.dinbox.=body')).toBe(40);
   await restart();
@@ -68,7 +68,7 @@ it('one read takes all of them from a later daemon, the member is bounded again 
   await until(async () => (await inInbox()) === 0, inInbox);
 });
 
-it('a look shows those that have no copy, and a batch gets as many as it asks for, behind posts that are put off', async () => {
+it('peek and take reach a returning member’s posts that have no copy yet, also behind postponed posts', async () => {
   const { bob, connect, has } = await away(20);
   const back = await connect(bob);
   const seen = [];
@@ -85,7 +85,7 @@ it('a look shows those that have no copy, and a batch gets as many as it asks fo
   expect((await back.pendingCount()).handedOff).toBeLessThan(16);
 });
 
-it('a read that outlasts its batches gets later posts while it holds the earlier ones', async () => {
+it('an open read gets later posts beyond the copy limit while it holds the earlier ones', async () => {
   const { bob, connect, post, has } = await away(3);
   const read = (await connect(bob)).openRead();
   expect(await read.take({ limit: 4 })).toHaveLength(3);
@@ -95,7 +95,7 @@ it('a read that outlasts its batches gets later posts while it holds the earlier
   await read.end();
 });
 
-it('a request of a client that announces no reads is answered once its window is full, and ends the bound for later daemons too', async () => {
+it('a join by a client that announces no reads lifts the limit on its copies, also across a daemon restart', async () => {
   const { bob, carol, post, has, restart } = await away(12);
   await bob.join(CHANNEL);
   expect((await bob.asked('pendingCount', {})).handedOff).toBe(12);
@@ -105,13 +105,13 @@ it('a request of a client that announces no reads is answered once its window is
   await has(carol, 13, 3);
 });
 
-it('one confirmation of such a client opens the window', async () => {
+it('one confirmation by a client that announces no reads lifts the limit on its copies', async () => {
   const { bob, has } = await away(12);
   await bob.read(1);
   await has(bob, 11, 11);
 });
 
-it('a leave makes room for the posts of another channel', async () => {
+it('a leave frees an absent member’s copy limit for the posts of another channel', async () => {
   const { bob, connect, has } = await away(4);
   const back = await connect(bob);
   await joinDurably(back, 'team.other');

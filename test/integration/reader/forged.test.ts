@@ -30,7 +30,7 @@ describe('messages steered into the store through reply subjects', () => {
   }
 
   it.each(['chat', 'dinbox', 'dlv'] as const)(
-    'into %s: nothing surfaces, nothing stalls, all are removed and counted',
+    'broker replies redirected into %s never surface, block nothing, and are removed',
     async (family) => {
       const [alice, bob, mallory] = [
         await suite.agent('alice'),
@@ -90,7 +90,7 @@ describe('messages steered into the store through reply subjects', () => {
     },
   );
 
-  it('onto subjects that name no member: they are removed and counted', async () => {
+  it('broker replies redirected to store subjects that name no member are removed and counted', async () => {
     const mallory = await suite.agent('mallory');
     const space = suite.mesh.space;
     await steer(mallory, `cotal.${space}.dinbox.${nuid.next()}`);

@@ -19,7 +19,7 @@ async function pagesOf(agent: Agent): Promise<string[][]> {
   return pages;
 }
 
-it('a look comes in pages that fit a reply, and shows only what a hand-off would allow now', async () => {
+it('peek returns pages that fit a reply, and only posts that the current grant allows', async () => {
   await ground.serve();
   const alice = await ground.connect(await ground.add('alice'));
   const bob = await ground.connect(await ground.add('bob'));
@@ -47,7 +47,7 @@ it('a look comes in pages that fit a reply, and shows only what a hand-off would
   await expect(bob.peek({ limit: 201 })).rejects.toThrow('limit');
 });
 
-it('posts that were confirmed behind one that is put off take no room in a page', async () => {
+it('peek fills its pages with pending posts, skipping those confirmed behind a postponed one', async () => {
   await ground.serve();
   const alice = await ground.connect(await ground.add('alice'));
   const bob = await ground.connect(await ground.add('bob'));

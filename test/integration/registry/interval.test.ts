@@ -33,7 +33,7 @@ describe('membership intervals', () => {
     });
   });
 
-  it('a join that is repeated answers the same cursor and generation (REG-05)', async () => {
+  it('a repeated join returns the same cursor and generation', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     const first = await bob.join(CHANNEL);
     await alice.post(CHANNEL, { text: 'one' });
@@ -42,7 +42,7 @@ describe('membership intervals', () => {
     expect(texts(await bob.read(1))).toEqual(['one']);
   });
 
-  it('many joins at once make one membership, and posts meanwhile fall on one side by their sequence', async () => {
+  it('concurrent joins create one membership, which gets exactly the posts after its join cursor', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     const seqs = [await alice.post(CHANNEL)];
     let isJoined = false;
@@ -62,7 +62,7 @@ describe('membership intervals', () => {
     expect(texts(await bob.take(1, 1_000))).toEqual([]);
   });
 
-  it('a leave with three posts unread, one of them handed over, drops three, and nothing of them surfaces', async () => {
+  it('a leave drops all three unconfirmed posts, including one already pulled, and none surfaces afterwards', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     for (const text of ['one', 'two', 'three']) await alice.post(CHANNEL, { text });
@@ -125,7 +125,7 @@ describe('membership intervals', () => {
     expect(row).toMatchObject({ state: 'left', generation: 1 });
   });
 
-  it('a join and a leave are refused by name where the row cannot be read, and the row stays as it is', async () => {
+  it('a join and a leave are refused with the reason when the membership row is unreadable, and leave it as is', async () => {
     const bob = await suite.agent('bob');
     const connection = await suite.mesh.connect('delivery');
     const address = { connection, bucket: buckets(suite.mesh.space).members, key: memberRowKey(CHANNEL, bob.member) };
@@ -136,7 +136,7 @@ describe('membership intervals', () => {
     expect(await membershipOf(suite.mesh, connection, CHANNEL, bob.member)).toEqual({ torn: true });
   });
 
-  it('a join that a daemon left pending is completed by the next one, with what its writer had passed already (M4)', async () => {
+  it('the next daemon completes a pending join, including posts that the writer had already passed', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     const joinCursor = await alice.post(CHANNEL, { text: 'before' });
     for (const text of ['one', 'two']) await alice.post(CHANNEL, { text });

@@ -65,7 +65,7 @@ const settled = (left: () => Promise<number>, running?: InProcess) =>
   );
 
 describe('checkpoint timers', () => {
-  it('of several all fire, each once and in time order, whatever order they were armed in (TMR-01)', async () => {
+  it('timers fire once each and in deadline order, whatever order they were armed in', async () => {
     const { mesh, ask, fired } = await open();
     const running = await daemonOf(mesh);
     const now = Date.now();
@@ -85,7 +85,7 @@ describe('checkpoint timers', () => {
     expect(running.daemon.tally.get('timers.armed')).toBe(4);
   });
 
-  it('fire at once when their time has passed, never before it, and a far one stays armed (TMR-07)', async () => {
+  it('an overdue timer fires at once, none fires early, and a distant one stays armed', async () => {
     const { mesh, ask, fired, last, left } = await open();
     await daemonOf(mesh);
     await ask('epoch', 0);
@@ -101,7 +101,7 @@ describe('checkpoint timers', () => {
     expect(await last('far', 'fire')).toBeUndefined();
   });
 
-  it('that were asked for while no daemon ran are armed when one comes, and fire after the broker was killed meanwhile (TMR-02)', async () => {
+  it('a timer requested while no daemon ran is armed later, and an armed timer survives a broker kill', async () => {
     const { mesh, ask, fired, last, left } = await open();
     await ask('waiting', Date.now() + 200);
     const running = await daemonOf(mesh);
@@ -123,7 +123,7 @@ describe('checkpoint timers', () => {
     expect((await last('over', 'fire'))?.seq).toBe(first.seq);
   });
 
-  it('are armed once, however often they are asked for and however many writers come and go (TMR-05)', async () => {
+  it('a timer is armed once, despite repeated requests and daemon restarts', async () => {
     const { mesh, ask, last, left } = await open();
     const at = Date.now() + HOUR;
     await ask('once', at);
@@ -139,7 +139,7 @@ describe('checkpoint timers', () => {
     }
   });
 
-  it('are replaced by a higher generation by compare-and-set, and not by a lower one (TMR-06)', async () => {
+  it('a timer is replaced by a higher generation, and not by a lower or equal one', async () => {
     const { mesh, ask, last, left } = await open();
     const running = await daemonOf(mesh);
     const at = Date.now() + HOUR;
@@ -155,7 +155,7 @@ describe('checkpoint timers', () => {
     expect(running.journal.lines().join('\n')).toContain('.again.schedule: generation 3 is armed for');
   });
 
-  it('that smuggle a schedule, or whose body names another timer, are refused once with a line, and nothing is armed (T2)', async () => {
+  it('a timer request with a schedule header or a wrong body is refused and logged once, and arms nothing', async () => {
     const { mesh, connection, name, timer, last, left } = await open();
     const running = await daemonOf(mesh);
     const subject = (id: string) => timerSubject(mesh.space, name(id), 'schedule');
@@ -189,7 +189,7 @@ describe('checkpoint timers', () => {
     }
   });
 
-  it('whose writer is down are told of with the time of the next try, delivery goes on, and they are armed afterwards (T1, T4, TMR-08)', async () => {
+  it('a failed timer writer logs its next retry, delivery continues, and timers are armed once it recovers', async () => {
     const { mesh, ask, last, left } = await open();
     const [alice, bob] = [await Agent.add(mesh, 'alice'), await Agent.add(mesh, 'bob')];
     const running = await daemonOf(mesh);
@@ -221,7 +221,7 @@ describe('checkpoint timers', () => {
     expect(running.journal.count('timers.running-again')).toBeGreaterThan(0);
   });
 
-  it('ten thousand at once are all armed', async () => {
+  it('ten thousand timers requested at once are all armed', async () => {
     const { mesh, connection, name, timer, timers, left } = await open();
     const ids = Array.from({ length: 10_000 }, (_, n) => `t${n}`);
     const at = Date.now() + HOUR;

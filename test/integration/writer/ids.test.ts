@@ -11,7 +11,7 @@ const CHANNEL = 'team.general';
 describe('ids', () => {
   const suite = deliverySuite();
 
-  it('two posts with the empty id both surface to a member that was away (FAN-01)', async () => {
+  it('two posts with the empty id both surface to a member that was away', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     await alice.post(CHANNEL, { id: '', text: 'first' });
@@ -19,7 +19,7 @@ describe('ids', () => {
     expect(texts(await bob.read(2))).toEqual(['first', 'second']);
   });
 
-  it('one id posted twice surfaces once', async () => {
+  it('a post that is sent twice with one id surfaces once', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     await alice.post(CHANNEL, { id: 'same', text: 'once' });
@@ -29,7 +29,7 @@ describe('ids', () => {
     expect(texts(await bob.take(1, 1_000))).toEqual([]);
   });
 
-  it('CHAT itself recognizes a repeat, and does so for two hours', async () => {
+  it('the stream CHAT deduplicates a repeated post id, with a window of two hours', async () => {
     const alice = await suite.agent('alice');
     const first = await alice.post(CHANNEL, { id: 'same' });
     expect(await alice.post(CHANNEL, { id: 'same' })).toBe(first);
@@ -37,7 +37,7 @@ describe('ids', () => {
     expect(info.json()).toMatchObject({ config: { duplicate_window: 7_200e9 } });
   });
 
-  it('two senders with one id, and one sender with one id on two channels, all surface', async () => {
+  it('posts with the same id all surface when their senders or channels differ', async () => {
     const [alice, carol, bob] = [await suite.agent('alice'), await suite.agent('carol'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     await bob.join('ops');
@@ -50,41 +50,38 @@ describe('ids', () => {
   it.each([
     ['from its persisted floor', true, 'post 1'],
     ['without one from the smallest join cursor', false, 'post 0'],
-  ])(
-    'a durable that is deleted is made again %s, with a warning, and nobody gets anything twice',
-    async (_, floor, from) => {
-      const [alice, bob, carol] = [await suite.agent('alice'), await suite.agent('bob'), await suite.agent('carol')];
-      await bob.join(CHANNEL);
-      await carol.join(CHANNEL);
-      await alice.post(CHANNEL, { text: 'one' });
-      const delivery = await suite.mesh.connect('delivery');
-      const { inbox, chat } = streams(suite.mesh.space);
-      const lanes = { connection: delivery, bucket: buckets(suite.mesh.space).lanes, key: '=fanout' };
-      // The writer looks after its first round, and then not for five seconds: it does not write the row again meanwhile.
-      await until(
-        async () => {
-          const row = await readRow(lanes);
-          return row.kind === 'found' && Buffer.from(row.data).toString().includes('"floor":1');
-        },
-        () => suite.running.state(),
-      );
-      await (floor ? writeRow({ ...lanes, value: { floor: 1 } }) : deleteRow(lanes));
-      const removed = await delivery.request(`$JS.API.CONSUMER.DELETE.${chat}.fanout`, '', PATIENCE);
-      expect(removed.json()).toMatchObject({ success: true });
-      await until(
-        () => suite.running.journal.count('fanout.remade') === 1,
-        () => suite.running.state(),
-      );
-      const warning = `! delivery: the consumer "fanout" was missing; it was created again, starting at ${from}`;
-      expect(suite.running.journal.lines()).toContain(warning);
-      await alice.post(CHANNEL, { text: 'two' });
-      expect(texts(await bob.read(2))).toEqual(['one', 'two']);
-      expect(texts(await carol.read(2))).toEqual(['one', 'two']);
-      await until(
-        async () => (await countIn(delivery, inbox)) === 0,
-        () => suite.running.state(),
-      );
-      expect(texts(await bob.take(1, 1_000))).toEqual([]);
-    },
-  );
+  ])('a deleted fan-out consumer is recreated %s, with a warning and no duplicates', async (_, floor, from) => {
+    const [alice, bob, carol] = [await suite.agent('alice'), await suite.agent('bob'), await suite.agent('carol')];
+    await bob.join(CHANNEL);
+    await carol.join(CHANNEL);
+    await alice.post(CHANNEL, { text: 'one' });
+    const delivery = await suite.mesh.connect('delivery');
+    const { inbox, chat } = streams(suite.mesh.space);
+    const lanes = { connection: delivery, bucket: buckets(suite.mesh.space).lanes, key: '=fanout' };
+    // The writer looks after its first round, and then not for five seconds: it does not write the row again meanwhile.
+    await until(
+      async () => {
+        const row = await readRow(lanes);
+        return row.kind === 'found' && Buffer.from(row.data).toString().includes('"floor":1');
+      },
+      () => suite.running.state(),
+    );
+    await (floor ? writeRow({ ...lanes, value: { floor: 1 } }) : deleteRow(lanes));
+    const removed = await delivery.request(`$JS.API.CONSUMER.DELETE.${chat}.fanout`, '', PATIENCE);
+    expect(removed.json()).toMatchObject({ success: true });
+    await until(
+      () => suite.running.journal.count('fanout.remade') === 1,
+      () => suite.running.state(),
+    );
+    const warning = `! delivery: the consumer "fanout" was missing; it was created again, starting at ${from}`;
+    expect(suite.running.journal.lines()).toContain(warning);
+    await alice.post(CHANNEL, { text: 'two' });
+    expect(texts(await bob.read(2))).toEqual(['one', 'two']);
+    expect(texts(await carol.read(2))).toEqual(['one', 'two']);
+    await until(
+      async () => (await countIn(delivery, inbox)) === 0,
+      () => suite.running.state(),
+    );
+    expect(texts(await bob.take(1, 1_000))).toEqual([]);
+  });
 });

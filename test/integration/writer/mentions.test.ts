@@ -22,7 +22,7 @@ describe('mentions on a live channel', () => {
     await suite.restart();
   });
 
-  it('reach an authorized peer that is away and never joined; nobody else gets a copy', async () => {
+  it('a mention on a live channel reaches an authorized offline agent that never joined, and nobody else', async () => {
     const [alice, bob, carol] = [await suite.agent('alice'), await suite.agent('Bob'), await suite.agent('carol')];
     await suite.restart();
     await alice.post(LIVE, { text: 'hello', mentions: [' BOB ', 'bob'] });
@@ -34,7 +34,7 @@ describe('mentions on a live channel', () => {
     });
   });
 
-  it('do not reach a peer whose ACL does not cover the channel, nor a name that two have, nor the sender', async () => {
+  it('a mention does not reach an agent without read access, an ambiguous name, or the sender', async () => {
     const alice = await suite.agent('alice');
     const [bob, twin] = [await suite.agent('bob', { read: ['team.>'] }), await suite.agent('twin')];
     const other = await suite.agent('other');
@@ -54,7 +54,7 @@ describe('mentions on a live channel', () => {
     expect(texts(await twin.take(1, 1_000))).toEqual([]);
   });
 
-  it('are withdrawn when the grant is narrowed before they were taken', async () => {
+  it('an unread mention is withdrawn when the grant is narrowed', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await suite.restart();
     await alice.post(LIVE, { text: 'psst', mentions: ['bob'] });
@@ -71,7 +71,7 @@ describe('mentions on a live channel', () => {
     expect(texts(await bob.take(1, 1_000))).toEqual([]);
   });
 
-  it('a durable join of a live channel says that there is no backstop, and a class change is followed', async () => {
+  it('a durable join of a live channel is declined with the reason, and succeeds once the channel is durable', async () => {
     const bob = await suite.agent('bob');
     expect(await bob.join(LIVE)).toMatchObject({
       durable: false,
