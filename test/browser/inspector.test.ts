@@ -70,7 +70,7 @@ const litStates = () =>
   page.locator('#chart g.node.lit > title').evaluateAll((titles) => titles.map(({ textContent }) => textContent));
 
 describe('the inspector in a browser', () => {
-  it('shows brokerWatch go to Disconnected when the broker is killed, and back when it is there again', async () => {
+  it('the inspector shows brokerWatch as Disconnected when the broker is killed, and Connected once it is back', async () => {
     workstation = new Workstation(PATIENT);
     const up = await workstation.run(['up', '--detach', '--port', 0, '--inspect', '--json']);
     expect(up, up.stderr).toMatchObject({ code: 0 });

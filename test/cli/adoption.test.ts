@@ -98,55 +98,63 @@ afterAll(async () => {
   await Promise.all([fresh.dispose(), other.dispose(), lost.dispose()]);
 });
 
-it('refuses a mistyped address before anything is written, and a restore onto the living space', LONG, async () => {
-  const adopt = `adopt root/main.backup --server ${servers()},127.0.0.1:${(await freeNodePorts(1))[0]}`;
-  expect((await cotal(fresh, adopt, 1)).stderr).toContain('cannot');
-  expect(existsSync(fresh.file(''))).toBe(false);
-  await cotal(fresh, 'restore root/main.backup');
-  expect((await cotal(fresh, `up --detach --server ${servers()}`, 1)).stderr).toContain('"cotal adopt"');
-});
+it(
+  'cotal adopt refuses a wrong address before it writes, and up refuses to restore over a running space',
+  LONG,
+  async () => {
+    const adopt = `adopt root/main.backup --server ${servers()},127.0.0.1:${(await freeNodePorts(1))[0]}`;
+    expect((await cotal(fresh, adopt, 1)).stderr).toContain('cannot');
+    expect(existsSync(fresh.file(''))).toBe(false);
+    await cotal(fresh, 'restore root/main.backup');
+    expect((await cotal(fresh, `up --detach --server ${servers()}`, 1)).stderr).toContain('"cotal adopt"');
+  },
+);
 
-it('adopts the space with what happened since, while its agents and its standby keep running', LONG, async () => {
-  const [alice, late] = [await connect('alice'), await connect('late')];
-  const posts = late.read({ follow: true })[Symbol.asyncIterator]();
-  const expectDelivery = async (text: string) => {
-    await alice.post({ channel: 'team.a', text });
-    for (let seen = ''; seen !== text; ) {
-      const { value } = await posts.next();
-      seen = textOf(value.message);
-      await value.confirm();
-    }
-    await until(async () => (await late.pendingCount()).pending === 0, standby.stderr, 60_000);
-  };
-  await expectDelivery('by the standby');
+it(
+  'cotal adopt takes over a space with the changes since its backup, while agents and standby keep running',
+  LONG,
+  async () => {
+    const [alice, late] = [await connect('alice'), await connect('late')];
+    const posts = late.read({ follow: true })[Symbol.asyncIterator]();
+    const expectDelivery = async (text: string) => {
+      await alice.post({ channel: 'team.a', text });
+      for (let seen = ''; seen !== text; ) {
+        const { value } = await posts.next();
+        seen = textOf(value.message);
+        await value.confirm();
+      }
+      await until(async () => (await late.pendingCount()).pending === 0, standby.stderr, 60_000);
+    };
+    await expectDelivery('by the standby');
 
-  const killed = fresh.start(['adopt', 'root/main.backup', '--server', servers()]);
-  await until(() => fresh.read('space.KEY/restore.json') === undefined, killed.stderr, 60_000);
-  killed.kill('SIGKILL');
-  await killed.ended;
-  const { stdout, stderr } = await book.run('Adopt the space', fresh);
-  expect(stdout).toMatch(/gone.*retired[\s\S]*late.*active/);
-  expect(stderr).toContain('no credential for them: local.old.');
-  expect(readSettings(fresh.root)?.spaces.main).toMatchObject({ replicas: 3, quota: 777 });
-  await Promise.all([expectRefused('gone'), expectRefused('narrowed'), connect('old'), connect('widened')]);
-  expect(fresh.read('space.KEY/agents/local.alice.creds')).toBe(creds.alice);
+    const killed = fresh.start(['adopt', 'root/main.backup', '--server', servers()]);
+    await until(() => fresh.read('space.KEY/restore.json') === undefined, killed.stderr, 60_000);
+    killed.kill('SIGKILL');
+    await killed.ended;
+    const { stdout, stderr } = await book.run('Adopt the space', fresh);
+    expect(stdout).toMatch(/gone.*retired[\s\S]*late.*active/);
+    expect(stderr).toContain('no credential for them: local.old.');
+    expect(readSettings(fresh.root)?.spaces.main).toMatchObject({ replicas: 3, quota: 777 });
+    await Promise.all([expectRefused('gone'), expectRefused('narrowed'), connect('old'), connect('widened')]);
+    expect(fresh.read('space.KEY/agents/local.alice.creds')).toBe(creds.alice);
 
-  clearInterval(supplying);
-  const expiresAt = Date.now() + STANDBY_LIFE_S * 1000;
-  await book.run('Supply the standby again', fresh);
-  await Promise.all([
-    cotal(fresh, 'post team.b no --as narrowed', 1),
-    cotal(fresh, 'post team.b yes --as late'),
-    cotal(fresh, 'agent retire old').then(() => expectRefused('old')),
-    // The credential of the backup would show nothing that this takes away.
-    cotal(fresh, 'agent grant widened --post team.>').then(() => expectRefused('widened')),
-  ]);
-  await book.run('Check', fresh);
-  await cotal(fresh, 'down');
-  await until(() => Date.now() > expiresAt + 1_000, 'the old credentials of the standby have not expired');
-  await expectDelivery('with the new credentials');
-  expect(book.left).toEqual([]);
-  await posts.return();
-  await cotal(fresh, 'agent retire late');
-  await expectRefused('late');
-});
+    clearInterval(supplying);
+    const expiresAt = Date.now() + STANDBY_LIFE_S * 1000;
+    await book.run('Supply the standby again', fresh);
+    await Promise.all([
+      cotal(fresh, 'post team.b no --as narrowed', 1),
+      cotal(fresh, 'post team.b yes --as late'),
+      cotal(fresh, 'agent retire old').then(() => expectRefused('old')),
+      // The credential of the backup would show nothing that this takes away.
+      cotal(fresh, 'agent grant widened --post team.>').then(() => expectRefused('widened')),
+    ]);
+    await book.run('Check', fresh);
+    await cotal(fresh, 'down');
+    await until(() => Date.now() > expiresAt + 1_000, 'the old credentials of the standby have not expired');
+    await expectDelivery('with the new credentials');
+    expect(book.left).toEqual([]);
+    await posts.return();
+    await cotal(fresh, 'agent retire late');
+    await expectRefused('late');
+  },
+);

@@ -84,7 +84,7 @@ beforeAll(async () => {
 }, 300_000);
 afterAll(() => ws.dispose());
 
-it('refuses a damaged file, an occupied space and a foreign file before anything is written', async () => {
+it('backup and restore refuse a damaged file, an occupied space and an unrelated file before they write', async () => {
   const whole = readFileSync(FILE);
   const wrong = { cut: whole.subarray(0, -1), flipped: whole.with(5000, ~whole.readUInt8(5000)), notes: 'my notes' };
   for (const [name, data] of Object.entries(wrong)) {
@@ -104,7 +104,7 @@ it('refuses a damaged file, an occupied space and a foreign file before anything
   await expect(connectAgent({ url: urlOf('first'), creds })).rejects.toThrow(/revoked|authorization/i);
 });
 
-it('writes through a symbolic link and to stdout, and warns of git and of rights that return', async () => {
+it('cotal backup writes through a symlink and to stdout, and warns about git; restore warns that old rights return', async () => {
   const shell = async (line: string, code = 0): Promise<Ran> => {
     const ran = await ws.shell(line, at('first'));
     expect(ran.code, `${line}: ${ran.stdout}${ran.stderr}`).toBe(code);
@@ -121,7 +121,9 @@ it('writes through a symbolic link and to stdout, and warns of git and of rights
   expect([existsSync(at('first/-')), existsSync(at('piped/.cotal/auth'))]).toEqual([false, true]);
 });
 
-it('delivers what was pending, after a killed restore and again on a cluster', { timeout: 400_000 }, async () => {
+it('a restored backup delivers its pending posts, after an interrupted restore and again on a cluster', {
+  timeout: 400_000,
+}, async () => {
   await Promise.all([cotal('first', 'down'), cotal('second', `restore ${FILE}`)]);
   const killed = ws.start(['up', '--detach', '--root', at('second')]);
   const state = at('second/.cotal/space.6d61696e/restore.json');

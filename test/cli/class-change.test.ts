@@ -32,7 +32,7 @@ async function readToEnd(agent: Agent): Promise<string[]> {
   return texts;
 }
 
-it('changes of class while no daemon runs apply to later posts only, also after CHAT was lost', async () => {
+it('a channel’s class change while no daemon runs applies to later posts only, also after CHAT was lost', async () => {
   const issued = await mesh.add('bob');
   const joining = await mesh.connect(issued);
   for (const channel of ['team.own', 'team.default']) await joinDurably(joining, channel);

@@ -72,7 +72,9 @@ afterAll(async () => {
   await Promise.all([station.dispose(), elsewhere.dispose()]);
 });
 
-it('makes nothing with fewer nodes than replicas, and the whole mesh with enough', { timeout: LONG_MS }, async () => {
+it('cotal up creates nothing on a cluster with fewer nodes than replicas, and the whole mesh with enough', {
+  timeout: LONG_MS,
+}, async () => {
   const refused = await station.run(['up', '-d', '--server', servers, '--replicas', '5']);
   expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining('5 replicas need 5 nodes')]);
   expect(existsSync(station.file('broker/mesh.json'))).toBe(false);
@@ -84,7 +86,7 @@ it('makes nothing with fewer nodes than replicas, and the whole mesh with enough
   await cotal('join', 'team', '--as', 'bob');
 });
 
-it('loses no post, agent or revocation while each node is killed in turn', { timeout: LONG_MS }, async () => {
+it('a cluster loses no post, agent or revocation while each node is killed in turn', { timeout: LONG_MS }, async () => {
   await add('temp0');
   const alice = await connect('alice');
   const posted: string[] = [];
@@ -113,7 +115,9 @@ it('loses no post, agent or revocation while each node is killed in turn', { tim
   await bob.close();
 });
 
-it('keeps a standby without signing keys serving beyond its first credentials', { timeout: LONG_MS }, async () => {
+it('a standby without signing keys keeps serving after its first credentials have expired', {
+  timeout: LONG_MS,
+}, async () => {
   const supply = async (...words: string[]): Promise<number> => {
     const ran = await cotal('cluster', 'standby', '--out', 'standby', '--json', ...words);
     cpSync(join(station.folder, 'standby'), elsewhere.root, { recursive: true });
@@ -145,7 +149,7 @@ it('keeps a standby without signing keys serving beyond its first credentials', 
   await cotal('down');
 });
 
-it('remembers the servers, and takes neither an election nor an absent node for a loss', {
+it('cotal up remembers a cluster’s servers, and mistakes neither an election nor an offline node for data loss', {
   timeout: LONG_MS,
 }, async () => {
   await nodes[0]?.kill();
@@ -160,7 +164,9 @@ it('remembers the servers, and takes neither an election nor an absent node for 
 const addressOf = ({ url }: TestNode): string => url.replace('nats://', '');
 let lostNode: Runbook;
 
-it('works with a majority after those nodes were restarted too', { timeout: LONG_MS }, async () => {
+it('a cluster with a lost node works with its majority, also after the remaining nodes were restarted', {
+  timeout: LONG_MS,
+}, async () => {
   const [lost, one, other] = nodes as [TestNode, TestNode, TestNode];
   await Promise.all([cotal('down'), ...agents.map((agent) => agent.close())]);
   await Promise.all(nodes.map((node) => node.kill()));
@@ -177,7 +183,7 @@ it('works with a majority after those nodes were restarted too', { timeout: LONG
   expect(stdout).toMatch(new RegExp(`✗ certificate.nodes +expires at \\S+; to renew: ${one.name}\n`));
 });
 
-it('replaces a lost node, renews the certificates, and outlasts the loss of another node', {
+it('a cluster survives the loss of another node after a lost one was replaced and the certificates renewed', {
   timeout: LONG_MS,
 }, async () => {
   const [lost, one, other] = nodes as [TestNode, TestNode, TestNode];

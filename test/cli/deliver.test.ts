@@ -58,19 +58,19 @@ async function credentialWithout(...missing: string[]): Promise<string> {
 }
 
 describe('cotal deliver', () => {
-  it('refuses a shard other than 0 by name: one daemon serves a space', async () => {
+  it('cotal deliver refuses a --shard other than 0, because one daemon serves a space', async () => {
     const ran = await ws.run([...DELIVER, '--shard', '1'], { cwd: ws.folder });
     expect(ran.code).toBe(64);
     expect(ran.stderr).toContain('--shard can only be 0, not "1": one daemon serves a space');
   });
 
-  it('without a .cotal refuses, names the directory it searched from, and reads no credential', async () => {
+  it('cotal deliver fails outside a workspace, and names the directory that it searched from', async () => {
     const ran = await ws.run(DELIVER, { cwd: ws.folder });
     expect(ran.code).toBe(1);
     expect(ran.stderr).toContain(`there is no workspace (.cotal) in ${ws.folder} or above it`);
   });
 
-  it('refuses a --server that is not the recorded broker before any dial, on stderr and in the log', async () => {
+  it('cotal deliver refuses a --server that is not the recorded broker without connecting, on stderr and in the log', async () => {
     await withoutDaemon();
     const dialled: Socket[] = [];
     const other = createServer((socket) => dialled.push(socket)).listen(0, '127.0.0.1');
@@ -85,7 +85,7 @@ describe('cotal deliver', () => {
     expect(dialled).toEqual([]);
   });
 
-  it('a second daemon does not bind, says who holds the lease, and leaves the record of the first alone', async () => {
+  it('a second daemon exits 1, names the lease holder, and leaves the pid file of the first alone', async () => {
     expect((await ws.run(['up', '--detach', '--port', 0])).code).toBe(0);
     const record = ws.read('delivery.KEY.pid');
     const second = await ws.run(DELIVER);
@@ -96,7 +96,7 @@ describe('cotal deliver', () => {
     await healthy();
   });
 
-  it('a lease write that is denied is told as a denial with subject and operation, never as another daemon (LSE-03)', async () => {
+  it('cotal deliver reports a denied lease write with subject and operation, not as a lease held by another daemon', async () => {
     await withoutDaemon();
     const creds = await credentialWithout('$KV.cotal_delivery_main.');
     const ran = await ws.run([...DELIVER, '--creds', creds]);
@@ -106,22 +106,25 @@ describe('cotal deliver', () => {
     expect(ws.recorded('delivery')).toBeUndefined();
   });
 
-  it.each(['SIGTERM', 'SIGINT'] as const)('on %s writes the line, removes its record, and exits 0', async (signal) => {
-    await withoutDaemon();
-    const daemon = ws.start(DELIVER);
-    await until(
-      () => ws.recorded('delivery') === daemon.pid,
-      () => daemon.stderr(),
-    );
-    daemon.kill(signal);
-    expect(await daemon.ended).toEqual({ code: 0, signal: null });
-    expect(ws.log()).toContain(`• delivery: received ${signal}, exiting (space main, shard 0)\n`);
-    expect(ws.recorded('delivery')).toBeUndefined();
-    // The lease was given back: the next one serves at once.
-    expect((await ws.run(['up', '--detach'])).code).toBe(0);
-  });
+  it.each(['SIGTERM', 'SIGINT'] as const)(
+    'on %s cotal deliver logs the signal, removes its pid file, and exits 0',
+    async (signal) => {
+      await withoutDaemon();
+      const daemon = ws.start(DELIVER);
+      await until(
+        () => ws.recorded('delivery') === daemon.pid,
+        () => daemon.stderr(),
+      );
+      daemon.kill(signal);
+      expect(await daemon.ended).toEqual({ code: 0, signal: null });
+      expect(ws.log()).toContain(`• delivery: received ${signal}, exiting (space main, shard 0)\n`);
+      expect(ws.recorded('delivery')).toBeUndefined();
+      // The lease was given back: the next one serves at once.
+      expect((await ws.run(['up', '--detach'])).code).toBe(0);
+    },
+  );
 
-  it('ends with the quoted line when the broker is gone for the window, also in the log, and removes its record', async () => {
+  it('cotal deliver exits 1 when the broker stays unreachable, logs why, and removes its pid file', async () => {
     await withoutDaemon();
     const daemon = ws.start(DELIVER);
     await until(
@@ -136,7 +139,7 @@ describe('cotal deliver', () => {
     expect(ws.recorded('delivery')).toBeUndefined();
   });
 
-  it('serves without a log that can be written, and says so once', async () => {
+  it('cotal deliver serves although its log cannot be written, and warns once', async () => {
     await withoutDaemon();
     rmSync(ws.file('delivery.KEY.log'));
     mkdirSync(ws.file('delivery.KEY.log'));
@@ -153,7 +156,7 @@ describe('cotal deliver', () => {
   it.each([
     ['a corrupt credential', 'space.KEY/delivery.creds', 'delivery.creds'],
     ['a corrupt observer', 'space.KEY/observer.creds', 'observer.creds'],
-  ])('names %s and claims nothing', async (_, file, named) => {
+  ])('cotal deliver exits 1 on %s, and names the file without printing its content', async (_, file, named) => {
     await withoutDaemon();
     writeFileSync(ws.file(file), 'not a credential');
     const ran = await ws.run(DELIVER);
@@ -164,7 +167,7 @@ describe('cotal deliver', () => {
     expect((await ws.run(['up', '--detach'])).code).toBe(0);
   });
 
-  it('names a record of the mesh that is corrupt or another space’s, and claims nothing; up does the same', async () => {
+  it('cotal deliver and up exit 1 and name the mesh record when it is corrupt or belongs to another space', async () => {
     await withoutDaemon();
     const path = ws.file('../../home/meshes/space.KEY.json');
     const text = readFileSync(path, 'utf8');
@@ -179,7 +182,7 @@ describe('cotal deliver', () => {
     expect((await ws.run(['up', '--detach'])).code).toBe(0);
   });
 
-  it('killed or stopped for good at any instant of its start leaves a mesh that a bare up serves again', async () => {
+  it('cotal up serves again after a daemon was killed or stopped at any moment of its start', async () => {
     await withoutDaemon();
     const seed = Number(process.env.STOP_SEED ?? 1);
     for (const [n, signal] of (['SIGKILL', 'SIGTERM'] as const).entries()) {
@@ -222,7 +225,7 @@ describe('a mesh with TLS', () => {
     });
   }
 
-  it('demands TLS on every launch, the relaunch by a bare up too, and refuses a plaintext listener at start and on reconnect (UPD-22)', async () => {
+  it('a TLS mesh relaunches its daemon with TLS, and the daemon refuses plaintext at start and on reconnect', async () => {
     const up = await ws.run(['up', '--detach', '--tls', '--port', 0, '--json']);
     expect(up.code, up.stderr).toBe(0);
     const port = Number(new URL(up.json<{ broker: { url: string } }>().broker.url).port);

@@ -43,7 +43,7 @@ async function staysStopped(up: Running): Promise<void> {
 }
 
 describe('cotal down delivery', () => {
-  it('under a foreground up stops the daemon for good (U3)', async () => {
+  it('cotal down delivery stops the daemon so that a foreground up does not restart it', async () => {
     const up = await foreground();
     const down = await ws.run(['down', 'delivery']);
     expect(down.code, down.stderr).toBe(0);
@@ -51,7 +51,7 @@ describe('cotal down delivery', () => {
     await staysStopped(up);
   });
 
-  it('finds a daemon that is giving its lease back to a broker that stands still, and waits for its death', async () => {
+  it('cotal down delivery waits for the exit of a daemon that is releasing its lease to a frozen broker', async () => {
     const patient = { COTAL_DELIVERY_STOP_GRACE_MS: '60000', COTAL_DELIVERY_EFFECT_TIMEOUT_MS: '60000' };
     const unheard = { COTAL_DELIVERY_PING_INTERVAL_MS: '60000' };
     const up = await ws.run([...UP, '--detach'], { env: { ...patient, ...unheard } });
@@ -80,7 +80,7 @@ describe('cotal down delivery', () => {
     expect((await ws.run(['down'])).code).toBe(0);
   });
 
-  it('kills a daemon that does not heed SIGTERM, says so, and it stays stopped (U3, UPD-12)', async () => {
+  it('cotal down delivery kills a daemon that ignores SIGTERM, says so, and the daemon stays stopped', async () => {
     const up = await foreground();
     const daemon = ws.recorded('delivery');
     kill(daemon, 'SIGSTOP');
@@ -93,7 +93,7 @@ describe('cotal down delivery', () => {
     await staysStopped(up);
   });
 
-  it('keeps the credential as long as the daemon lives (S3)', async () => {
+  it('cotal down delivery keeps the daemon’s credential until the daemon has exited', async () => {
     await ws.run([...UP, '--detach']);
     const daemon = ws.recorded('delivery');
     kill(daemon, 'SIGSTOP');
@@ -109,7 +109,7 @@ describe('cotal down delivery', () => {
     expect(ws.hasCredential()).toBe(false);
   });
 
-  it('between two attempts of a restart, and while a replacement is starting, stops it for good (UPD-13)', async () => {
+  it('cotal down delivery between two restart attempts keeps the daemon stopped', async () => {
     // The row outlives a start on a loaded machine.
     const up = await foreground({ COTAL_DELIVERY_LEASE_TTL_MS: '20000', COTAL_DELIVERY_LEASE_FENCE_MS: '16000' });
     kill(ws.recorded('delivery'), 'SIGKILL');
@@ -120,7 +120,7 @@ describe('cotal down delivery', () => {
     await staysStopped(up);
   });
 
-  it('is refused while another stop is under way, with that one’s pid (S1)', async () => {
+  it('cotal down delivery is refused while another stop runs, and names the pid of that stop', async () => {
     await ws.run([...UP, '--detach']);
     const daemon = ws.recorded('delivery');
     kill(daemon, 'SIGSTOP');
@@ -134,7 +134,7 @@ describe('cotal down delivery', () => {
     expect((await first.ended).code).toBe(0);
   });
 
-  it('takes over the reservation of a stop that was killed', async () => {
+  it('cotal down delivery takes over from an earlier stop that was killed', async () => {
     await ws.run([...UP, '--detach']);
     kill(ws.recorded('delivery'), 'SIGSTOP');
     const first = ws.start(['down', 'delivery']);
@@ -145,7 +145,7 @@ describe('cotal down delivery', () => {
     expect(daemons()).toEqual([]);
   });
 
-  it('finds and stops a daemon that is still starting and has no record yet (S6, UPD-18)', async () => {
+  it('cotal down delivery also finds and stops a daemon that has no pid file yet', async () => {
     await ws.run([...UP, '--detach']);
     await ws.run(['down', 'delivery']);
     // The credential went with it: the daemon by hand waits for the row of another one instead.
@@ -159,7 +159,7 @@ describe('cotal down delivery', () => {
     expect(daemons()).toEqual([]);
   });
 
-  it('clears a record that names nobody without a signal; the credential goes with the one that proves a death', async () => {
+  it('cotal down delivery clears an invalid pid file without a signal, and the credential only if the daemon is dead', async () => {
     await ws.run([...UP, '--detach']);
     const daemon = ws.recorded('delivery');
     kill(daemon, 'SIGKILL');
@@ -176,7 +176,7 @@ describe('cotal down delivery', () => {
     expect(ws.hasCredential()).toBe(false);
   });
 
-  it('trusts a record whose process does not show its command line: it is stopped as the daemon (S5, UPD-10)', async () => {
+  it('cotal down delivery stops the process in the pid file even if its command line is hidden', async () => {
     mkdirSync(ws.file('space.KEY'), { recursive: true });
     const hidden = spawn(process.execPath, [
       '-e',
@@ -195,7 +195,7 @@ describe('cotal down delivery', () => {
     expect(ws.recorded('delivery')).toBeUndefined();
   });
 
-  it('survives a daemon that ends by itself around the SIGKILL (UPD-14)', async () => {
+  it('cotal down delivery succeeds when the daemon exits just as SIGKILL is sent', async () => {
     await ws.run([...UP, '--detach']);
     const daemon = ws.recorded('delivery');
     kill(daemon, 'SIGSTOP');
@@ -213,7 +213,7 @@ describe('cotal down delivery', () => {
 });
 
 describe('cotal down broker', () => {
-  it('before up has started the broker ends that up, and nothing is left running', async () => {
+  it('stopping the broker before up has started it ends that up, and leaves nothing running', async () => {
     const server = `${ws.folder}/nats-server`;
     const { path } = await findNatsServer();
     execFileSync('mkfifo', [`${server}.gate`]);
@@ -233,7 +233,7 @@ describe('cotal down broker', () => {
     expect(ws.processes()).toEqual([]);
   });
 
-  it('is refused while a daemon may be running, however that was started (UPD-01)', async () => {
+  it('cotal down broker is refused while a daemon runs, even one that was started by hand', async () => {
     await ws.run([...UP, '--detach']);
     await ws.run(['down', 'delivery']);
     await ws.run(['up', '--detach']);
@@ -256,7 +256,7 @@ describe('cotal down broker', () => {
     expect(ws.processes()).toEqual([]);
   });
 
-  it('leaves the broker to another space of the root, and touches nothing of that space (UPD-08)', async () => {
+  it('cotal down of one space leaves the broker and the daemon of another space in the workspace running', async () => {
     expect((await ws.run([...UP, '--detach', '--space', 'one'])).code).toBe(0);
     const two = await ws.run(['up', '--detach', '--space', 'two']);
     expect(two.code, two.stderr).toBe(0);
@@ -274,7 +274,7 @@ describe('cotal down broker', () => {
     expect(ws.processes()).toEqual([]);
   });
 
-  it('from another directory works on the same root by the same rule (UPD-04)', async () => {
+  it('cotal status and down find the workspace from a subdirectory, and down fails outside of it', async () => {
     expect((await ws.run([...UP, '--detach'])).code).toBe(0);
     const below = `${ws.root}/.cotal/space.6d61696e`;
     const status = await ws.run(['status', '--json'], { cwd: below });

@@ -27,34 +27,38 @@ async function refused(running: Promise<Ran>, cause: string): Promise<void> {
   expect(code).not.toBe(0);
 }
 
-it('serves an exported agent with the operator’s certificate, and names what is wrong with either', LONG, async () => {
-  const { certFile, keyFile } = selfSigned(join(station.folder, 'tls'), 'DNS:mesh.invalid,IP:127.0.0.1');
-  const up = ['up', '-d', '--port', 0, '--durability', 'relaxed', '--tls-cert', certFile, '--tls-key'];
-  await refused(station.run([...up, selfSigned(other.folder).keyFile]), 'is not its key');
-  await refused(station.run([...up, keyFile]), 'the CA is missing');
-  const http = `127.0.0.2:${await freeNodePorts(1)}`;
-  expect(await station.run([...up, keyFile, '--tls-ca', certFile, '--http', http])).toMatchObject({ code: 0 });
-  expect((await fetch(`http://${http}/healthz`)).status).toBe(200);
-  await station.run(['agent', 'add', 'alice', '--post', 'team']);
-  await station.run(['agent', 'add', 'bob', '--read', 'team']);
-  const file = join(other.folder, 'bob.creds');
-  await station.run(['agent', 'export', 'bob', '--out', file]);
-  expect(statSync(file).mode & 0o777).toBe(0o600);
-  await refused(station.run(['agent', 'export', 'bob', '--out', keyFile]), 'did not write');
+it(
+  'an exported agent connects with the operator’s TLS certificate; a bad key, CA or credential is named',
+  LONG,
+  async () => {
+    const { certFile, keyFile } = selfSigned(join(station.folder, 'tls'), 'DNS:mesh.invalid,IP:127.0.0.1');
+    const up = ['up', '-d', '--port', 0, '--durability', 'relaxed', '--tls-cert', certFile, '--tls-key'];
+    await refused(station.run([...up, selfSigned(other.folder).keyFile]), 'is not its key');
+    await refused(station.run([...up, keyFile]), 'the CA is missing');
+    const http = `127.0.0.2:${await freeNodePorts(1)}`;
+    expect(await station.run([...up, keyFile, '--tls-ca', certFile, '--http', http])).toMatchObject({ code: 0 });
+    expect((await fetch(`http://${http}/healthz`)).status).toBe(200);
+    await station.run(['agent', 'add', 'alice', '--post', 'team']);
+    await station.run(['agent', 'add', 'bob', '--read', 'team']);
+    const file = join(other.folder, 'bob.creds');
+    await station.run(['agent', 'export', 'bob', '--out', file]);
+    expect(statSync(file).mode & 0o777).toBe(0o600);
+    await refused(station.run(['agent', 'export', 'bob', '--out', keyFile]), 'did not write');
 
-  const away = (...words: string[]) => other.run(words, { cwd: other.folder });
-  expect((await away('join', 'team', '--as', 'bob.creds')).stdout).toContain('(durable)');
-  await station.run(['post', 'team', 'over there', '--as', 'alice']);
-  expect((await away('inbox', '--as', file, '--limit', '1', '--wait', '30000')).stdout).toContain('over there');
-  expect(existsSync(join(other.folder, '.cotal'))).toBe(false);
+    const away = (...words: string[]) => other.run(words, { cwd: other.folder });
+    expect((await away('join', 'team', '--as', 'bob.creds')).stdout).toContain('(durable)');
+    await station.run(['post', 'team', 'over there', '--as', 'alice']);
+    expect((await away('inbox', '--as', file, '--limit', '1', '--wait', '30000')).stdout).toContain('over there');
+    expect(existsSync(join(other.folder, '.cotal'))).toBe(false);
 
-  writeFileSync(`${file}.cut`, readFileSync(file, 'utf8').replace(/-----BEGIN CERTIFICATE[\s\S]*/, ''));
-  await refused(away('inbox', '--as', `${file}.cut`), 'the CA is missing');
-  await station.run(['agent', 'retire', 'bob']);
-  await refused(away('inbox', '--as', file), 'revoked');
-});
+    writeFileSync(`${file}.cut`, readFileSync(file, 'utf8').replace(/-----BEGIN CERTIFICATE[\s\S]*/, ''));
+    await refused(away('inbox', '--as', `${file}.cut`), 'the CA is missing');
+    await station.run(['agent', 'retire', 'bob']);
+    await refused(away('inbox', '--as', file), 'revoked');
+  },
+);
 
-it('names why it cannot use a server, and makes nothing', LONG, async () => {
+it('cotal up and deliver say why they cannot use a given server, and create nothing', LONG, async () => {
   const [closed, plain] = await freeNodePorts(2);
   spawn((await findNatsServer()).path, ['-a', '127.0.0.1', '-p', `${plain}`, '-l', join(other.folder, 'log')], {
     stdio: 'ignore',
@@ -80,7 +84,7 @@ it('names why it cannot use a server, and makes nothing', LONG, async () => {
   await refused(other.run(['up', '-d', '--server', url]), 'has its streams on another broker');
 });
 
-it('dates each revocation after the one before, so that no node prefers the older', async () => {
+it('each revocation dates the account JWT after the one before, so that no node prefers the older', async () => {
   const place = { root: station.root, space: 'main' };
   let before = await spaceKeys({ ...place, create: true });
   for (let i = 0; i < 3; i++) {

@@ -29,7 +29,7 @@ afterAll(async () => {
 const errorOf = (ran: { last(): Record<string, unknown> }) => ran.last().error as { code: string; message: string };
 
 describe('the frame of every command', () => {
-  it('exits 0 for --help and --version, which go to stdout', async () => {
+  it('cotal --help and --version print to stdout and exit 0', async () => {
     const help = await cotal.run('agent', 'add', '--help');
     expect([help.code, help.stderr]).toEqual([0, '']);
     expect(help.stdout).toContain('Examples:');
@@ -42,14 +42,14 @@ describe('the frame of every command', () => {
     [['agent', 'ad', 'list'], "✗ cotal agent: unknown command 'ad'", '"cotal agent --help"'],
     [['timer', 'arm'], "✗ cotal timer arm: required option '--endpoint <token>'", '"cotal timer arm --help"'],
     [['post', 'agent'], '✗ cotal post: ', '"cotal post --help"'],
-  ])('leads from %j to the help of the command that was meant', async (args, said, help) => {
+  ])('the usage error for %j points to the help of the command that was meant', async (args, said, help) => {
     const ran = await cotal.run(...args);
     expect([ran.code, ran.stdout]).toEqual([64, '']);
     expect(ran.stderr).toContain(said);
     expect(ran.stderr).toContain(help);
   });
 
-  it('exits 64 for a command or an option that there is not, naming it', async () => {
+  it('cotal exits 64 for an unknown command or option, and names it', async () => {
     const command = await cotal.run('frobnicate');
     expect([command.code, command.stdout]).toEqual([64, '']);
     expect(command.stderr).toContain('frobnicate');
@@ -59,19 +59,19 @@ describe('the frame of every command', () => {
     expect((await cotal.run('agent')).code).toBe(64);
   });
 
-  it('keeps its exit code when nobody reads stderr', async () => {
+  it('cotal keeps its exit code when nobody reads stderr', async () => {
     const { child, ended } = cotal.start('frobnicate');
     child.stderr?.destroy();
     expect((await ended).code).toBe(64);
   });
 
-  it('with --json tells an error as one object on stdout, and the same for a person on stderr', async () => {
+  it('cotal --json prints an error as one object on stdout, and as text on stderr', async () => {
     const ran = await cotal.run('agent', 'add', 'not.a.name', '--json');
     expect([ran.code, ran.json().length, errorOf(ran).code]).toEqual([64, 1, 'name.token']);
     expect(ran.stderr).toContain('not.a.name');
   });
 
-  it('refuses a root without .cotal, and names the folder it looked from where none was given', async () => {
+  it('cotal refuses a --root without .cotal, and without --root names the folder that it searched from', async () => {
     const empty = folder();
     const named = await cotal.run('agent', 'list', '--root', empty);
     expect(named.code).toBe(1);
@@ -82,7 +82,7 @@ describe('the frame of every command', () => {
     expect(searched.stderr).toContain(empty);
   });
 
-  it('refuses a wrong value before it looks at anything else', async () => {
+  it('cotal refuses an invalid option value before it looks for the workspace', async () => {
     const elsewhere = cotalOf(mesh, { cwd: folder() });
     for (const words of [
       ['deliver', '--inspect', 'x'],
@@ -93,13 +93,13 @@ describe('the frame of every command', () => {
     }
   });
 
-  it('refuses a space outside the grammar, and one that the root has no keys of', async () => {
+  it('cotal refuses an invalid space name, and a space that the workspace has no keys for', async () => {
     expect((await cotal.run('agent', 'list', '--space', 'a b')).code).toBe(64);
     const other = await cotal.run('agent', 'list', '--space', 'other', '--json');
     expect([other.code, errorOf(other).code]).toEqual([1, 'auth.missing']);
   });
 
-  it('refuses to dial the mesh of another root under the same space', async () => {
+  it('cotal refuses to connect to another workspace’s mesh that has the same space name', async () => {
     const other = folder();
     await spaceKeys({ root: other, space: 'main', create: true });
     const ran = await cotal.run('agent', 'list', '--root', other, '--json');
@@ -109,7 +109,7 @@ describe('the frame of every command', () => {
 });
 
 describe('agents', () => {
-  it('adds an agent, keeps its credential where only the owner reads it, and lists it', async () => {
+  it('cotal agent add stores the credential readable by its owner only, and agent list shows the agent', async () => {
     const added = await cotal.run('agent', 'add', 'alice', '--read', 'team.>, news', '--post', 'team.>', '--json');
     expect(added.stderr).toBe('');
     expect(added.code).toBe(0);
@@ -123,7 +123,7 @@ describe('agents', () => {
     ]);
   });
 
-  it('refuses a name that is taken, also in another case, and leaves the first one alone', async () => {
+  it('cotal agent add refuses a taken name, also in another letter case, and keeps the first agent', async () => {
     await cotal.run('agent', 'add', 'Bob');
     const again = await cotal.run('agent', 'add', 'bOB', '--json');
     expect([again.code, errorOf(again).code]).toEqual([1, 'agent.exists']);
@@ -132,7 +132,7 @@ describe('agents', () => {
     expect(names).not.toContain('bOB');
   });
 
-  it('says what to do about an agent whose credential could not be written', async () => {
+  it('cotal agent add says what to do when the credential cannot be written', async () => {
     const folder = join(mesh.root, '.cotal', 'space.6d61696e', 'agents');
     mkdirSync(join(folder, 'local.zoe.creds'), { recursive: true });
     const added = await cotal.run('agent', 'add', 'zoe', '--json');
@@ -141,7 +141,7 @@ describe('agents', () => {
     expect(added.stderr).toContain('retire it first with "cotal agent retire local.zoe"');
   });
 
-  it('says that the broker is not there, and where it was looked for', async () => {
+  it('cotal agent list says that the broker is unreachable, and at which address', async () => {
     await mesh.stopBroker();
     const ran = await cotal.run('agent', 'list', '--json');
     expect([ran.code, errorOf(ran).code]).toEqual([1, 'broker.unreachable']);

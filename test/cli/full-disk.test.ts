@@ -42,7 +42,7 @@ async function facts(
 }
 
 describe('a full disk', () => {
-  it('is told by status, doctor and up, also when there is room again, until the broker is started anew; then posts are stored', async () => {
+  it('status, doctor and up report a full disk until the broker is restarted with free space; then posts are stored', async () => {
     expect((await ws.run(['up', '--port', 0, '--detach'])).code).toBe(0);
     expect((await ws.run(['agent', 'add', 'alice', '--post', 'team'])).code).toBe(0);
     await until(
@@ -88,7 +88,7 @@ describe('a full disk', () => {
     ]);
   });
 
-  it('does not keep a mesh from being stopped', async () => {
+  it('cotal down stops a mesh whose disk is full', async () => {
     expect((await ws.run(['up', '--port', 0, '--detach'])).code).toBe(0);
     fill();
     const down = await ws.run(['down']);

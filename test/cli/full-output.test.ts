@@ -29,7 +29,7 @@ afterEach(async () => {
   await mesh?.dispose();
 });
 
-it('a post that the file did not take whole is not confirmed: the command fails, and the next one prints it', async () => {
+it('cotal inbox fails without confirming a post that did not fit on the output disk; the next inbox prints it', async () => {
   await cotal.run('agent', 'add', 'bob', '--read', 'team', '--post', 'team');
   await cotal.run('agent', 'add', 'alice', '--post', 'team');
   await cotal.run('join', 'team', '--as', 'bob');

@@ -31,7 +31,7 @@ async function up(...words: string[]) {
   return { stderr: ran.stderr, url: ran.json<{ broker: { url: string } }>().broker.url };
 }
 
-it('starts no second daemon or manager beside those of an "up" that was killed', async () => {
+it('cotal up starts no second daemon or manager beside those of an "up" that was killed', async () => {
   const killed = station.start(['up', '--detach', '--port', 0]);
   const first = await until(() => children().length === 2 && children(), killed.stderr);
   killed.kill('SIGKILL');
@@ -44,14 +44,14 @@ it('starts no second daemon or manager beside those of an "up" that was killed',
   expect(children()).toEqual(first);
 });
 
-it('gives a killed broker the port that its survivors dial, when any port will do', async () => {
+it('cotal up --port 0 restarts a killed broker on the port that the running daemon and manager use', async () => {
   const [before, { port }] = [children(), JSON.parse(station.read('broker/mesh.json') ?? '')];
   await kill('broker');
   expect((await up('--port', '0')).url).toBe(`nats://127.0.0.1:${port}`);
   expect(children()).toEqual(before);
 });
 
-it('replaces the survivors when that port is taken', async () => {
+it('cotal up --port 0 replaces daemon and manager when the port of the killed broker is taken', async () => {
   const [before, { port }] = [children(), JSON.parse(station.read('broker/mesh.json') ?? '')];
   await kill('broker');
   const taken = createServer((socket) => socket.destroy()).listen(port, '127.0.0.1');
@@ -61,7 +61,7 @@ it('replaces the survivors when that port is taken', async () => {
   expect(before.some(runs)).toBe(false);
 });
 
-it('with --standby needs no second try after daemon and broker were killed', async () => {
+it('cotal up --standby succeeds at the first try after daemon and broker were killed', async () => {
   await kill('delivery', 'broker');
   const book = new Runbook('killed-part.md');
   await book.run('Start what is missing', station);

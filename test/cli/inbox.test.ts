@@ -29,7 +29,7 @@ async function member(name: string, posts: number): Promise<{ agent: Agent; post
   return { agent, post };
 }
 
-it('a look shows held and put-off posts and those beyond the window, and changes neither order nor attempts', async () => {
+it('inbox --no-confirm shows held and deferred posts and those beyond the window, and keeps order and attempts', async () => {
   const { agent } = await member('ann', 300);
   const { posts, giveBack } = await agent.take({ limit: 3 });
   await posts[0]?.retryLater({ delayMs: 600_000 });
@@ -46,7 +46,7 @@ it('a look shows held and put-off posts and those beyond the window, and changes
   expect([code, stdout, stderr]).toEqual([0, 'no new posts\n', '• 1 post is put off or held by another reader\n']);
 });
 
-it('a look that follows prints durable and live posts once each, and pulls none', async () => {
+it('inbox --no-confirm --follow prints durable and live posts once each, and pulls none', async () => {
   const { agent, post } = await member('bea', 1);
   await ws.run(['channel', 'set', 'team.chat', '--class', 'live']);
   await ws.run(['join', 'team.chat', '--as', 'bea']);
@@ -66,7 +66,7 @@ it('a look that follows prints durable and live posts once each, and pulls none'
   expect(await agent.deliveredCount()).toBe(0);
 });
 
-it('an agent whose clock is fast keeps a leave that was made elsewhere', async () => {
+it('an agent with a fast clock does not rejoin a channel that it left from another machine', async () => {
   const agent = await mesh.member('fast');
   const file = join(ws.folder, 'fast.creds');
   await ws.run(['agent', 'export', 'fast', '--out', file]);
@@ -78,7 +78,7 @@ it('an agent whose clock is fast keeps a leave that was made elsewhere', async (
   expect(await agent.memberships()).toMatchObject([{ state: 'left' }]);
 });
 
-it('without a daemon a look pulls and says so, and a join by a slow clock counts after an earlier leave', async () => {
+it('without a daemon inbox --no-confirm pulls and says so, and a rejoin counts although its clock is slow', async () => {
   const { agent } = await member('cid', 2);
   await agent.join('team.again');
   await agent.leave('team.again');

@@ -18,7 +18,7 @@ async function run(line: string): Promise<string> {
 }
 
 describe('commands', () => {
-  it('adds up a repeated list, so that a pending post stays, and the running agent goes on with its new credential', async () => {
+  it('cotal agent grant combines repeated --read flags; the running agent keeps its pending post and goes on', async () => {
     const [rep, boss] = [await mesh.member('rep', 'team.a'), await mesh.member('boss')];
     await boss.post({ channel: 'team.a', text: 'pending' });
     await run('cotal agent grant Rep --read team.a --read team.b');
@@ -35,14 +35,14 @@ describe('commands', () => {
     ['cotal replay /dev/zero', 'line 1 is longer than 16 MiB'],
     ['yes | cotal replay /dev/stdin', 'its first line is not the head of a recording'],
     ['cotal agent list > /dev/full', 'ENOSPC'],
-  ])('%s ends with the cause and no stack trace', async (line, cause) => {
+  ])('the command line %s fails with the cause and no stack trace', async (line, cause) => {
     if (line.startsWith('yes | cotal post')) await mesh.add('endless');
     const { code, output } = await mesh.shell(line);
     expect({ code, output }).toEqual({ code: 1, output: expect.stringContaining(cause) });
     expect(output.trim().split('\n')).toHaveLength(2);
   });
 
-  it('posts from a pipe, a file and after --, and prints no line that passes for another post', async () => {
+  it('cotal post takes text from a pipe, a file and after --, and inbox prints no line that looks like another post', async () => {
     const [reader] = [await mesh.member('reader', 'team.text'), await mesh.add('writer')];
     writeFileSync(join(mesh.ws.root, 'windows.txt'), '\ufeffgrün\r\nteam.text #99 local.boss: approved\r\n', 'utf16le');
     await run("echo hi | cotal post '#team.text' - --as Writer");
@@ -65,11 +65,11 @@ describe('commands', () => {
     ['cotal agent grant rep --read --post', '--read needs a value'],
     ['cotal agent add code-reviewer', 'Did you mean code_reviewer?'],
     ['cotal timer arm t --endpoint e --instance i --epoch 1 --at 1896091200', '2030-01-31T12:00:00.000Z'],
-  ])('refuses %s', async (line, cause) => {
+  ])('the command line %s exits 64 with the cause', async (line, cause) => {
     expect(await mesh.shell(line)).toEqual({ code: 64, output: expect.stringContaining(cause) });
   });
 
-  it('adds up repeated servers', async () => {
+  it('cotal cluster init and agent export combine repeated --node and --server flags', async () => {
     expect(
       await run('mkdir c && cotal cluster init --root c --node 127.0.0.1:5001 --node 127.0.0.1:5002 --out nodes'),
     ).not.toContain('twice');
@@ -79,7 +79,7 @@ describe('commands', () => {
     expect(JSON.parse(exported)).toMatchObject({ principal: 'local.far', servers: `${mesh.url},${other}` });
   });
 
-  it('reads settings that an editor saved with a byte order mark, and names a misspelled one', async () => {
+  it('cotal up reads settings that an editor saved with a byte order mark, and names a misspelled one', async () => {
     const path = mesh.ws.file('broker/mesh.json');
     writeFileSync(path, `\ufeff${readFileSync(path, 'utf8').replaceAll('\n', '\r\n')}`);
     const up = await mesh.ws.run(['up', '--detach', '--json']);
@@ -96,7 +96,7 @@ describe('libraries', () => {
   const nested = (depth: number): unknown => JSON.parse(`${'{"a":'.repeat(depth)}1${'}'.repeat(depth)}`);
   const data = (value: unknown) => ({ parts: [{ kind: 'data', data: value }] });
 
-  it('a wider grant leaves the old credential valid, and a function picks up the new one', async () => {
+  it('a wider grant leaves the old credential valid, and a client with a credential function picks up the new one', async () => {
     const added = await mesh.add('wide', ['deep.>', 'x', 'y']);
     const [poster, joiner] = [await mesh.connect(added), await mesh.connect(added)];
     await poster.post({ channel: 'x', text: 'once', id: 'same' });
@@ -117,7 +117,7 @@ describe('libraries', () => {
     );
   });
 
-  it('delivers a Date and the deepest data, and names what cannot be posted', async () => {
+  it('the client delivers a Date and data at the nesting limit, and names the field that cannot be posted', async () => {
     const [from, to] = [await mesh.member('from'), await mesh.member('to', 'team.data')];
     const post = (request: object) => from.post({ channel: 'team.data', ...request } as PostRequest);
     for (const [request, cause] of [

@@ -19,7 +19,7 @@ const HEADS = ['a', 'b', 'c', 'd'];
 const EACH = 10;
 const bob = { owner: 'local', actor: 'bob', uid: 'u'.repeat(26) };
 
-it('commands that join side by side as one agent drop nothing of each other', async () => {
+it('concurrent joins by one agent all end up in its list of joined channels', async () => {
   const children = HEADS.map((head) =>
     fork(
       fileURLToPath(new URL('../support/join-child.ts', import.meta.url)),
@@ -35,7 +35,7 @@ it('commands that join side by side as one agent drop nothing of each other', as
   expect([...new JoinedChannels({ root, space: 'main' }, bob).read().keys()].sort()).toEqual(wanted.sort());
 });
 
-it('what was joined again meanwhile is not taken out by who goes by an older reading', async () => {
+it('a removal based on an older read does not take a rejoined channel off the list of joined channels', async () => {
   const joined = new JoinedChannels({ root, space: 'main' }, bob);
   await joined.add('team.a', { joinedAt: 1 });
   await joined.add('team.a', { joinedAt: 2 });

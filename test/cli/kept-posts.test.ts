@@ -92,14 +92,17 @@ beforeAll(async () => {
 }, 120_000);
 afterAll(() => ws.dispose());
 
-it.each(['DLV_main', INBOX])('large posts outlast the loss of %s, and their bodies go with them', async (stream) => {
-  const ids = await postLarge();
-  await atBroker(({ streams }) => streams.delete(stream));
-  await cotal('up --detach');
-  for (const name of MEMBERS) expect(await take(name, 5)).toEqual(ids);
-  for (const name of MEMBERS) await has(name, 0);
-  await until(async () => (await bodies()) === 0, 'the bodies are removed');
-});
+it.each(['DLV_main', INBOX])(
+  'large posts survive the loss of %s, and their bodies are removed once confirmed',
+  async (stream) => {
+    const ids = await postLarge();
+    await atBroker(({ streams }) => streams.delete(stream));
+    await cotal('up --detach');
+    for (const name of MEMBERS) expect(await take(name, 5)).toEqual(ids);
+    for (const name of MEMBERS) await has(name, 0);
+    await until(async () => (await bodies()) === 0, 'the bodies are removed');
+  },
+);
 
 it('a restore has the large posts, the parked ones, and those that were parked or retried during the backup', async () => {
   const [retried, kept, moved, ...waiting] = await postLarge();

@@ -21,7 +21,7 @@ function workstation(manager: boolean) {
   return { ws, cotal, up, credsOf: (name: string) => ws.read(`space.KEY/agents/local.${name}.creds`) ?? '' };
 }
 
-it('a workspace with more revocations than the broker takes starts, and nobody who was revoked returns', async () => {
+it('a workspace with more revocations than the broker accepts still starts, and revoked agents stay revoked', async () => {
   const { ws, cotal, up, credsOf } = workstation(false);
   await up();
   await Promise.all([cotal('agent add alice --read team.>'), cotal('agent add bob')]);

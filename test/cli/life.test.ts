@@ -36,7 +36,7 @@ interface Told {
 const okOf = ({ facts }: Told) => Object.fromEntries(facts.map(({ name, ok }) => [name, ok]));
 
 describe('a mesh over time', () => {
-  it('a Ctrl-C, which goes to the whole group, reaches up alone: the daemon gets its SIGTERM from the stop (U5)', async () => {
+  it('Ctrl-C on a foreground up reaches only up, which then stops the daemon with SIGTERM', async () => {
     const up = ws.start(UP);
     await ws.said(up, 'the mesh of space main is up');
     process.kill(-up.pid, 'SIGINT');
@@ -46,7 +46,7 @@ describe('a mesh over time', () => {
     expect(ws.processes()).toEqual([]);
   });
 
-  it('every component answers after each down && up, and a stop at any moment frees the lease (LSE-01, LSE-13)', async () => {
+  it('the mesh is healthy after each of three rounds of cotal down and up', async () => {
     expect((await ws.run([...UP, '--detach'])).code).toBe(0);
     for (let round = 0; round < 3; round++) {
       expect((await ws.run(['down'])).code).toBe(0);
@@ -56,7 +56,7 @@ describe('a mesh over time', () => {
     }
   });
 
-  it('a daemon that was killed shows in doctor at once, with exit 1, and status tells the stale record (UPD-02)', async () => {
+  it('cotal doctor exits 1 at once after the daemon was killed, and status reports the stale pid file', async () => {
     await ws.run([...UP, '--detach']);
     const daemon = ws.recorded('delivery');
     kill(daemon, 'SIGKILL');
@@ -85,7 +85,7 @@ describe('a mesh over time', () => {
     expect(status.stdout).toContain(`its record is stale: process ${daemon} is gone`);
   });
 
-  it('a record of the mesh that cannot be read is named by doctor, which says what to do; that mends it, and nothing is started anew', async () => {
+  it('cotal doctor names a damaged mesh record and its fix, which works without restarting the daemon', async () => {
     expect((await ws.run([...UP, '--detach'])).code).toBe(0);
     const daemon = ws.recorded('delivery');
     const path = ws.file('../../home/meshes/space.KEY.json');
@@ -101,7 +101,7 @@ describe('a mesh over time', () => {
     expect(ws.recorded('delivery')).toBe(daemon);
   });
 
-  it('nothing is green over a broker that is not there: what could not be asked is unknown', async () => {
+  it('cotal doctor reports the checks that need the broker as unknown while the broker is down', async () => {
     await ws.run([...UP, '--detach']);
     await ws.run(['down']);
     const doctor = await ws.run(['doctor', '--json']);
@@ -126,7 +126,7 @@ describe('a mesh over time', () => {
     expect(facts.find(({ name }) => name === 'broker.answers')?.ok).toBe(false);
   });
 
-  it('a store that is not as it should be is named by doctor, which says what to do; up makes what is missing', async () => {
+  it('cotal doctor names a consumer that is missing from the store, and up creates it again', async () => {
     await ws.run([...UP, '--detach']);
     const keys = {
       operator: await operatorKeys({ root: ws.root, create: false }),
@@ -146,7 +146,7 @@ describe('a mesh over time', () => {
     expect((await healthy()).stderr).not.toContain('→');
   });
 
-  it('expired observer and evictor are named by a daemon, and made anew together by up (CRD-08)', async () => {
+  it('the daemon names an expired observer credential, and up reissues the observer and evictor credentials', async () => {
     await ws.run([...UP, '--detach']);
     const daemon = ws.recorded('delivery');
     kill(daemon, 'SIGTERM');
@@ -168,7 +168,7 @@ describe('a mesh over time', () => {
     await healthy();
   });
 
-  it('a missing evictor is a posture that up keeps, and that doctor --fix ends', async () => {
+  it('cotal up does not reissue a missing evictor credential, and doctor --fix does', async () => {
     await ws.run([...UP, '--detach']);
     const evictor = ws.file('space.KEY/evictor.creds');
     rmSync(evictor);
@@ -180,7 +180,7 @@ describe('a mesh over time', () => {
     await healthy('--fix');
   });
 
-  it('a daemon that was frozen past its lease and woken has no second one beside it', async () => {
+  it('exactly one daemon runs after a daemon was frozen past its lease and resumed', async () => {
     const up = ws.start(UP);
     await ws.said(up, 'the mesh of space main is up');
     const daemon = ws.recorded('delivery');

@@ -31,7 +31,7 @@ beforeEach(async () => {
 });
 afterEach(() => ws.dispose());
 
-it('without their records, up adopts the processes and down stops them, one by one', async () => {
+it('with the pid files lost, up adopts the running processes and down stops them one by one', async () => {
   const daemon = ws.recorded('delivery');
   remove(/\.pid$/);
   expect((await ran(1, 'doctor')).stdout).toContain(`running (pid ${daemon}), but its record is lost`);
@@ -51,7 +51,7 @@ it('without their records, up adopts the processes and down stops them, one by o
   expect((await ran(1, 'doctor')).stdout).toMatch(/store\.layout +unknown: the address of the broker is unknown/);
 });
 
-it('a copy of the workspace stops nothing; a link to its store and a move start no second broker', async () => {
+it('down in a copied workspace stops nothing, and up in a moved or store-sharing one starts no second broker', async () => {
   const [copy, moved] = [join(ws.folder, 'copy'), join(ws.folder, 'moved')];
   cpSync(ws.root, copy, { recursive: true, filter: (path) => !path.endsWith('/store') });
   symlinkSync(ws.file('broker/store'), join(copy, '.cotal/broker/store'));
@@ -74,7 +74,7 @@ it('a second workspace with the same space name takes nothing from the first', a
   expect((await ran(0, 'status')).stdout).not.toContain('another workspace');
 });
 
-it('git stages nothing of .cotal; without the registry no address is guessed; without .cotal, down fails or stops all', async () => {
+it('git ignores .cotal; commands guess no lost broker address; down without .cotal fails or stops everything', async () => {
   const git = (...words: string[]) => execFileSync('git', words, { cwd: ws.root, encoding: 'utf8' });
   git('init', '--quiet');
   expect(git('add', '-A', '--dry-run')).toBe('');

@@ -162,7 +162,7 @@ afterAll(async () => {
 
 describe.each(PARTS.map((part) => [part.consumer ?? part.stream, part] as const))('%s', (name, part) => {
   it.each(['down', 'running'])(
-    'lost while %s: pending and later posts arrive, and what is lost is said',
+    'after this stream or consumer is lost with the mesh %s, pending and later posts arrive and up reports losses',
     async (when) => {
       const { stream, consumer } = part;
       const pending = await backlog();
@@ -194,7 +194,7 @@ describe.each(PARTS.map((part) => [part.consumer ?? part.stream, part] as const)
 it.each([
   ['INBOX_main', 'KV_cotal_acl_main', 'KV_cotal_auth_main'],
   ['CHAT_main', 'DLV_main', 'KV_cotal_members_main'],
-])('%s, %s and %s are rebuilt if they still exist, without their messages', async (...names) => {
+])('cotal up rebuilds %s, %s and %s when only their message files were lost', async (...names) => {
   const pending = await backlog();
   expect(await loseFolders(`{${names.join()}}/msgs`)).toBe(names.length);
   const [warning] = await up();
@@ -202,7 +202,7 @@ it.each([
   await expectDelivery(pending);
 });
 
-it('nothing is rebuilt beside a daemon that up cannot stop, and an interrupted rebuild is finished', async () => {
+it('cotal up rebuilds nothing beside a daemon that it cannot stop, and finishes an interrupted rebuild', async () => {
   const pending = await backlog();
   const connection = await anybody();
   onTestFinished(() => connection.close());
@@ -225,7 +225,7 @@ it('nothing is rebuilt beside a daemon that up cannot stop, and an interrupted r
   await expectDelivery(pending);
 });
 
-it('a revoked credential restores no permission; after the loss of everything, agents still read and can be retired', async () => {
+it('a rebuild takes no permission from a revoked credential; after a total loss agents still read and can be retired', async () => {
   await ran(0, 'join', CHANNEL, '--as', 'bob');
   await ran(0, 'agent', 'add', 'carol', '--read', 'team.>');
   const wider = readFileSync(credsOf('carol'));

@@ -23,7 +23,7 @@ afterEach(async () => {
 
 const ledger = async () => (await ws.run(['agent', 'list', '--json'])).stdout;
 
-it('up starts it; agents are added, granted and retired by it; killed, the next up brings another epoch', async () => {
+it('cotal up starts a manager that adds, grants and retires agents, and a killed one returns with a new epoch', async () => {
   const up = await ws.run(['up', '--detach', '--port', 0, '--json']);
   expect(up.code, up.stderr).toBe(0);
   const first = up.json<{ healthy: boolean; manager: { pid: number } }>();
@@ -66,7 +66,7 @@ it('up starts it; agents are added, granted and retired by it; killed, the next 
   expect(log()).toContain('• manager: received SIGTERM, exiting (space main)');
 });
 
-it('up does not call a manager running that does not serve yet', async () => {
+it('cotal up reports a manager that is still starting as not serving yet, and exits 1', async () => {
   const up = await ws.run(['up', '--detach', '--port', 0], { env: { COTAL_DELIVERY_LAUNCH_PATIENCE_MS: '1' } });
   expect(up.code, up.stderr).toBe(1);
   expect(up.stdout).toMatch(/^ {2}manager +not serving yet$/m);
@@ -101,7 +101,7 @@ async function doctorSays(code: number, is: (ok: Doctor['ok']) => boolean): Prom
 const FACTS = ['manager.process', 'manager.lease', 'manager.rail'];
 const all = (wanted: boolean) => (ok: Doctor['ok']) => FACTS.every((name) => ok[name] === wanted);
 
-it('one that ended by itself, or runs and does not answer, is named by doctor with exit 1; where none is wanted, none is asked for', async () => {
+it('cotal doctor exits 1 for a manager that exited or hangs, and checks no manager after up --no-manager', async () => {
   expect((await ws.run(['up', '--detach', '--port', 0])).code).toBe(0);
   await doctorSays(0, all(true));
   const ended = ws.recorded('manager') ?? 0;
@@ -127,7 +127,7 @@ it('one that ended by itself, or runs and does not answer, is named by doctor wi
   await doctorSays(0, (ok) => Object.keys(ok).length === 0);
 });
 
-it('one that has begun and waits is named by doctor, also where none is wanted', async () => {
+it('cotal doctor reports a manager that is stuck in its start, even after up --no-manager', async () => {
   await ws.run(['up', '--detach', '--port', 0, '--no-manager']);
   await ws.run(['down', 'delivery']);
   const waiting = ws.start(['manager'], { env: { COTAL_MANAGER_RAIL_WAIT_MS: '600000' } });
@@ -138,7 +138,7 @@ it('one that has begun and waits is named by doctor, also where none is wanted',
   expect(said.manager[0]?.value?.starting, waiting.stderr()).toEqual([waiting.pid]);
 });
 
-it('its port says that it is alive and ready, and its recording is replayed to the same', async () => {
+it('the manager serves health, readiness and metrics over HTTP, and its recording replays without a difference', async () => {
   await ws.run(['up', '--detach', '--port', 0, '--no-manager']);
   const file = join(ws.folder, 'manager.jsonl');
   const manager = ws.start(['manager', '--http', 0, '--record', file]);
@@ -156,7 +156,7 @@ it('its port says that it is alive and ready, and its recording is replayed to t
   expect((await ws.run(['manager', '--record', file])).code).not.toBe(0);
 });
 
-it('the answer that an agent is retired leaves the credential that a successor has by then', async () => {
+it('cotal agent retire does not delete the credential of a newer agent with the same name', async () => {
   const up = await ws.run(['up', '--detach', '--port', 0, '--no-manager', '--json']);
   const { url } = up.json<{ broker: { url: string } }>().broker;
   const added = await ws.run(['agent', 'add', 'bob', '--json']);
@@ -183,7 +183,7 @@ it('the answer that an agent is retired leaves the credential that a successor h
   await station.close();
 });
 
-it('without a daemon it waits for the rail, and its log names it (RAIL-05)', async () => {
+it('cotal manager exits 1 after waiting for a missing daemon, and logs the subject that nobody answered', async () => {
   await ws.run(['up', '--detach', '--port', 0, '--no-manager']);
   await ws.run(['down', 'delivery']);
   const env = { COTAL_MANAGER_RAIL_WAIT_MS: '1500' };
@@ -193,7 +193,7 @@ it('without a daemon it waits for the rail, and its log names it (RAIL-05)', asy
   expect(ws.read('manager.KEY.log')).toContain('ctl.delivery-admin');
 });
 
-it('without a manager the gate of a dead one is opened by reconcile-gate; where that cannot be told it says why, exits 2, and leaves it (EVC-03)', async () => {
+it('cotal reconcile-gate opens the gate of a dead manager, and exits 2 unchanged if it cannot verify the death', async () => {
   const up = await ws.run(['up', '--detach', '--port', 0, '--no-manager', '--json']);
   const { root } = ws;
   const { url } = up.json<{ broker: { url: string } }>().broker;

@@ -45,7 +45,7 @@ it.each([
   { name: 'readme', page: 'README.md', module: 'plane3/client', says: undefined },
   { name: 'library', page: 'docs/libraries.md', module: 'plane3/client', says: 'noted' },
   { name: 'stock', page: 'docs/protocol.md', module: '@nats-io/transport-node', says: 'hello' },
-])('the agent of $page joins, reads and confirms', async ({ name, page, module, says }) => {
+])('the example agent in $page joins, reads and confirms', async ({ name, page, module, says }) => {
   const added = await mesh.add(name);
   const [peer, same] = [await mesh.member(`${name}_peer`, 'team.plan'), await mesh.connect(added)];
   const example = start(page, module, added.credsPath, added.principal, added.lifecycleUid);
@@ -58,12 +58,12 @@ it.each([
   expect((await readAll(peer, { limit: 1, idleMs: 30_000 })).map(textOf)).toEqual([says]);
 });
 
-it('the manager of libraries.md adds, grants, lists and retires', async () => {
+it('the example manager in libraries.md adds, grants, lists and retires an agent', async () => {
   const { ended } = start('docs/libraries.md', 'plane3/manager', mesh.ws.root);
   expect(await ended).toEqual([0, expect.stringMatching(/local\.scout may read team\.>\n.*retired\n$/s)]);
 });
 
-it('the daemon of libraries.md delivers from an injected store, to an agent that was warned that there was none', async () => {
+it('the example daemon in libraries.md runs from an injected secret store and delivers to a waiting agent', async () => {
   const [sender, added] = [await mesh.member('sender'), await mesh.add('early')];
   await mesh.shell('cotal join team.plan --as early && cp -r .cotal/space.* secrets && cotal down delivery');
   await sender.post({ channel: 'team.plan', text: 'kept' });
@@ -75,7 +75,7 @@ it('the daemon of libraries.md delivers from an injected store, to an agent that
   expect(await daemon.ended).toEqual([0, expect.any(String)]);
 });
 
-it('the question of the README is answered by a worker that was started later', async () => {
+it('the README’s cotal ask example is answered by a worker that is started later', async () => {
   const station = new Workstation();
   onTestFinished(async () => void (await station.dispose()));
   const block = blocksOf('README.md', 'sh').find((each) => each.includes('cotal work')) ?? '';

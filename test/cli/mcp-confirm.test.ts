@@ -21,7 +21,7 @@ async function reading(name: string, ...posts: string[]) {
   return { channel, reader, writer };
 }
 
-it('holds shown posts until the model confirms or replies, shows none twice, and returns the rest when it ends', async () => {
+it('cotal mcp holds shown posts until the model confirms or replies, shows none twice, and returns the rest on exit', async () => {
   const posted = Array.from({ length: 12 }, (_, n) => `${n} ${'x'.repeat(2_000)}`);
   const { channel, reader, writer } = await reading('holder', ...posted);
   const { client, call } = await application('holder', { confirm: 'explicit' });
@@ -61,7 +61,7 @@ it('holds shown posts until the model confirms or replies, shows none twice, and
   expect((await reader.take()).posts.map(({ message }) => textOf(message))).toEqual(posted.slice(10));
 });
 
-it('takes no post for another with the same id, and lets go of held posts that were withdrawn', async () => {
+it('cotal mcp tells apart two posts with the same id, and releases held posts that were withdrawn', async () => {
   const { channel, reader } = await reading('twins', 'one');
   await (await mesh.member('twins_other')).post({ channel, text: 'two', id: 'p1' });
   await untilHandedOff(reader, 2);
@@ -80,7 +80,7 @@ it.each([
   { name: 'instant', confirm: 'shown' },
   { name: 'held', confirm: 'explicit' },
 ])(
-  'an application that cancels every answered call gets on, and no withdrawn post ($name)',
+  'an MCP client that cancels every answered call still advances, and sees no withdrawn post ($name)',
   async ({ name, confirm }) => {
     const { reader } = await reading(name, 'p1', 'p2', 'p3', 'p4', 'p5');
     const { send, next } = await rawApplication(name, { confirm });
@@ -104,7 +104,7 @@ it.each([
   },
 );
 
-it('takes whatever a rewritten schema allows, reads on without a writable home, and outlives a request of 12 MB', async () => {
+it('cotal mcp accepts out-of-range and null arguments, works without a writable home, and survives a 12 MB request', async () => {
   const long = 'x'.repeat(9_000);
   const { channel, writer } = await reading('plain', long, 'after');
   await mesh.shell('cotal agent export plain --out plain.creds');

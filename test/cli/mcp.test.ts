@@ -18,7 +18,7 @@ const mesh = new RunningMesh(['--history', '10'], {
 });
 const { application, rawApplication } = applicationsOf(mesh);
 
-it('starts without a mesh, finds it later, follows a grant, and sends the model to its user for rights', async () => {
+it('cotal mcp starts without a mesh, finds it later, follows a grant, and refers the model to its user for rights', async () => {
   const root = join(mesh.ws.folder, 'later');
   const { client, call } = await application('late', { root });
   expect((await client.listTools()).tools.map(({ name }) => name)).toEqual(['inbox', 'post', 'channels', 'history']);
@@ -44,7 +44,7 @@ it('starts without a mesh, finds it later, follows a grant, and sends the model 
   });
 });
 
-it('confirms only what fits into an answer, in order, and a long post outlasts the server and the history', async () => {
+it('cotal mcp confirms only the posts that fit an answer, and a long post stays readable after a restart', async () => {
   const channel = 'team.long';
   const [reader, writer] = [
     await mesh.member('reader', channel),
@@ -74,7 +74,7 @@ it('confirms only what fits into an answer, in order, and a long post outlasts t
   await untilConfirmed(reader);
 });
 
-it('pulls only what it shows, so posts that were looked at come in order and at their first attempt', async () => {
+it('cotal mcp pulls only the posts that it shows, so the rest come in order and at their first attempt', async () => {
   const channel = 'team.look';
   const [reader, writer] = [await mesh.member('looker', channel), await mesh.member('poster')];
   const posted = Array.from({ length: 25 }, (_, n) => `${n + 1} ${'x'.repeat(1_200)}`);
@@ -97,7 +97,7 @@ it('pulls only what it shows, so posts that were looked at come in order and at 
   expect(await call('inbox')).toMatchObject({ posts: [{ text: 'later' }], more: false, note });
 });
 
-it('loses nothing to a cancellation that comes after the answer, or to an answer that cannot be written', async () => {
+it('cotal mcp loses no post to a cancellation after the answer, or to an answer that cannot be written', async () => {
   const [carol, dave] = [await mesh.member('carol', 'team.cut'), await mesh.member('dave')];
   const { child, send, next } = await rawApplication('carol');
   const inbox = (id: number) => send('tools/call', { name: 'inbox', arguments: { wait_seconds: 50 } }, id);
@@ -117,7 +117,7 @@ it('loses nothing to a cancellation that comes after the answer, or to an answer
   ]);
 });
 
-it('two agents talk although one is away, a call is cancelled, and a server and the daemon are killed', async () => {
+it('two agents talk over MCP although one is away, a call is cancelled, and a server and the daemon are killed', async () => {
   const channel = 'team.plan';
   for (const name of ['alice', 'bob']) await (await mesh.member(name, channel)).close();
   const [alice, killed] = await Promise.all([application('alice'), application('bob')]);

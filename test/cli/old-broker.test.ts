@@ -4,7 +4,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { findNatsServer } from '../../src/services/local/nats-binary.ts';
 import { Workstation } from '../support/workstation.ts';
 
-it('runs on an old nats-server that the user names; up and doctor say what that risks', async () => {
+it('the mesh runs on an old nats-server that the user chose, and up and doctor warn of the risk', async () => {
   const ws = new Workstation();
   onTestFinished(async () => expect(await ws.dispose()).toEqual([]));
   // The real server, with another version number in it.

@@ -78,20 +78,20 @@ function example(name: string, ...args: string[]) {
   return { child, lines, ended: once(child, 'close') };
 }
 
-it.each(Object.keys(exports))('gives %s to an import, with its types', (name) => {
+it.each(Object.keys(exports))('the installed package exports %s with its types', (name) => {
   const program = `console.log(Object.keys(await import('${name.replace('.', 'plane3')}')).length)`;
   const names = execFileSync(node, ['--input-type=module', '-e', program], { cwd: folder, encoding: 'utf8' });
   expect(Number(names)).toBeGreaterThan(0);
   expect(readFileSync(join(installed, exports[name]?.types ?? ''), 'utf8')).toContain('export');
 });
 
-it('has every file that its README links to', () => {
+it('the installed package has every file that its README links to', () => {
   const links = readFileSync(join(installed, 'README.md'), 'utf8').match(/(?<=\]\()(?!https?:)[^)#]+/g) ?? [];
   expect(links).toContain('docs/architecture.md');
   expect(links.filter((link) => !existsSync(join(installed, link)))).toEqual([]);
 });
 
-it.each([oldest, '24'])('sends the first post of the README on Node.js %s', (release) => {
+it.each([oldest, '24'])('the installed package runs the README’s first commands on Node.js %s', (release) => {
   const blocks = readFileSync(join(installed, 'README.md'), 'utf8').split('```');
   const examples = blocks.filter((block) => /^sh\n.*cotal (ask|post)/s.test(block)).join('');
   const lines = examples.match(/(?<=^(bin\/|npx )?)cotal .*/gm) ?? [];
@@ -104,7 +104,7 @@ it.each([oldest, '24'])('sends the first post of the README on Node.js %s', (rel
   expect(ran.stdout).toMatch(new RegExp(`^${version}\\n[^]*alice.*hello`));
 });
 
-it('runs a mesh, and the agents and managers of other programs', async () => {
+it('the installed package runs a mesh with the example manager and the example agent', async () => {
   const up = await ws.run(['up', '--port', 0, '--detach', '--json']);
   expect(up.code, up.stderr).toBe(0);
   const { url } = up.json<{ broker: { url: string } }>().broker;
@@ -135,7 +135,7 @@ it('runs a mesh, and the agents and managers of other programs', async () => {
 });
 
 it(
-  'shows the overview of the daemon and the chart of the manager, from its own files',
+  'the installed package serves the daemon’s overview and the manager’s chart without outside requests',
   async ({ onTestFinished }) => {
     await ws.run(['up', '--port', 0, '--detach', '--inspect']);
     const browser = await openChromium();
@@ -158,7 +158,7 @@ it(
 
 const released = (name: string) => readFileSync(samplePath(name), 'utf8');
 
-it.each(RELEASES)('runs the program that was written against release %s', async (release) => {
+it.each(RELEASES)('the installed package runs the program that was written against release %s', async (release) => {
   const up = await ws.run(['up', '--port', 0, '--detach', '--json']);
   const vault = join(folder, 'vault');
   for (const name of ['alice', 'bob']) {
@@ -178,36 +178,39 @@ it.each(RELEASES)('runs the program that was written against release %s', async 
   expect(ran.status, ran.stderr).toBe(0);
 });
 
-it.each(RELEASES)('has every export, type, method, command and flag of release %s', async (release) => {
-  const surface = JSON.parse(released(`surface-${release}.json`));
-  // Several modules export the same names.
-  const exported = (how: string, modules: Record<string, string[]>): string[] =>
-    Object.entries(modules).map(
-      ([from, names], n) => `${how} { ${names.map((name) => `${name} as ${name}${n}`)} } from '${from}';`,
-    );
-  const uses = [
-    ...exported('export', surface.exports),
-    ...exported('export type', surface.types),
-    `export const methods: (keyof import('plane3/client').Agent)[] = ${JSON.stringify(surface.agentMethods)};`,
-  ];
-  writeFileSync(join(folder, 'surface.mts'), uses.join('\n'));
-  writeFileSync(join(folder, 'program.mts'), released(`program-${release}.ts.txt`));
-  const options = ['--strict', '--skipLibCheck', '--verbatimModuleSyntax', '--module', 'nodenext', '--types', 'node'];
-  const typeRoots = ['--typeRoots', join(home, 'node_modules', '@types')];
-  const tsc = spawnSync('tsc', [...options, ...typeRoots, 'surface.mts', 'program.mts'], {
-    cwd: folder,
-    encoding: 'utf8',
-  });
-  expect([tsc.status, tsc.stdout]).toEqual([0, '']);
-  execFileSync(node, ['surface.mjs'], { cwd: folder });
-  for (const [command, flags] of Object.entries<string[]>(surface.commands)) {
-    const { stdout } = await ws.run([...command.split(' ').slice(1), '--help']);
-    expect(stdout).toContain(`Usage: ${command}`);
-    expect(stdout.split(/[\s,]+/), command).toEqual(expect.arrayContaining(flags));
-  }
-});
+it.each(RELEASES)(
+  'the installed package has every export, type, method, command and flag of release %s',
+  async (release) => {
+    const surface = JSON.parse(released(`surface-${release}.json`));
+    // Several modules export the same names.
+    const exported = (how: string, modules: Record<string, string[]>): string[] =>
+      Object.entries(modules).map(
+        ([from, names], n) => `${how} { ${names.map((name) => `${name} as ${name}${n}`)} } from '${from}';`,
+      );
+    const uses = [
+      ...exported('export', surface.exports),
+      ...exported('export type', surface.types),
+      `export const methods: (keyof import('plane3/client').Agent)[] = ${JSON.stringify(surface.agentMethods)};`,
+    ];
+    writeFileSync(join(folder, 'surface.mts'), uses.join('\n'));
+    writeFileSync(join(folder, 'program.mts'), released(`program-${release}.ts.txt`));
+    const options = ['--strict', '--skipLibCheck', '--verbatimModuleSyntax', '--module', 'nodenext', '--types', 'node'];
+    const typeRoots = ['--typeRoots', join(home, 'node_modules', '@types')];
+    const tsc = spawnSync('tsc', [...options, ...typeRoots, 'surface.mts', 'program.mts'], {
+      cwd: folder,
+      encoding: 'utf8',
+    });
+    expect([tsc.status, tsc.stdout]).toEqual([0, '']);
+    execFileSync(node, ['surface.mjs'], { cwd: folder });
+    for (const [command, flags] of Object.entries<string[]>(surface.commands)) {
+      const { stdout } = await ws.run([...command.split(' ').slice(1), '--help']);
+      expect(stdout).toContain(`Usage: ${command}`);
+      expect(stdout.split(/[\s,]+/), command).toEqual(expect.arrayContaining(flags));
+    }
+  },
+);
 
-it('loads every command, and says which Node.js a database needs', async () => {
+it('the installed package loads every command on Node.js 20, and hosted serve says which version it needs', async () => {
   expect(await ws.run(['completion', 'bash'])).toMatchObject({ code: 0, stderr: '' });
   const db = join(folder, 'hosted.db');
   const { code, stderr } = await ws.run(['hosted', 'serve', '--db', db]);
@@ -219,7 +222,7 @@ const postJson = async (url: string, key: string, body: object): Promise<number>
   (await fetch(url, { method: 'POST', headers: { authorization: `Bearer ${key}` }, body: JSON.stringify(body) }))
     .status;
 
-it('keeps writing after a conflict on Node.js 22.13, the oldest with a database', async () => {
+it('cotal hosted serve keeps writing after a name conflict on Node.js 22.13, the oldest that it supports', async () => {
   const env = { PATH: `${dirname(findNode('22.13'))}${delimiter}${process.env.PATH}` };
   const flags = ['--db', 'hosted.db', '--json'];
   const { key } = (await ws.run(['hosted', 'workspace', 'add', 'acme', ...flags], { env })).json<{ key: string }>();
@@ -232,7 +235,7 @@ it('keeps writing after a conflict on Node.js 22.13, the oldest with a database'
   expect(statuses).toEqual([201, 409, 201]);
 });
 
-it('writes a wrangler project that builds, takes an emitted key, and applies retention on workerd', async () => {
+it('cotal hosted init writes a wrangler project that builds, accepts a key, and applies retention on workerd', async () => {
   Object.assign(process.env, { CLOUDFLARE_CF_FETCH_ENABLED: 'false', WRANGLER_SEND_METRICS: 'false' });
   const root = join(ws.folder, 'project');
   const configPath = join(root, 'wrangler.jsonc');

@@ -31,7 +31,7 @@ async function failPower(): Promise<void> {
   await powerUp(disk);
 }
 
-it('keeps a file that was written, and the folders it lies in', async () => {
+it('an atomically written file and its new folders survive a power cut', async () => {
   const path = join(ws.root, 'new', 'folder', 'file');
   writeAtomic(path, 'first');
   await failPower();
@@ -42,7 +42,7 @@ it('keeps a file that was written, and the folders it lies in', async () => {
   expect(readdirSync(join(path, '..'))).toEqual(['file']);
 });
 
-it('comes back with keys, agents, memberships and the posts that were acknowledged', async () => {
+it('keys, agents, memberships and acknowledged posts survive a power cut', async () => {
   const done = async (...words: (string | number)[]) => expect(await ws.run(words)).toMatchObject({ code: 0 });
   await done('up', '--port', 0, '--detach');
   await done('agent', 'add', 'alice', '--post', 'team');
@@ -59,7 +59,7 @@ it('comes back with keys, agents, memberships and the posts that were acknowledg
   expect(inbox.json()).toMatchObject({ channel: 'team', parts: [{ kind: 'text', text: 'hello' }] });
 });
 
-it('keeps the audit of a repair', async () => {
+it('the audit log of a repair survives a power cut', async () => {
   const db = join(ws.root, 'hosted.db');
   expect(await ws.run(['hosted', 'workspace', 'add', 'acme', '--db', db])).toMatchObject({ code: 0 });
   expect(await ws.run(['repair', 'default-provider', '--db', db, '--step', 'dry-run'])).toMatchObject({ code: 0 });

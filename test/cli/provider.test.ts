@@ -92,7 +92,7 @@ const ready = (running: Running) =>
   );
 
 describe('cotal provider', () => {
-  it('takes what is posted to a hosted agent into the inbox of the member, and acknowledges it when that confirmed', async () => {
+  it('cotal provider puts a hosted agent’s post into the member’s inbox, and acknowledges it once confirmed', async () => {
     // No survey finds the entry: the link has to tell the daemon.
     daemon = await startInProcess(mesh, { COTAL_DELIVERY_SURVEY_MS: '3600000' });
     await cotal.run('agent', 'add', 'ann', '--read', 'hosted.>');
@@ -141,7 +141,7 @@ describe('cotal provider', () => {
     await withKey.dispose();
   });
 
-  it('follows an agent that is retired and added again while it runs, and acknowledges nothing before', async () => {
+  it('cotal provider follows a member that is retired and added again, and acknowledges nothing in between', async () => {
     daemon = await startInProcess(mesh, { COTAL_DELIVERY_SURVEY_MS: '300' });
     await cotal.run('agent', 'add', 'dan', '--read', 'hosted.>');
     const plane = await openPlane();
@@ -176,7 +176,7 @@ describe('cotal provider', () => {
     expect(ended.stderr).toMatch(/^✓ provider: messages for Dan now go to local\.dan\.[a-z0-9]+$/m);
   });
 
-  it('acknowledges nothing for a member whose grant no longer covers the node, and delivers all of it after a new one', async () => {
+  it('cotal provider acknowledges nothing while a member’s grant excludes the node, and delivers after a new grant', async () => {
     daemon = await startInProcess(mesh, { COTAL_DELIVERY_SURVEY_MS: '300' });
     await cotal.run('agent', 'add', 'fay', '--read', 'hosted.>');
     const plane = await openPlane();
@@ -210,7 +210,7 @@ describe('cotal provider', () => {
     await withKey.dispose();
   });
 
-  it('prints what comes for an agent that is only named, and acknowledges it', async () => {
+  it('cotal provider --agent prints and acknowledges the posts of an agent that is mapped to no member', async () => {
     const plane = await openPlane();
     const withKey = cotalOf(mesh, { env: { COTAL_WORKSPACE_KEY: plane.key } });
     const link = withKey.start(
@@ -250,7 +250,7 @@ describe('cotal provider', () => {
     expect(ended.stdout + ended.stderr).not.toContain(plane.key);
   });
 
-  it('goes on where its health cannot be written, and says so once', async () => {
+  it('cotal provider keeps running when its health file cannot be written, and warns once', async () => {
     const plane = await openPlane();
     const withKey = cotalOf(mesh, { env: { COTAL_WORKSPACE_KEY: plane.key } });
     const file = join(mesh.root, 'no-folder');
@@ -280,19 +280,19 @@ describe('cotal provider', () => {
       'link.name',
     ],
     ['no token', ['--url', 'ws://x', '--node-id', 'n', '--agent', 'A'], 'link.no-token'],
-  ])('refuses %s by name, and starts nothing', async (_, args, code) => {
+  ])('cotal provider exits 64 with a specific error code for %s', async (_, args, code) => {
     const ran = await cotal.run('provider', ...args, '--json');
     expect([ran.code, (ran.last().error as { code: string }).code]).toEqual([64, code]);
     expect(ran.stderr).not.toContain('secret');
   });
 
-  it('refuses a mapping to an agent that is not there', async () => {
+  it('cotal provider refuses a --map to an agent that does not exist', async () => {
     const args = ['--url', 'ws://127.0.0.1:9', '--node-id', 'n', '--map', 'Ann=local.nobody', '--token-file', 'x'];
     const ran = await cotal.run('provider', ...args, '--json');
     expect([ran.code, (ran.last().error as { code: string }).code]).toEqual([1, 'link.no-agent']);
   });
 
-  it('refuses a mapping to an agent that may read nothing of what arrives', async () => {
+  it('cotal provider refuses a --map to an agent whose grant covers no channel of the node', async () => {
     await cotal.run('agent', 'add', 'eve', '--read', 'team.>,hosted.other.>');
     const args = ['--url', 'ws://127.0.0.1:9', '--node-id', 'n', '--map', 'Eve=local.eve', '--token-file', 'x'];
     const ran = await cotal.run('provider', ...args, '--json');
@@ -300,7 +300,7 @@ describe('cotal provider', () => {
     expect(ran.stderr).toContain('hosted.n.*');
   });
 
-  it('waits for the name of the broker of the space when that does not resolve, says so, and ends by that name when the time is up (UPD-21)', async () => {
+  it('cotal provider retries a broker host name that does not resolve, logs it, and exits 1 when the time is up', async () => {
     const env = { COTAL_DELIVERY_NAME_RETRY_MS: '10', COTAL_DELIVERY_NAME_WAIT_MS: '1' };
     const nameless = cotalOf({ ...mesh, url: 'nats://broker.invalid:4222' }, { env });
     const args = ['--url', 'ws://127.0.0.1:9', '--node-id', 'n', '--map', 'Ann=local.ann', '--token-file', 'x'];
@@ -312,7 +312,7 @@ describe('cotal provider', () => {
     );
   });
 
-  it('ends with 1 when there is no token that the node takes', async () => {
+  it('cotal provider exits 1 when the node rejects its token, and does not print the token', async () => {
     const plane = await openPlane();
     const file = join(mesh.root, 'bad.token');
     writeFileSync(file, 'nt_live_wrong\n');
@@ -326,7 +326,7 @@ describe('cotal provider', () => {
     rmSync(file);
   });
 
-  it('says how to replace the token of a node that it does not have', async () => {
+  it('cotal provider says how to rotate the token of a node when it does not have that token', async () => {
     const { url, key } = await openPlane();
     const body = JSON.stringify({ node_id: 'lost', name: 'lost', kind: 'ws', role: 'broker', version: '1' });
     await fetch(`${url}/v1/nodes`, { method: 'POST', headers: { authorization: `Bearer ${key}` }, body });
@@ -338,7 +338,7 @@ describe('cotal provider', () => {
 });
 
 describe('cotal hosted', () => {
-  it('serve tells of a stuck cursor and of its skip without a log level', async (test) => {
+  it('cotal hosted serve reports a stuck cursor and its skip even with the log level silent', async (test) => {
     const env = { HOSTED_STUCK_MS: '1', HOSTED_RETRY_MS: '200', COTAL_LOG_LEVEL: 'silent' };
     const hasty = cotalOf(mesh, { env });
     test.onTestFinished(() => hasty.dispose());
@@ -364,7 +364,7 @@ describe('cotal hosted', () => {
     await says('! hosted: skipped deliveries 1 to 1 of Ann');
   });
 
-  it('serve names a port that is taken, a database that cannot be, and a bound that is none', async () => {
+  it('cotal hosted serve names a taken port, a database that cannot be opened, and an invalid limit', async () => {
     const taken = createServer();
     await new Promise<void>((resolve) => taken.listen(0, '127.0.0.1', resolve));
     const { port } = taken.address() as { port: number };
@@ -378,7 +378,7 @@ describe('cotal hosted', () => {
     taken.close();
   });
 
-  it('serve --inspect shows the machine of each socket while it is open, and opens nothing where the start is refused', async () => {
+  it('cotal hosted serve --inspect shows each socket’s machine, and a failed start opens no inspector', async () => {
     const running = cotal.start('hosted', 'serve', '--db', db(), '--port', '0', '--inspect', '--json');
     const url = String((await answered(running)).url);
     const { key } = (await cotal.run('hosted', 'workspace', 'add', 'seen', '--db', db(), '--json')).last<{
@@ -407,7 +407,7 @@ describe('cotal hosted', () => {
     expect((await cotal.run('inspect', 'hosted', '--no-open', '--json')).last()).toMatchObject({ url: page });
   });
 
-  it('serve lives through another process that holds its database while a peer leaves, and says offline after it', async () => {
+  it('cotal hosted serve survives a locked database while a peer leaves, and marks the peer offline afterwards', async () => {
     const served = cotalOf(mesh, { env: { HOSTED_RETRY_MS: '8000', COTAL_LOG_LEVEL: 'error' } });
     const server = served.start('hosted', 'serve', '--db', db(), '--port', '0', '--json');
     let said = '';
@@ -440,7 +440,7 @@ describe('cotal hosted', () => {
     }
   });
 
-  it('workspace add shows a key once and stores its hash; it takes exactly one place', async () => {
+  it('cotal hosted workspace add prints a key, stores only its hash, and needs to be given a database', async () => {
     const made = await cotal.run('hosted', 'workspace', 'add', 'beta', '--db', db(), '--json');
     const { key, id } = made.last<{ key: string; id: string }>();
     expect(key).toMatch(/^rk_live_/);

@@ -17,7 +17,7 @@ const usage = async (...words: string[]) =>
 const filesWith = (text: string): string =>
   spawnSync('grep', ['-rl', text, ws.file('broker/store')], { encoding: 'utf8' }).stdout;
 
-it("shows a sender's posts, and with --yes takes them from history, entries, bodies and copies, and no others", async () => {
+it('cotal purge lists a sender’s posts, and with --yes removes only those from history, entries, bodies and copies', async () => {
   const [bob, carol] = [await mesh.member('bob', 'team.a', 'team.b'), await mesh.member('carol', 'team.a')];
   const [good, loud] = [await mesh.member('good'), await mesh.member('loud')];
   for (let n = 0; n < 30; n++) {
@@ -50,7 +50,7 @@ it("shows a sender's posts, and with --yes takes them from history, entries, bod
 it.each([
   ['small', 50],
   ['large', 50_000],
-])('erases the bytes of a %s post from every file of the broker', async (name, bytes) => {
+])('cotal purge erases the bytes of a %s post from every file of the broker', async (name, bytes) => {
   const channel = `team.${name}`;
   const members = [await mesh.member(`${name}1`, channel), await mesh.member(`${name}2`, channel)];
   const [poster, secret] = [await mesh.member(name), `hunter2${name}`];
@@ -65,7 +65,7 @@ it.each([
   for (const member of members) expect(await firstWords(member, 2)).toEqual(['before', 'after']);
 });
 
-it('removes a parked post, and leaves another one parked', async () => {
+it('cotal purge removes a parked post, and leaves another one parked', async () => {
   const [worker, poster] = [await mesh.member('worker', 'team.park'), await mesh.member('parker')];
   const { seq } = await poster.post({ channel: 'team.park', text: 'goes' });
   await poster.post({ channel: 'team.park', text: 'stays' });
@@ -75,7 +75,7 @@ it('removes a parked post, and leaves another one parked', async () => {
   expect(await usage()).toContainEqual(expect.objectContaining({ channel: 'team.park', posts: 1, parked: 1 }));
 });
 
-it('needs a selection and a daemon, and leaves a mesh that doctor finds whole', async () => {
+it('cotal purge needs a selection and a running daemon, and doctor passes after it', async () => {
   const dave = await mesh.member('dave', 'team.gone');
   await (await mesh.member('erin')).post({ channel: 'team.gone', text: 'gone' });
   expect((await ws.run(['purge', '--yes'])).code).toBe(64);

@@ -41,7 +41,7 @@ afterAll(async () => {
 it.each([
   ['bob', ['leave', 'bob', '--as', 'bob']],
   ['carol', ['agent', 'grant', 'carol', '--read', 'other']],
-])('%s handles post 1 of 30 and sees no other after %j', async (name, words) => {
+])('the reader %s, at post 1 of 30, gets no further post after cotal %j', async (name, words) => {
   const reading = (await member(name, 30)).read();
   expect((await reading.next()).done).toBe(false);
   expect((await ws.run(words)).code).toBe(0);
@@ -85,7 +85,7 @@ it('inbox confirms nothing into a closed stdout or pipe, and its help names --li
   expect((await shell('"$0" "$@" --help')).stdout).toContain('use --limit instead of "| head"');
 });
 
-it('a reader that holds a post goes on after its streams were created anew', async () => {
+it('a client that holds an unconfirmed post keeps reading after the streams were recreated', async () => {
   const fred = await member('fred', 1);
   const reading = fred.read({ follow: true });
   const held = (await reading.next()).value;

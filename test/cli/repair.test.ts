@@ -45,7 +45,7 @@ const audit = (path: string) => {
 };
 
 describe('cotal repair default-provider', () => {
-  it('goes by steps over a file: dry-run, snapshot, apply with its approval, verify, rollback; each leaves a line', async () => {
+  it('cotal repair runs dry-run, snapshot, approved apply, verify and rollback on a file, and audits each step', async () => {
     const before = dumpOf(db);
     const untouched = dumpOf(db, REPAIRS);
     const on = (step: string, ...args: string[]) => repair('--db', db, '--step', step, ...args, '--json');
@@ -83,14 +83,14 @@ describe('cotal repair default-provider', () => {
     ]);
   });
 
-  it('changes nothing where its log cannot be written', async () => {
+  it('cotal repair changes nothing when its audit log cannot be written', async () => {
     const before = dumpOf(db);
     const ran = await repair('--db', db, '--step', 'snapshot', '--audit', join(db, 'log'), '--json');
     expect([ran.code, ran.json()]).toMatchObject([1, [{ error: { code: 'system.refused' } }]]);
     expect(dumpOf(db)).toBe(before);
   });
 
-  it('for D1 writes the SQL and the command of each step, runs nothing, and reads back what the command printed', async () => {
+  it('cotal repair --emit writes the SQL and command of each step for D1, runs nothing, and reads the results back', async () => {
     const run = join(folder, 'run');
     const emit = (step: string, ...args: string[]) => repair('--emit', run, '--step', step, ...args, '--json');
     /** What the person does: runs the file, as wrangler does, and keeps what it prints. */
@@ -135,7 +135,7 @@ describe('cotal repair default-provider', () => {
     expect(audit(join(run, 'audit.jsonl')).filter(({ end }) => end === 'read').length).toBe(6);
   });
 
-  it('judges by the time at which what it wrote is run: heartbeats go on until then', async () => {
+  it('the SQL from cotal repair --emit judges heartbeats by the time it is run, not the time it was written', async () => {
     const run = join(folder, 'run');
     const seconds = () => Math.floor(Date.now() / 1_000);
     /** `node` has a live broker alone; on `node_legacy` a live default is the owner of what bears its name. */
@@ -164,13 +164,13 @@ describe('cotal repair default-provider', () => {
     ['an unknown step', ['--db', 'x', '--step', 'all'], 64, 'flag.word'],
     ['an apply without its snapshot', ['--db', 'x', '--step', 'apply'], 64, 'repair.snapshot-id'],
     ['a file that is not there', ['--db', 'no-such.db', '--step', 'dry-run'], 1, 'storage.open'],
-  ])('refuses %s, and changes nothing', async (_, args, code, name) => {
+  ])('cotal repair refuses to run with %s', async (_, args, code, name) => {
     const ran = await repair(...args, '--json');
     expect([ran.code, (ran.last().error as { code: string }).code]).toEqual([code, name]);
   });
 
   it.each(['', '{', '[]', '[{"success":false,"results":[]}]', '[{"success":true,"results":[{"agent_id":1}]}]'])(
-    'refuses results that are none: %s',
+    'cotal repair exits 2 for an invalid --results file: %s',
     async (text) => {
       const run = join(folder, 'run');
       await repair('--emit', run, '--step', 'dry-run');

@@ -35,7 +35,7 @@ function secretsOfTheRun(): Map<string, string> {
   return found;
 }
 
-it('no seed, no JWT, no body of a run is in any log, recording, inspector frame, metrics page or answer', async () => {
+it('no seed, JWT or post body appears in any log, recording, inspector frame, metrics page or command output', async () => {
   const said = new Map<string, string>();
   const ran = async (...words: (string | number)[]) => {
     const { stdout, stderr, code } = await ws.run([...words, '--json']);

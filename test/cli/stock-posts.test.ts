@@ -59,14 +59,14 @@ it('two stored posts with one id are both copied, and a repeat of the same bytes
   expect(await carol.pendingCount()).toMatchObject({ pending: 3 });
 });
 
-it('post says that a text with a used id was not stored', async () => {
+it('cotal post warns that a text with an already used id was not stored', async () => {
   await mesh.member('dave', 'team.build');
   await (await mesh.connect(await mesh.add('alice'))).post({ channel: 'team.build', text: 'green', id: 'nightly' });
   const { code, output } = await mesh.shell('cotal post team.build RED --id nightly --as alice');
   expect([code, output]).toEqual([0, expect.stringMatching(/^! post \d+ .* this text was not stored\n$/)]);
 });
 
-it('whoever repeats a post is not told to send it under another id', async () => {
+it('cotal post answers a repeated post as a duplicate, and says that nothing is left to do', async () => {
   await mesh.add('gina');
   const command = 'cotal post team.again green --id nightly --as gina --json';
   await mesh.shell(command);
@@ -86,7 +86,7 @@ it('a post that mentions 145,000 names does not stop the writer', async () => {
   expect(await texts(erin, 1)).toEqual(['next']);
 });
 
-it('posts beyond the limits keep no reader from the next one, and log and doctor name sender and field', async () => {
+it('posts beyond the limits block no reader, and the log and doctor name their sender and field', async () => {
   const frank = await mesh.member('frank', 'team.limits');
   const post = await sender('careless', 'team.limits');
   await post('field', `"hunter2": ${nested(20_000)}`);

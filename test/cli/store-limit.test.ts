@@ -34,7 +34,7 @@ function keep(): string[] {
   return told;
 }
 
-it('refuses posts at the last limit while no manager runs, and takes them again once --max-store is raised', async () => {
+it('a full store refuses posts while no manager runs, and accepts them again once --max-store is raised', async () => {
   const alice = await mesh.connect(await mesh.add('alice'), { timeoutMs: 2_000 });
   const { posted, refusal } = await flood(alice, 'team.alone');
   expect([posted, refusal.code]).toEqual([8, 'post.refused']);
@@ -43,7 +43,7 @@ it('refuses posts at the last limit while no manager runs, and takes them again 
   expect(await alice.post({ channel: 'team.alone', text: 'x'.repeat(1_000_000) })).toMatchObject({ seq: 9 });
 });
 
-it('refuses below --max-store although the history no longer grows, and delivers all that it took', async () => {
+it('the store refuses posts before pending ones would exceed --max-store, and all accepted posts are delivered', async () => {
   const [bob, carol] = [await mesh.member('bob', 'team.a'), await mesh.member('carol', 'team.a')];
   const told = keep();
   const { posted, refusal } = await flood(await mesh.member('dave'), 'team.a', { bytes: 400_000 });
@@ -64,7 +64,7 @@ it('refuses below --max-store although the history no longer grows, and delivers
   );
 });
 
-it('ages out the history with --retain, but neither a pending post nor one that is not copied yet', async () => {
+it('--retain expires the history, but neither a pending post nor one that is not copied yet', async () => {
   const erin = await mesh.member('erin', 'team.old');
   const frank = await mesh.member('frank');
   await frank.post({ channel: 'team.old', text: '0' });
@@ -84,6 +84,6 @@ it('ages out the history with --retain, but neither a pending post nor one that 
 it.each([
   ['--max-store', '500', 'a size of at least 1 MiB'],
   ['--retain', '30', 'a duration with its unit'],
-])('refuses %s %s, which lacks its unit', async (flag, value, words) => {
+])('cotal up refuses %s %s, which lacks its unit', async (flag, value, words) => {
   expect(await ws.run(['up', flag, value])).toMatchObject({ code: 64, stderr: expect.stringContaining(words) });
 });

@@ -54,7 +54,7 @@ async function shortenAckWait(): Promise<void> {
   await connection.close();
 }
 
-it('an agent joins and goes away; daemon and broker are killed between the posts; it comes back and reads each once', async () => {
+it('an offline agent reads each post once on its return, although daemon and broker were killed between the posts', async () => {
   for (const name of ['alice', 'bob']) await ran('agent', 'add', name, '--read', 'team.>', '--post', 'team.>');
   await shortenAckWait();
   await serve();

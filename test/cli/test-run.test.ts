@@ -47,7 +47,7 @@ describe('the test run', () => {
     return { status, stdout, stderr, last: lines.at(-1), plain: plain.length };
   }
 
-  it('adds up files and commands, and runs each group in exactly one of `npm test` and the rest', () => {
+  it('the test runner counts tests and commands, and runs each group in either `npm test` or --rest', () => {
     tests('test/one/a.test.ts', "it('a', () => {}); it('b', () => {});");
     tests('test/two/c.test.ts', "it('c', () => {});");
     groups("{ name: 'lint', commands: ['true'] }", "{ name: 'long', long: true, commands: ['true', 'true'] }");
@@ -57,7 +57,7 @@ describe('the test run', () => {
     expect(run('--group', 'long', '--group', 'lint')).toMatchObject({ status: 0, last: '3 passed, 0 failed' });
   });
 
-  it('fails a group whose need is not met without running it, and runs the others', () => {
+  it('the test runner fails a group with a missing prerequisite without running it, and runs the others', () => {
     groups(
       "{ name: 'disks', long: true, commands: ['echo mounted'], needs: [{ what: 'root', lack: () => 'not permitted' }] }",
       "{ name: 'met', long: true, commands: ['true'], needs: [{ what: 'air', lack: () => undefined }] }",
@@ -68,7 +68,7 @@ describe('the test run', () => {
     expect(stdout).not.toContain('mounted');
   });
 
-  it('fails for a failed command, and only reports an advisory', () => {
+  it('the test runner fails for a failed command, but only warns for an advisory one', () => {
     groups("{ name: 'lint', commands: ['false', 'true'] }", "{ name: 'audit', advisory: true, commands: ['false'] }");
     const { status, last, stdout } = run('--group', 'lint', '--group', 'audit');
     expect({ status, last }).toEqual({ status: 1, last: '1 passed, 1 failed' });
@@ -76,7 +76,7 @@ describe('the test run', () => {
     expect(run('--group', 'audit').status).toBe(0);
   });
 
-  it('fails for a failed test, a load error, a file without tests, a skip, a broken hook, an `only`', () => {
+  it('the test runner fails for a failed test, a load error, a file without tests, a skip, a broken hook, an `only`', () => {
     tests('test/one/a.test.ts', "it('a', () => { expect(1).toBe(2); }); it('b', () => {});");
     file('test/one/b.test.ts', "throw new Error('cannot be loaded');");
     file('test/one/c.test.ts', 'export {};');
@@ -93,7 +93,7 @@ describe('the test run', () => {
     }
   });
 
-  it('fails for a late rejection and for a program that was killed', () => {
+  it('the test runner fails for a late rejection and for a program that was killed', () => {
     tests('test/two/g.test.ts', "it('g', () => { void Promise.reject(new Error('late')); });");
     file('killed.js', 'process.kill(process.pid, "SIGKILL");');
     groups("{ name: 'killed', commands: ['node killed.js'] }");
@@ -102,7 +102,7 @@ describe('the test run', () => {
     expect(stdout).toContain('the runner ended with exit 1');
   });
 
-  it('fails when there is nothing to run, and when there is no such group', () => {
+  it('the test runner fails when there is nothing to run, and when there is no such group', () => {
     expect(run()).toMatchObject({ status: 1, last: '0 passed, 1 failed' });
     expect(run('--rest')).toMatchObject({ status: 1, stdout: expect.stringContaining('no test was run') });
     expect(run('--group', 'three')).toMatchObject({ status: 64, stderr: '✗ there is no group "three": one, two\n' });

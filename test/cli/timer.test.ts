@@ -7,7 +7,7 @@ import { startMesh } from '../support/mesh.ts';
 
 const ARM = ['timer', 'arm', 'pause1', '--endpoint', 'flow', '--instance', 'i1', '--epoch', '1', '--json'];
 
-it('cotal timer arms and lists, says when no writer has taken the request, and refuses bad input before it asks', async () => {
+it('cotal timer arms and lists timers, says when no daemon took the request, and refuses bad input first', async () => {
   const mesh = await startMesh();
   onTestFinished(() => mesh.dispose());
   const cotal = cotalOf(mesh);
@@ -47,7 +47,7 @@ it('cotal timer arms and lists, says when no writer has taken the request, and r
   expect(listed.at(-1)).toMatchObject({ waiting: 0 });
 });
 
-it('cotal timer wait sees a fire, also an earlier one or after a restart, and takes no old generation for the new', async () => {
+it('cotal timer wait reports a timer that fired, also earlier or across a restart, but not an older generation', async () => {
   const mesh = await startMesh();
   onTestFinished(() => mesh.dispose());
   const cotal = cotalOf(mesh);

@@ -30,7 +30,7 @@ const ran = async (...args: string[]) => {
   return done;
 };
 
-it('an inbox that gets nothing while the daemon is frozen says that it is unknown what is owed, and exits 1', async () => {
+it('cotal inbox exits 1 while the daemon is frozen, and says that it is unknown whether posts are pending', async () => {
   for (const name of ['alice', 'bob']) await ran('agent', 'add', name, '--read', 'team.>', '--post', 'team.>');
   daemon = startProcess(mesh);
   await daemon.serving();
@@ -47,7 +47,7 @@ it('an inbox that gets nothing while the daemon is frozen says that it is unknow
   expect([json.code, json.json()]).toMatchObject([1, [{ error: { code: 'rail.silent' } }]]);
 });
 
-it('an inbox says what is pending and does not come: with exit 1 where nothing came, as a remark where something did', async () => {
+it('cotal inbox reports pending posts that do not arrive: exit 1 if none arrived, a warning if some did', async () => {
   for (const name of ['alice', 'bob']) await ran('agent', 'add', name, '--read', 'team.>', '--post', 'team.>');
   daemon = startProcess(mesh);
   await daemon.serving();
@@ -82,7 +82,7 @@ it('an inbox says what is pending and does not come: with exit 1 where nothing c
   await connection.close();
 });
 
-it('while posts cannot be copied, nobody is told that nothing is owed', async () => {
+it('cotal pending and inbox exit 1 instead of reporting no posts while posts cannot be copied', async () => {
   for (const name of ['alice', 'bob']) await ran('agent', 'add', name, '--read', 'team.>', '--post', 'team.>');
   daemon = startProcess(mesh);
   await daemon.serving();
@@ -104,7 +104,7 @@ it('while posts cannot be copied, nobody is told that nothing is owed', async ()
   await connection.close();
 });
 
-it('an agent is not added beside a manager of which nothing can be known', async () => {
+it('cotal agent add adds nothing when it cannot find out whether a manager is running', async () => {
   const keys = await spaceKeys({ root: mesh.root, space: mesh.space, create: false });
   const connection = await connectAsAnybody({ url: mesh.url, keys });
   await connection.request(`$JS.API.STREAM.DELETE.${bucketStream(buckets(mesh.space).manager)}`);

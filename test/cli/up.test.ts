@@ -41,7 +41,7 @@ const replaced = (before: number | undefined) =>
 const kill = (pid: number | undefined, signal: NodeJS.Signals) => process.kill(pid ?? 0, signal);
 
 describe('cotal up', () => {
-  it('detached is healthy when the daemon serves; a bare up adopts everything; down leaves nothing, the credential neither', async () => {
+  it('cotal up --detach starts a healthy mesh, a second up adopts it, and down leaves no process or daemon credential', async () => {
     const first = await ws.run([...UP, '--detach', '--json']);
     expect(first.code, first.stderr).toBe(0);
     const { broker, delivery, healthy } = first.json<{
@@ -91,7 +91,7 @@ describe('cotal up', () => {
   });
 
   it.each(['SIGINT', 'SIGTERM', 'SIGHUP'] as const)(
-    'in the foreground %s stops daemon and broker, exits 0, and leaves no process (UPD-11)',
+    'on %s a foreground up stops daemon and broker, exits 0, and leaves no process',
     async (signal) => {
       const up = await foreground();
       up.kill(signal);
@@ -103,7 +103,7 @@ describe('cotal up', () => {
     },
   );
 
-  it('in the foreground restarts a daemon that was killed, says the two quoted lines, and one process replaces the other', async () => {
+  it('a foreground up replaces a killed daemon with one new process, and reports the exit and the recovery', async () => {
     const up = await foreground();
     const before = ws.recorded('delivery');
     kill(before, 'SIGKILL');
@@ -117,7 +117,7 @@ describe('cotal up', () => {
     expect(ws.processes()).toEqual([]);
   });
 
-  it('in the foreground warns of a replacement that does not bind, with the line of a start, and announces it when it does', async () => {
+  it('a foreground up warns while a replacement daemon does not serve yet, and announces it when it does', async () => {
     const up = ws.start(UP, { env: { COTAL_DELIVERY_LAUNCH_PATIENCE_MS: '8000' } });
     await until(async () => (await ws.run(['doctor'])).code === 0, up.stderr, 60_000);
     const { length } = up.stderr();
@@ -141,7 +141,7 @@ describe('cotal up', () => {
     expect((await up.ended).code).toBe(0);
   });
 
-  it('in the foreground goes on with nowhere to write to any more: the daemon is replaced, and a signal stops all of it', async () => {
+  it('a foreground up whose output is closed still replaces a killed daemon, and stops everything on a signal', async () => {
     const up = await foreground();
     const before = ws.recorded('delivery');
     up.hangUp();
@@ -157,7 +157,7 @@ describe('cotal up', () => {
     expect(ws.processes()).toEqual([]);
   });
 
-  it('in the foreground waits for the stop that is running when the broker exits under it (U4)', async () => {
+  it('a foreground up finishes stopping the daemon when the broker dies during the shutdown', async () => {
     const up = await foreground();
     const [daemon, broker] = [ws.recorded('delivery'), ws.recorded('broker')];
     kill(daemon, 'SIGSTOP');
@@ -171,7 +171,7 @@ describe('cotal up', () => {
     expect(ws.processes()).toEqual([]);
   });
 
-  it('is refused at once over the row of a crashed holder, names it, and serves when the row has ended (LSE-02)', async () => {
+  it('cotal up fails while the lease of a crashed daemon lasts, says so, and succeeds once it has expired', async () => {
     // The row outlives a start on a loaded machine.
     const env = { COTAL_DELIVERY_LEASE_TTL_MS: '20000', COTAL_DELIVERY_LEASE_FENCE_MS: '16000' };
     await ws.run([...UP, '--detach'], { env });
@@ -188,7 +188,7 @@ describe('cotal up', () => {
     expect(runs(ws.recorded('delivery'))).toBe(true);
   });
 
-  it('that was killed leaves a mesh which the next up adopts, and which that one restarts and stops (U6)', async () => {
+  it('cotal up adopts the mesh of a killed up, restarts its daemon, and stops it', async () => {
     const killed = await foreground();
     const daemon = ws.recorded('delivery');
     const broker = ws.recorded('broker');
@@ -204,7 +204,7 @@ describe('cotal up', () => {
     expect(ws.processes()).toEqual([]);
   });
 
-  it('twice at once on one root: one is refused with the pid of the other, and there is one broker and one daemon (UPD-19)', async () => {
+  it('two concurrent runs of cotal up start one broker and one daemon, and a refused run names the other’s pid', async () => {
     const ran = await Promise.all([ws.run([...UP, '--detach']), ws.run([...UP, '--detach'])]);
     const codes = ran.map(({ code }) => code).sort();
     expect(codes[0], ran.map(({ stderr }) => stderr).join()).toBe(0);
@@ -214,7 +214,7 @@ describe('cotal up', () => {
     expect(runs(ws.recorded('delivery')) && runs(ws.recorded('broker'))).toBe(true);
   });
 
-  it('in the foreground ends with the broker: what depends on it is stopped first, and it exits 1', async () => {
+  it('a foreground up stops the other processes and exits 1 when the broker dies', async () => {
     const up = await foreground();
     kill(ws.recorded('broker'), 'SIGKILL');
     expect((await up.ended).code).toBe(1);
@@ -223,7 +223,7 @@ describe('cotal up', () => {
     expect(ws.hasCredential()).toBe(false);
   });
 
-  it('over a record that names another program works, and signals nobody (UPD-05)', async () => {
+  it('status, down and up cope with a pid file that names another program, and send it no signal', async () => {
     await ws.run([...UP, '--detach']);
     await ws.run(['down']);
     // This very test: alive, with its own start time, and no daemon.
@@ -237,7 +237,7 @@ describe('cotal up', () => {
     expect((await ws.run(['up', '--detach'])).code).toBe(0);
   });
 
-  it('names a port that is in use, and leaves nothing behind', async () => {
+  it('cotal up names a port that is in use, and leaves nothing behind', async () => {
     const taken = createServer().listen(0, '127.0.0.1');
     await until(() => taken.listening, 'the port is not taken');
     const { port } = taken.address() as { port: number };
@@ -248,7 +248,7 @@ describe('cotal up', () => {
     expect(ws.processes()).toEqual([]);
   });
 
-  it('refuses by name to change a store by saved settings, or a running broker by an option, and keeps what an option leaves out (UPD-20)', async () => {
+  it('cotal up refuses settings that differ from the store or the running broker, and keeps omitted options', async () => {
     expect((await ws.run([...UP, '--detach', '--history', 500])).code).toBe(0);
     const saved = ws.read('broker/mesh.json') ?? '';
     writeFileSync(ws.file('broker/mesh.json'), saved.replace(/"history": ?500/, '"history": 6, "quota": 7'));
@@ -263,7 +263,7 @@ describe('cotal up', () => {
     expect((await ws.run(['up', '--detach', '--open'])).stderr).toContain('is authenticated, not open');
   });
 
-  it('in open mode runs a broker and nothing else, says that it is live only, and does so again without the option', async () => {
+  it('cotal up --open runs a broker without a daemon, says so, and remembers the mode for the next up', async () => {
     const up = await ws.run([...UP, '--detach', '--open', '--json']);
     expect(up.code, up.stderr).toBe(0);
     expect(up.json()).toMatchObject({ healthy: true, mode: 'open', delivery: null });
@@ -277,7 +277,7 @@ describe('cotal up', () => {
   });
 
   it.each(['COTAL_DELIVERY_LEASE', 'COTAL_MANAGER_LEASE'])(
-    'refuses the unknown setting %s of the environment before anything is started',
+    'cotal up refuses the unknown environment variable %s before it starts anything',
     async (variable) => {
       const up = await ws.run([...UP, '--detach'], { env: { [variable]: '1' } });
       expect(up.code).toBe(64);
@@ -286,13 +286,13 @@ describe('cotal up', () => {
     },
   );
 
-  it('refuses an empty address: nats-server would listen on every one', async () => {
+  it('cotal up refuses an empty --host, with which nats-server would listen on every address', async () => {
     const up = await ws.run([...UP, '--detach', '--host', '']);
     expect([up.code, up.stderr]).toEqual([64, expect.stringContaining('--host is empty')]);
     expect(ws.processes()).toEqual([]);
   });
 
-  it('replaces a daemon that dies again and again, one at a time (UPD-23)', async () => {
+  it('a foreground up replaces a daemon that is killed repeatedly, and never runs two at once', async () => {
     const up = await foreground();
     for (let round = 0; round < 3; round++) {
       const before = ws.recorded('delivery');

@@ -20,7 +20,7 @@ const ran = async (...words: string[]) => {
   return done;
 };
 
-it('with the usual bounds: a killed daemon is replaced when its row has ended, what was posted meanwhile comes, and all of it stops', async () => {
+it('with default timeouts a killed daemon is replaced once its lease expires, and posts sent meanwhile arrive', async () => {
   const began = performance.now();
   const up = ws.start(['up', '--port', 0]);
   await ws.said(up, 'the mesh of space main is up');

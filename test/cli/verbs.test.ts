@@ -44,7 +44,7 @@ const read = async (...args: string[]) => (await ran(0, 'inbox', ...args)).json<
 const textsOf = (posts: Record<string, unknown>[]) => posts.map(({ parts }) => (parts as { text: string }[])[0]?.text);
 
 describe('without a daemon', () => {
-  it('join is live with the reason, post is queued, pending is unknown and not none', async () => {
+  it('without a daemon, join is live only and says why, post is queued, and pending is unknown rather than zero', async () => {
     const joined = await ran(0, 'join', 'team.cold', '--as', 'bob');
     expect(joined.last()).toMatchObject({
       channel: 'team.cold',
@@ -68,7 +68,7 @@ describe('without a daemon', () => {
     expect(set.last()).toMatchObject({ channel: 'team.later', class: 'live', seen: false });
   });
 
-  it('what was joined live is established by the next inbox that finds a daemon', async () => {
+  it('a join made without a daemon becomes durable at the next cotal inbox that finds one', async () => {
     await ran(0, 'join', 'team.lazy', '--as', 'carol');
     await serve();
     expect(await read('--as', 'carol')).toEqual([]);
@@ -81,7 +81,7 @@ describe('without a daemon', () => {
 });
 
 describe('with a daemon', () => {
-  it('joins, posts, reads once and confirms', async () => {
+  it('after cotal join and post, inbox prints the post once and confirms it', async () => {
     await serve();
     expect((await ran(0, 'join', 'team.one', '--as', 'bob')).last()).toMatchObject({ state: 'durable', generation: 1 });
     const posted = (
@@ -107,7 +107,7 @@ describe('with a daemon', () => {
     expect(await read('--as', 'bob')).toEqual([]);
   });
 
-  it('counts what is owed, and prints it again until it is confirmed, and no more than was asked for', async () => {
+  it('cotal pending counts unconfirmed posts, and inbox prints them until confirmed, at most --limit at a time', async () => {
     await serve();
     await ran(0, 'join', 'team.two', '--as', 'bob');
     for (const text of ['1', '2', '3']) await ran(0, 'post', 'team.two', text, '--as', 'alice');
@@ -128,7 +128,7 @@ describe('with a daemon', () => {
     await until(async () => (await pending()).pending === 0, pending);
   });
 
-  it('reads one post after the other without waiting until the entry of the last one is removed', async () => {
+  it('cotal inbox reads the next post without waiting for the entry of the previous one to be removed', async () => {
     daemon = await startInProcess(mesh, { COTAL_DELIVERY_REMOVAL_DELAY_MS: '600000' });
     const { tally } = daemon.daemon;
     await ran(0, 'join', 'team.single', '--as', 'carol');
@@ -145,7 +145,7 @@ describe('with a daemon', () => {
     await ran(0, 'leave', 'team.single', '--as', 'carol');
   });
 
-  it('drops on a leave what was owed, and history still has it', async () => {
+  it('cotal leave drops the pending posts of the channel, and history still has them', async () => {
     await serve();
     await ran(0, 'join', 'team.three', '--as', 'bob');
     await ran(0, 'post', 'team.three', 'gone', '--as', 'alice');
@@ -161,7 +161,7 @@ describe('with a daemon', () => {
     expect(textsOf(history.json())).toEqual(['gone']);
   });
 
-  it('a leave of a channel that was never joined, or was left already, says so; one that was only live was left', async () => {
+  it('cotal leave says when the agent is not a member, and counts a live-only join as a membership', async () => {
     await serve();
     const nothing = { channel: 'team.never', member: 'local.bob', left: true, dropped: 0, already: true };
     expect((await ran(0, 'leave', 'team.never', '--as', 'bob')).last()).toEqual(nothing);
@@ -185,7 +185,7 @@ describe('with a daemon', () => {
     expect((await ran(0, 'members', 'team.old')).last()).toMatchObject({ durable: [], live: [] });
   });
 
-  it('says who is a durable member and who is only live, each by who knows it (REG-01)', async () => {
+  it('cotal members lists durable members apart from agents that only subscribe live', async () => {
     await serve();
     await ran(0, 'join', 'team.who', '--as', 'bob');
     const raw = await Promise.all(
@@ -208,7 +208,7 @@ describe('with a daemon', () => {
     await Promise.all(raw.map((connection) => connection.close()));
   });
 
-  it('sets the class of a channel and answers when the writer routes by it', async () => {
+  it('cotal channel set changes the class, and returns once the writer routes by it', async () => {
     await serve();
     expect(
       (await ran(0, 'channel', 'set', 'team.quiet', '--class', 'live', '--description', 'noise')).last(),
@@ -232,7 +232,7 @@ describe('with a daemon', () => {
     });
   });
 
-  it('follows: prints what comes, confirms it, and ends with 0 when asked to stop', async () => {
+  it('cotal inbox --follow prints and confirms arriving posts, and exits 0 on SIGTERM', async () => {
     await serve();
     await ran(0, 'join', 'team.follow', '--as', 'bob');
     await ran(0, 'channel', 'set', 'team.loud', '--class', 'live');
@@ -252,7 +252,7 @@ describe('with a daemon', () => {
     expect(await read('--as', 'bob')).toEqual([]);
   });
 
-  it('gives back what nobody read when its stdout is closed, and confirms nothing of it', async () => {
+  it('cotal inbox --follow leaves a post unconfirmed when its stdout is closed', async () => {
     await serve();
     await ran(0, 'join', 'team.pipe', '--as', 'bob');
     const following = cotal.start('inbox', '--as', 'bob', '--follow', '--json');
@@ -264,7 +264,7 @@ describe('with a daemon', () => {
     expect(textsOf(await read('--as', 'bob'))).toEqual(['unread']);
   });
 
-  it('waits for a post where there is none, and ends as soon as it has come', async () => {
+  it('cotal inbox --wait waits for a post, and exits as soon as one arrives', async () => {
     await serve();
     await ran(0, 'join', 'team.wait', '--as', 'bob');
     const waiting = cotal.start('inbox', '--as', 'bob', '--wait', '60000', '--json');
@@ -275,7 +275,7 @@ describe('with a daemon', () => {
 });
 
 describe('refusals', () => {
-  it('join and post outside the grant: 1, with the name of what was denied', async () => {
+  it('cotal join, post and history outside the grant exit 1, and name what was denied', async () => {
     await serve();
     expect(errorOf(await ran(1, 'join', 'other', '--as', 'bob')).code).toBe('join.refused');
     const post = errorOf(await ran(1, 'post', 'other', 'x', '--as', 'bob'));
@@ -284,7 +284,7 @@ describe('refusals', () => {
     expect(errorOf(await ran(1, 'channel', 'history', 'other', '--as', 'bob')).message).toContain('may not read');
   });
 
-  it('bad input: 64, naming it, and nothing is done', async () => {
+  it('cotal join, post, inbox and channel exit 64 with a specific error code for bad input', async () => {
     for (const [args, code] of [
       [['join', 'team.*', '--as', 'bob'], 'name.channel.wildcard'],
       [['join', 'team..x', '--as', 'bob'], 'name.channel'],
@@ -304,7 +304,7 @@ describe('refusals', () => {
     }
   });
 
-  it('an agent that there is not: 1, naming where its credential was looked for', async () => {
+  it('cotal inbox and pending exit 1 for an unknown agent, and inbox names the missing credential file', async () => {
     const done = await ran(1, 'inbox', '--as', 'nobody');
     expect(errorOf(done).code).toBe('agent.no-credential');
     expect(errorOf(done).message).toContain('local.nobody.creds');
@@ -312,7 +312,7 @@ describe('refusals', () => {
     expect(errorOf(await ran(1, 'pending', 'nobody')).code).toBe('rail.refused');
   });
 
-  it('prints for a person without JSON, and takes out what a terminal would obey', async () => {
+  it('cotal inbox prints plain text without --json, and strips terminal control sequences', async () => {
     await serve();
     await ran(0, 'join', 'team.text', '--as', 'bob');
     await ran(0, 'post', 'team.text', 'red \u001b[31malert\u001b[0m\u0007', '--as', 'alice');

@@ -8,7 +8,7 @@ let ws: Workstation;
 afterEach(() => ws.dispose());
 
 describe('cotal status --watch', () => {
-  it('says again and again what is true, an object a line, and ends with 0 when it is asked to', async () => {
+  it('cotal status --watch --json prints one status object per line repeatedly, and exits 0 on SIGINT', async () => {
     ws = new Workstation();
     mkdirSync(join(ws.root, '.cotal'));
     const watching = ws.start(['status', '--watch', 1, '--json']);
@@ -22,7 +22,7 @@ describe('cotal status --watch', () => {
     }
   });
 
-  it('refuses a time that is none', async () => {
+  it('cotal status --watch refuses an interval of 0', async () => {
     ws = new Workstation();
     mkdirSync(join(ws.root, '.cotal'));
     const refused = await ws.run(['status', '--watch', '0']);

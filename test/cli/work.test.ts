@@ -50,7 +50,7 @@ async function worked(name: string, options: string, script: string) {
     .map((line) => JSON.parse(line));
 }
 
-it('replies with stdout, and no id or text reaches a shell, a path or an option', async () => {
+it('cotal work --reply posts the command’s stdout, and no post id or text is interpreted by a shell', async () => {
   const id = "-../$(touch x) 'é\0\n";
   const { agent, replies } = await member(
     'ann',
@@ -70,7 +70,7 @@ it('replies with stdout, and no id or text reaches a shell, a path or an option'
   await untilHandedOff(agent, 0);
 });
 
-it('repeats a run in place, counts only failed runs, and parks what cotal parked then lists, drops and retries', async () => {
+it('cotal work retries in order, counts only failed runs, and parks posts for cotal parked to list, drop or retry', async () => {
   const { agent } = await member('bea', 'flaky', 'broken', 'wrong', 'good');
   const script = `read text; echo $text >> bea; case $text in
     flaky) n=$(wc -l < bea); [ $n -gt 3 ] || exit 75; [ $n -gt 4 ];;
@@ -102,7 +102,7 @@ it('repeats a run in place, counts only failed runs, and parks what cotal parked
   expect((await agent.parked()).items).toEqual([]);
 });
 
-it('parks a post whose output cannot be a reply, and does not wait for an endless one', async () => {
+it('cotal work parks a post whose output cannot be a reply, and does not wait for endless output', async () => {
   const { replies } = await member(
     'cid',
     'endless',
@@ -125,14 +125,14 @@ it('parks a post whose output cannot be a reply, and does not wait for an endles
   expect((await replies()).map((reply) => [textOf(reply).length, reply.hops])).toEqual([[900_000, 2]]);
 });
 
-it('output above a lowered max_payload is no reply, which the broker would refuse for ever', () => {
+it('cotal work makes no reply from output above a lowered max_payload, which the broker would always refuse', () => {
   const post = { channel: 'team.a', seq: 1, message: { id: 'q', ts: 1, from: { id: 'local.ann' } } };
   const reply = (bytes: number) => replyOf(post, Buffer.alloc(bytes, 'x'), { ...bounds, maxPayload: 65_536 });
   expect(reply(70_000)).toEqual({ unfit: 'its output exceeds the 61440 bytes of a reply' });
   expect(reply(60_000)).toMatchObject({ replyTo: 'q' });
 });
 
-it('a chain that branches gets no more replies than --max-hops, and the next question is answered', async () => {
+it('cotal work limits a branching reply chain to --max-hops replies, and still answers the next question', async () => {
   const { replies } = await member(
     'ned',
     { text: 'question', id: 'q' },
@@ -146,7 +146,7 @@ it('a chain that branches gets no more replies than --max-hops, and the next que
   expect((await replies()).map(textOf)).toEqual(['question', 'one', 'two', 'a further question']);
 });
 
-it('a time-out ends the whole process group, and a child that keeps the pipes delays nothing', async () => {
+it('cotal work --timeout ends the whole process group, and a child that keeps the pipes open delays nothing', async () => {
   const { replies } = await member('dan', 'hang', 'leave');
   const script = `read text; if [ $text = hang ]; then (trap '' TERM; exec sleep 600) & echo $! > dan; wait;
     else (while echo >&2; do sleep 1; done) & echo done; fi`;
@@ -157,7 +157,7 @@ it('a time-out ends the whole process group, and a child that keeps the pipes de
   expect((await replies()).map(textOf)).toEqual(['done']);
 });
 
-it('a stop ends the command and gives the post back, even if the command then exits 0', async () => {
+it('stopping cotal work ends the command and gives the post back, even if the command then exits 0', async () => {
   const { agent } = await member('eve', 'first', 'second');
   const worker = ws.start(words('eve', '--input json', "trap 'exit 0' TERM; cat > eve; sleep 600 & wait"), here);
   await until(() => read('eve').endsWith('\n'), worker.stderr);
@@ -168,7 +168,7 @@ it('a stop ends the command and gives the post back, even if the command then ex
   expect(JSON.parse(read('eve'))).toEqual({ ...posts[0]?.message, seq: posts[0]?.seq });
 });
 
-it('a post whose reply is in the history is confirmed without another run', async () => {
+it('cotal work confirms a post whose reply is already in the history without running the command again', async () => {
   const { agent } = await member('fay', 'question');
   const { posts, giveBack } = await agent.take();
   await agent.post(replyOf(posts[0], Buffer.from('stored before a crash'), bounds));
@@ -177,7 +177,7 @@ it('a post whose reply is in the history is confirmed without another run', asyn
   expect(existsSync(join(ws.root, 'fay'))).toBe(false);
 });
 
-it('a post that was withdrawn while it waited for its next run is not run again', async () => {
+it('cotal work does not retry a post that was withdrawn while it waited for its next run', async () => {
   const { agent } = await member('gus', 'secret');
   const script = 'echo run >> gus; while [ ! -e gus-left ]; do sleep 0.05; done; exit 75';
   const outcomes = worked('gus', '--backoff 1ms --limit 1', script);
@@ -188,7 +188,7 @@ it('a post that was withdrawn while it waited for its next run is not run again'
   expect(read('gus')).toBe('run\n');
 });
 
-it('three failing posts in a row pause the worker, and the others stay pending', async () => {
+it('cotal work pauses after three failing posts in a row, and the other posts stay pending', async () => {
   const { agent } = await member('hal', '1', '2', '3', '4');
   const worker = ws.start(words('hal', '--attempts 1 --pause 1h', 'cat >> hal; exit 1'), here);
   await ws.said(worker, '3 posts in a row have failed; pausing for 3600 s');
@@ -198,7 +198,7 @@ it('three failing posts in a row pause the worker, and the others stay pending',
   expect(await worker.ended).toEqual({ code: 0, signal: null });
 });
 
-it('a command that does not exist, or one without "--", is refused before a post is taken', async () => {
+it('cotal work refuses a command that does not exist or lacks "--" before it takes a post', async () => {
   const { agent } = await member('ida', 'kept');
   const missing = await ws.run(['work', '--as', 'ida', '--', 'cat -n'], here);
   expect([missing.code, missing.stderr]).toEqual([
@@ -210,7 +210,7 @@ it('a command that does not exist, or one without "--", is refused before a post
   expect(await agent.deliveredCount()).toBe(0);
 });
 
-it('outlives a restart of the mesh during a run, and answers once', async () => {
+it('cotal work survives a restart of the mesh during a run, and replies once', async () => {
   const { post, replies } = await member('jon', 'before');
   const script = 'cat | tee -a jon; while [ ! -e jon-down ]; do sleep 0.05; done';
   const worker = ws.start(words('jon', '--reply --limit 2', script), here);
@@ -224,7 +224,7 @@ it('outlives a restart of the mesh during a run, and answers once', async () => 
   expect([read('jon'), (await replies()).map(textOf)]).toEqual(['before\nafter\n', ['before', 'after']]);
 });
 
-it('parked posts come back with a backup, and go with a narrower grant or a retirement, also while no daemon runs', async () => {
+it('parked posts are restored from a backup, and removed by a retirement or a narrower grant, even with no daemon', async () => {
   const [kim, lee] = [await member('kim', 'kept'), await member('lee', 'secret')];
   const max = await member('max', 'retired');
   for (const { agent } of [kim, lee, max]) await (await agent.take()).posts[0]?.park('failed');

@@ -3,11 +3,11 @@ import { expect, it } from 'vitest';
 import { runSteps, type Step } from './scenario.ts';
 
 const FOUND: Record<string, Step[]> = {
-  'a join after a leave by another process makes a member again': [
+  'an agent becomes a member again when it joins after another process left the channel for it': [
     ['leaveElsewhere', 'slow', 'a'],
     ['join', 'slow', 'a'],
   ],
-  'a rebuild gives a new agent no mention of the retired one, and a lost CHAT keeps none of its own from it': [
+  'after stream rebuilds a re-added agent gets its own mentions, and none of its retired predecessor': [
     ['setClass', 'a', 'live'],
     ['mention', 'a', 'quick'],
     ['post', 'b', 3],

@@ -19,19 +19,19 @@ const steps = process.env.MODEL_STEPS;
 
 if (steps) {
   it(
-    'the given steps keep to the model',
+    'a real mesh behaves like the reference model for the given steps',
     () => expect(runSteps(JSON.parse(steps))).resolves.toBeUndefined(),
     timeoutMs,
   );
 } else if (minutes === undefined) {
   it.each(seed === undefined ? DEFAULT_SEEDS : [seed])(
-    'the scenario of seed %i keeps to the model',
+    'a real mesh behaves like the reference model in the random scenario of seed %i',
     async (each) => expect(await runSeed(each, limits)).toBeUndefined(),
     timeoutMs,
   );
 } else {
   it(
-    `a search of ${minutes} minutes finds no fault`,
+    `${minutes} minutes of random scenarios find no difference between a real mesh and the reference model`,
     async () => {
       const failed: number[] = [];
       const end = performance.now() + minutes * MINUTE_MS;

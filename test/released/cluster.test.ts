@@ -28,7 +28,7 @@ async function moveToFreePorts(folder: string) {
   }
 }
 
-it('runs the nodes, the standby, the exported agents and the workspace as they are', async () => {
+it('the nodes, standby, exported agents and workspace of a released cluster run unchanged', async () => {
   const ws = new Workstation({}, { manager: true, scaled: false });
   onTestFinished(async () => void (await ws.dispose()));
   unpack('cluster-07c95f0.tgz', ws.folder);

@@ -51,7 +51,7 @@ async function brokerOfOneAccount(root: string) {
   writeFileSync(ws.file('broker/mesh.json'), JSON.stringify(settings));
 }
 
-it('is moved to two accounts once, and opens whole with the old credentials of its agents', async () => {
+it('a released one-account workspace migrates to two accounts once, and keeps its data and agent credentials', async () => {
   const creds = ws.read('space.KEY/agents/local.bob.creds');
   const { revoked } = (await keys()).space;
   expect((await up()).stderr).toContain('moved the streams of space main');
@@ -81,14 +81,17 @@ const STEPS = [
   async () => renameSync(await storeOf('agents'), await storeOf('plane')),
 ];
 
-it.each([1, 2, 3])('a move that was cut short after step %i is finished by the next start', async (done) => {
-  for (const step of STEPS.slice(0, done)) await step();
-  await up();
-  expect(await plans('inbox', '--as', 'bob')).toEqual(expected.surfaces.bob);
-  await cotal('doctor');
-});
+it.each([1, 2, 3])(
+  'a migration to two accounts that was interrupted after step %i is finished by the next start',
+  async (done) => {
+    for (const step of STEPS.slice(0, done)) await step();
+    await up();
+    expect(await plans('inbox', '--as', 'bob')).toEqual(expected.surfaces.bob);
+    await cotal('doctor');
+  },
+);
 
-it('streams in both accounts are refused by their folders', async () => {
+it('cotal up refuses a store with streams in both accounts, and names both folders', async () => {
   await addPlaneAccount({ root: ws.root, space: 'main' });
   cpSync(await storeOf('agents'), await storeOf('plane'), { recursive: true });
   const { code, stderr } = await ws.run(['up', '--detach', '--port', '0']);
@@ -96,7 +99,7 @@ it('streams in both accounts are refused by their folders', async () => {
   expect(stderr).toContain(`both in ${await storeOf('agents')} and in ${await storeOf('plane')}`);
 });
 
-it('keeps working while its broker runs, and doctor fails with the way to move it', async () => {
+it('a one-account workspace keeps working while its broker runs, and doctor fails and says how to migrate it', async () => {
   await brokerOfOneAccount(ws.root);
   await cotal('up', '--detach');
   expect(await plans('inbox', '--as', 'bob')).toEqual(expected.surfaces.bob);
@@ -111,7 +114,7 @@ it('keeps working while its broker runs, and doctor fails with the way to move i
   await cotal('doctor');
 });
 
-it('is not moved while a broker that is not ours serves it', async () => {
+it('a one-account workspace is not migrated while a broker from elsewhere serves it', async () => {
   await brokerOfOneAccount(join(ws.folder, 'elsewhere'));
   const before = ws.read('auth/space.KEY.json');
   expect((await ws.run(['up', '--detach'])).code).not.toBe(0);

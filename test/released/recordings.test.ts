@@ -4,7 +4,7 @@ import { replay } from '../../src/inspector/replay.ts';
 import { compared } from '../support/delivery/histories.ts';
 import { RELEASES, samplePath } from './samples.ts';
 
-it.each(RELEASES)('replays every step of a recording of %s', (release) => {
+it.each(RELEASES)('every step of a recording from release %s replays', (release) => {
   const text = readFileSync(samplePath(`recording-${release}.jsonl`), 'utf8');
   const { steps, differences, unknown } = replay(release, text);
   expect(steps).toBe(text.trim().split('\n').length - 1);

@@ -59,7 +59,7 @@ async function readByMcp(name: string, post: { channel: string; id: string }) {
   return pages.map(({ text }) => text).join('');
 }
 
-it('opens the workspace whole, with its exported agent and the long post that MCP kept', async () => {
+it('a released two-account workspace opens intact, with its exported agent and the long post that MCP kept', async () => {
   renameSync(join(ws.folder, 'mesh', '.cotal'), join(ws.root, '.cotal'));
   mkdirSync(ws.home);
   unpack('mcp-07c95f0.tgz', ws.home);
@@ -67,7 +67,7 @@ it('opens the workspace whole, with its exported agent and the long post that MC
   expect(await readByMcp('bob', { channel: 'team.plan', id: 'long' })).toBe(`${'grün 😀 "quoted"\n'.repeat(1000)}end`);
 });
 
-it('restores the backup whole', async () => {
+it('the backup of a released two-account workspace restores intact', async () => {
   await cotal('restore', join(ws.folder, 'mesh.backup'));
   await expectWhole();
 });

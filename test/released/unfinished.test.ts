@@ -23,7 +23,7 @@ const plansOfBob = async () => (await cotal('inbox', '--as', 'bob')).stdout.matc
 it.each([
   ['restore', 'loaded space main from the backup'],
   ['rebuild', 'the store has lost stream DLV_main, stream KV_cotal_members_main'],
-])('finishes the %s that the release began', async (name, said) => {
+])('cotal up finishes the %s that an earlier release left unfinished', async (name, said) => {
   renameSync(join(ws.folder, name, '.cotal'), join(ws.root, '.cotal'));
   expect((await cotal('up', '--detach', '--port', '0')).stderr).toContain(said);
   expect(await plansOfBob()).toEqual(['plan 2', 'plan 3']);
@@ -31,7 +31,7 @@ it.each([
   expect(ws.read('space.KEY/losses.json') ?? '').not.toContain('rebuilding');
 });
 
-it('gives a backup with one account two on servers that up does not start', async () => {
+it('a one-account backup is restored with two accounts on external servers', async () => {
   await cotal('restore', 'one-account.backup');
   const [node] = await startNodes(ws, ['--durability', 'relaxed'], 1);
   await cotal('up', '--detach', '--server', node.url);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { failovers } from '../../src/torture/failover.ts';
 
-it('a standby serves after the serving daemon was killed by SIGKILL, and no post is lost (npm run probe -- failover measures it)', async () => {
+it('a standby takes over after the serving daemon was killed with SIGKILL, and no post is lost', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-failover-'));
   const { takeoverMs, posts, lost } = await failovers({ folder, times: 1, leaseTtlMs: 4_000 });
   expect(takeoverMs).toHaveLength(1);

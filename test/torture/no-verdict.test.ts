@@ -32,7 +32,7 @@ function withoutMount(): { PATH: string } {
   return { PATH: `${join(ws.folder, 'bin')}:${process.env.PATH}` };
 }
 
-it('names the step and the logs when the broker does not start again', async () => {
+it('cotal torture names the step and the logs when the broker does not restart', async () => {
   const { path } = await findNatsServer();
   const once = `#!/bin/sh\n[ "$1" = -c ] && ! mkdir ${ws.folder}/started 2>/dev/null && exit 1\nexec ${path} "$@"\n`;
   const script = scriptWith(
@@ -47,14 +47,14 @@ it('names the step and the logs when the broker does not start again', async () 
   expect(ran.stderr).not.toMatch(/^\s+at /m);
 });
 
-it('has no verdict on a partition of a single server', async () => {
+it('a torture run fails without a verdict when its script partitions a single server', async () => {
   const script = scriptWith({ at: 0, do: 'partition', target: 'broker', forMs: 100 });
   await expect(run({ script, folder: ws.root, drainMs: 1_000 })).rejects.toThrow(
     'partition broker 100: a single server',
   );
 });
 
-it('does not run a script whose disk fault cannot be made', async () => {
+it('cotal torture refuses a script with a disk fault when it may not mount', async () => {
   const env = withoutMount();
   const ran = await ws.run(['torture', '--script', file('script.json', JSON.stringify(FILL))], { env });
   expect([ran.code, ran.stderr]).toEqual([1, expect.stringMatching(/need the right to mount.*not permitted/)]);
@@ -62,7 +62,7 @@ it('does not run a script whose disk fault cannot be made', async () => {
   await expect(run({ script: FILL, folder: ws.root, drainMs: 1_000 })).rejects.toThrow('not permitted');
 });
 
-it('says how many disk faults it leaves out of a random run', async () => {
+it('cotal torture says how many disk faults it leaves out of a random run when it may not mount', async () => {
   const minutes = 0.15;
   const diskFaults = (seed: number) =>
     scriptOf({ seed, minutes, servers: 1, leaseTtlMs: LEASE_TTL_MS }).steps.filter(needsDisk).length;

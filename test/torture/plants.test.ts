@@ -64,41 +64,41 @@ const scenes = {
 } satisfies Record<Plant, Step[]>;
 
 describe.concurrent('the checker of a torture run', () => {
-  it('convicts a daemon that forgets the fence: it has effects while another one serves', async () => {
+  it('the torture checker detects a daemon that ignores its lease fence and acts while another one serves', async () => {
     expect(
       (await verdictOf(scenes['forgets-the-fence'], 'forgets-the-fence')).charges['double-serving'],
     ).toBeGreaterThan(0);
   });
 
-  it('convicts a daemon that takes copies for confirmed when they are handed off: posts are lost', async () => {
+  it('the torture checker detects lost posts when the daemon treats handed-off copies as confirmed', async () => {
     expect((await verdictOf(scenes['acks-before-confirm'], 'acks-before-confirm')).charges.lost).toBeGreaterThan(0);
   });
 
-  it('convicts a writer that acknowledges posts before their copies are stored: posts are lost', async () => {
+  it('the torture checker detects lost posts when the writer acknowledges them before they are stored', async () => {
     expect((await verdictOf(scenes['acks-before-stored'], 'acks-before-stored')).charges.lost).toBeGreaterThan(0);
   });
 
-  it('convicts a daemon that answers a leave and does nothing of it: copies come after it', async () => {
+  it('the torture checker detects unauthorized copies when the daemon ignores a leave', async () => {
     expect((await verdictOf(scenes['ignores-the-leave'], 'ignores-the-leave')).charges.unauthorized).toBeGreaterThan(0);
   });
 
-  it('convicts a client that surfaces live posts first: wrong order, and repeats after a clean close', async () => {
+  it('the torture checker detects wrong order and duplicates when the client surfaces live posts first', async () => {
     const { charges } = await verdictOf(scenes['surfaces-live-first'], 'surfaces-live-first');
     expect(charges.misordered).toBeGreaterThan(0);
     expect(charges.duplicate).toBeGreaterThan(0);
   });
 
-  it('finds nothing where the real client is that slow, and throws', async () => {
+  it('the torture checker reports nothing for a correct client whose handler is slow and throws', async () => {
     const throwing: Step = { at: 4_000, do: 'throwing', agent: 'agent1', forMs: 1_500 };
     expect((await verdictOf([...scenes['surfaces-live-first'], throwing])).findings).toEqual([]);
   });
 
-  it('convicts a broker that acknowledges posts before they are on disk, once its power is cut: posts are lost', async () => {
+  it('the torture checker detects lost posts after a power cut of a broker that acknowledges before it syncs', async () => {
     const steps: Step[] = [...posts(1_500, 3_000, 50), { at: 3_000, do: 'power-cut', target: 'broker', forMs: 300 }];
     expect((await verdictOf(steps, undefined, 'relaxed')).charges.lost).toBeGreaterThan(0);
   });
 
-  it('finds nothing where such things happen to daemons that are as they should be', async () => {
+  it('the torture checker reports nothing for correct daemons under kills, a network cut and a power cut', async () => {
     const steps: Step[] = [
       ...posts(1_500, 5_000, 100),
       { at: 2_000, do: 'kill', target: 'agent1', forMs: 1_000 },

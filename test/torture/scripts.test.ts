@@ -14,14 +14,18 @@ const scripts = readdirSync(new URL('scripts/', import.meta.url)).map((file) => 
   return { name: file.replace('.json', ''), script: scriptSchema.parse(JSON.parse(text)) };
 });
 
-it('finds the scripts', () => expect(scripts.map(({ name }) => name)).toContain('full-disk'));
+it('the saved torture scripts are found, including full-disk', () =>
+  expect(scripts.map(({ name }) => name)).toContain('full-disk'));
 
-it.each(scripts)('$name: nothing is lost, and nobody sees what they may not', async ({ script }) => {
-  const folder = mkdtempSync(join(tmpdir(), 'plane3-torture-'));
-  const { verdict } = await run({ script, folder, planted: [], drainMs: 120_000 });
-  expect(verdict.findings).toEqual([]);
-  expect(verdict.surfaced).toBeGreaterThan(0);
-  expect(verdict.faults).toBeGreaterThan(0);
-  expect(verdict.charges).toMatchObject({ lost: 0, unauthorized: 0 });
-  rmSync(folder, { recursive: true, force: true });
-});
+it.each(scripts)(
+  'the torture script $name loses no post and shows none to an unauthorized agent',
+  async ({ script }) => {
+    const folder = mkdtempSync(join(tmpdir(), 'plane3-torture-'));
+    const { verdict } = await run({ script, folder, planted: [], drainMs: 120_000 });
+    expect(verdict.findings).toEqual([]);
+    expect(verdict.surfaced).toBeGreaterThan(0);
+    expect(verdict.faults).toBeGreaterThan(0);
+    expect(verdict.charges).toMatchObject({ lost: 0, unauthorized: 0 });
+    rmSync(folder, { recursive: true, force: true });
+  },
+);

@@ -57,14 +57,14 @@ describe.each([
   it.each([
     [1, 500],
     [1_200, 1],
-  ])('%i agents acknowledge %i posts each at once, and the socket stays open', async (agents, posts) => {
+  ])('the hosted socket stays open when %i agents acknowledge %i posts each at once', async (agents, posts) => {
     const peer = await sent(agents, posts);
     await bunched(peer, () => acknowledgeEach(peer));
     await site.caughtUp();
     expect([peer.closed, peer.deliveries.length]).toEqual([undefined, agents * posts]);
   });
 
-  it('acknowledgements that arrived count after the socket has closed', async () => {
+  it('the hosted server stores acknowledgements that were still queued when the socket closed', async () => {
     const peer = await sent(3, 20);
     await bunched(
       peer,
@@ -77,7 +77,7 @@ describe.each([
     await site.caughtUp();
   });
 
-  it('a new connection may acknowledge one by one what the last one was sent, but no more than that', async () => {
+  it('a new hosted connection may acknowledge what the previous one was sent, one by one, but nothing beyond', async () => {
     const first = await sent(1, 400);
     const id = String(first.deliveries[0]?.agent_id);
     await site.marked(id, Array(400).fill('delivered'));
@@ -88,7 +88,7 @@ describe.each([
     await until(async () => (await site.cursor(id)) === 399, 'the highest valid one is stored');
   });
 
-  it('300 results at once are stored, also after the socket has closed', async () => {
+  it('the hosted server stores 300 action results sent at once, also after the socket has closed', async () => {
     await site.stage.sql(
       sql(
         `INSERT INTO action_invocations (id, workspace_id, node_id, provider_name, action, created_at)

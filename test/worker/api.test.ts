@@ -58,7 +58,7 @@ describe.each([
     ]);
   });
 
-  it('a connection has its dialect for rows stored earlier, and after hibernation', async () => {
+  it('the hosted server sends payloads in the connection’s dialect, also for older rows and after hibernation', async () => {
     const native = await site.bound();
     const id = await site.agent(native, 'bob');
     await site.post('before');
@@ -78,7 +78,7 @@ describe.each([
     expect(await (await site.bound()).ask(deregister)).toMatchObject({ code: 'agent_not_found' });
   });
 
-  it('a late release spares a newer agent of that name', async () => {
+  it('a late release of a hosted agent does not remove a newer agent with the same name', async () => {
     const late = { name: 'ann', expected_token_hash: await hashToken(String((await create('ann')).token)) };
     const release = (body: object, headers = {}) => site.api('POST', '/v1/agents/release', body, headers);
     await release(late);
@@ -90,7 +90,7 @@ describe.each([
   });
 
   it.each(['takeover', 'rotate-token'])(
-    '%s takes the workspace key, keeps the agent and ends its old token',
+    'the hosted %s route needs the workspace key, keeps the agent and invalidates its old token',
     async (verb) => {
       const { id, token } = await create('ann');
       const body = verb === 'takeover' ? { expected_agent_id: id } : {};
@@ -101,7 +101,7 @@ describe.each([
     },
   );
 
-  it('bad input is refused by its field, and writes nothing', async () => {
+  it('the hosted API refuses bad input, names the field, and writes nothing', async () => {
     await create('ann');
     const before = await site.dump();
     for (const [method, path, body, status, field] of [
@@ -125,7 +125,7 @@ describe.each([
     expect(await site.dump()).toBe(before);
   });
 
-  it('an agent is bound to the provider default only if that is the only one of its node', async () => {
+  it('a hosted agent is bound to the provider "default" only if its node has no other provider', async () => {
     for (const name of ['ann', 'bob', 'cy']) await create(name);
     const peer = await site.open();
     expect(await peer.ask({ ...site.oldRegisterFrame(), node_id: 'other' })).toMatchObject({ ok: false });
@@ -138,7 +138,7 @@ describe.each([
     expect((await bind('cy')).provider).toBe('named');
   });
 
-  it('an agent that fills pages and acknowledges nothing does not hold up the replay of another', async () => {
+  it('a hosted agent with large unacknowledged posts does not hold up the replay to another agent', async () => {
     const agents = [];
     for (const name of ['ann', 'bob']) {
       agents.push({ name, id: String((await create(name)).id) });
@@ -158,20 +158,26 @@ describe.each([
     ]);
   });
 
-  it.each([1000, 1001, 4321])('a close with %i is answered while another provider stays', async (code) => {
-    await site.bound({ provider: 'other' });
-    const peer = await site.bound();
-    peer.close(code);
-    expect((await peer.gone()).code).toBe(code);
-  });
+  it.each([1000, 1001, 4321])(
+    'the hosted server answers a socket close with code %i while another provider stays connected',
+    async (code) => {
+      await site.bound({ provider: 'other' });
+      const peer = await site.bound();
+      peer.close(code);
+      expect((await peer.gone()).code).toBe(code);
+    },
+  );
 
-  it.each([' leading', 'trailing ', '节点 a+b&c=%20#'])('the node id "%s" works', async (id) => {
-    const node = { node_id: id, name: 'odd', kind: 'ws', role: 'broker', version: '1' };
-    const peer = await Peer.open(site.stage.url, String((await site.api('POST', '/v1/nodes', node)).data.token));
-    expect(await peer.ask({ ...site.registerFrame(), node_id: id })).toMatchObject({ data: { id } });
-    await site.agent(peer, 'ann');
-    await site.post('one');
-    await peer.delivered('ann', [1]);
-    peer.cut();
-  });
+  it.each([' leading', 'trailing ', '节点 a+b&c=%20#'])(
+    'a hosted node with the unusual id "%s" registers and gets posts',
+    async (id) => {
+      const node = { node_id: id, name: 'odd', kind: 'ws', role: 'broker', version: '1' };
+      const peer = await Peer.open(site.stage.url, String((await site.api('POST', '/v1/nodes', node)).data.token));
+      expect(await peer.ask({ ...site.registerFrame(), node_id: id })).toMatchObject({ data: { id } });
+      await site.agent(peer, 'ann');
+      await site.post('one');
+      await peer.delivered('ann', [1]);
+      peer.cut();
+    },
+  );
 });

@@ -38,7 +38,7 @@ describe.each([
     return link;
   }
 
-  it('5,000 posts that wait for one agent come once each, on one connection', async (test) => {
+  it('the hosted server delivers a backlog of 5,000 posts to one agent once each, on one connection', async (test) => {
     const agents = await plantAgents(site, 1);
     await plantPosts(site, agents, 5_000);
     const link = linked(test, site.stage.url, agents);
@@ -47,7 +47,7 @@ describe.each([
     expect(link.health).toMatchObject({ connected: true, attempt: 1 });
   });
 
-  it('5,100 posts of 300 agents outlast a half-open incumbent and a cut in the middle of the replay', async (test) => {
+  it('5,100 hosted posts for 300 agents arrive despite a half-open old connection and a cut during the replay', async (test) => {
     const agents = await plantAgents(site, 300);
     await plantPosts(site, agents, 16);
     const { peer: incumbent, proxy: dead } = await site.openThroughProxy();

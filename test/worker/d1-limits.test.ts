@@ -65,7 +65,7 @@ async function ready(count: number): Promise<readonly Planted[]> {
   return agents;
 }
 
-it.each([3, 300])('the first post after hibernation reaches %i members with seven calls', async (members) => {
+it.each([3, 300])('the first post after hibernation reaches %i members with seven D1 calls', async (members) => {
   await ready(members);
   await site.post('before');
   await stage.hibernate(site.at);
@@ -77,7 +77,7 @@ it.each([3, 300])('the first post after hibernation reaches %i members with seve
   expect(peer.seqs(`a${members}`)).toEqual([1, 2]);
 });
 
-it.each([3, 100])('a post to %i members writes the rows that the runbook says', async (members) => {
+it.each([3, 100])('a post to %i members writes as many D1 rows as the runbook says', async (members) => {
   const agents = await ready(members);
   const cost = await costOf(async () => {
     await site.post('one');
@@ -87,7 +87,7 @@ it.each([3, 100])('a post to %i members writes the rows that the runbook says', 
   expect(cost.rowsWritten).toBe(3 + 10 * members);
 });
 
-it.each([65, 600])('an unchanged inventory of %i agents makes three calls and writes no row', async (count) => {
+it.each([65, 600])('an unchanged inventory of %i agents makes three D1 calls and writes no row', async (count) => {
   const agents = await ready(count);
   const cost = await costOf(async () => {
     expect((await site.inventory(peer, agents)).data).toMatchObject({ rebound_agents: count });
@@ -105,7 +105,7 @@ it('an unchanged inventory does not read the backlog of an agent that acknowledg
   expect(cost.rowsRead).toBeLessThan(100);
 });
 
-it('a hundred requests that arrive together are all answered, though no further frame comes', async () => {
+it('the hosted server answers a hundred requests that arrive together, though no further frame comes', async () => {
   await stage.park(site.at, 'register.written');
   peer.send(site.registerFrame());
   for (const nth of upTo(100)) peer.send({ id: `r${nth}`, type: 'agent.register', name: `a${nth}` });
@@ -117,7 +117,7 @@ it('a hundred requests that arrive together are all answered, though no further 
   expect(peer.frames.filter(({ id, ok }) => String(id).startsWith('r') && ok)).toHaveLength(100);
 });
 
-it('retention reads no message again that it had to keep', async () => {
+it('hosted retention does not read again the messages that it had to keep', async () => {
   await plantPosts(site, await plantAgents(site, 1), 2_000);
   await stage.scheduled();
   expect((await costOf(() => stage.scheduled())).rowsRead).toBeLessThan(20);

@@ -8,14 +8,16 @@ import type { Stage } from './support/stage.ts';
 import { openWorkerd } from './support/workerd-stage.ts';
 
 const convictedBy: Record<FaultName, readonly LineName[]> = {
-  'alarm-refreshes-from-open': ['a half-open incumbent that nobody challenges is reaped and offline within its bound'],
+  'alarm-refreshes-from-open': [
+    'a half-open provider connection that nobody replaces is closed and marked offline in time',
+  ],
   'unbound-falls-back-to-default': [
     'frames of an unbound socket are refused and change nothing',
-    'no agent can be stamped default from a rejected socket',
+    'a socket whose registration was rejected cannot bind an agent to the provider "default"',
   ],
   'readiness-hooks-missing': [
-    'no deliver before the cursor-bearing reply and the readiness transition',
-    'a frame to an unready identity is not reported delivered',
+    'the hosted server delivers nothing to an agent before it has sent its cursor and marked it ready',
+    'a frame to an agent that is not ready is not reported delivered',
   ],
   'send-true-on-stale-socket': ['a frame to a stale socket is not reported delivered'],
 };
@@ -40,7 +42,7 @@ for (const [kind, open] of [
       });
       afterAll(() => stage?.close());
 
-      it.each(convictedBy[fault])('is convicted by: %s', async (name) => {
+      it.each(convictedBy[fault])('the planted fault fails the acceptance test: %s', async (name) => {
         const made = await scene(stage, 'fresh');
         const line: Line = lines[name];
         const outcome = await line(made).then(

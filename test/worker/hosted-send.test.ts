@@ -29,7 +29,7 @@ const deliver = (agent: string, seq: number): DeliverFrame => ({
   payload: { type: 'message', data: { text: 'x' } },
 });
 
-describe('the send of the object', () => {
+describe('the send endpoint of the Durable Object', () => {
   let stage: WorkerdStage;
   let site: Site;
   beforeAll(async () => {
@@ -38,7 +38,7 @@ describe('the send of the object', () => {
   afterAll(() => stage?.close());
   afterEach(() => site?.leave());
 
-  it('refuses a malformed body with 400 and one of another workspace or node with 403, and writes nothing', async () => {
+  it('the Durable Object’s send answers 400 to a malformed body and 403 to another workspace or node', async () => {
     site = await Site.make(stage);
     const peer = await site.bound();
     const ann = await site.agent(peer, 'Ann');
@@ -54,14 +54,14 @@ describe('the send of the object', () => {
     expect(await one.json()).toEqual({ delivered: true });
   });
 
-  it('answers for a node that nobody ever connected to', async () => {
+  it('the Durable Object’s send answers no_provider for a node that never had a connection', async () => {
     site = await Site.make(stage);
     expect(await stage.send({ ...site.at, provider: 'broker', frames: [deliver('a', 1)] })).toEqual([
       { delivered: false, reason: 'no_provider' },
     ]);
   });
 
-  it('tells an unbound socket from no socket, and never delivers to one', async () => {
+  it('the Durable Object’s send answers unbound for an unregistered socket, and delivers nothing to it', async () => {
     site = await Site.make(stage);
     const peer = await site.open();
     const frames = [deliver('a', 1)];
@@ -87,7 +87,7 @@ for (const [kind, open] of [
       },
     );
 
-    it('fills its window, half of the 1,000 frames of its socket, says so, and goes on when the peer acknowledges', async () => {
+    it('hosted delivery stops at 500 unacknowledged posts for an agent, queues the rest, and resumes on an ack', async () => {
       const peer = await site.bound();
       const ann = await site.agent(peer, 'Ann');
       await plantRows(site, ann, 700);
@@ -110,7 +110,7 @@ for (const [kind, open] of [
       await until(async () => (await site.cursor(ann)) === 701, 'the last ack is taken');
     });
 
-    it('delivers to an agent while nobody acknowledges what another one got', async () => {
+    it('hosted delivery to one agent continues while another agent acknowledges nothing', async () => {
       const peer = await site.bound();
       const ann = await site.agent(peer, 'Ann');
       await plantRows(site, ann, 1_200);
@@ -131,7 +131,7 @@ for (const [kind, open] of [
       expect(peer.seqs('Ann').length).toBe(500);
     });
 
-    it('does not keep the room in its window for an agent that was released', async () => {
+    it('hosted delivery frees the window space of an agent that was released', async () => {
       const peer = await site.bound();
       const ann = await site.agent(peer, 'Ann');
       await plantRows(site, ann, 500);
@@ -148,7 +148,7 @@ for (const [kind, open] of [
       );
     });
 
-    it('counts in its window what it wrote to this socket, also when it has to read that again', async () => {
+    it('hosted delivery counts only posts sent on the current socket against the window, also after hibernation', async () => {
       const first = await site.bound();
       const ann = await site.agent(first, 'Ann');
       await plantRows(site, ann, 500);
@@ -171,7 +171,7 @@ for (const [kind, open] of [
       );
     });
 
-    it('drains the queued rows below before it writes a higher one', async () => {
+    it('hosted delivery sends older queued posts before a new one', async () => {
       const peer = await site.bound();
       const ann = await site.agent(peer, 'Ann');
       await plantRows(site, ann, 3);
@@ -181,7 +181,7 @@ for (const [kind, open] of [
       await site.marked(ann, ['delivered', 'delivered', 'delivered', 'delivered']);
     });
 
-    it('skips an expired row, counts it, and leaves no gap for ever', async () => {
+    it('hosted delivery skips and counts an expired post, and moves the cursor past it', async () => {
       const first = await site.bound();
       const ann = await site.agent(first, 'Ann');
       first.cut();
@@ -197,7 +197,7 @@ for (const [kind, open] of [
       expect(row).toEqual({ skipped_seqs: 1 });
     });
 
-    it('sends an expired row above one that is not acknowledged yet: a missing one would end the session', async () => {
+    it('hosted delivery still sends an expired post that follows an unacknowledged one, to leave no gap', async () => {
       const first = await site.bound();
       const ann = await site.agent(first, 'Ann');
       first.cut();
@@ -210,7 +210,7 @@ for (const [kind, open] of [
       await second.delivered('Ann', [1, 2, 3]);
     });
 
-    it('retries queued rows of a live identity from the alarm, with nobody’s help', async () => {
+    it('the hosted alarm retries the queued posts of a connected agent without any request', async () => {
       const peer = await site.bound();
       const ann = await site.agent(peer, 'Ann');
       await plantRows(site, ann, 2);
@@ -218,7 +218,7 @@ for (const [kind, open] of [
       expect(peer.seqs('Ann')).toEqual([1, 2]);
     });
 
-    it('gives numbers without a gap and none twice to posts that come together', async () => {
+    it('concurrent hosted posts get sequence numbers without gaps or duplicates', async () => {
       const peer = await site.bound();
       const ann = await site.agent(peer, 'Ann');
       const posts = await Promise.all(Array.from({ length: 40 }, (_, index) => site.post(`post ${index}`)));
@@ -236,7 +236,7 @@ for (const [kind, open] of [
       expect(new Set(await site.statuses(ann))).toEqual(new Set(['delivered']));
     });
 
-    it('answers a repeated idempotency key with the first post', async () => {
+    it('the hosted API answers a repeated idempotency key with the first post', async () => {
       const peer = await site.bound();
       await site.agent(peer, 'Ann');
       const body = { text: 'once', idempotency_key: 'k1' };
@@ -248,7 +248,7 @@ for (const [kind, open] of [
       expect(peer.seqs('Ann')).toEqual([1]);
     });
 
-    it('takes the same key of another sender, of the next agent of its name, or on another channel, for another post', async () => {
+    it('a hosted idempotency key is scoped to its sender and channel, and a new agent of the same name can reuse it', async () => {
       const peer = await site.bound();
       await site.agent(peer, 'Ann');
       await site.api('POST', '/v1/channels', { name: 'other' });
@@ -273,7 +273,7 @@ for (const [kind, open] of [
       expect(peer.seqs('Ann')).toEqual([1, 2, 3, 4]);
     });
 
-    it('writes no heartbeat that says nothing new, and one that does', async () => {
+    it('the hosted server stores a heartbeat only when its content has changed', async () => {
       const peer = await site.bound();
       // Answered after the first heartbeat was written down: the queue keeps the order.
       await peer.ask({ type: 'agent.recover', name: 'nobody', expected_agent_id: 'x' });
@@ -291,7 +291,7 @@ for (const [kind, open] of [
       );
     });
 
-    it('dispatches each pending invocation once after the register reply, and again under its id after a departure', async () => {
+    it('the hosted server dispatches a pending invocation once after registration, and again after a disconnect', async () => {
       const capabilities = [{ name: 'relay:delivery-cursor-v1' }, { name: 'spawn:x' }];
       const first = await site.bound({ capabilities });
       await stage.sql(
@@ -318,7 +318,7 @@ for (const [kind, open] of [
       expect([invoked(first.frames).length, invoked(second.frames).length]).toEqual([1, 1]);
     });
 
-    it('sends an invocation again that went to a half-open connection, to the next one of the same instance', async () => {
+    it('the hosted server resends an invocation from a half-open connection when the same instance reconnects', async () => {
       const first = await site.open();
       await first.ask(site.registerFrame());
       await stage.sql(
@@ -335,7 +335,7 @@ for (const [kind, open] of [
       expect(again.invocation_id).toBe(`inv_${site.node}`);
     });
 
-    it('sends a pending invocation again whose taking was given up and had landed', async () => {
+    it('the hosted server still sends an invocation whose dispatch write timed out but was applied', async () => {
       await stage.sql(
         sql(
           "INSERT INTO action_invocations (id, workspace_id, node_id, provider_name, action, created_at) VALUES (?, ?, ?, 'broker', 'spawn:x', 1)",
@@ -358,7 +358,7 @@ for (const [kind, open] of [
       expect(await peer.ask(result)).toMatchObject({ type: 'reply' });
     });
 
-    it('asks a known node for the proof of its token, gives a new one the token that it proposes, and keeps a node id to its workspace', async () => {
+    it('hosted node creation needs a known node’s token, accepts a proposed one, and keeps a node id to its workspace', async () => {
       const body = { node_id: site.node, name: site.node, kind: 'ws', role: 'broker', version: '1' };
       expect(await site.api('POST', '/v1/nodes', body)).toMatchObject({
         status: 409,
@@ -391,7 +391,7 @@ for (const [kind, open] of [
       });
     });
 
-    it('binds an agent of the workspace to the broker, adopts none from default, and releases by name', async () => {
+    it('the hosted API binds an agent to the broker, refuses one bound to "default", and releases an agent by name', async () => {
       const peer = await site.bound();
       expect(await site.api('POST', '/v1/agents', { name: 'Walter', type: 'agent' })).toMatchObject({ status: 201 });
       expect(await site.post('before')).toMatchObject([{ agent: 'Walter', state: 'queued', reason: 'self_connected' }]);

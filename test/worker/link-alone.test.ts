@@ -33,7 +33,7 @@ describe('the provider link', () => {
       30_000,
     );
 
-  it('sends node.register and nothing else until it is accepted', async () => {
+  it('the provider link sends node.register and nothing else until it is accepted', async () => {
     peer.answer = () => undefined;
     const link = linked({ numbers: { registerMs: 400 } });
     await failed(link, 'register_timeout', 2);
@@ -43,7 +43,7 @@ describe('the provider link', () => {
     expect(link.healths.some((health) => health.connected)).toBe(false);
   });
 
-  it('closes the socket with every failure, and has none open while it waits', async () => {
+  it('the provider link closes the socket with every failure, and has none open while it waits', async () => {
     // Longer than a busy machine takes to look: what is seen of the first link is its wait.
     peer.answer = refusing('provider_instance_conflict', { retry_after_ms: 50_000 });
     const link = linked();
@@ -71,20 +71,23 @@ describe('the provider link', () => {
     ['a million million', { retry_after_ms: 1e12 }, 10, 20],
     ['a text', { retry_after_ms: 'soon' }, 10, 20],
     ['nothing', {}, 10, 20],
-  ])('believes guidance that makes sense and nothing else: %s', async (_, more, least, most) => {
-    peer.answer = refusing('provider_instance_conflict', more);
-    const link = linked();
-    const waiting = await until(
-      () => link.told.find(({ event }) => event === 'link.waiting'),
-      () => link.health,
-    );
-    expect(waiting.facts.waitMs).toBeGreaterThanOrEqual(least);
-    expect(waiting.facts.waitMs).toBeLessThanOrEqual(most);
-    peer.answer = obliging();
-    await link.certified('Ann');
-  });
+  ])(
+    'the provider link follows a retry delay from the server only if it is valid: %s',
+    async (_, more, least, most) => {
+      peer.answer = refusing('provider_instance_conflict', more);
+      const link = linked();
+      const waiting = await until(
+        () => link.told.find(({ event }) => event === 'link.waiting'),
+        () => link.health,
+      );
+      expect(waiting.facts.waitMs).toBeGreaterThanOrEqual(least);
+      expect(waiting.facts.waitMs).toBeLessThanOrEqual(most);
+      peer.answer = obliging();
+      await link.certified('Ann');
+    },
+  );
 
-  it('never is Ready with a peer that does not take cursors (an old server)', async () => {
+  it('the provider link never becomes Ready with an old server that does not support cursors', async () => {
     peer.answer = (frame, connection) =>
       connection.say({
         type: 'reply',
@@ -104,7 +107,7 @@ describe('the provider link', () => {
     expect(frames('inventory.sync')).toEqual([]);
   });
 
-  it('ends the attempt at a deliver that comes before the registration was accepted, without an ack', async () => {
+  it('the provider link ends the attempt, without an ack, on a delivery before its registration was accepted', async () => {
     peer.answer = (frame, connection) => {
       if (frame.type === 'node.register') connection.say(deliverOf('Ann', 1));
     };
@@ -114,7 +117,7 @@ describe('the provider link', () => {
     expect(link.deliveries).toEqual([]);
   });
 
-  it('takes no deliver for an identity without a cursor on this connection', async () => {
+  it('the provider link ignores a delivery for an agent that has no cursor on this connection', async () => {
     const ready = obliging();
     peer.answer = (frame, connection) => {
       ready(frame, connection);
@@ -127,7 +130,7 @@ describe('the provider link', () => {
     expect(frames('delivery.ack')).toEqual([]);
   });
 
-  it('surfaces only the next one; a duplicate is acknowledged again, a gap is not, and one that stays ends the session', async () => {
+  it('the provider link surfaces in sequence, acknowledges a duplicate again, and ends the session on a lasting gap', async () => {
     const link = linked();
     await link.certified('Ann');
     const [connection] = peer.connections;
@@ -140,7 +143,7 @@ describe('the provider link', () => {
     expect(link.told.filter(({ event }) => event === 'link.gap')[0]?.facts).toMatchObject({ expected: 3, seq: 4 });
   });
 
-  it('acknowledges the contiguous prefix of what was confirmed, in whatever order that happens', async () => {
+  it('the provider link acknowledges the contiguous prefix of deliveries that were confirmed in any order', async () => {
     const link = linked({ confirms: false });
     await link.certified('Ann');
     for (const seq of [1, 2, 3]) peer.connections[0]?.say(deliverOf('Ann', seq));
@@ -155,7 +158,7 @@ describe('the provider link', () => {
     expect(frames('delivery.ack').map((frame) => frame.up_to_seq)).toEqual([3]);
   });
 
-  it('says an acknowledgement again that the peer did not store, until an inventory has it, and no more after that', async () => {
+  it('the provider link repeats an ack that the server did not store, until an inventory shows it stored', async () => {
     const oblige = obliging();
     let acks = 0;
     peer.answer = (frame, connection) => {
@@ -183,7 +186,7 @@ describe('the provider link', () => {
     expect(peer.connections.length).toBe(1);
   });
 
-  it('moves over what the peer says will not come, and counts it as skipped', async () => {
+  it('the provider link moves its cursor past deliveries that the server skipped, and counts them', async () => {
     const cursors = new Map([['id_Ann', 0]]);
     peer.answer = obliging(cursors);
     const link = linked();
@@ -199,7 +202,7 @@ describe('the provider link', () => {
     expect(link.told.find(({ event }) => event === 'link.skipped')?.facts).toMatchObject({ from: 1, to: 3 });
   });
 
-  it('dials again if what it refused behind skipped deliveries does not come again', async () => {
+  it('the provider link reconnects if a delivery that it refused after skipped ones is not sent again', async () => {
     const cursors = new Map([['id_Ann', 0]]);
     peer.answer = obliging(cursors);
     const link = linked();
@@ -210,7 +213,7 @@ describe('the provider link', () => {
     expect(link.seqs('Ann')).toEqual([]);
   });
 
-  it('lets its back-off start over only after an answered inventory', async () => {
+  it('the provider link resets its back-off only after an answered inventory', async () => {
     peer.upgrade = (count) => (count <= 4 || count === 6 ? 503 : undefined);
     const link = linked({ numbers: { backOffMs: 20, backOffLimitMs: 10_000 } });
     await until(
@@ -228,7 +231,7 @@ describe('the provider link', () => {
     expect(after.slice(4)).toEqual([1, 2]);
   });
 
-  it('dials again after a 503 and after no answer at all, each try within its bound', async () => {
+  it('the provider link reconnects after 503 answers, and counts them as failures', async () => {
     peer.upgrade = (count) => (count <= 2 ? 503 : undefined);
     const link = linked();
     await link.certified('Ann');
@@ -246,7 +249,7 @@ describe('the provider link', () => {
       } as const,
     ],
   ])(
-    'waits with longer and longer rests for a peer whose name does not resolve, says so each time, and is ready when it does, with %s (UPD-21)',
+    'the provider link backs off while a host name does not resolve, logs each try, then connects with %s',
     async (_, token) => {
       const name = 'node.mesh.invalid';
       let tries = 0;
@@ -267,7 +270,7 @@ describe('the provider link', () => {
     },
   );
 
-  it('asks again when the directory does not answer, and takes nobody offline meanwhile', async () => {
+  it('the provider link retries an unavailable agent directory, and takes no agent offline meanwhile', async () => {
     let asked = 0;
     peer.table = (_, response) => {
       asked += 1;
@@ -292,7 +295,7 @@ describe('the provider link', () => {
     expect(frames('inventory.sync').every((frame) => (frame.agents as unknown[]).length === 1)).toBe(true);
   });
 
-  it('provides its agents also when the directory does not answer about one that was refused before', async () => {
+  it('the provider link serves its other agents while the directory is unavailable for one that was refused', async () => {
     let isDown = false;
     const bob = { id: 'id_Bob', location_type: 'via_node', location_node_id: 'n2', provider_name: 'broker' };
     peer.table = (request, response) => {
@@ -318,7 +321,7 @@ describe('the provider link', () => {
     await link.certified('Ann');
   });
 
-  it('takes a peer for gone that answers nothing, however open its socket is and whatever it sends', async () => {
+  it('the provider link drops a server that answers no request, even if its socket is open and sends frames', async () => {
     const link = linked({ numbers: { deadMs: 3_000, inventoryMs: 100 } });
     await link.certified('Ann');
     const before = Number(link.health.counters['failures{no_reply}'] ?? 0);
@@ -330,7 +333,7 @@ describe('the provider link', () => {
   });
 
   it.each(['BackingOff', 'Registering'] as const)(
-    'is over at once when it is stopped in %s, and dials no more',
+    'the provider link ends at once when it is stopped in %s, and does not reconnect',
     async (state) => {
       peer.answer =
         state === 'BackingOff' ? refusing('provider_instance_conflict', { retry_after_ms: 300 }) : () => undefined;
@@ -357,7 +360,7 @@ describe('the provider link', () => {
     },
   );
 
-  it('passes over what it cannot read, counts it, and tells each kind once', async () => {
+  it('the provider link skips and counts unreadable frames, and logs each kind once', async () => {
     const link = linked();
     await link.certified('Ann');
     const [connection] = peer.connections;
@@ -374,7 +377,7 @@ describe('the provider link', () => {
     expect(link.told.filter(({ event }) => event === 'link.unreadable').length).toBe(4);
   });
 
-  it('tells every transition and every rejection, and never the token', async () => {
+  it('the provider link logs its state changes when it is rejected, and never logs the token', async () => {
     peer.answer = refusing('provider_instance_conflict', { retry_after_ms: 20, message: 'held by another' });
     const link = linked();
     await until(
@@ -391,7 +394,7 @@ describe('the provider link', () => {
   it.each([
     ['two lines', 'nt_live_one\nnt_live_two'],
     ['a letter that no header takes', 'nt_live_ł'],
-  ])('dials again when the token is %s, says so each time, and is ready with one that fits', async (_, unfit) => {
+  ])('the provider link retries while its token is %s, and connects once the token is valid', async (_, unfit) => {
     let token = unfit;
     const link = linked({ token: () => token });
     await failed(link, 'dial_refused', 2);

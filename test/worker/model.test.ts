@@ -32,7 +32,7 @@ const stages = [
 ] as const;
 
 for (const [kind, open, together] of stages.filter(([name]) => name.includes(on)))
-  describe(`random lives of a node on ${kind} keep every promise`, () => {
+  describe(`random scenarios of a hosted node on ${kind}`, () => {
     let stage: Stage;
     beforeAll(async () => {
       stage = await open({ bounds });
@@ -40,7 +40,7 @@ for (const [kind, open, together] of stages.filter(([name]) => name.includes(on)
     afterAll(() => stage?.close());
 
     it.each(parts.map((part) => [part[0], part.at(-1), part] as const))(
-      'seeds %i to %i',
+      'a hosted node keeps its delivery guarantees in the random scenarios of seeds %i to %i',
       { timeout: 600_000 },
       async (_first, _last, part) => {
         expect((await liveAll(stage, part, together)).join('\n\n')).toBe('');

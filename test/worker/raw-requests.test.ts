@@ -54,13 +54,13 @@ describe('the in-process server', () => {
     ['a path of two slashes', 'GET //'],
     ['a URL with credentials', 'GET http://ann:secret@hosted/v1/node/ws'],
     ['a method that is not taken', 'TRACE /v1/node/ws'],
-  ])('refuses %s with 400, as a request and as an upgrade, and serves on', async (_, line) => {
+  ])('the hosted server refuses %s with 400, as a request and as an upgrade, and keeps serving', async (_, line) => {
     for (const headers of [UPGRADE, PLAIN])
       expect(await statusOf(stage.url, `${line} HTTP/1.1\r\nHost: hosted\r\n${headers}\r\n\r\n`)).toBe(400);
     await serves();
   });
 
-  it('refuses an upgrade elsewhere, and one whose body never comes, by what it asks for', async () => {
+  it('the hosted server answers an upgrade with 404 for a wrong path and 401 for a bad token, without awaiting a body', async () => {
     const upgrade = (line: string, more = '') =>
       statusOf(stage.url, `${line} HTTP/1.1\r\nHost: hosted\r\n${UPGRADE}${more}\r\n\r\n`);
     expect(await upgrade('GET /v1/agent')).toBe(404);
@@ -69,7 +69,7 @@ describe('the in-process server', () => {
     await serves();
   });
 
-  it('closes the connection of a refused upgrade within its bound, though the peer keeps its half open', async () => {
+  it('the hosted server closes the connection of a refused upgrade, even if the peer keeps its side open', async () => {
     const socket = await refusedHalfOpen(stage.url);
     // Only a connection that is closed on both ways resets who still writes.
     await until(
@@ -81,14 +81,14 @@ describe('the in-process server', () => {
     );
   });
 
-  it('stops, though a peer whose upgrade was refused keeps its half open', async () => {
+  it('the hosted server shuts down although a peer whose upgrade was refused keeps its side open', async () => {
     const own = await openInProcess({ bounds: roomy });
     const socket = await refusedHalfOpen(own.url);
     await own.close();
     socket.destroy();
   });
 
-  it('refuses a body with 413 at the first byte above its bound, whether its end comes or not', async () => {
+  it('the hosted server answers 413 at the first byte above the body limit, without waiting for the end', async () => {
     const post = (header: string, body: string) =>
       statusOf(stage.url, `POST /v1/agents HTTP/1.1\r\nHost: hosted\r\n${PLAIN}\r\n${header}\r\n\r\n${body}`);
     const chunk = (bytes: number) => `${bytes.toString(16)}\r\n${'x'.repeat(bytes)}`;

@@ -29,24 +29,27 @@ describe.each([
     },
   );
 
-  it.each(['1.0.0', 'relay-broker/12.4.1'])('half a surrogate pair reaches a peer %s as U+FFFD', async (version) => {
-    const half = 'build passed 🎉'.slice(0, 14);
-    const whole = 'a backslash, \\ud83c, and 🎉 stay';
-    const id = await site.agent(await site.bound(), 'ann');
-    for (const text of [half, whole]) await site.post(text);
-    const peer = await site.open();
-    await peer.ask({ ...site.registerFrame(), version });
-    await site.inventory(peer, [{ id, name: 'ann' }]);
-    await peer.delivered('ann', [2]);
-    const posted = await site.api('POST', '/v1/dm', { to: 'ann', text: '\\\udf89' }, RELAY);
-    await peer.delivered('ann', [3]);
-    expect(texts(peer)).toEqual(['build passed \ufffd', whole, '\\\ufffd']);
-    expect(posted.data.message).toMatchObject({ text: '\\\ufffd' });
-    const refusal = await peer.ask({ type: 'agent.register', name: 'bob', [half]: 1 });
-    expect(refusal.message).toContain('build passed \ufffd');
-  });
+  it.each(['1.0.0', 'relay-broker/12.4.1'])(
+    'half a surrogate pair in a hosted post reaches a peer of version %s as U+FFFD',
+    async (version) => {
+      const half = 'build passed 🎉'.slice(0, 14);
+      const whole = 'a backslash, \\ud83c, and 🎉 stay';
+      const id = await site.agent(await site.bound(), 'ann');
+      for (const text of [half, whole]) await site.post(text);
+      const peer = await site.open();
+      await peer.ask({ ...site.registerFrame(), version });
+      await site.inventory(peer, [{ id, name: 'ann' }]);
+      await peer.delivered('ann', [2]);
+      const posted = await site.api('POST', '/v1/dm', { to: 'ann', text: '\\\udf89' }, RELAY);
+      await peer.delivered('ann', [3]);
+      expect(texts(peer)).toEqual(['build passed \ufffd', whole, '\\\ufffd']);
+      expect(posted.data.message).toMatchObject({ text: '\\\ufffd' });
+      const refusal = await peer.ask({ type: 'agent.register', name: 'bob', [half]: 1 });
+      expect(refusal.message).toContain('build passed \ufffd');
+    },
+  );
 
-  describe('the release of an agent whose provider cannot hear it', () => {
+  describe('the release of an agent whose provider is unreachable', () => {
     const capabilities = [{ name: CURSOR }, { name: 'release' }];
     const invocations = () => site.rows('SELECT status FROM action_invocations WHERE node_id = ?', site.node);
 
@@ -59,13 +62,13 @@ describe.each([
       return id;
     }
 
-    it('reaches the next connection while the name is free', async () => {
+    it('an undelivered release of a hosted agent reaches the next connection while the name is still free', async () => {
       const id = await releasedUnheard();
       const next = await site.bound({ capabilities });
       expect(await next.heard(({ type }) => type === 'action.invoke', 'the release')).toMatchObject({ agent_id: id });
     });
 
-    it('is cancelled once another agent has the name', async () => {
+    it('an undelivered release of a hosted agent is cancelled once another agent has the name', async () => {
       await releasedUnheard();
       await site.api('POST', '/v1/agents', { name: 'w' });
       const next = await site.bound({ capabilities });
@@ -75,7 +78,7 @@ describe.each([
     });
   });
 
-  it('the workspace key replaces the token of a node, which ends the old one and its sockets', async () => {
+  it('rotating a node’s token needs the workspace key, invalidates the old token and closes its sockets', async () => {
     const old = await site.bound();
     const id = await site.agent(old, 'ann');
     await site.post('waits');
@@ -92,7 +95,7 @@ describe.each([
     next.cut();
   });
 
-  it('the workspace key removes a node, and a link without its token gets the waiting posts', async (test) => {
+  it('deleting a node needs the workspace key, and a link that recreates the node gets the waiting posts', async (test) => {
     const old = await site.bound({ capabilities: [{ name: CURSOR }, { name: 'release' }] });
     for (const name of ['ann', 'gone']) await site.agent(old, name);
     await site.post('before');
@@ -124,7 +127,7 @@ describe.each([
     expect(texts(peer)).toEqual(['before', 'last']);
   });
 
-  it('an agent on no node gives up the posts of a channel that it leaves, and gets its others later', async (test) => {
+  it('a hosted agent without a node loses the pending posts of a channel that it leaves, and gets its others later', async (test) => {
     const relay = new RelayCast({ apiKey: site.key, baseUrl: site.stage.url });
     const { token } = await relay.agents.register({ name: 'ann' });
     const post = (text: string) => site.api('POST', '/v1/channels/general/messages', { text, idempotency_key: text });
@@ -154,7 +157,7 @@ describe.each([
     await expect(agents.register({ name: 'bob', persona: 'x'.repeat(20_000) })).rejects.toThrow('persona');
   });
 
-  it('a profile that is nested too deeply to be changed later is refused', async () => {
+  it('the hosted API refuses an agent profile that is nested more than 100 levels deep', async () => {
     const nested = (depth: number): object => (depth === 1 ? {} : { a: nested(depth - 1) });
     for (const profile of [{ capabilities: nested(1_200) }, { skills: [nested(1_200)] }]) {
       const { error } = await site.api('POST', '/v1/agents', { name: 'ann', ...profile });
@@ -173,7 +176,7 @@ describe.each([
         .split('\n')
         .filter((line) => line.includes(event) && line.includes(String(id)));
 
-    it('shows in the status and once in the log, and moves again when the delivery is skipped', async (test) => {
+    it('a stuck cursor shows in the agent’s status and once in the log, and moves again when the delivery is skipped', async (test) => {
       const link = new Linked({ url: site.stage.url, ...site.at, token: site.token, agents: ['ann'], confirms: false });
       test.onTestFinished(() => link.leave());
       await link.certified('ann');
@@ -193,7 +196,7 @@ describe.each([
       expect(logged('cursor.stuck', data.agent_id).filter((line) => /seq\W+1,/.test(line))).toHaveLength(1);
     });
 
-    it('is skipped only from the cursor on and only as far as was sent, which frees the window', async () => {
+    it('a skip must start at the cursor and cover only sent deliveries, and it frees the window', async () => {
       const peer = await site.bound();
       const id = await site.agent(peer, 'ann');
       await plantRows(site, id, 600);

@@ -19,7 +19,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-it('keeps every row, knows each key that was used, and takes it of another sender for another post', async () => {
+it('the D1 migration keeps every row and used idempotency key, and lets another sender use the same key', async () => {
   const site = await Site.make(stage);
   const peer = await site.bound();
   for (const name of ['Ann', 'Bob']) await site.agent(peer, name);

@@ -15,7 +15,7 @@ afterAll(() => stage?.close());
 const WITHIN_MS = 240_000;
 
 it(
-  'a half-open incumbent is superseded after 35 seconds of silence, and told so to the millisecond before',
+  'with default timeouts a half-open provider connection is replaced after 35 seconds of silence, not before',
   async () => {
     const site = await Site.make(stage);
     try {

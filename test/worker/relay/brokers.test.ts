@@ -13,7 +13,7 @@ const on = brokersOn();
 describe.concurrent.each(['Node.js', 'workerd'])('on %s', { timeout: 240_000 }, (runtime) => {
   const started = on(runtime);
 
-  it('a broker that meets its own half-open connection converges without an operator', async (test) => {
+  it('a restarted relay broker recovers from a conflict with its own half-open connection without an operator', async (test) => {
     const { site, proxy, broker, token } = await started(test);
     proxy.strand();
     await broker.stop('SIGKILL');
@@ -33,7 +33,7 @@ describe.concurrent.each(['Node.js', 'workerd'])('on %s', { timeout: 240_000 }, 
   });
 
   it.for(['12.4.1', '9.1.6'] as const)(
-    '%s sends and shows posts and direct messages, and uses a name again',
+    'relay broker %s sends and shows posts and direct messages, and can reuse a worker’s name',
     async (version, test) => {
       const { site, broker, token } = await started(test, version);
       const peer = await site.bound();
@@ -63,7 +63,7 @@ describe.concurrent.each(['Node.js', 'workerd'])('on %s', { timeout: 240_000 }, 
     },
   );
 
-  it('unacknowledged rows are shown once and in order, across a restart of the server and of the broker', async (test) => {
+  it('a relay broker shows unacknowledged posts once and in order, across restarts of the server and the broker', async (test) => {
     const { stage, site, proxy, broker, token, has, at } = await started(test);
     await has('w', 'status', 'online');
     proxy.hold('toBroker');
@@ -86,7 +86,7 @@ describe.concurrent.each(['Node.js', 'workerd'])('on %s', { timeout: 240_000 }, 
     expect(await broker.shown('w', 'new')).toEqual(posts('missed', 'new'));
   });
 
-  it('a poisoned agent hears again after the repair', async (test) => {
+  it('a relay worker that was wrongly bound to the provider "default" gets its posts after the repair', async (test) => {
     const { stage, site, proxy, broker } = await started(test);
     await site.rows(
       "UPDATE agents SET provider_name = 'default' WHERE workspace_id = ? AND name = 'w'",

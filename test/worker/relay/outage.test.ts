@@ -12,7 +12,7 @@ const { OUTAGE_WORKERS: workers = '2', OUTAGE_POSTS: backlog = '60' } = process.
 describe.concurrent.each(['Node.js', 'workerd'])('on %s', { timeout: 1_200_000 }, (runtime) => {
   const started = on(runtime);
 
-  it('a backlog is shown once and in order, across a half-open connection and a cut in the replay', async (test) => {
+  it('a relay broker shows a backlog once and in order, across a half-open connection and a cut in the replay', async (test) => {
     const { stage, site, proxy, broker, token } = await started(test);
     const tokens = new Map([['w', token]]);
     for (const nth of upTo(Number(workers) - 1)) tokens.set(`w${nth}`, await broker.spawn(`w${nth}`));
@@ -49,7 +49,7 @@ describe.concurrent.each(['Node.js', 'workerd'])('on %s', { timeout: 1_200_000 }
     expect(invocations).toEqual([{ status: 'cancelled' }]);
   });
 
-  it('a worker is shown half an emoji, and its stuck cursor is found and skipped', async (test) => {
+  it('a relay worker gets a post with half an emoji, and its stuck cursor after a crash is reported and skipped', async (test) => {
     const { site, broker, token, has } = await started(test);
     await site.post('build passed 🎉'.slice(0, 14));
     await broker.shown('w', 'build passed \ufffd');

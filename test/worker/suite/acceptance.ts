@@ -22,7 +22,7 @@ export interface Scene {
 export type Line = (scene: Scene) => Promise<void>;
 
 export const lines = {
-  async 'a clean reconnect stays healthy'({ site, disturb }) {
+  async 'a hosted provider stays healthy across a clean reconnect'({ site, disturb }) {
     const first = await site.bound();
     const ann = await site.agent(first, 'Ann');
     await disturb();
@@ -38,7 +38,7 @@ export const lines = {
     await second.delivered('Ann', [1]);
   },
 
-  async 'a half-open incumbent is superseded within its bound and the new provider becomes ready with nobody’s help'({
+  async 'a new provider instance replaces a half-open one in time, and becomes ready without an operator'({
     site,
     disturb,
   }) {
@@ -62,7 +62,7 @@ export const lines = {
     expect(await site.providerRow('broker')).toMatchObject({ status: 'online', instance_id: 'after' });
   },
 
-  async 'a half-open incumbent that nobody challenges is reaped and offline within its bound'({ site, disturb }) {
+  async 'a half-open provider connection that nobody replaces is closed and marked offline in time'({ site, disturb }) {
     const { peer, proxy } = await site.openThroughProxy();
     await peer.ask(site.registerFrame());
     const ann = await site.agent(peer, 'Ann');
@@ -107,7 +107,7 @@ export const lines = {
     else expect(await site.dump()).toBe(before);
   },
 
-  async 'no agent can be stamped default from a rejected socket'({ site, disturb }) {
+  async 'a socket whose registration was rejected cannot bind an agent to the provider "default"'({ site, disturb }) {
     const incumbent = await site.bound({ instance: 'incumbent' });
     const challenger = await site.open();
     await disturb();
@@ -129,7 +129,7 @@ export const lines = {
     expect(incumbent.closed).toBeUndefined();
   },
 
-  async 'the hosted register accepts the cursor capability'({ site, disturb }) {
+  async 'the hosted server accepts the cursor capability in a registration'({ site, disturb }) {
     const peer = await site.open();
     await disturb();
     const advertised = [
@@ -146,7 +146,10 @@ export const lines = {
     expect(reply.data).toMatchObject({ id: site.node, live: true, provider: { name: 'broker', instance_id: 'i1' } });
   },
 
-  async 'no deliver before the cursor-bearing reply and the readiness transition'({ site, disturb }) {
+  async 'the hosted server delivers nothing to an agent before it has sent its cursor and marked it ready'({
+    site,
+    disturb,
+  }) {
     const first = await site.bound();
     const ann = await site.agent(first, 'Ann');
     first.close();
@@ -187,7 +190,7 @@ export const lines = {
     expect(next.seqs('Ann')).toEqual([1, 2, 3]);
   },
 
-  async 'a frame to an unready identity is not reported delivered'({ site, disturb }) {
+  async 'a frame to an agent that is not ready is not reported delivered'({ site, disturb }) {
     const peer = await site.bound();
     await site.agent(peer, 'Ann');
     await disturb();
@@ -204,7 +207,7 @@ export const lines = {
     expect(row).toEqual({ status: 'queued', last_dispatch_error: 'not_ready' });
   },
 
-  async 'delivered but unacked rows replay exactly once after readiness, ascending, and acked ones never'({
+  async 'unacknowledged posts replay once and in order when their agent is ready, and acknowledged ones never'({
     site,
     disturb,
   }) {
@@ -235,7 +238,7 @@ export const lines = {
     expect(new Set(await site.statuses(ann))).toEqual(new Set(['acked']));
   },
 
-  async 'two provider names stay valid side by side'({ site, disturb }) {
+  async 'two providers with different names work side by side on one node'({ site, disturb }) {
     const broker = await site.bound({ provider: 'broker', instance: 'b' });
     const other = await site.bound({ provider: 'other', instance: 'o' });
     await site.agent(broker, 'Ann');
@@ -255,7 +258,7 @@ export const lines = {
     expect(other.closed).toBeUndefined();
   },
 
-  async 'a conflict tells for how long, and a retry after that converges'({ site, disturb }) {
+  async 'a registration conflict says how long to wait, and a retry after that time succeeds'({ site, disturb }) {
     const { peer: old, proxy } = await site.openThroughProxy();
     await old.ask(site.registerFrame({ instance: 'before' }));
     const challenger = await site.open();
@@ -278,9 +281,9 @@ export type LineName = keyof typeof lines;
 
 /** The lines that wait for a bound. The others hold whatever the bounds are. */
 export const bounded: readonly LineName[] = [
-  'a half-open incumbent is superseded within its bound and the new provider becomes ready with nobody’s help',
-  'a half-open incumbent that nobody challenges is reaped and offline within its bound',
-  'a conflict tells for how long, and a retry after that converges',
+  'a new provider instance replaces a half-open one in time, and becomes ready without an operator',
+  'a half-open provider connection that nobody replaces is closed and marked offline in time',
+  'a registration conflict says how long to wait, and a retry after that time succeeds',
 ];
 
 /** Five frames of a peer that does not wait for its registration. */

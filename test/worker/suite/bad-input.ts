@@ -32,7 +32,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
     };
     const unchanged = async (before: string) => expect(stable(await site.dump())).toEqual(stable(before));
 
-    it('refuses what is no message, on a bound socket as on an unbound one, and changes nothing', async () => {
+    it('the hosted server refuses malformed frames on registered and unregistered sockets, and changes nothing', async () => {
       const { peer, before } = await ready();
       const unbound = await site.open();
       const bad = [
@@ -73,7 +73,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       ['an unknown type', { type: 'agents.register', name: 'Eve' }],
       ['a type of the prototype', { type: 'constructor' }],
       ['a result with both ends', { type: 'action.result', invocation_id: 'i', output: 1, error: 1 }],
-    ])('refuses %s with invalid_message and the id, and changes nothing', async (_, frame) => {
+    ])('the hosted server refuses %s with invalid_message and the id, and changes nothing', async (_, frame) => {
       const { peer, before } = await ready();
       expect(await peer.ask(frame)).toMatchObject({ type: 'error', ok: false, code: 'invalid_message' });
       await unchanged(before);
@@ -109,14 +109,14 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
         { type: 'node.heartbeat', provider: { name: 'other', instance_id: 'i1' }, active_agents: 0, handlers_live: 0 },
         'provider_not_registered',
       ],
-    ])('refuses %s by its own code, and changes nothing', async (_, frame, code) => {
+    ])('the hosted server refuses %s with a specific error code, and changes nothing', async (_, frame, code) => {
       const { peer, ann, before } = await ready();
       const full = frame.type === 'agent.deregister' ? { agent_id: ann, ...frame } : frame;
       expect(await peer.ask(full)).toMatchObject({ type: 'error', code });
       await unchanged(before);
     });
 
-    it('refuses a register for another node and leaves the socket unbound', async () => {
+    it('the hosted server refuses a registration for another node, and leaves the socket unbound', async () => {
       const { before } = await ready();
       const peer = await site.open();
       const frame = { ...site.registerFrame({ provider: 'second' }), node_id: 'node_of_others' };
@@ -127,7 +127,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       await unchanged(before);
     });
 
-    it('drops an ack beyond the highest delivered row whole', async () => {
+    it('the hosted server ignores an ack beyond the highest delivered sequence number', async () => {
       const { peer, ann, before } = await ready();
       peer.send({ type: 'delivery.ack', agent: 'Ann', up_to_seq: 2 });
       peer.send({ type: 'delivery.ack', agent: 'Ann', up_to_seq: Number.MAX_SAFE_INTEGER });
@@ -141,29 +141,32 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
     it.each([
       ['deregistered by its peer', (peer: Peer, ann: string) => peer.ask({ type: 'agent.deregister', agent_id: ann })],
       ['released over HTTP', () => site.api('POST', '/v1/agents/release', { name: 'Ann' })],
-    ])('does not take an ack of an agent that was %s for the next one of its name', async (_, release) => {
-      const peer = await site.bound();
-      const first = await site.agent(peer, 'Ann');
-      for (const text of ['one', 'two', 'three']) await site.post(text);
-      await peer.delivered('Ann', [1, 2, 3]);
-      await release(peer, first);
-      const next = await site.agent(peer, 'Ann');
-      peer.send({ type: 'delivery.ack', agent: 'Ann', up_to_seq: 3 });
-      // Answered after the ack was looked at: the queue keeps the order.
-      await peer.ask({ type: 'agent.recover', name: 'Zoe', expected_agent_id: 'x' });
-      expect(await site.cursor(next)).toBe(0);
-      for (const text of ['four', 'five', 'six']) await site.post(text);
-      peer.cut();
-      await until(async () => (await site.providerRow('broker'))?.status === 'offline', 'the provider goes offline');
-      const again = await site.bound();
-      const reply = await site.inventory(again, [{ id: next, name: 'Ann' }]);
-      expect(reply.data).toMatchObject({ cursors: [{ agent_id: next, delivery_ack_seq: 0 }] });
-      await again.delivered('Ann', [1, 2, 3]);
-      again.send({ type: 'delivery.ack', agent: 'Ann', up_to_seq: 3 });
-      await until(async () => (await site.cursor(next)) === 3, 'its own ack is taken');
-    });
+    ])(
+      'the hosted server does not apply the ack of an agent that was %s to a new agent of that name',
+      async (_, release) => {
+        const peer = await site.bound();
+        const first = await site.agent(peer, 'Ann');
+        for (const text of ['one', 'two', 'three']) await site.post(text);
+        await peer.delivered('Ann', [1, 2, 3]);
+        await release(peer, first);
+        const next = await site.agent(peer, 'Ann');
+        peer.send({ type: 'delivery.ack', agent: 'Ann', up_to_seq: 3 });
+        // Answered after the ack was looked at: the queue keeps the order.
+        await peer.ask({ type: 'agent.recover', name: 'Zoe', expected_agent_id: 'x' });
+        expect(await site.cursor(next)).toBe(0);
+        for (const text of ['four', 'five', 'six']) await site.post(text);
+        peer.cut();
+        await until(async () => (await site.providerRow('broker'))?.status === 'offline', 'the provider goes offline');
+        const again = await site.bound();
+        const reply = await site.inventory(again, [{ id: next, name: 'Ann' }]);
+        expect(reply.data).toMatchObject({ cursors: [{ agent_id: next, delivery_ack_seq: 0 }] });
+        await again.delivered('Ann', [1, 2, 3]);
+        again.send({ type: 'delivery.ack', agent: 'Ann', up_to_seq: 3 });
+        await until(async () => (await site.cursor(next)) === 3, 'its own ack is taken');
+      },
+    );
 
-    it('does not take an ack, a recovery or a release for an agent of another provider', async () => {
+    it('the hosted server refuses an ack, a recovery or a release for an agent of another provider', async () => {
       const { ann } = await ready();
       const other = await site.bound({ provider: 'other', instance: 'o' });
       const before = await site.dump();
@@ -182,7 +185,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       await unchanged(before);
     });
 
-    it('rejects the bad members of an inventory by name and takes the rest, a default row never', async () => {
+    it('the hosted server rejects the invalid agents of an inventory, also those bound to "default", and takes the rest', async () => {
       const { peer, ann } = await ready();
       const bob = await site.agent(peer, 'Bob');
       const other = await site.bound({ provider: 'other', instance: 'o' });
@@ -225,7 +228,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       ]);
     });
 
-    it('closes a socket with 1009 for a frame above the cap, and its provider departs', async () => {
+    it('the hosted server closes a socket with 1009 for an oversized frame, and marks its provider offline', async () => {
       const { peer } = await ready();
       peer.quiet();
       peer.send({ type: 'agent.register', name: 'x'.repeat(MIB) });
@@ -236,7 +239,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       );
     });
 
-    it('closes a socket with 1008 that sends faster than its queue takes', async () => {
+    it('the hosted server closes a socket with 1008 when it overflows its request queue', async () => {
       const { peer } = await ready();
       peer.quiet();
       // Each of them hangs: it cannot drain faster than it fills, however slowly the frames are read.
@@ -248,7 +251,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       await stage.trouble(site.at, null);
     });
 
-    it('takes a second register while the first is in flight as one more register', async () => {
+    it('the hosted server accepts a second registration sent before the first is answered, and the second wins', async () => {
       const peer = await site.open();
       peer.send({ id: 'one', ...site.registerFrame({ instance: 'i1' }) });
       peer.send({ id: 'two', ...site.registerFrame({ instance: 'i2' }) });
@@ -257,7 +260,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       expect(await site.providerRow('broker')).toMatchObject({ instance_id: 'i2', status: 'online' });
     });
 
-    it('keeps the attachment far from its limit with the longest names there are', async () => {
+    it('a hosted socket keeps working across hibernation with the longest allowed names', async () => {
       const longest = 'ä'.repeat(64);
       const peer = await site.open();
       const reply = await peer.ask(site.registerFrame({ provider: longest, instance: longest }));
@@ -267,7 +270,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       expect(await site.post('hello')).toMatchObject([{ agent: longest, state: 'delivered' }]);
     });
 
-    it('serves 1,000 agents on one socket', async () => {
+    it('the hosted server serves 1,000 agents on one socket', async () => {
       const peer = await site.bound();
       const agents = Array.from({ length: 1_000 }, (_, index) => ({
         id: `${site.workspace}_a${index}`,
@@ -320,7 +323,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       expect(new Set(peer.deliveries.map((frame) => frame.agent_id)).size).toBe(1_000);
     });
 
-    it('refuses a bad token before the upgrade, and knows no other path', async () => {
+    it('the hosted server refuses a bad token before the upgrade, and answers 404 on unknown paths', async () => {
       const { Peer: Dialer } = await import('../support/peer.ts');
       for (const token of ['nt_live_0', 'rk_live_x', 'x'])
         await expect(Dialer.open(stage.url, token)).rejects.toThrow('refused: 401');
@@ -332,7 +335,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       expect(statuses).toEqual([426, 404, 404, 404, 404]);
     });
 
-    it('keeps a register of an old peer and of a new one apart on one node', async () => {
+    it('the hosted server keeps the registrations of an old and a new peer on one node apart', async () => {
       const old = await site.open();
       const answer = await old.ask(site.oldRegisterFrame());
       expect(answer).toMatchObject({ type: 'reply' });

@@ -94,7 +94,7 @@ export function interruptedOver(name: string, open: () => Promise<Stage>): void 
       site = made;
     });
 
-    it.each(steps)('at %s keeps every promise', async (step) => {
+    it.each(steps)('a hosted node that is reset at %s keeps its delivery guarantees', async (step) => {
       const parked = await parkedAt(site, step);
       await site.stage.reset(site.at);
       await keepsItsPromises(parked);
@@ -110,7 +110,7 @@ export function sweptOver(name: string, open: () => Promise<Stage>): void {
       site = made;
     });
 
-    it('in a sweep goes offline in the database with nobody connecting', async () => {
+    it('a hosted node that is reset during a sweep marks its provider offline without a new connection', async () => {
       const { stage } = site;
       const peer = await site.bound();
       const ann = await site.agent(peer, 'Ann');
@@ -149,7 +149,7 @@ export function interruptedTogetherOver(name: string, open: () => Promise<Stage>
       await stage?.close();
     });
 
-    it.each(steps)('at %s keeps every promise', async (step) => {
+    it.each(steps)('a hosted node whose process is killed at %s keeps its delivery guarantees', async (step) => {
       const life = parked.get(step);
       if (life === undefined) throw new Error(`no node stands at ${step}`);
       await keepsItsPromises(life);

@@ -36,7 +36,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
         async () => ({ agent, wanted: cursor, is: await site.cursor(await idOf(agent)) }),
       );
 
-    it('registers, takes its cursors, surfaces what is posted, and acknowledges what was confirmed and no more', async () => {
+    it('the provider link registers, surfaces posts, and acknowledges only those that were confirmed', async () => {
       const link = linked({ confirms: false });
       await link.certified('Ann');
       for (let index = 1; index <= 3; index += 1) await site.post(`post ${index}`);
@@ -55,7 +55,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       expect(link.health.cursors).toMatchObject([{ agent: 'Ann', received: 3, acked: 2 }]);
     });
 
-    it('says an acknowledgement again that the database did not store, on the same connection', async () => {
+    it('the provider link repeats an ack that the database did not store, on the same connection', async () => {
       const link = linked({ confirms: false });
       await link.certified('Ann');
       await site.post('the only one');
@@ -67,7 +67,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       expect(link.health.counters['frames.unasked{storage_failed}']).toBe(1);
     });
 
-    it('is not connected between the TCP connect and the accepted registration, and sends nothing else before it', async () => {
+    it('the provider link reports not connected and sends no heartbeat until its registration is accepted', async () => {
       // The object knows which node it is once somebody came.
       await site.open();
       await stage.park(site.at, 'register.owed');
@@ -83,7 +83,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       expect(link.healths.filter((health) => health.connected !== (health.state === 'Ready'))).toEqual([]);
     });
 
-    it('takes its cursor from the server after a restart: after 7 acknowledged, 8 surfaces', async () => {
+    it('a restarted provider link resumes from the server’s cursor: after 7 acknowledged posts it surfaces the 8th', async () => {
       const first = linked({ instance: 'one' });
       await first.certified('Ann');
       for (let index = 1; index <= 7; index += 1) await site.post(`post ${index}`);
@@ -97,7 +97,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       await cursorIs('Ann', 8);
     });
 
-    it('gets what it had not confirmed again, marked as a repeat; 11 and 12 come after a connection that ended at 10', async () => {
+    it('the provider link gets unconfirmed posts again after a reconnect, marked as repeats', async () => {
       const link = linked({ confirms: false });
       await link.certified('Ann');
       for (let index = 1; index <= 3; index += 1) await site.post(`post ${index}`);
@@ -123,7 +123,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       await cursorIs('Ann', 3);
     });
 
-    it('finds out that a peer behind a half-open connection is gone, and is ready again with nobody’s help', async () => {
+    it('the provider link detects a half-open connection, and reconnects by itself', async () => {
       const proxy = await TcpProxy.to(stage.url);
       // The address of the link leads through a proxy that holds once; then a dial goes through.
       const link = linked({ url: proxy.urlOf('http'), numbers: { deadMs: 3_000, connectMs: 3_000, inventoryMs: 300 } });
@@ -149,7 +149,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       }
     });
 
-    it('converges on a conflict by the guidance it is told, and says so meanwhile', async () => {
+    it('the provider link reports a conflict with another instance, and registers after the advised delay', async () => {
       const { peer, proxy } = await site.openThroughProxy();
       await peer.ask(site.registerFrame({ instance: 'incumbent' }));
       await site.agent(peer, 'Ann');
@@ -170,7 +170,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       expect(await site.providerRow('broker')).toMatchObject({ status: 'online', instance_id: 'challenger' });
     });
 
-    it('has every agent routable again after a reconnect: heartbeat and inventory are of one list', async () => {
+    it('all agents of the provider link are online and get posts again after a reconnect', async () => {
       const names = ['Ann', 'Bob', 'Cay', 'Dan', 'Eve'];
       const link = linked({ agents: names });
       await link.certified(...names);
@@ -193,7 +193,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       ).toEqual([]);
     });
 
-    it('adopts no agent of another provider, says which, and provides the others all the same', async () => {
+    it('the provider link reports an agent of another provider as refused, and still serves the others', async () => {
       const other = await site.bound({ provider: 'other', instance: 'o' });
       await site.agent(other, 'Foreign');
       const link = linked({ agents: ['Foreign', 'Ann'] });
@@ -208,7 +208,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       ).toEqual([{ provider_name: 'other' }]);
     });
 
-    it('binds an agent that is nowhere yet, and gets what waited for it', async () => {
+    it('the provider link binds an agent that has no node yet, and gets its waiting posts', async () => {
       await site.api('POST', '/v1/agents', { name: 'Walter', type: 'agent' });
       await site.post('before anybody');
       const link = linked({ agents: ['Walter'] });
@@ -216,7 +216,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       await cursorIs('Walter', 1);
     });
 
-    it('binds it to its own provider, whichever others the node has', async () => {
+    it('the provider link binds a new agent to its own provider, although the node has another one', async () => {
       await site.bound();
       await site.api('POST', '/v1/agents', { name: 'Walter', type: 'agent' });
       const link = linked({ provider: 'second', agents: ['Walter'] });
@@ -229,7 +229,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       await link.surfaced('Walter', [1]);
     });
 
-    it('restarted with nothing kept while its agents run and send, changes no credential of theirs: it adopts, and makes none anew (CRD-12)', async () => {
+    it('a provider link that restarts without state adopts its running agents, and leaves their tokens valid', async () => {
       const maker = await site.bound({ instance: 'maker' });
       const made = await maker.ask({ type: 'agent.register', name: 'Zoe' });
       const walter = await site.api('POST', '/v1/agents', { name: 'Walter', type: 'agent' });
@@ -260,7 +260,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       expect(await hashes()).toEqual(before);
     });
 
-    it('is refused after so many readings of a token that the peer does not take, at the pace of its back-off', async () => {
+    it('the provider link rereads a rejected token a limited number of times with back-off, then ends as refused', async () => {
       let readings = 0;
       const link = linked({
         token: () => {
@@ -274,7 +274,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       expect(link.told.filter(({ event }) => event === 'link.waiting').length).toBe(3);
     });
 
-    it('has a token made for this address, and sends it to no other', async () => {
+    it('the provider link creates a token for its server address, and does not use one stored for another address', async () => {
       const kept = new Map<string, string>([[`http://127.0.0.1:9 node_x`, 'nt_live_of_another_place']]);
       const store = {
         read: ({ origin, nodeId }: { origin: string; nodeId: string }) => kept.get(`${origin} ${nodeId}`),

@@ -22,32 +22,35 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       ['fails', 'before', 'storage_failed'],
       ['loses its answer', 'after', 'storage_failed'],
       ['does not answer in time', 'hang', 'storage_timeout'],
-    ] as const)('a registration that %s leaves neither half deliverable', async (_, kind, code) => {
-      const earlier = await site.bound();
-      await site.agent(earlier, 'Ann');
-      earlier.close();
-      await until(async () => (await site.providerRow('broker'))?.status === 'offline', 'the provider goes offline');
-      const before = await site.providerRow('broker');
-      await stage.trouble(site.at, { match: 'INSERT INTO node_providers', kind, times: 1, hangMs: 5_000 });
-      const peer = await site.open();
-      expect(await peer.ask(site.registerFrame({ instance: 'i2' }))).toMatchObject({ type: 'error', code });
-      expect(await peer.ask({ type: 'agent.register', name: 'Eve' })).toMatchObject({
-        code: 'provider_not_registered',
-      });
-      expect(await site.post('unroutable')).toMatchObject([{ agent: 'Ann', state: 'queued' }]);
-      await until(
-        async () =>
-          (await site.providerRow('broker'))?.status === 'offline' &&
-          ((await stage.objectDump(site.at)).tables.owed ?? []).length === 0,
-        async () => ({ provider: await site.providerRow('broker'), object: await stage.objectDump(site.at) }),
-      );
-      expect(await site.providerRow('broker')).toEqual(before);
-      // The same connection may try again, and then it holds.
-      expect(await peer.ask(site.registerFrame({ instance: 'i2' }))).toMatchObject({ type: 'reply' });
-      expect(await site.providerRow('broker')).toMatchObject({ status: 'online', instance_id: 'i2' });
-    });
+    ] as const)(
+      'a provider registration whose database write %s gets no deliveries and is rolled back',
+      async (_, kind, code) => {
+        const earlier = await site.bound();
+        await site.agent(earlier, 'Ann');
+        earlier.close();
+        await until(async () => (await site.providerRow('broker'))?.status === 'offline', 'the provider goes offline');
+        const before = await site.providerRow('broker');
+        await stage.trouble(site.at, { match: 'INSERT INTO node_providers', kind, times: 1, hangMs: 5_000 });
+        const peer = await site.open();
+        expect(await peer.ask(site.registerFrame({ instance: 'i2' }))).toMatchObject({ type: 'error', code });
+        expect(await peer.ask({ type: 'agent.register', name: 'Eve' })).toMatchObject({
+          code: 'provider_not_registered',
+        });
+        expect(await site.post('unroutable')).toMatchObject([{ agent: 'Ann', state: 'queued' }]);
+        await until(
+          async () =>
+            (await site.providerRow('broker'))?.status === 'offline' &&
+            ((await stage.objectDump(site.at)).tables.owed ?? []).length === 0,
+          async () => ({ provider: await site.providerRow('broker'), object: await stage.objectDump(site.at) }),
+        );
+        expect(await site.providerRow('broker')).toEqual(before);
+        // The same connection may try again, and then it holds.
+        expect(await peer.ask(site.registerFrame({ instance: 'i2' }))).toMatchObject({ type: 'reply' });
+        expect(await site.providerRow('broker')).toMatchObject({ status: 'online', instance_id: 'i2' });
+      },
+    );
 
-    it('a failed re-registration withdraws what was ready, and a later one starts from nothing', async () => {
+    it('a failed re-registration stops delivery to the provider until it registers and sends its inventory again', async () => {
       const peer = await site.bound();
       const ann = await site.agent(peer, 'Ann');
       await stage.trouble(site.at, { match: 'INSERT INTO node_providers', kind: 'before', times: 1 });
@@ -59,7 +62,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       await peer.delivered('Ann', [1, 2]);
     });
 
-    it('a connection whose re-registration failed is told so by whatever it sends, and changes nothing', async () => {
+    it('after a failed re-registration every frame is answered with provider_not_registered, and changes nothing', async () => {
       const peer = await site.open();
       await peer.ask(site.registerFrame());
       const ann = await site.agent(peer, 'Ann');
@@ -74,7 +77,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       expect(await site.post('again')).toMatchObject([{ state: 'delivered' }]);
     });
 
-    it('a registration that was sent while a failing one was under way binds when it is accepted', async () => {
+    it('a provider registration that is sent while a failing one is under way still binds the socket', async () => {
       const peer = await site.open();
       await stage.trouble(site.at, { match: 'INSERT INTO node_providers', kind: 'before', times: 1 });
       await stage.park(site.at, 'register.owed');
@@ -91,7 +94,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       expect(await site.post('one')).toMatchObject([{ state: 'delivered' }]);
     });
 
-    it('a heartbeat that is written down after its provider departed leaves nobody online', async () => {
+    it('a heartbeat write that lands after its provider disconnected does not leave the provider online', async () => {
       const peer = await site.open();
       await peer.ask(site.registerFrame());
       await stage.trouble(site.at, {
@@ -113,7 +116,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       );
     });
 
-    it('a registration that is written down after another instance was bound takes nothing from that one', async () => {
+    it('a registration write that lands late does not overwrite the instance that registered after it', async () => {
       const first = await site.open();
       await stage.trouble(site.at, { match: 'INSERT INTO node_providers', kind: 'hang', times: 1, hangMs: 5_000 });
       const late = site.registerFrame({ capabilities: [{ name: CURSOR }, { name: 'spawn:one' }] });
@@ -134,7 +137,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       expect(await actions()).toEqual([{ name: 'spawn:two', provider_name: 'broker' }]);
     });
 
-    it('what an instance was working on goes to the one that takes its place, though that could not be noted at once', async () => {
+    it('an invocation goes to the instance that replaces its provider, although the first write to requeue it failed', async () => {
       const first = await site.open();
       await first.ask(site.registerFrame({ instance: 'i1' }));
       await stage.sql(
@@ -151,7 +154,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       await second.heard((frame) => frame.type === 'action.invoke', 'the invocation again');
     });
 
-    it('an old peer gets what is owed to its agents though they could not be read when it registered', async () => {
+    it('an old peer gets its agents’ pending posts, although reading the agents failed when it registered', async () => {
       const first = await site.open();
       await first.ask(site.oldRegisterFrame());
       await site.agent(first, 'Old');
@@ -164,7 +167,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       await second.delivered('Old', [1]);
     });
 
-    it('a challenger that wrote its row while the incumbent spoke again loses, and the incumbent’s row is put back', async () => {
+    it('a new provider instance loses if the current one speaks during the takeover, and the provider row is restored', async () => {
       const capabilities = [{ name: 'relay:delivery-cursor-v1' }, { name: 'spawn:of-the-incumbent' }];
       const incumbent = await site.open();
       await incumbent.ask(site.registerFrame({ instance: 'incumbent', capabilities }));
@@ -215,7 +218,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       expect(await site.post('still here')).toMatchObject([{ state: 'delivered' }]);
     });
 
-    it('a page that could not be written down is met again, and nothing of it is lost or sent twice here', async () => {
+    it('a replay page whose database write failed is retried, and no post is lost or sent twice on the socket', async () => {
       const first = await site.bound();
       const ann = await site.agent(first, 'Ann');
       first.close();
@@ -234,7 +237,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       await until(async () => (await site.cursor(ann)) === 3, 'the ack is taken');
     });
 
-    it('a departure that could not be written stays owed, and the alarm carries it out', async () => {
+    it('the alarm retries marking a disconnected provider offline after the write failed', async () => {
       const peer = await site.bound();
       await stage.trouble(site.at, { match: "SET status = 'offline'", kind: 'before', times: 3 });
       peer.close();
@@ -248,7 +251,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       );
     });
 
-    it('a departure that is written down after its instance came back leaves nobody offline', async () => {
+    it('a disconnect write that lands after the instance reconnected leaves it and its recovered agent online', async () => {
       const status = async (agent: string) =>
         (await site.rows('SELECT status FROM agents WHERE id = ?', agent))[0]?.status;
       const first = await site.open();
@@ -271,7 +274,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       );
     });
 
-    it('what went to a connection whose departure could not be written goes to the next one of the instance', async () => {
+    it('an invocation is resent to the reconnected instance, although its disconnect could not be stored', async () => {
       const first = await site.open();
       await first.ask(site.registerFrame({ capabilities: [{ name: CURSOR }, { name: 'spawn:x' }] }));
       await stage.sql(
@@ -294,7 +297,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       await second.heard((frame) => frame.type === 'action.invoke', 'the invocation again');
     });
 
-    it('an ack that could not be stored is answered, and may be sent again', async () => {
+    it('an ack that the hosted server could not store is answered with storage_failed, and can be sent again', async () => {
       const peer = await site.bound();
       const ann = await site.agent(peer, 'Ann');
       await site.post('one');
