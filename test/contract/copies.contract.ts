@@ -43,7 +43,7 @@ export function copiesContract(on: () => Ground): void {
         () => copies.place({ member }),
       );
 
-    it('are stored together and held until they are confirmed, each with its entry and its post', async () => {
+    it('copies are stored together and held until they are confirmed, each with its entry and its post', async () => {
       const ann = await ground.member();
       const last = await store(ann, copyOf(7), copyOf(8, 'dev'));
       expect(await held(ann)).toEqual([
@@ -57,7 +57,7 @@ export function copiesContract(on: () => Ground): void {
       expect((await held(ann)).map(({ seq }) => seq)).toEqual([last]);
     });
 
-    it('are read page by page of everybody, each with its member, as far as is told; a barrier is none of them', async () => {
+    it('the copies of all members are read in pages, each with its member, without barriers', async () => {
       const [ann, bob] = [await ground.member(), await ground.member()];
       const before = await store(ann, copyOf(6));
       await copies.barrier();
@@ -78,7 +78,7 @@ export function copiesContract(on: () => Ground): void {
       ]);
     });
 
-    it('of several members that are stored in one turn go whole, each group right below its own sequence', async () => {
+    it('copies stored concurrently for several members get consecutive sequences for each member', async () => {
       const members = await Promise.all([ground.member(), ground.member(), ground.member()]);
       const lasts = await Promise.all(
         members.map((member, n) => store(member, ...Array.from({ length: n + 1 }, (_, i) => copyOf(i + 1)))),
@@ -89,7 +89,7 @@ export function copiesContract(on: () => Ground): void {
       }
     });
 
-    it('that are too large are refused alone: what is stored in the same turn is stored', async () => {
+    it('a group of copies that is too large is refused without failing a concurrent group', async () => {
       const [ann, bob] = [await ground.member(), await ground.member()];
       const limit = (await ground.ports()).maxPayload();
       const [large, good] = await Promise.all([
@@ -101,14 +101,14 @@ export function copiesContract(on: () => Ground): void {
       expect(await held(ann)).toEqual([]);
     });
 
-    it('are all held, however many', async () => {
+    it('all 300 copies of a member are listed and counted', async () => {
       const ann = await ground.member();
       await store(ann, ...Array.from({ length: 300 }, (_, n) => copyOf(n + 1)));
       expect(await held(ann)).toHaveLength(300);
       expect(await copies.counts({ member: ann })).toMatchObject({ counts: new Map([[memberKey(ann), 300]]) });
     });
 
-    it('are told from what their durable still delivers: delivered, pending, unconfirmed, and passed over', async () => {
+    it('a member’s consumer reports its floor and its pending and unconfirmed copies, also after skipping one', async () => {
       const ann = await ground.member();
       expect(await copies.place({ member: ann })).toMatchObject({ kind: 'read', pending: 0, unconfirmed: 0 });
       const last = await store(ann, copyOf(1), copyOf(2));
@@ -125,7 +125,7 @@ export function copiesContract(on: () => Ground): void {
       expect(await copies.place({ member: { ...ann, uid: 'nobody'.padEnd(26, 'u') } })).toEqual({ kind: 'absent' });
     });
 
-    it('that are none of ours are held without an entry, so that they are withdrawn', async () => {
+    it('forged copies are listed without an entry, so that they can be withdrawn', async () => {
       const [ann, bob] = [await ground.member(), await ground.member()];
       const subject = copiesOf(ground.space, ann).replace('>', 'ops');
       const own = { 'Plane3-Member': memberKey(ann), 'Plane3-Entry': '4', 'Cotal-Delivery-Frame': '1' };
@@ -145,7 +145,7 @@ export function copiesContract(on: () => Ground): void {
       expect(await held(ann)).toEqual([]);
     });
 
-    it('are removed by sequence, also in flight and also when they are gone; the member’s confirmation then changes nothing', async () => {
+    it('copies are removed by sequence, even if delivered or gone, and a later confirmation changes nothing', async () => {
       const ann = await ground.member();
       const last = await store(ann, copyOf(1), copyOf(2), copyOf(3));
       await ground.take(ann, 2);
@@ -157,7 +157,7 @@ export function copiesContract(on: () => Ground): void {
       expect(await copies.remove({ seqs: [last - 1] })).toEqual({ kind: 'removed' });
     });
 
-    it('are purged by channel up to a sequence, those in flight too, and not by a purge up to 0', async () => {
+    it('copies are purged by channel up to a sequence, delivered ones too, and none by a purge up to 0', async () => {
       const ann = await ground.member();
       const last = await store(ann, copyOf(1), copyOf(2, 'dev'), copyOf(3), copyOf(4));
       await ground.take(ann, 4);
@@ -170,7 +170,7 @@ export function copiesContract(on: () => Ground): void {
       expect(await copies.purge({ member: ann, upTo: last })).toEqual({ kind: 'removed', count: 2 });
     });
 
-    it('on subjects that name no member are counted apart and removed', async () => {
+    it('copies on subjects that name no member are counted separately and can be removed', async () => {
       const subject = `cotal.${ground.space}.dlv.local.x`;
       await ground.steer({ subject, data: json({}) });
       const counts = await copies.counts({});
@@ -182,7 +182,7 @@ export function copiesContract(on: () => Ground): void {
       expect(await copies.counts({})).toMatchObject({ foreign: [] });
     });
 
-    it('tell each confirmation and each termination by sequence; what was purged at most once', async () => {
+    it('each confirmed or terminated copy is reported by sequence, and a purged one at most once', async () => {
       const [ann, bob] = [await ground.member(), await ground.member()];
       const heard: string[] = [];
       let bound = false;

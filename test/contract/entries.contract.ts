@@ -27,14 +27,14 @@ export function entriesContract(on: () => Ground): void {
       return page.entries.map(({ seq }) => seq);
     };
 
-    it('are stored together, in their order, right below the sequence that is told', async () => {
+    it('a batch of entries is stored in order, ending at the sequence that is returned', async () => {
       const [ann, bob] = [await ground.member(), await ground.member()];
       const last = await store(of(ann, 1), of(bob, 1), of(ann, 2));
       expect(await seqsOf(ann)).toEqual([last - 2, last]);
       expect(await seqsOf(bob)).toEqual([last - 1]);
     });
 
-    it('are stored whole or not at all: one id that is known stores nothing of a batch', async () => {
+    it('a batch of entries with one duplicate id stores nothing, while storing them singly adds the new ones', async () => {
       const ann = await ground.member();
       await store(of(ann, 1, { id: `${memberKey(ann)}/1` }));
       const again = [of(ann, 2), of(ann, 1, { id: `${memberKey(ann)}/1` })];
@@ -46,7 +46,7 @@ export function entriesContract(on: () => Ground): void {
       expect(await seqsOf(ann)).toHaveLength(2);
     });
 
-    it('of several members, one of which is known, are there once each after they were stored singly', async () => {
+    it('storing a round’s entries singly after a duplicate leaves each member exactly one', async () => {
       const members = [await ground.member(), await ground.member(), await ground.member()];
       const round = members.map((member) => of(member, 1, { id: `${memberKey(member)}/1` }));
       await store(...round.slice(1, 2));
@@ -55,21 +55,21 @@ export function entriesContract(on: () => Ground): void {
       for (const member of members) expect(await seqsOf(member)).toHaveLength(1);
     });
 
-    it('with one id twice in a batch are duplicates, too', async () => {
+    it('a batch of entries that has the same id twice is refused as a duplicate', async () => {
       const ann = await ground.member();
       const twice = () => of(ann, 1, { id: `${memberKey(ann)}/twice` });
       expect(await entries.storeAll({ entries: [twice(), twice()] })).toEqual({ kind: 'duplicate' });
       expect(await seqsOf(ann)).toEqual([]);
     });
 
-    it('without an id suppress nothing (FAN-01)', async () => {
+    it('entries without an id are never deduplicated', async () => {
       const ann = await ground.member();
       await store(of(ann, 1, { id: null }), of(ann, 2, { id: null }));
       await store(of(ann, 1, { id: null }));
       expect(await seqsOf(ann)).toHaveLength(3);
     });
 
-    it('whose id is known are still known after their removal', async () => {
+    it('an entry’s id is still a duplicate after the entry was removed', async () => {
       const ann = await ground.member();
       const seq = await store(of(ann, 1, { id: `${memberKey(ann)}/gone` }));
       await entries.remove({ seqs: [seq] });
@@ -78,7 +78,7 @@ export function entriesContract(on: () => Ground): void {
       });
     });
 
-    it('that are too large are refused by number: a batch whole, singly the one', async () => {
+    it('an entry that is too large fails its whole batch, but only itself when entries are stored singly', async () => {
       const ann = await ground.member();
       const large = of(ann, 2, { body: 'x'.repeat((await ground.ports()).maxPayload()) });
       expect(await entries.storeAll({ entries: [of(ann, 1), large] })).toMatchObject({
@@ -99,7 +99,7 @@ export function entriesContract(on: () => Ground): void {
       });
     });
 
-    it('are read page by page of everybody, each with its member, as far as is told', async () => {
+    it('the entries of all members are read in pages, each with its member', async () => {
       const [ann, bob] = [await ground.member(), await ground.member()];
       const last = await store(of(ann, 1), of(bob, 2), of(ann, 3), of(bob, 4));
       const page = await entries.pageOfAll({ after: last - 4, limit: 3 });
@@ -116,7 +116,7 @@ export function entriesContract(on: () => Ground): void {
       });
     });
 
-    it('are read page by page, ascending, above a sequence, with the post as it came', async () => {
+    it('a member’s entries are read in ascending pages above a sequence, with their posts unchanged', async () => {
       const ann = await ground.member();
       const all = Array.from({ length: 7 }, (_, n) => of(ann, n + 1));
       const last = await store(...all);
@@ -139,7 +139,7 @@ export function entriesContract(on: () => Ground): void {
     it.each<[how: string, between: number]>([
       ['close together', 1],
       ['far apart', 250],
-    ])('are read where they lie, %s, without those that were removed', async (_how, between) => {
+    ])('entries that lie %s are read by sequence, without the removed ones', async (_how, between) => {
       const [ann, bob] = [await ground.member(), await ground.member()];
       const others = () => Array.from({ length: between }, (_, n) => of(bob, n + 1));
       const first = await store(of(ann, 1));
@@ -161,14 +161,14 @@ export function entriesContract(on: () => Ground): void {
       expect(await entries.at({ member: ann, seqs: [last + 5] })).toMatchObject({ entries: [], readTo: last + 5 });
     });
 
-    it('of another member that lie far apart where they are looked for are told', async () => {
+    it('reading entries by sequence reports reused sequences if one holds another member’s entry', async () => {
       const [ann, bob] = [await ground.member(), await ground.member()];
       const first = await store(of(ann, 1));
       const last = await store(...Array.from({ length: 250 }, (_, n) => of(bob, n + 1)));
       expect(await entries.at({ member: ann, seqs: [first, last] })).toEqual({ kind: 'given-anew' });
     });
 
-    it('that are none of ours are read as foreign, each by its kind, and hold up no page', async () => {
+    it('forged entries are read as foreign with a reason, and do not block a page', async () => {
       const [ann, bob] = [await ground.member(), await ground.member()];
       const { space } = ground;
       const subject = entriesOf(space, ann).replace('>', 'ops');
@@ -203,7 +203,7 @@ export function entriesContract(on: () => Ground): void {
       expect(await seqsOf(ann)).toEqual([]);
     });
 
-    it('are removed by sequence; what is not there any more, or never was, counts as removed', async () => {
+    it('entries are removed by sequence, and a missing one counts as removed', async () => {
       const ann = await ground.member();
       const last = await store(of(ann, 1), of(ann, 2), of(ann, 3));
       expect(await entries.remove({ seqs: [last - 1] })).toEqual({ kind: 'removed' });
@@ -214,7 +214,7 @@ export function entriesContract(on: () => Ground): void {
       expect(await entries.remove({ seqs: [last] })).toEqual({ kind: 'removed' });
     });
 
-    it('are removed many at a time', async () => {
+    it('400 entries are removed in one call', async () => {
       const ann = await ground.member();
       const last = await store(...Array.from({ length: 400 }, (_, n) => of(ann, n + 1)));
       const seqs = Array.from({ length: 400 }, (_, n) => last - n);
@@ -222,7 +222,7 @@ export function entriesContract(on: () => Ground): void {
       expect(await entries.counts({ member: ann })).toMatchObject({ counts: new Map() });
     });
 
-    it('are purged by member and by channel, up to a sequence, with their number', async () => {
+    it('entries are purged by member and channel up to a sequence, and their number is returned', async () => {
       const [ann, bob] = [await ground.member(), await ground.member()];
       const last = await store(of(ann, 1), of(ann, 2, { channel: 'dev' }), of(bob, 1), of(ann, 3), of(ann, 4));
       expect(await entries.purge({ member: ann, channel: 'ops', upTo: last - 1 })).toEqual({
@@ -235,21 +235,21 @@ export function entriesContract(on: () => Ground): void {
       expect(await seqsOf(bob)).toHaveLength(1);
     });
 
-    it('are not purged by a purge up to 0', async () => {
+    it('a purge up to sequence 0 removes no entry', async () => {
       const ann = await ground.member();
       await store(of(ann, 1), of(ann, 2));
       expect(await entries.purge({ member: ann, upTo: 0 })).toEqual({ kind: 'removed', count: 0 });
       expect(await seqsOf(ann)).toHaveLength(2);
     });
 
-    it('of a channel are purged without those of the channels below it', async () => {
+    it('purging a channel’s entries keeps those of its subchannels', async () => {
       const ann = await ground.member();
       const last = await store(of(ann, 1), of(ann, 2, { channel: 'ops.night' }));
       expect(await entries.purge({ member: ann, channel: 'ops', upTo: last })).toEqual({ kind: 'removed', count: 1 });
       expect(await seqsOf(ann)).toEqual([last]);
     });
 
-    it('are counted by member, over all channels, with the foreign subjects apart', async () => {
+    it('entries are counted by member over all channels, with foreign subjects listed separately', async () => {
       const [ann, bob] = [await ground.member(), await ground.member()];
       const last = await store(of(ann, 1), of(ann, 2, { channel: freshChannel() }), of(bob, 1));
       const mine = await entries.counts({ member: ann });
@@ -264,7 +264,7 @@ export function entriesContract(on: () => Ground): void {
       expect(await entries.counts({})).toMatchObject({ foreign: [] });
     });
 
-    it('of a member without any are none', async () => {
+    it('a member without entries has no count and an empty page', async () => {
       const ann = await ground.member();
       expect(await entries.counts({ member: ann })).toMatchObject({ kind: 'read', counts: new Map() });
       expect(await seqsOf(ann)).toEqual([]);

@@ -34,7 +34,7 @@ export function leaseRowsContract(on: () => Ground): void {
       if (read.kind === 'row' || read.kind === 'unreadable') await rows.remove({ revision: read.revision });
     });
 
-    it('is created once: whoever comes second meets it, and reads who holds it', async () => {
+    it('the lease row is created once: a second daemon gets a conflict and can read the holder', async () => {
       const revision = await claim();
       expect(await rows.write({ row: rowOf('two'), revision: 0 })).toEqual({ kind: 'conflict' });
       const read = await rows.read();
@@ -42,14 +42,14 @@ export function leaseRowsContract(on: () => Ground): void {
       expect(read.kind === 'row' && read.ageMs >= 0 && read.ageMs < 10_000).toBe(true);
     });
 
-    it('over the marker of one that was released gives exactly one winner', async () => {
+    it('exactly one of several concurrent claims wins a released lease row', async () => {
       await rows.remove({ revision: await claim() });
       expect(await rows.read()).toEqual({ kind: 'absent' });
       const all = await Promise.all(['a', 'b', 'c', 'd'].map((each) => rows.write({ row: rowOf(each), revision: 0 })));
       expect(all.map(({ kind }) => kind).sort()).toEqual(['conflict', 'conflict', 'conflict', 'stored']);
     });
 
-    it('is renewed at its revision only', async () => {
+    it('the lease row is renewed only at its current revision', async () => {
       const first = await claim();
       const second = await rows.write({ row: rowOf('one', true), revision: first });
       expect(second).toMatchObject({ kind: 'stored' });
@@ -57,7 +57,7 @@ export function leaseRowsContract(on: () => Ground): void {
       expect(await rows.read()).toMatchObject({ kind: 'row', row: { ready: true } });
     });
 
-    it('is removed at its revision only', async () => {
+    it('the lease row is removed only at its current revision', async () => {
       const revision = await claim();
       expect(await rows.remove({ revision: revision - 1 })).toEqual({ kind: 'conflict' });
       expect(await rows.remove({ revision })).toEqual({ kind: 'removed' });
@@ -65,13 +65,13 @@ export function leaseRowsContract(on: () => Ground): void {
       expect(await rows.read()).toEqual({ kind: 'absent' });
     });
 
-    it('that cannot be read is somebody’s', async () => {
+    it('an unreadable lease row cannot be claimed', async () => {
       const revision = await ground.putRow({ bucket: 'delivery', key: LEASE_KEY, row: { holder: 5 } });
       expect(await rows.read()).toMatchObject({ kind: 'unreadable', revision });
       expect(await rows.write({ row: rowOf('two'), revision: 0 })).toEqual({ kind: 'conflict' });
     });
 
-    it('ends by its age; a renewal at the old revision then meets its end, and a create takes its place', async () => {
+    it('an expired lease row cannot be renewed, but can be claimed anew', async () => {
       const revision = await claim();
       await ground.elapse(ground.leaseTtlMs);
       await until(
@@ -82,7 +82,7 @@ export function leaseRowsContract(on: () => Ground): void {
       expect(await rows.write({ row: rowOf('two'), revision: 0 })).toMatchObject({ kind: 'stored' });
     });
 
-    it('is watched: every write, every removal, its end by age', async () => {
+    it('the lease watch reports every write, removal and expiry', async () => {
       const heard: string[] = [];
       const watch = rows.watch({
         bound: () => heard.push('bound'),

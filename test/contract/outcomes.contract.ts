@@ -153,11 +153,11 @@ const listeners: readonly { verb: string; listen(ports: Ports, lost: () => void)
 /** What every method comes to in every trouble. */
 export function outcomesContract(on: () => Ground): void {
   describe.each(['silent', 'gated', 'denied', 'missing'] as const satisfies readonly Trouble[])(
-    'in trouble (%s)',
+    'a port call that fails (%s)',
     (trouble) => {
       const wanted = (call: Call): Told => (trouble === 'denied' || trouble === 'missing' ? call[trouble] : 'silent');
       it.each(calls.map((call) => [call.verb, wanted(call), call] as const))(
-        '%s is %s',
+        'the port call %s reports its failure as %s',
         async (_verb, told, { call }) => {
           const ground = on();
           const outcome = await call(await ground.troubled(trouble, told), ground);
@@ -169,9 +169,9 @@ export function outcomesContract(on: () => Ground): void {
     },
   );
 
-  describe('without any right', () => {
+  describe('a listener without permissions', () => {
     it.each(listeners.map((each) => [each.verb, each] as const))(
-      '%s is lost, and said to be',
+      'the listener %s reports once that it is lost when it has no permissions',
       async (_verb, { listen }) => {
         const ports = await on().troubled('denied');
         let lost = 0;

@@ -44,13 +44,13 @@ export function postsContract(on: () => Ground): void {
       return opened;
     };
 
-    it('have a frontier that every post moves', async () => {
+    it('every post advances the last sequence of CHAT', async () => {
       const before = await frontier();
       const seq = await post(freshChannel());
       expect([seq, await frontier()]).toEqual([before + 1, before + 1]);
     });
 
-    it('are pulled in their order and as they came, are settled, and then the floor is known', async () => {
+    it('the writer’s consumer delivers posts in order and unchanged, and settling them raises its floor', async () => {
       const pull = listen();
       await until(async () => pull.got.at(-1)?.seq === (await frontier()), 'what is there');
       posts.settle({ posts: pull.got });
@@ -78,7 +78,7 @@ export function postsContract(on: () => Ground): void {
       await pull.stop();
     });
 
-    it('are not delivered again by a next pull, and one that was not settled is still owed', async () => {
+    it('an unsettled post is not delivered to the next pull, but can still be read and settled', async () => {
       const pull = listen();
       const owed = await post(freshChannel());
       await until(() => pull.got.some(({ seq }) => seq === owed), 'the post');
@@ -103,7 +103,7 @@ export function postsContract(on: () => Ground): void {
       await again.stop();
     });
 
-    it('are pulled as long as there is room, and again once some were settled', async () => {
+    it('posts are pulled only while there is room, and again once some were settled', async () => {
       let most = 2;
       const pull = listen(posts, (got) => most - got.length);
       const seqs: number[] = [];
@@ -123,7 +123,7 @@ export function postsContract(on: () => Ground): void {
       await pull.stop();
     });
 
-    it('tell nothing more after a stop', async () => {
+    it('a stopped pull of posts reports nothing more', async () => {
       const pull = listen();
       await pull.stop();
       const other = listen();
@@ -134,7 +134,7 @@ export function postsContract(on: () => Ground): void {
       await other.stop();
     });
 
-    it('are lost track of when somebody deletes the durable, which is then made again from the floor', async () => {
+    it('a pull of posts reports a deleted consumer, which is then recreated from the floor', async () => {
       const pull = listen();
       await until(async () => (await open()).position === (await frontier()), 'the pull');
       await ground.deleteFanout();
@@ -159,7 +159,7 @@ export function postsContract(on: () => Ground): void {
       await pull.stop();
     });
 
-    it('are lost track of at once by a pull that finds no durable', async () => {
+    it('a pull of posts that finds no consumer reports that at once', async () => {
       const floor = await frontier();
       await ground.deleteFanout();
       const pull = listen();
@@ -168,7 +168,7 @@ export function postsContract(on: () => Ground): void {
       expect((await open(floor)).made).toBe(true);
     });
 
-    it('of one channel are read between two sequences, whoever posted them, in pages', async () => {
+    it('a channel’s posts between two sequences are read in pages, whoever posted them', async () => {
       const channel = freshChannel();
       const before = await post(channel);
       const wanted: number[] = [];
@@ -191,7 +191,7 @@ export function postsContract(on: () => Ground): void {
       expect(await posts.range({ channel, after: 5, upTo: 5 }, async () => true)).toMatchObject({ kind: 'read' });
     });
 
-    it('without a body, or that are none, come among the others', async () => {
+    it('a range read of a channel includes posts with an empty body', async () => {
       const channel = freshChannel();
       const first = await post(channel);
       const empty = await ground.post({ from: 'local.bob', channel, data: text('') });
@@ -204,7 +204,7 @@ export function postsContract(on: () => Ground): void {
       expect([read, seqs]).toEqual([{ kind: 'read', first: 0 }, [first, empty, last]]);
     });
 
-    it('are not read on when the reader gives up', async () => {
+    it('a range read of posts stops when its caller gives up', async () => {
       const channel = freshChannel();
       for (let n = 0; n < 3; n++) await post(channel);
       let pages = 0;
@@ -215,7 +215,7 @@ export function postsContract(on: () => Ground): void {
       expect([read.kind, pages]).toEqual(['silent', 1]);
     });
 
-    it('that retention took are told by the first sequence from which on none can be missing', async () => {
+    it('a range read reports the first sequence from which retention has removed no post', async () => {
       const channel = freshChannel();
       const seqs: number[] = [];
       for (let n = 0; n < ground.history + 2; n++) seqs.push(await post(channel, 'local.loud'));
@@ -239,7 +239,7 @@ export function postsContract(on: () => Ground): void {
       [7, 7],
       [7, 8],
       [40, 25],
-    ])('of a channel with %i posts: the last %i, newest first', async (many, limit) => {
+    ])('of a channel with %i posts, the last %i are read newest first', async (many, limit) => {
       const channel = freshChannel();
       const seqs: number[] = [];
       for (let n = 0; n < many; n++) {
@@ -250,11 +250,11 @@ export function postsContract(on: () => Ground): void {
       expect(await newest(channel, limit)).toEqual(seqs.slice(-limit).reverse());
     });
 
-    it('of a channel without any are none', async () => {
+    it('reading the newest posts of an empty channel returns none', async () => {
       expect(await newest(freshChannel(), 5)).toEqual([]);
     });
 
-    it('are read newest first without a gap, whatever their sizes and distances', async () => {
+    it('a channel’s posts are read newest first without a gap, whatever their sizes and distances', async () => {
       const [channel, noise] = [freshChannel(), freshChannel()];
       const seqs = [];
       for (let n = 0; n < 40; n++) {

@@ -34,7 +34,7 @@ export function railsContract(on: () => Ground): void {
       ground.request({ rail: 'delivery', principal: 'local.ann', body });
 
     it.each(['delivery', 'delivery-admin'] as const)(
-      'answer a request on %s with who asked, by the subject',
+      'a request on the %s rail reaches its handler with the principal from its subject',
       async (rail) => {
         await serve(echo);
         expect(await ground.request({ rail, principal: 'local.ann', body: json({ op: 'echo' }) })).toEqual({
@@ -44,7 +44,7 @@ export function railsContract(on: () => Ground): void {
       },
     );
 
-    it('hand on a body that is no JSON as none', async () => {
+    it('a rail passes a body that is not JSON to its handler as undefined', async () => {
       const bodies: unknown[] = [];
       await serve((request) => {
         bodies.push(request.body);
@@ -55,7 +55,7 @@ export function railsContract(on: () => Ground): void {
       expect(bodies).toEqual([undefined, undefined]);
     });
 
-    it('drop a request whose reply subject lies outside its own subtree (K3)', async () => {
+    it('a rail drops a request whose reply subject lies outside the request’s own subtree', async () => {
       let heard = 0;
       await serve((request) => {
         heard++;
@@ -73,19 +73,19 @@ export function railsContract(on: () => Ground): void {
       expect(heard).toBe(0);
     });
 
-    it('replace a reply that is too large by a refusal that gives its size (K2)', async () => {
+    it('a rail replaces a reply that is too large by a refusal that gives its size', async () => {
       const limit = (await ground.ports()).maxPayload();
       await serve((request) => request.reply('echo', { ok: true, data: 'x'.repeat(limit) }));
       expect(await ask()).toMatchObject({ ok: false, error: { code: 'rail.too-large', bytes: limit + 21, limit } });
     });
 
-    it('answer nobody after a stop: whoever asks then finds no responder', async () => {
+    it('a stopped rail answers no request', async () => {
       const stopping = await serve(echo);
       await stopping.stop();
       expect(await ask()).toBeUndefined();
     });
 
-    it('answer nothing once the gate is shut, also to a request in hand (K1)', async () => {
+    it('a rail sends no reply once the gate is closed, even to a request in progress', async () => {
       let shut: string | undefined;
       const { rails } = await ground.ports({ gate: () => shut });
       let bound = false;

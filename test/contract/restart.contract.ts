@@ -34,7 +34,7 @@ export function restartContract(on: () => Ground): void {
       return { heard, lost, channel: (key: string) => void heard.add(key), member() {}, unreadable() {}, acl() {} };
     };
 
-    it('is followed again: a watch goes on or is told to be lost, and the next one tells what was written meanwhile (REG-08)', async () => {
+    it('after a broker restart, a row watch continues or reports its loss, and a new one sees every row', async () => {
       const first = news();
       const following = await ports.rowWatch.follow({ ...first, lost: (why) => first.lost.push(why) });
       expect(following.kind).toBe('following');
@@ -65,7 +65,7 @@ export function restartContract(on: () => Ground): void {
       if (following.kind === 'following') await following.watch.stop();
     });
 
-    it('delivers posts again: a pull goes on, or is told to be lost and the next one gets them (RDR-09)', async () => {
+    it('after a broker restart, a pull of posts continues, or reports its loss and the next pull gets them', async () => {
       const got: number[] = [];
       const lost: string[] = [];
       let pulling = ports.posts.pull({
@@ -96,7 +96,7 @@ export function restartContract(on: () => Ground): void {
       await pulling.stop();
     });
 
-    it('tells confirmations again, or that they were missed', async () => {
+    it('after a broker restart, the subscription to confirmations continues or reports its loss', async () => {
       const ann = await ground.member();
       const heard: number[] = [];
       const lost: string[] = [];
@@ -122,7 +122,7 @@ export function restartContract(on: () => Ground): void {
       await hearing.stop();
     });
 
-    it('still holds entries, marks and the lease row, and knows the ids of what it holds and of nothing else', async () => {
+    it('a restarted broker keeps entries and marks, and deduplicates only the ids of entries that it still holds', async () => {
       const ann = await ground.member();
       const entry = (id: string) =>
         entryOf(ground.space, ann, { channel: 'ops', seq: 1, id: `${memberKey(ann)}/${id}` });

@@ -41,7 +41,7 @@ export function rowWatchContract(on: () => Ground): void {
     };
     const put = (key: string, row: unknown) => ground.putRow({ bucket: 'channels', key, row });
 
-    it('tells rows that are more than one stretch of the broker’s flow control, and misses none', async () => {
+    it('the row watch misses no row when the rows exceed the broker’s flow-control window', async () => {
       // A megabyte and a half, in rows that know a field of a later version.
       const channels = Array.from({ length: 192 }, freshChannel);
       const row = { deliveryClass: 'live', note: 'x'.repeat(8_192) };
@@ -54,7 +54,7 @@ export function rowWatchContract(on: () => Ground): void {
       await watch.stop();
     });
 
-    it('tells every row that existed before it says so, and then every change, deletions too', async () => {
+    it('the row watch reports all existing rows before it is ready, then every change and deletion', async () => {
       const ann = await ground.member();
       const channel = freshChannel();
       await put(channel, { deliveryClass: 'live' });
@@ -99,7 +99,7 @@ export function rowWatchContract(on: () => Ground): void {
       await watch.stop();
     });
 
-    it('is complete also while rows are written all the time (REG-06)', async () => {
+    it('the row watch reports all existing rows even while rows are written continuously', async () => {
       const channels = Array.from({ length: 200 }, () => freshChannel());
       await Promise.all(channels.map((channel) => put(channel, { deliveryClass: 'live' })));
       let writing = true;
@@ -120,7 +120,7 @@ export function rowWatchContract(on: () => Ground): void {
       }
     });
 
-    it('says when every grant that was written before has been told, and that it does not know when it is over', async () => {
+    it('the row watch confirms when it has reported every earlier grant, but not after it is stopped', async () => {
       const news = new News();
       const watch = await follow(news);
       for (let i = 0; i < 20; i++) {
@@ -132,7 +132,7 @@ export function rowWatchContract(on: () => Ground): void {
       expect(await watch.caughtUp()).toMatchObject({ kind: 'silent' });
     });
 
-    it('keeps none of the answers that it has given', async () => {
+    it('the row watch does not retain the results of caughtUp in memory', async () => {
       const watch = await follow(new News());
       const answers: WeakRef<object>[] = [];
       for (let i = 0; i < 20; i++) answers.push(new WeakRef(await watch.caughtUp()));
@@ -144,7 +144,7 @@ export function rowWatchContract(on: () => Ground): void {
       await watch.stop();
     });
 
-    it('tells nothing more after a stop', async () => {
+    it('a stopped row watch reports nothing more', async () => {
       const news = new News();
       const watch = await follow(news);
       await watch.stop();
@@ -158,7 +158,7 @@ export function rowWatchContract(on: () => Ground): void {
       await another.stop();
     });
 
-    it('told apart from others by key: what is no row of ours is passed over', async () => {
+    it('the row watch ignores rows whose key is malformed', async () => {
       await ground.putRow({ bucket: 'members', key: 'not-a-member-key', row: { x: 1 } });
       await ground.putRow({ bucket: 'acl', key: 'no-member', row: { x: 1 } });
       const news = new News();

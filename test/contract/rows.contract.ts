@@ -26,7 +26,7 @@ export function rowsContract(on: () => Ground): void {
       ...more,
     });
 
-    it('of an ACL are a grant, a tombstone, or unknown: absent, deleted, unreadable', async () => {
+    it('an ACL row is read as a grant, as retired, or as unknown if it is absent, deleted or unreadable', async () => {
       const ann = await ground.member({ allow: ['ops', 'dev.>'] });
       const key = memberKey(ann);
       expect(await rows.acl({ member: ann })).toMatchObject({
@@ -47,7 +47,7 @@ export function rowsContract(on: () => Ground): void {
       });
     });
 
-    it('asked for in one turn answer each for itself, also the same one twice', async () => {
+    it('concurrent row reads each get their own answer, also for the same row twice', async () => {
       const [ann, bob] = [await ground.member({ allow: ['a'] }), await ground.member({ allow: ['b'] })];
       const channel = freshChannel();
       const [first, second, again, row] = await Promise.all([
@@ -64,7 +64,7 @@ export function rowsContract(on: () => Ground): void {
       expect(row).toEqual({ kind: 'absent', revision: 0 });
     });
 
-    it('of a principal are its lifecycles with a live grant, and no others', async () => {
+    it('a principal’s lifecycles are exactly those with a live grant', async () => {
       const ann = await ground.member();
       const principal = principalOf(ann);
       expect(await rows.lifecycles({ principal })).toMatchObject({ kind: 'read', members: [{ member: ann }] });
@@ -81,7 +81,7 @@ export function rowsContract(on: () => Ground): void {
       expect(await rows.lifecycles({ principal: 'local.unheard_of' })).toEqual({ kind: 'read', members: [] });
     });
 
-    it('of a membership are written by compare-and-set: a create meets a row, an update meets another revision', async () => {
+    it('a membership row is written by compare-and-set, and a wrong revision is a conflict', async () => {
       const ann = await ground.member();
       const channel = freshChannel();
       const put = (row: MemberRow, revision: number) => rows.writeMembership({ channel, member: ann, row, revision });
@@ -97,7 +97,7 @@ export function rowsContract(on: () => Ground): void {
       expect(await rows.membership({ channel, member: ann })).toEqual({ kind: 'row', row: active, revision });
     });
 
-    it('of a membership are absent at a marker’s revision, which a create has to expect', async () => {
+    it('a deleted membership row is absent at its marker’s revision, which a new write must name', async () => {
       const ann = await ground.member();
       const channel = freshChannel();
       const key = memberRowKey(channel, ann);
@@ -112,7 +112,7 @@ export function rowsContract(on: () => Ground): void {
       });
     });
 
-    it('of a membership that cannot be read are told as that, with their revision', async () => {
+    it('a malformed membership row is reported as unreadable, with its revision', async () => {
       const ann = await ground.member();
       const channel = freshChannel();
       const revision = await ground.putRow({
@@ -123,7 +123,7 @@ export function rowsContract(on: () => Ground): void {
       expect(await rows.membership({ channel, member: ann })).toEqual({ kind: 'unreadable', revision });
     });
 
-    it('of a lane are its mark: zero where there is none, or none that can be read', async () => {
+    it('a lane’s mark is read back as written, and as zero if it is missing or unreadable', async () => {
       const ann = await ground.member();
       const at = { member: ann };
       expect(await rows.mark(at)).toEqual({ kind: 'read', mark: { handedTo: 0 }, storedAt: 0 });
@@ -137,7 +137,7 @@ export function rowsContract(on: () => Ground): void {
       expect(await rows.mark(at)).toMatchObject({ kind: 'read', mark: { handedTo: 0 } });
     });
 
-    it('of a lane are no older than the entries that were stored before', async () => {
+    it('a lane’s mark is timestamped no earlier than the entries stored before it', async () => {
       const ann = await ground.member();
       const { entries } = await ground.ports();
       await entries.storeAll({ entries: [entryOf(ground.space, ann, { channel: 'ops', seq: 1 })] });
@@ -148,14 +148,14 @@ export function rowsContract(on: () => Ground): void {
       expect(page.entries.map(({ storedAt }) => storedAt <= mark.storedAt)).toEqual([true]);
     });
 
-    it('of many lanes are written at a time, each its own', async () => {
+    it('the marks of several lanes are written concurrently without mixing them up', async () => {
       const members = await Promise.all(Array.from({ length: 5 }, () => ground.member()));
       await Promise.all(members.map((member, n) => rows.writeMark({ member, mark: { handedTo: n + 1 } })));
       const marks = await Promise.all(members.map((member) => rows.mark({ member })));
       expect(marks.map((read) => (read.kind === 'read' ? read.mark.handedTo : 0))).toEqual([1, 2, 3, 4, 5]);
     });
 
-    it('of the writer are its floor, and what retention took before it was copied', async () => {
+    it('the writer’s row keeps its floor and the count of posts that retention removed before they were copied', async () => {
       expect(await rows.writeFloor({ floor: 17 })).toEqual({ kind: 'stored' });
       expect(await rows.floor()).toEqual({ kind: 'read', row: { floor: 17 } });
       const discarded = { since: 1, last: 2, count: 3, firstSeq: 4, lastSeq: 6 };

@@ -11,7 +11,7 @@ describe('migrations', () => {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-migrations-'));
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-  it('are applied once, and a file from a newer program is refused by the name of its migration', () => {
+  it('SQLite migrations are applied once, and a database from a newer version is refused by migration name', () => {
     const file = join(folder, 'a.db');
     openSqlite(file).close();
     const again = openSqlite(file);
@@ -20,7 +20,7 @@ describe('migrations', () => {
     expect(() => openSqlite(file)).toThrow('migration 9999_future.sql');
   });
 
-  it('leave nothing behind when one of them fails half way', () => {
+  it('a SQLite migration that fails halfway leaves nothing behind', () => {
     const broken = join(folder, 'broken');
     mkdirSync(broken);
     writeFileSync(join(broken, '0001_broken.sql'), 'CREATE TABLE a (x); CREATE TABLE a (x);');

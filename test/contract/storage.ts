@@ -10,14 +10,14 @@ const ids = sql('SELECT id FROM workspaces ORDER BY id');
 /** `open` gives an empty, migrated database. */
 export function storageContract(name: string, open: () => Promise<Storage>): void {
   describe(`storage over ${name}`, () => {
-    it('answers with the rows of each statement of a batch, in order', async () => {
+    it('SQL storage returns the rows of each statement of a batch, in order', async () => {
       const storage = await open();
       const [, rows] = await storage.batch([workspace('a'), ids]);
       expect(rows).toEqual([{ id: 'a' }]);
       expect(await storage.query(ids)).toEqual([{ id: 'a' }]);
     });
 
-    it('stores nothing of a batch whose last statement fails, and tells a conflict from a failure', async () => {
+    it('SQL storage stores nothing of a batch whose last statement fails, and tells a conflict from a failure', async () => {
       const storage = await open();
       await expect(storage.batch([workspace('a'), workspace('b'), workspace('a')])).rejects.toMatchObject({
         code: 'storage.conflict',
@@ -28,7 +28,7 @@ export function storageContract(name: string, open: () => Promise<Storage>): voi
       expect(await storage.query(ids)).toEqual([]);
     });
 
-    it('takes 100 parameters and refuses 101 before anything is stored', async () => {
+    it('SQL storage takes 100 parameters and refuses 101 before anything is stored', async () => {
       const storage = await open();
       const many = (count: number) =>
         sql(`SELECT ${Array.from({ length: count }, () => '?').join(' + ')} AS n`, ...Array<number>(count).fill(1));
@@ -37,13 +37,13 @@ export function storageContract(name: string, open: () => Promise<Storage>): voi
       expect(await storage.query(ids)).toEqual([]);
     });
 
-    it('takes a long list as one parameter', async () => {
+    it('SQL storage takes a long list as one JSON parameter', async () => {
       const storage = await open();
       const list = JSON.stringify(Array.from({ length: 5_000 }, (_, index) => `agent_${index}`));
       expect(await storage.query(sql('SELECT count(*) AS n FROM json_each(?)', list))).toEqual([{ n: 5_000 }]);
     });
 
-    it('gives back what was changed by RETURNING, and whole numbers up to 2^53', async () => {
+    it('SQL storage returns changed rows with RETURNING, and integers up to 2^53', async () => {
       const storage = await open();
       await storage.batch([workspace('a'), workspace('b')]);
       const [rows] = await storage.batch([
@@ -52,14 +52,14 @@ export function storageContract(name: string, open: () => Promise<Storage>): voi
       expect(rows).toEqual([{ id: 'b', created_at: Number.MAX_SAFE_INTEGER }]);
     });
 
-    it('keeps texts as they are: NULL, quotes, umlauts and emoji', async () => {
+    it('SQL storage keeps NULL, quotes, umlauts and emoji unchanged', async () => {
       const storage = await open();
       for (const text of ["it's", 'ä€😀', '']) {
         expect(await storage.query(sql('SELECT ? AS text, ? AS nought', text, null))).toEqual([{ text, nought: null }]);
       }
     });
 
-    it('holds foreign keys', async () => {
+    it('SQL storage enforces foreign keys', async () => {
       const storage = await open();
       const orphan = sql(
         'INSERT INTO channels (id, workspace_id, name, created_at) VALUES (?, ?, ?, ?)',
@@ -71,7 +71,7 @@ export function storageContract(name: string, open: () => Promise<Storage>): voi
       await expect(storage.batch([orphan])).rejects.toMatchObject({ code: 'storage.failed' });
     });
 
-    it('runs batches of two callers one after the other, never mixed', async () => {
+    it('SQL storage runs concurrent batches without losing an update', async () => {
       const storage = await open();
       await storage.batch([workspace('a')]);
       const raise = sql('UPDATE workspaces SET created_at = created_at + 1 WHERE id = ?', 'a');

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { faults, importsOf } from '../../scripts/arrows.ts';
 import { filesWith } from '../support/scan.ts';
 
-describe('the arrows of a tree', () => {
+describe('the import check', () => {
   let root: string;
   beforeEach(() => {
     root = mkdtempSync(join(tmpdir(), 'plane3-arrows-'));
@@ -21,7 +21,7 @@ describe('the arrows of a tree', () => {
     return faults(root);
   }
 
-  it('are right where machines import the domain, and services their port', () => {
+  it('the import check accepts machines that import the domain, and services that import their port', () => {
     const found = faultsOf({
       'src/domain/names.ts': "import { z } from 'zod';\nexport const a = z;",
       'src/machines/lease.machine.ts': "import { setup } from 'xstate';\nimport { a } from '../domain/names.ts';",
@@ -32,7 +32,7 @@ describe('the arrows of a tree', () => {
     expect(found).toEqual([]);
   });
 
-  it('are wrong where the domain imports a package, a machine imports Node, a service another one', () => {
+  it('the import check refuses forbidden packages in the domain and machines, and one adapter importing another', () => {
     const found = faultsOf({
       'src/domain/names.ts': "import { readFileSync } from 'node:fs';",
       'src/machines/lease.machine.ts': "import 'node:timers';\nimport pino from 'pino';",
@@ -49,7 +49,7 @@ describe('the arrows of a tree', () => {
     );
   });
 
-  it('are wrong where the domain looks up to what stands on it', () => {
+  it('the import check refuses a domain file that imports a higher layer', () => {
     const found = faultsOf({
       'src/domain/names.ts': "import { c } from '../services/ports.ts';",
       'src/services/ports.ts': 'export const c = 1;',
@@ -57,7 +57,7 @@ describe('the arrows of a tree', () => {
     expect(found).toEqual(['src/domain/names.ts: must not import src/services/ports.ts']);
   });
 
-  it('are wrong in a cycle, which is shown', () => {
+  it('the import check reports an import cycle with its path', () => {
     const found = faultsOf({
       'src/domain/a.ts': "import { b } from './b.ts';\nexport const a = b;",
       'src/domain/b.ts': "import { c } from './c.ts';\nexport const b = c;",
@@ -67,13 +67,13 @@ describe('the arrows of a tree', () => {
     expect(found[0]).toMatch(/^cycle: src\/domain\/(\w)\.ts → .* → src\/domain\/\1\.ts$/);
   });
 
-  it.each(['index', 'utils', 'util', 'helpers'])('are wrong with a file called %s', (name) => {
+  it.each(['index', 'utils', 'util', 'helpers'])('the import check refuses a file called %s', (name) => {
     expect(faultsOf({ [`src/domain/${name}.ts`]: 'export {};' })).toEqual([
       `src/domain/${name}.ts: barrels and catch-all files are not wanted`,
     ]);
   });
 
-  it('are wrong with a barrel under any other name', () => {
+  it('the import check refuses a barrel file under any name', () => {
     const found = faultsOf({
       'src/domain/a.ts': 'export const a = 1;',
       'src/domain/b.ts': 'export const b = 1;',
@@ -82,7 +82,7 @@ describe('the arrows of a tree', () => {
     expect(found).toEqual(['src/domain/everything.ts: barrels and catch-all files are not wanted']);
   });
 
-  it('may hand on what others export where the package is entered', () => {
+  it('the import check allows re-exports in an entry point of the package', () => {
     const found = faultsOf({
       'src/client/join.ts': 'export const join = 1;',
       'src/client/client.ts': "/** What agents import. */\nexport { join } from './join.ts';",
@@ -90,7 +90,7 @@ describe('the arrows of a tree', () => {
     expect(found).toEqual([]);
   });
 
-  it('are wrong where a file lies in no known part, and where an import leads nowhere', () => {
+  it('the import check reports a file outside the known layers, and an import of a missing file', () => {
     const found = faultsOf({
       'src/misc/a.ts': 'export {};',
       'src/domain/b.ts': "import { gone } from './gone.ts';",
@@ -101,7 +101,7 @@ describe('the arrows of a tree', () => {
     ]);
   });
 
-  it('are read from imports of every shape', () => {
+  it('the import check finds static, type, dynamic and re-exporting imports, but none in comments', () => {
     const source = [
       "import a from 'a';",
       "import { b,\n  c } from 'b';",
@@ -116,11 +116,11 @@ describe('the arrows of a tree', () => {
   });
 });
 
-it('only connect.ts dials, so no connection has the driver’s own rule for giving up', () => {
+it('only connect.ts opens NATS connections, so that none uses the driver’s own reconnect limit', () => {
   const dials = /import (\* as \w+|\{[^}]*\b(connect|wsconnect)\b[^}]*\}) from '@nats-io\//;
   expect(filesWith(dials, 'src/**/*.ts', 'test/support/**/*.ts')).toEqual(['src/services/nats/connection/connect.ts']);
 });
 
-it('a tree without sources is a fault', () => {
+it('the import check fails on a tree without sources', () => {
   expect(faults('docs')).toEqual(['docs: has no sources']);
 });

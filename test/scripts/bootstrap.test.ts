@@ -56,7 +56,7 @@ function kill({ pid = 0, exitCode, signalCode }: ChildProcess): void {
 /** Brings the names of all files to the disk, and of their contents only those of one. */
 const syncNames = () => writeAtomic(join(root, 'another'), 'file');
 
-it('installs again after a power cut during the installation', async () => {
+it('the bootstrap script installs again after a power cut during the installation', async () => {
   const first = bootstrap(`touch ${folder}/begun; exec sleep 1000`);
   await until(() => existsSync(join(folder, 'begun')), 'the installation has begun');
   syncNames();
@@ -72,7 +72,7 @@ it('installs again after a power cut during the installation', async () => {
   expect(existsSync(join(root, '.installing'))).toBe(false);
 });
 
-it('says that the dependencies are there only when they are on disk', async () => {
+it('the bootstrap script marks the dependencies as installed only once they are on disk', async () => {
   const [code] = await once(bootstrap(`mkdir -p ${root}/node_modules; echo whole > ${dependency()}`), 'exit');
   expect(code).toBe(0);
   syncNames();
@@ -92,7 +92,7 @@ function checkout(): string {
   return cotal;
 }
 
-it('bin/cotal installs what a pull has changed with the next up, and for no other command', async () => {
+it('bin/cotal reinstalls changed dependencies at the next up, and for no other command', async () => {
   const cotal = checkout();
   const installations = join(folder, 'installations');
   const run = (command: string) => once(bootstrap(`echo "$1" >> ${installations}`, [cotal, command]), 'exit');
@@ -106,7 +106,7 @@ it('bin/cotal installs what a pull has changed with the next up, and for no othe
   expect(readFileSync(installations, 'utf8')).toBe('ci\nci\n');
 });
 
-it('bin/cotal runs after a pull where it may not install', async () => {
+it('bin/cotal still runs after a git pull when the checkout is read-only', async () => {
   const cotal = checkout();
   expect(await once(bootstrap('', [cotal]), 'exit')).toEqual([0, null]);
   writeFileSync(join(root, 'package-lock.json'), '{ "pulled": true }');

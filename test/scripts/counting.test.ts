@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { countProgram, countRun, sum } from '../../scripts/counting.ts';
 
-describe('the count of a run', () => {
+describe('the result count of a test run', () => {
   let file: string;
   beforeEach(() => {
     file = join(mkdtempSync(join(tmpdir(), 'plane3-count-')), 'report.json');
@@ -16,12 +16,12 @@ describe('the count of a run', () => {
     writeFileSync(file, JSON.stringify({ testResults: [{ name: 'a.test.ts', status, message, assertionResults }] }));
   };
 
-  it('is what the report says, with the name of each test that failed', () => {
+  it('the test summary counts passes and failures from the report, and names each failed test', () => {
     report('failed', ['passed', 'failed', 'passed']);
     expect(countRun('unit', file, 'exit 1')).toEqual({ passed: 2, failed: 1, notes: ['unit: a.test.ts: test 1'] });
   });
 
-  it('says of a failed test how it failed, by no more lines than a reader of the end needs', () => {
+  it('the test summary shows at most 20 lines of a failed test’s message', () => {
     const said = Array.from({ length: 50 }, (_, n) => `line ${n}`).join('\n');
     const failed = { fullName: 'keeps a post', status: 'failed', failureMessages: [said] };
     const file0 = {
@@ -36,7 +36,7 @@ describe('the count of a run', () => {
     expect(note.split('\n')).toHaveLength(21);
   });
 
-  it('has one failure for a file that could not be loaded', () => {
+  it('the test summary counts one failure for a file that could not be loaded', () => {
     report('failed', [], 'cannot be loaded\nat line 1');
     expect(countRun('unit', file, 'exit 1')).toEqual({
       passed: 0,
@@ -45,17 +45,17 @@ describe('the count of a run', () => {
     });
   });
 
-  it('has one failure for a file that broke outside of tests that passed', () => {
+  it('the test summary counts one failure for a file that failed outside its passing tests', () => {
     report('failed', ['passed']);
     expect(countRun('unit', file, 'exit 1')).toMatchObject({ passed: 1, failed: 1 });
   });
 
-  it.each(['skipped', 'pending', 'todo'])('takes a test that is %s for failed', (status) => {
+  it.each(['skipped', 'pending', 'todo'])('the test summary counts a %s test as failed', (status) => {
     report('passed', ['passed', status]);
     expect(countRun('unit', file, undefined)).toEqual({ passed: 1, failed: 1, notes: [`unit: ${status}: test 1`] });
   });
 
-  it('has one failure for a runner that ended badly over tests that all passed', () => {
+  it('the test summary counts one failure for a runner that crashed although all tests passed', () => {
     report('passed', ['passed']);
     expect(countRun('unit', file, 'SIGKILL')).toEqual({
       passed: 1,
@@ -68,7 +68,7 @@ describe('the count of a run', () => {
     ['no report', undefined],
     ['half a report', '{"testResults": ['],
     ['something else', '[]'],
-  ])('has one failure for a runner that left %s, also when it ended well', (_, text) => {
+  ])('the test summary counts one failure for a runner that left %s, even with exit code 0', (_, text) => {
     if (text !== undefined) writeFileSync(file, text);
     expect(countRun('unit', file, undefined)).toEqual({
       passed: 0,
@@ -77,7 +77,7 @@ describe('the count of a run', () => {
     });
   });
 
-  it('takes a program for one test, and adds everything up', () => {
+  it('the test summary counts a standalone program as one test, and adds up all counts', () => {
     const counts = [countProgram('worker', undefined), countProgram('mutants', 'exit 1')];
     expect(sum(counts)).toEqual({ passed: 1, failed: 1, notes: ['mutants: ended with exit 1'] });
     expect(sum([])).toEqual({ passed: 0, failed: 0, notes: [] });

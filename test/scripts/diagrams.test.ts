@@ -19,13 +19,13 @@ describe('the chart of a machine', () => {
     chart.arrows.find((arrow) => arrow.from === from && arrow.to === to)?.texts;
   const linesOf = (path: string) => chart.states.find((state) => state.path === path)?.lines;
 
-  it('shows eventless transitions with their guards, timers with their length, and merges what goes the same way', () => {
+  it('a machine’s chart shows guards and timer lengths, and merges transitions between the same states', () => {
     expect(textsOn('Refused', 'GivenUp')).toEqual(['always [isExhausted]']);
     expect(textsOn('Refused', 'Pausing')).toEqual(['always']);
     expect(textsOn('Dialing', 'Refused')).toEqual(['trunk.refused', 'effect.failed', 'after patience (5 s)']);
   });
 
-  it('lists in the state what happens inside of it: effects, entry, exit, events that change no state', () => {
+  it('a machine’s chart lists each state’s effects, entry and exit actions, and internal events', () => {
     expect(linesOf('Dialing')).toEqual(['▶ dial']);
     expect(linesOf('Open')).toContain('▶ listen');
     expect(linesOf('Open')).toContain('entry ↑ board.open');
@@ -33,14 +33,14 @@ describe('the chart of a machine', () => {
     expect(linesOf('Open')).toContain('exit relieveOperator');
   });
 
-  it('is drawn with its descriptions as text, and nothing over a text', async () => {
+  it('a machine’s chart escapes its descriptions and has no overlapping text', async () => {
     const states = chart.states.map((state) => ({ ...state, description: 'Waits <b>here</b>.' }));
     const { svg, overlaps } = await drawingOf({ ...chart, states });
     expect(svg).toContain('>Waits &lt;b&gt;here&lt;/b&gt;.</text>');
     expect(overlaps).toEqual([]);
   });
 
-  it('is complained about where a text lies on another, under an arrow, or outside its box', async () => {
+  it('the chart check reports text that overlaps other text or an arrow, or exceeds its box', async () => {
     const layout = await layoutOf(chart);
     const nodes = layout.nodes.map((node) => ({ ...node, width: 20, label: { ...node.label, x: 0, y: 0 } }));
     const arrows = layout.arrows.map((arrow) => ({ ...arrow, points: [-9, 900].map((y) => ({ x: 5, y })) }));
@@ -50,7 +50,7 @@ describe('the chart of a machine', () => {
     expect(overlaps).toContain('"Open" is larger than its box');
   });
 
-  it('becomes Mermaid with the same states and arrows', () => {
+  it('a machine’s chart is exported to Mermaid with the same states and arrows', () => {
     const mermaid = mermaidOf(chart);
     expect(mermaid).toContain('  Refused --> GivenUp : always [isExhausted]\n');
     expect(mermaid).toContain('  Stopped --> [*]\n');
@@ -58,8 +58,8 @@ describe('the chart of a machine', () => {
   });
 });
 
-describe('what lies in diagrams/', () => {
-  it('is the tree of actors and its page as they are now, and three files of each machine, which its path test looks into', async () => {
+describe('the folder diagrams/', () => {
+  it('diagrams/ has the current tree of actors, the current index, and exactly three files for each machine', async () => {
     const machines = catalogue.map(({ name }) => name);
     expect(treeOf(await instance(), machines)).toBe(readFileSync('diagrams/system.svg', 'utf8'));
     expect(indexOf(machines)).toBe(readFileSync('diagrams/README.md', 'utf8'));
@@ -92,7 +92,7 @@ describe('npm run generate -- diagrams --check', () => {
     return { status, stdout };
   };
 
-  it('passes over the drawings that are there, and names each file that is out of date or forgotten', () => {
+  it('the diagram check accepts current files, and names each outdated, missing or orphaned one', () => {
     expect(check()).toEqual({ status: 0, stdout: '' });
     writeFileSync(join(folder, 'daemon/lease.md'), `${readFileSync(join(folder, 'daemon/lease.md'), 'utf8')} `);
     writeFileSync(join(folder, 'ghost.svg'), '');

@@ -12,7 +12,7 @@ it('every test file is in a group', () => {
   expect(filesMatching('test/**/*.test.ts').filter((file) => !groupOf.has(file))).toEqual([]);
 });
 
-it('every file that a group names exists', () => {
+it('every file that a test group names exists', () => {
   const expanded = (pattern: string): string[] => {
     const [list, names = ''] = /\{(.*?)\}/.exec(pattern) ?? [];
     return list === undefined ? [pattern] : names.split(',').flatMap((name) => expanded(pattern.replace(list, name)));
@@ -29,7 +29,7 @@ it.each([
   expect(users.filter((file) => !(groupOf.get(file)?.long && groupOf.get(file)?.needs?.includes(need)))).toEqual([]);
 });
 
-it('docs/testing.md lists every group', () => {
+it('docs/testing.md lists every test group', () => {
   const page = readFileSync('docs/testing.md', 'utf8');
   expect(groups.map(({ name }) => name).filter((name) => !page.includes(`| \`${name}\``))).toEqual([]);
 });

@@ -50,12 +50,12 @@ const board = z.strictObject({
 const readBoard = () =>
   board.parse(JSON.parse(readFileSync(new URL('../../deploy/grafana.json', import.meta.url), 'utf8')));
 
-describe('what is made from the catalogue of metrics', () => {
+describe('the files generated from the catalogue of metrics', () => {
   it.each(madeOfMetrics)('%s is up to date (npm run generate)', (file, make) => {
     expect(readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8')).toBe(make());
   });
 
-  it('is a dashboard as Grafana reads one: every panel, target and place is of the kind it takes, and nothing else', () => {
+  it('the Grafana dashboard is valid, with unique ids and titles and no overlapping panels', () => {
     const { panels } = readBoard();
     expect(new Set(panels.map(({ id }) => id)).size).toBe(panels.length);
     expect(new Set(panels.map(({ title }) => title)).size).toBe(panels.length);
@@ -69,7 +69,7 @@ describe('what is made from the catalogue of metrics', () => {
     expect(new Set(cells).size, 'panels lie on each other').toBe(cells.length);
   });
 
-  it('asks in each query for one metric of the catalogue, by labels that it has, as a rate where it only grows', () => {
+  it('the Grafana dashboard queries each metric once, by its own labels, and counters as rates', () => {
     const targets = readBoard().panels.flatMap((panel) => panel.targets);
     const asked = targets.map(({ expr, legendFormat }) => {
       const [, labels = '', rate, counted, gauge] =
@@ -87,7 +87,7 @@ describe('what is made from the catalogue of metrics', () => {
     expect([...asked].sort()).toEqual(Object.keys(metrics).sort());
   });
 
-  it('finds the metric of each count of the tally; one that nobody has named is not lost', () => {
+  it('each tally count maps to its metric, and an unknown one to plane3_other_total', () => {
     expect(metricOf('posts.settled')).toEqual({ name: 'plane3_posts_total', labels: {} });
     expect(metricOf('copies.refused{10077}')).toEqual({
       name: 'plane3_copies_refused_total',

@@ -8,7 +8,7 @@ const polylines = (svg: string) =>
     points.split(' ').map((point) => point.split(',').map(Number)),
   );
 
-it('a chart has a line for each name, with every known point of it inside the frame, and its title escaped', () => {
+it('a benchmark chart has a line for each series, keeps its points inside the frame and escapes its title', () => {
   const lines = [
     {
       name: 'daemon',
@@ -42,7 +42,7 @@ it('a chart has a line for each name, with every known point of it inside the fr
   expect(above(daemon[1]) / above(daemon[0])).toBeCloseTo(2, 1);
 });
 
-it('results are drawn part by part; a part that was not measured has no chart, one of another shape is refused', () => {
+it('benchmark results get charts only for the measured parts, and malformed results are refused', () => {
   const curve = [{ members: 10, daemonUs: 30, brokerUs: 20 }];
   expect(Object.keys(chartsOf('scale', { members: { curve } }))).toEqual(['scale-members']);
   const woken = curve.map((point) => ({ ...point, wakeDaemonUs: 2_000, wakeBrokerUs: 800 }));

@@ -15,7 +15,7 @@ const rows = (text: string, cells: number) =>
     .map((line) => line.split('|').slice(1, cells + 1))
     .map((row) => row.map((cell) => cell.trim().replaceAll('`', '')).join(' '));
 
-describe('what an error message refers to', () => {
+describe('the reference pages', () => {
   it.each([
     ['COTAL_DELIVERY_', numbers],
     ['COTAL_MANAGER_', managerNumbers],

@@ -17,7 +17,7 @@ describe('the environment', () => {
     expect(readNumbers({ PATH: '/bin', COTAL_HOME: 'x' })).toEqual(numbers);
   });
 
-  it.each(Object.keys(numbers))('may set %s', (name) => {
+  it.each(Object.keys(numbers))('an environment variable overrides the daemon setting %s', (name) => {
     const variable = variableOf(name);
     expect(variable).toMatch(/^COTAL_DELIVERY_[A-Z_]+$/);
     const value = name === 'brokerGoneBackstopMs' ? 70_000 : 777;

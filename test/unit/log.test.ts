@@ -10,7 +10,7 @@ beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 describe('equal log lines', () => {
-  it('are summed up, also when two alternate, and none is left uncounted', () => {
+  it('repeated log lines are summarized with an exact count, even when two of them alternate', () => {
     const lines = [];
     const log = summingRepeats((line) => lines.push(line));
     for (let n = 0; n < 9_600; n++) {
@@ -23,7 +23,7 @@ describe('equal log lines', () => {
     expect(lines.at(-1)).toMatch(/^serving/);
   });
 
-  it('do not hold back another line, or come after it', () => {
+  it('a summary of repeated log lines is written before the next different line, without delaying it', () => {
     const lines = [];
     const log = summingRepeats((line) => lines.push(line));
     for (let n = 0; n < 8; n++) log('doubt');
@@ -32,7 +32,7 @@ describe('equal log lines', () => {
   });
 });
 
-it('moves a full log aside, and a process that has it open goes on writing to the emptied file', () => {
+it('log rotation moves a full log aside, and a process that has it open keeps writing to the emptied file', () => {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-log-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const path = join(folder, 'a.log');
@@ -49,7 +49,7 @@ it('moves a full log aside, and a process that has it open goes on writing to th
   expect(statSync(`${path}.1`).mode & 0o777).toBe(0o600);
 });
 
-it('warns once of a journal that rejects, and still passes every event on', async () => {
+it('a custom journal that rejects causes one warning and still gets every event', async () => {
   const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   onTestFinished(() => warned.mockRestore());
   const tell = vi.fn(() => Promise.reject(new Error('no room')));

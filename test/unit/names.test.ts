@@ -12,23 +12,23 @@ import {
 
 describe('names', () => {
   it.each(['', '.', 'a.', '.a', 'a..b', 'a b', 'a.*', 'a.>', 'ü', 'a'.repeat(4097)])(
-    'refuses the channel %j, by name',
+    'the channel name %j is refused and quoted in the error',
     (input) => {
       expect(() => parseChannel(input)).toThrow(`"${input}"`);
     },
   );
 
-  it('takes a channel of 4096 characters and none of 4097', () => {
+  it('a channel name may have 4096 characters, but not 4097', () => {
     expect(parseChannel('a'.repeat(4096))).toHaveLength(4096);
     expect(() => parseChannel('a'.repeat(4097))).toThrow();
   });
 
-  it('tells a wildcard from a slip of the pen', () => {
+  it('the error for a wildcard in a channel name differs from that for a malformed name', () => {
     expect(() => parseChannel('team.*')).toThrow('a single channel is needed here');
     expect(() => parseChannel('team..x')).toThrow('is not a valid channel');
   });
 
-  it.each(['>.a', 'a.>.b', 'a*', '**', '', 'a..b'])('refuses the pattern %j', (input) => {
+  it.each(['>.a', 'a.>.b', 'a*', '**', '', 'a..b'])('the channel pattern %j is refused', (input) => {
     expect(() => parsePattern(input)).toThrow(`"${input}"`);
   });
 
@@ -48,20 +48,20 @@ describe('names', () => {
   });
 
   it.each(['alice', 'local.', '.alice', 'local.al-ice', 'a.b.c', `local.${'x'.repeat(65)}`])(
-    'refuses the principal %j',
+    'the principal %j is refused as invalid',
     (input) => {
       expect(() => parsePrincipal(input)).toThrow('is not a valid principal');
     },
   );
 
-  it('reads a member key back as it was written', () => {
+  it('a member key is read back as it was written, and a malformed one is rejected', () => {
     const member = { owner: 'local', actor: 'Alice_1', uid: 'abcdefghijklmnopqrstuvwxyz' };
     expect(readMember(memberKey(member))).toEqual(member);
     expect(readMember('local.alice')).toBeUndefined();
     expect(readMember('local.alice.SHORT')).toBeUndefined();
   });
 
-  it('names a space in files by the hex of its bytes', () => {
+  it('a space’s key in file names is the hex of its name, and an invalid space name is refused', () => {
     expect(spaceKey(parseSpace('main'))).toBe('6d61696e');
     expect(() => parseSpace('a b')).toThrow('"a b"');
   });

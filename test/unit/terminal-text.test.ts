@@ -8,10 +8,13 @@ it.each([
   ['a reset', 'a\x1bcb', 'a�cb'],
   ['bidi overrides and isolates', 'a\u202egpj.exe\u202c \u2067b\u2069', 'a�gpj.exe� �b�'],
   ['nothing in right-to-left text, emoji, tabs and lines', 'שלום\u200f 👩‍💻\ta\nb', 'שלום\u200f 👩‍💻\ta\nb'],
-])('text for a terminal loses %s', (_, text, shown) => {
+])('terminal sanitizing replaces or removes %s', (_, text, shown) => {
   expect(terminalText(text)).toBe(shown);
 });
 
-it.each(['\x1b]', '\x1b[1', '\x1b]a;'])('a whole post of the unfinished sequence %j is shown', (start) => {
-  expect(terminalText(start.repeat(500_000))).toBe(start.replace('\x1b', '�').repeat(500_000));
-});
+it.each(['\x1b]', '\x1b[1', '\x1b]a;'])(
+  'terminal sanitizing copes with a post made of 500,000 unfinished escape sequences %j',
+  (start) => {
+    expect(terminalText(start.repeat(500_000))).toBe(start.replace('\x1b', '�').repeat(500_000));
+  },
+);

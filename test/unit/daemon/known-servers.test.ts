@@ -12,10 +12,10 @@ const here = { address: '10.0.0.1:4222', serverId: 'A' };
 describe('the servers that must answer a connection scan', () => {
   it.each([
     ['nothing is known', undefined, [], [heard('A')], undefined],
-    ['no address is told, for there is one server', [], [], [heard('A')], undefined],
+    ['a single server advertises no address', [], [], [heard('A')], undefined],
     ['each of the addresses has one', urls(2), [], [heard('A'), heard('B')], undefined],
     ['more answer than there are addresses', urls(1), [], [heard('A'), heard('B')], undefined],
-    ['an address is told twice', [...urls(1), ...urls(1)], [], [heard('A')], undefined],
+    ['an address is advertised twice', [...urls(1), ...urls(1)], [], [heard('A')], undefined],
     ['one of the addresses is silent', urls(3), [], [heard('A'), heard('B')], 'only 2 of 3 servers answered'],
     [
       'a server has an address for each of its interfaces: they count nothing',
@@ -25,16 +25,16 @@ describe('the servers that must answer a connection scan', () => {
       undefined,
     ],
     ['a server does not say where it listens', urls(3), [], [{ ...heard('A'), host: undefined }], undefined],
-    ['one that was heard before is silent', undefined, ['B', 'C'], [heard('A'), heard('B')], 'server C did not answer'],
+    ['a known server is silent', undefined, ['B', 'C'], [heard('A'), heard('B')], 'server C did not answer'],
     [
-      'one that was heard before is silent, and addresses count nothing',
+      'a known server is silent, and addresses count nothing',
       urls(3),
       ['C'],
       [heard('A', { host: '::' })],
       'server C did not answer',
     ],
-    ['one that was heard before is no more among the addresses', urls(2), ['C'], [heard('A'), heard('B')], undefined],
-    ['one that was heard before is back with another id', undefined, ['C'], [heard('C2', { name: 'C' })], undefined],
+    ['a known server is no longer among the addresses', urls(2), ['C'], [heard('A'), heard('B')], undefined],
+    ['a known server is back with another id', undefined, ['C'], [heard('C2', { name: 'C' })], undefined],
   ])('a connection scan decides whether a server is missing when %s', (_, told, before, answered, why) => {
     const expected = before.map((id) => ({ id, name: id }));
     expect(silenceOf({ urls: told, expected, heard: answered })).toBe(why);

@@ -12,18 +12,15 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 it.each([
   ['below a file', ['file', 'x'], 'EEXIST'],
-  ['whose name is too long for its fresh one', ['n'.repeat(250)], 'ENAMETOOLONG'],
+  ['whose name is too long for its temporary file', ['n'.repeat(250)], 'ENAMETOOLONG'],
   ['that is a folder', ['folder'], 'EISDIR'],
-] as const)(
-  'a file %s is not written, and it is told why, also where there is no fresh one to take away',
-  (_, parts, reason) => {
-    writeFileSync(join(folder, 'file'), 'kept');
-    writeAtomic(join(folder, 'folder', 'y'), 'kept');
-    const path = join(folder, ...parts);
-    expect(() => writeAtomic(path, 'text')).toThrow(
-      expect.objectContaining({ code: 'file.unwritable', facts: { path, reason } }),
-    );
-    expect(readFileSync(join(folder, 'file'), 'utf8')).toBe('kept');
-    expect(readdirSync(folder).sort()).toEqual(['file', 'folder']);
-  },
-);
+] as const)('an atomic write to a file %s fails with the reason and leaves no temporary file', (_, parts, reason) => {
+  writeFileSync(join(folder, 'file'), 'kept');
+  writeAtomic(join(folder, 'folder', 'y'), 'kept');
+  const path = join(folder, ...parts);
+  expect(() => writeAtomic(path, 'text')).toThrow(
+    expect.objectContaining({ code: 'file.unwritable', facts: { path, reason } }),
+  );
+  expect(readFileSync(join(folder, 'file'), 'utf8')).toBe('kept');
+  expect(readdirSync(folder).sort()).toEqual(['file', 'folder']);
+});

@@ -17,7 +17,7 @@ const planned = (asked: Partial<AskedSettings>, kept?: MeshSettings, running = f
 };
 
 describe('the settings of a mesh', () => {
-  it('are strict, on loopback, with accounts and without TLS at first', () => {
+  it('a mesh defaults to strict durability, loopback, authentication and no TLS', () => {
     expect(planned({})).toMatchObject({
       mode: 'auth',
       host: '127.0.0.1',
@@ -27,7 +27,7 @@ describe('the settings of a mesh', () => {
     });
   });
 
-  it('stay what they were where an option is left out, in every round (UPD-20)', () => {
+  it('a mesh keeps its earlier settings where an option is left out', () => {
     const first = planned({ host: '0.0.0.0', tls: true, durability: 'relaxed', layout: { history: 5 } });
     const second = planned({}, first);
     expect(second).toEqual(first);
@@ -35,7 +35,7 @@ describe('the settings of a mesh', () => {
     expect(planned({ layout: { quota: 9 } }, second).spaces.main).toEqual({ history: 5, quota: 9 });
   });
 
-  it('keep for each space whether it is to have a manager, as the last who said so wanted it', () => {
+  it('the mesh settings keep the latest choice of whether each space has a manager', () => {
     expect(planned({}).managers).toBeUndefined();
     const first = planned({ manager: true });
     expect(planned({}, first).managers).toEqual({ main: true });
@@ -44,7 +44,7 @@ describe('the settings of a mesh', () => {
     expect(planned({ manager: false }, two, true).managers).toEqual({ main: false, other: false });
   });
 
-  it('are refused by name where the broker runs otherwise', () => {
+  it('a mesh setting that differs from the running broker is refused by name', () => {
     const kept = planned({});
     expect(planSettings({ ...bare, host: '0.0.0.0' }, kept, true)).toEqual({
       kind: 'otherwise',
@@ -61,12 +61,12 @@ describe('the settings of a mesh', () => {
     expect(planned({ port: 0 }, kept, true).port).toBe(4222);
   });
 
-  it('never change between open and authenticated', () => {
+  it('a mesh never changes between open and authenticated mode', () => {
     expect(planSettings({ ...bare, open: true }, planned({}), false)).toMatchObject({ kind: 'mode' });
     expect(planned({}, planned({ open: true })).mode).toBe('open');
   });
 
-  it('name an address that is reached from this machine', () => {
+  it('a broker’s listen address is turned into a host that this machine can reach', () => {
     expect(['0.0.0.0', '::', '::1', '10.0.0.7', 'host'].map(reachableHost)).toEqual([
       '127.0.0.1',
       '127.0.0.1',
@@ -87,7 +87,7 @@ describe('a standing credential', () => {
     return { kind: 'found' as const, claims: { sub: 'U', iss, name: 'x', iat: nowMs / 1000 - 100, exp, nats } };
   };
 
-  it('is made anew when it is missing, unreadable, of another account, expired, or near its end', () => {
+  it('a standing credential is reissued when it is missing, unreadable, of another account, or near or past expiry', () => {
     const why = (credential: FoundCredential) => whyStale(credential, delivery, asked);
     expect(why({ kind: 'missing' })).toBe('missing');
     expect(why({ kind: 'unreadable', why: 'no JWT' })).toBe('no JWT');
@@ -97,13 +97,13 @@ describe('a standing credential', () => {
     expect(why(found(delivery, { iss: 'A' }))).toBeUndefined();
   });
 
-  it.each(['pub', 'sub'] as const)('is made anew when its permissions (%s) are those of another version', (list) => {
+  it.each(['pub', 'sub'] as const)('a standing credential is reissued when its %s permissions are outdated', (list) => {
     const credential = found(delivery, { iss: 'A' });
     credential.claims.nats[list].allow.pop();
     expect(whyStale(credential, delivery, asked)).toBe('has outdated permissions');
   });
 
-  it('of the system account is one pair: torn, expired or of another account, both are made anew (CRD-08)', () => {
+  it('the observer and evictor credentials are stale together if either is outdated or the observer is missing', () => {
     const [watching, evicting] = [found(observer), found(evictor)];
     const why = (pair: { observer: FoundCredential; evictor: FoundCredential }) => whyTorn(pair, asked);
     expect(why({ observer: watching, evictor: evicting })).toBeUndefined();

@@ -20,7 +20,7 @@ const yes = () => true;
 const no = () => false;
 
 describe('the record of a process', () => {
-  it('is read back as it was written', () => {
+  it('a process record is read back as it was written', () => {
     for (const record of [
       { pid: 17, start: START },
       { pid: 1, start: '-' },
@@ -41,12 +41,12 @@ describe('the record of a process', () => {
     '12\nyesterday\n',
     `12\n${START}\nmore\n`,
     '99999999999\n-\n',
-  ])('that is %j is none, with a reason', (text) => {
+  ])('the process record %j is rejected with a reason', (text) => {
     expect(readRecord(text)).toHaveProperty('reason');
   });
 
   const record = { pid: 17, start: START };
-  it('is stale when the process is gone, started at another time, or is another program', () => {
+  it('a process record is stale when the process is gone, started at another time, or is another program', () => {
     expect(judgeRecord(record, { kind: 'gone' }, yes)).toMatchObject({ kind: 'stale', dead: true });
     expect(judgeRecord(record, { kind: 'alive', start: LATER }, yes)).toMatchObject({ kind: 'stale', dead: true });
     expect(judgeRecord(record, { kind: 'alive', start: START, argv: ['/bin/sleep', '9'] }, no)).toMatchObject({
@@ -55,7 +55,7 @@ describe('the record of a process', () => {
     });
   });
 
-  it('is trusted where the system tells neither start nor command line: only proof downgrades (S5, UPD-10)', () => {
+  it('a process record is trusted when there is no start time or command line to contradict it', () => {
     expect(judgeRecord(record, { kind: 'alive' }, no)).toEqual({ kind: 'running', ...record });
     expect(judgeRecord({ pid: 17, start: '-' }, { kind: 'alive', start: START }, no)).toEqual({
       kind: 'running',
@@ -69,7 +69,7 @@ describe('the record of a process', () => {
     ['that was blanked by its own process', 0, '\0\0\0\0', undefined],
     ['of a thread of the kernel', 0x00200000, '', ['[node (x)]']],
     ['as it is', 0x00400000, 'node\0deliver\0', ['node', 'deliver']],
-  ])('sees a command line %s', (_, flags, line, argv) => {
+  ])('the launcher reads from /proc a command line %s', (_, flags, line, argv) => {
     const proc = mkdtempSync(join(tmpdir(), 'plane3-proc-'));
     onTestFinished(() => rmSync(proc, { recursive: true }));
     mkdirSync(join(proc, '17'));
@@ -80,7 +80,7 @@ describe('the record of a process', () => {
     expect(seen.kind === 'alive' ? seen.argv : seen).toEqual(argv);
   });
 
-  it('of another process stays, where the writer may not write any more by the time it comes to it', () => {
+  it('a process that may no longer write its pid file leaves another process’s file in place', () => {
     const root = mkdtempSync(join(tmpdir(), 'plane3-record-'));
     onTestFinished(() => rmSync(root, { recursive: true }));
     const name = { root, what: 'delivery', space: 'main' } as const;
@@ -98,7 +98,7 @@ describe('the record of a process', () => {
     expect(readFileSync(recordPath(name), 'utf8')).toContain(`${process.pid}\n`);
   });
 
-  it('of a process that ends is where it was before it served, and gone at its end; another one’s stays', () => {
+  it('a stopping process turns its pid file into a starting marker, removes it at exit, and spares another’s', () => {
     const root = mkdtempSync(join(tmpdir(), 'plane3-record-'));
     onTestFinished(() => rmSync(root, { recursive: true }));
     const name = { root, what: 'delivery', space: 'main' } as const;
@@ -118,7 +118,7 @@ describe('the record of a process', () => {
     expect(() => record.leave()).not.toThrow();
   });
 
-  it('leads to a signal only as long as the pid is the same process', () => {
+  it('a recorded pid counts as the same process only while it is alive with the same start time', () => {
     expect(isSame(record, { kind: 'alive', start: START })).toBe(true);
     expect(isSame(record, { kind: 'alive', start: LATER })).toBe(false);
     expect(isSame(record, { kind: 'gone' })).toBe(false);
@@ -129,7 +129,7 @@ describe('the record of a process', () => {
 describe('a command line', () => {
   const node = ['/usr/bin/node', '--conditions=plane3-source', '/opt/plane3/src/cli/cotal.ts'];
 
-  it('names a daemon with its space and root, in either way of writing an option', () => {
+  it('a daemon’s space and root are read from its command line, with or without "="', () => {
     expect(readCommand('delivery', [...node, 'deliver', '--space', 'a', '--root=/srv'])).toEqual({
       space: 'a',
       root: '/srv',
@@ -144,13 +144,13 @@ describe('a command line', () => {
     [[...node, 'up', '--space', 'a']],
     [[...node, 'manager']],
     [[]],
-  ])('%j names no delivery daemon', (argv) => {
+  ])('the command line %j is not taken for a delivery daemon', (argv) => {
     expect(readCommand('delivery', argv)).toBeUndefined();
   });
 });
 
-describe('an end', () => {
-  it('was asked for when it was clean, by SIGTERM or SIGINT, or under a mark', () => {
+describe('the exit of a process', () => {
+  it('a process exit counts as requested after code 0, SIGTERM, SIGINT or a stop marker', () => {
     const end = { code: null, signal: null, asked: false };
     expect(isAskedFor({ ...end, code: 0 })).toBe(true);
     expect(isAskedFor({ ...end, signal: 'SIGTERM' })).toBe(true);
@@ -161,13 +161,13 @@ describe('an end', () => {
     }
   });
 
-  it('has a cause that a person can read', () => {
+  it('a process exit is described by its code or signal, or as unknown', () => {
     expect(causeOf({ code: 1, signal: null })).toBe('exit code 1');
     expect(causeOf({ code: null, signal: 'SIGKILL' })).toBe('SIGKILL');
     expect(causeOf({ code: null, signal: null })).toBe('cause unknown');
   });
 
-  it('is followed by the next attempt when the row can have ended, at the latest after the limit', () => {
+  it('a restart waits until the lease can have expired, but no longer than the limit', () => {
     expect(restartWait({ expiresInMs: 700, most: 30_000 })).toBe(700);
     expect(restartWait({ expiresInMs: 90_000, most: 30_000 })).toBe(30_000);
     expect(restartWait({ expiresInMs: undefined, most: 30_000 })).toBe(30_000);

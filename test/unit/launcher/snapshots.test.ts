@@ -7,7 +7,7 @@ const chunk = Uint8Array.of(1);
 it.each([
   ['again if nobody listened yet', new NoRespondersError('to'), 'fulfilled', [chunk, chunk, '']],
   ['only once if it may have arrived', new TimeoutError(), 'rejected', [chunk]],
-])('a chunk is sent to a cluster %s', async (_, error, status, sent) => {
+])('a restore sends a snapshot chunk to a cluster %s', async (_, error, status, sent) => {
   const answer = { string: () => '{"deliver_subject":"to"}' };
   const request = vi.fn().mockResolvedValueOnce(answer).mockRejectedValueOnce(error).mockResolvedValue(answer);
   const snapshot = { config: { name: 'S' }, state: { messages: 1, last_seq: 1 } };

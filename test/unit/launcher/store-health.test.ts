@@ -17,18 +17,18 @@ const reply = (data: object, server: object = {}) => ({ server: { ver: '2.14.0',
 const OK = { status: 'ok', status_code: 200 };
 
 describe('the health of a store', () => {
-  it('is good when a server that would tell says so', () => {
+  it('the store is healthy when a server that reports write errors says it is ok', () => {
     expect(readHealth(reply(OK))).toEqual({ kind: 'told', stopped: [] });
   });
 
-  it('names each stream that was stopped with the word of the system, on a server that need not tell too', () => {
+  it('the store health check names each stopped stream with its system error, on clusters and old servers too', () => {
     const stopped = [{ store: 'CHAT_main', why: 'no space left on device' }];
     for (const server of [{}, { cluster: 'c' }, { ver: '2.12.0' }]) {
       expect(readHealth(reply({ status: 'error', errors: [error] }, server))).toEqual({ kind: 'told', stopped });
     }
   });
 
-  it('does not call a replica stopped that catches up', () => {
+  it('the store health check tells a replica that catches up from one that is stopped, offline or leaderless', () => {
     const behind = { ...error, error: "JetStream stream 'A > CHAT_main' is not current: stream catching up" };
     expect(readHealth(reply({ status: 'error', errors: [behind] }, { cluster: 'c' }))).toEqual({
       kind: 'told',
@@ -56,16 +56,16 @@ describe('the health of a store', () => {
     ['trouble that is no stream’s', reply({ status: 'unavailable', error: 'JetStream is not current' })],
     ['an answer of another shape', { error: { code: 400 } }],
     ['no answer', undefined],
-  ])('is unknown, and not good, after %s', (_, answer) => {
+  ])('the store’s health is unknown, not good, after %s', (_, answer) => {
     expect(readHealth(answer).kind).toBe('unknown');
   });
 });
 
-describe('the fact of a lease', () => {
+describe('the health check of a lease', () => {
   const held = (ageMs: number) =>
     ({ kind: 'held', holder: 'local.manager', incarnation: 'i', ready: true, ageMs }) as const;
 
-  it('is not good of a row that is older than its life, which a store that takes no write keeps', () => {
+  it('the health check reports a lease row that is older than its TTL as unknown', () => {
     expect(leaseFact('manager.lease', held(MANAGER_TTL_MS), MANAGER_TTL_MS).ok).toBe(true);
     const { ok, words } = leaseFact('manager.lease', held(MANAGER_TTL_MS + 1), MANAGER_TTL_MS);
     expect([ok, words]).toEqual([null, 'unknown: the lease of local.manager was renewed 10 s ago, but it lasts 10 s']);

@@ -10,7 +10,7 @@ describe('versions', () => {
     ['1.99.99', '2.12.0', false],
     ['2.15.1-beta.1', '2.15.0', true],
     ['x.y.z', '2.12.0', false],
-  ])('%s is at least %s: %s', (version, need, expected) => {
+  ])('version %s is at least %s: %s', (version, need, expected) => {
     expect(isAtLeast(version, need)).toBe(expected);
   });
 
@@ -20,7 +20,7 @@ describe('versions', () => {
     ['nats-server version 2.9', undefined],
     ['hello', undefined],
     ['', undefined],
-  ])('reads %j as version %s', (output, expected) => {
+  ])('the nats-server output %j is read as version %s', (output, expected) => {
     expect(readServerVersion(output)).toBe(expected);
   });
 });

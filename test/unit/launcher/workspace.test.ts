@@ -11,7 +11,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(home, { recursive: true, force: true }));
 
-it('a workspace is found from below; a home directory is none until a mesh is started in it', () => {
+it('a workspace is found from a subfolder, and a home directory is one only once a mesh was started in it', () => {
   const project = join(home, 'project', 'src');
   mkdirSync(project, { recursive: true });
   for (const name of ['bin', 'meshes']) mkdirSync(join(home, '.cotal', name), { recursive: true });
@@ -23,7 +23,7 @@ it('a workspace is found from below; a home directory is none until a mesh is st
   expect(nearestRoot(project)).toBe(join(home, 'project'));
 });
 
-it('the port of a broker is found in a directory with any name', () => {
+it('a broker’s ports file is found in a directory whose name has glob characters', () => {
   const root = join(home, 'app [id] {a,b}');
   mkdirSync(brokerFolder(root), { recursive: true });
   writeFileSync(join(brokerFolder(root), 'nats-server_7.ports'), '{"nats":["nats://127.0.0.1:4222"]}');

@@ -17,7 +17,7 @@ const names = fc.uniqueArray(
   { minLength: 1 },
 );
 
-it('whoever is verified is not asked for again, and everybody else is, in whatever order and pieces they were verified', () => {
+it('an eviction resumes with exactly the unverified holders, in whatever order the others were verified', () => {
   const property = fc.property(names, fc.array(names), (set, rounds) => {
     const holders = holderSet(set);
     let standing = standingAt({ ...freeze, holders }, link);
@@ -35,7 +35,7 @@ it('whoever is verified is not asked for again, and everybody else is, in whatev
   fc.assert(property, { verbose: true });
 });
 
-it('of a set that has changed nobody is taken for verified who was not', () => {
+it('an eviction never takes an unverified holder for verified after the set of holders changed', () => {
   const property = fc.property(names, names, fc.nat(61), (before, after, many) => {
     const was = holderSet(before);
     const gone = was.slice(0, many);
@@ -47,7 +47,7 @@ it('of a set that has changed nobody is taken for verified who was not', () => {
   fc.assert(property, { verbose: true });
 });
 
-it('a set to which somebody was added behind who is verified goes on there; one that lost somebody before begins again', () => {
+it('an eviction keeps its cursor when a holder is added after it, and restarts when one before it is gone', () => {
   const holders = ['m.a', 'm.b', 'm.c', 'm.d'];
   const { cursor } = withVerified(standingAt({ ...freeze, holders }, link), ['m.a', 'm.b', 'm.d'], link);
   expect(cursor).toMatchObject({ through: 'm.b', count: 2, beyond: ['m.d'] });
@@ -55,7 +55,7 @@ it('a set to which somebody was added behind who is verified goes on there; one 
   expect(remainingOf(standingAt({ ...freeze, holders: ['m.b', 'm.c', 'm.d'], cursor }, link))).toEqual(['m.b', 'm.c']);
 });
 
-it('who is verified behind somebody who stays is kept by name, up to a bound; the row does not grow past it', () => {
+it('an eviction cursor keeps at most 1024 names of holders that were verified out of order', () => {
   const holders = Array.from({ length: 5_000 }, (_, n) => `m.h${String(n).padStart(4, '0')}`);
   const { cursor } = withVerified(standingAt({ ...freeze, holders }, link), holders.slice(1), link);
   expect(cursor.count).toBe(0);

@@ -36,14 +36,17 @@ async function waited(bindsAt: number, env = {}) {
   return { asked, outcome: actor.getSnapshot().output, endedAt: clock.now() };
 }
 
-it.each([500, 30_000, 59_000, 59_900])('a daemon that binds at %i ms of 60 s is found (RAIL-04)', async (bindsAt) => {
-  const { asked, outcome } = await waited(bindsAt);
-  expect(outcome).toEqual({ type: 'wait.answered', data: null });
-  expect(asked.at(-1)).toBeGreaterThanOrEqual(bindsAt);
-  expect(asked.at(-1)).toBeLessThanOrEqual(59_975);
-});
+it.each([500, 30_000, 59_000, 59_900])(
+  'the manager’s 60 s wait finds a daemon that starts answering at %i ms',
+  async (bindsAt) => {
+    const { asked, outcome } = await waited(bindsAt);
+    expect(outcome).toEqual({ type: 'wait.answered', data: null });
+    expect(asked.at(-1)).toBeGreaterThanOrEqual(bindsAt);
+    expect(asked.at(-1)).toBeLessThanOrEqual(59_975);
+  },
+);
 
-it('without any daemon it ends at 60 s sharp, and the last attempt still had time to be answered', async () => {
+it('the manager’s wait for a missing daemon ends at exactly 60 s, with time for its last attempt', async () => {
   const { asked, outcome, endedAt } = await waited(Number.POSITIVE_INFINITY);
   expect(outcome?.type).toBe('wait.silent');
   expect(endedAt).toBe(60_000);
@@ -51,7 +54,7 @@ it('without any daemon it ends at 60 s sharp, and the last attempt still had tim
   expect(asked.at(-1)).toBeGreaterThan(59_700);
 });
 
-it('attempts come closer together toward the end', () => {
+it('the manager asks for the daemon at shorter intervals toward the end of its wait', () => {
   // Milliseconds from the start, as they are when every attempt fails at once.
   const times = [0];
   for (;;) {
@@ -91,7 +94,7 @@ it('attempts come closer together toward the end', () => {
   expect(times.at(-1)).toBeLessThanOrEqual(59_950);
 });
 
-it('the settings of the wait for the daemon decide when it is asked', async () => {
+it('the COTAL_MANAGER_RAIL settings decide when the manager asks for the daemon', async () => {
   const { asked, endedAt } = await waited(Number.POSITIVE_INFINITY, {
     COTAL_MANAGER_RAIL_WAIT_MS: '2000',
     COTAL_MANAGER_RAIL_FIRST_GAP_MS: '200',

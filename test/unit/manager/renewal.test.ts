@@ -17,7 +17,7 @@ const standing = (iat: number, lifeS?: number) => [
   { name: 'delivery', claims: { iat, ...(lifeS === undefined ? {} : { exp: iat + lifeS }) } },
 ];
 
-it('a credential is due from half of its life on, and one without an end never', () => {
+it('the manager renews a credential from half of its life on, and never one without an expiry', () => {
   expect(untilHalf({ iat: 100, exp: 200 }, 149_000)).toBe(1_000);
   expect(untilHalf({ iat: 100, exp: 200 }, 150_000)).toBe(0);
   expect(untilHalf({ iat: 100, exp: 200 }, 900_000)).toBe(0);
@@ -29,14 +29,14 @@ it('a credential is due from half of its life on, and one without an end never',
   });
 });
 
-it('after a suspension the next look comes before a daemon with an expired credential gives up', () => {
+it('the manager checks credentials more often than a daemon with an expired one takes to give up', () => {
   const { brokerGoneBackstopMs } = readNumbers({});
   for (const lifeS of [DAY_S, 30 * DAY_S]) {
     expect(duePlan(standing(0, lifeS), 0).waitMs).toBeLessThan(brokerGoneBackstopMs);
   }
 });
 
-it('at least one look falls between 75 % of its life and its end, whatever its life and however late each is, also while nothing is renewed (CRD-04)', () => {
+it('the manager checks a credential between 75 % of its life and its expiry, however late its timers fire', () => {
   const lives = fc.integer({ min: 20, max: DAY_S });
   const late = fc.infiniteStream(fc.double({ min: 0, max: 1, noNaN: true }));
   const property = fc.property(lives, late, fc.nat(2 ** 31), (lifeS, lateness, iat) => {
@@ -54,7 +54,7 @@ it('at least one look falls between 75 % of its life and its end, whatever its l
   fc.assert(property, { verbose: true });
 });
 
-it('a rest is longer after each pass, and never past its limit or the next look', () => {
+it('the pause between credential renewal attempts doubles, up to its limit or the next check', () => {
   const rests = [1, 2, 3, 4, 5, 6, 7, 100].map((passes) => restAfter({ passes, limitMs: 60_000, waitMs: 3_600_000 }));
   expect(rests).toEqual([2_000, 4_000, 8_000, 16_000, 32_000, 60_000, 60_000, 60_000]);
   expect(restAfter({ passes: 9, limitMs: 60_000, waitMs: 2_000 })).toBe(2_000);
@@ -108,7 +108,7 @@ it.each<[string, SignFact]>([
   ['whose signing fails', { type: 'signing.failed', reason: 'the store does not have the delivery credential' }],
   ['whose store never takes what is signed', { type: 'credentials.signed', names: ['delivery'], fingerprint: 'f1' }],
   ['that is of no concern to the daemon', { type: 'credentials.signed', names: ['observer'], fingerprint: '' }],
-])('an expired credential %s is tried with longer and longer rests, each by name (CRD-03)', async (_, sign) => {
+])('the manager retries with growing pauses, and records each time, an expired credential %s', async (_, sign) => {
   const { recorded } = await renewedFor(300_000, {
     look: () => ({ type: 'credentials.due', names: ['delivery'], waitMs: 3_600_000 }),
     sign: () => sign,
@@ -118,7 +118,7 @@ it.each<[string, SignFact]>([
   expect(recorded.every(({ names }) => names.length === 1)).toBe(true);
 });
 
-it('a store that can be written again 5 s after the end is used within seconds, however long it failed (CRD-11)', async () => {
+it('the manager renews an expired credential within seconds after its store is writable again', async () => {
   const lifeS = 60;
   let renewedAt: number | undefined;
   const { recorded } = await renewedFor(120_000, {
@@ -140,7 +140,7 @@ it('a store that can be written again 5 s after the end is used within seconds, 
   expect(renewedAt).toBeLessThanOrEqual(65 + 6);
 });
 
-it('a day that goes well signs twice, and looks without a pass in between', async () => {
+it('the manager renews a 16-hour credential exactly twice in a day without failures', async () => {
   let renewedAt = 0;
   const { recorded, signed } = await renewedFor(
     DAY_S * 1_000 - 1,

@@ -18,7 +18,7 @@ const read: ProofReading = {
 };
 
 describe('a store proof', () => {
-  it('matches only when everything does', () => {
+  it('a store proof matches when its challenge, holder, signature and store all agree', () => {
     expect(judgeProof(read)).toEqual({ kind: 'matched', incarnation: 'i1' });
   });
 
@@ -34,20 +34,20 @@ describe('a store proof', () => {
       { isSigned: false },
       'the answer is not signed by the key of the lease row',
     ],
-  ])('is undetermined when %s', (_, change, reason) => {
+  ])('a store proof is undetermined when %s', (_, change, reason) => {
     expect(judgeProof({ ...read, ...change })).toEqual({ kind: 'undetermined', reason });
   });
 
-  it('names both roots when they differ', () => {
+  it('a store proof names both roots when the manager’s and the daemon’s differ', () => {
     expect(judgeProof({ ...read, ours: fs('/b') })).toEqual({ kind: 'mismatched', ours: '/b', theirs: '/a' });
   });
 
-  it('tells a folder from an injected store of the same name', () => {
+  it('a store proof does not match a folder with an injected store of the same name', () => {
     const ours: StoreIdentity = { kind: 'injected', coordinate: '/a' };
     expect(judgeProof({ ...read, ours }).kind).toBe('mismatched');
   });
 
-  it('does not match a copy of the path with another credential in it', () => {
+  it('a store proof does not match the same path with another delivery credential in it', () => {
     expect(judgeProof({ ...read, isAttested: false })).toMatchObject({
       kind: 'mismatched',
       theirs: '/a with another delivery credential in it',
@@ -59,7 +59,7 @@ describe('a signed text', () => {
   const pair = newPair('user');
   const text = proofText({ space: 'main', incarnation: 'i', challenge: 'c', identity: fs('/a') });
 
-  it('is known by the public key, and by no other', () => {
+  it('a proof signature verifies only with its own public key and text', () => {
     const signature = signText(pair, text);
     expect(isSignedBy(pair.publicKey, text, signature)).toBe(true);
     expect(isSignedBy(newPair('user').publicKey, text, signature)).toBe(false);
@@ -70,7 +70,7 @@ describe('a signed text', () => {
     ['', 'an empty'],
     ['AAAA', 'a short'],
     ['%%%', 'a malformed'],
-  ])('is not known by %j, %s signature', (signature) => {
+  ])('proof verification rejects %j, %s signature', (signature) => {
     expect(isSignedBy(pair.publicKey, text, signature)).toBe(false);
     expect(isSignedBy('not a key', text, signText(pair, text))).toBe(false);
   });

@@ -7,7 +7,10 @@ it.each([
   { someOf: [], next: [3_000, 3_000, 3_000, 10], most: 2 },
   { someOf: [10, 10], next: [4_000, 4_000], most: 1 },
   { someOf: [10, 4_000, 10, 3_000], next: [1_000], most: 2 },
-])('$most posts fit into an answer if any of $someOf bytes come before those of $next', ({ someOf, next, most }) => {
-  const texts = (sizes: readonly number[]): string[] => sizes.map((size) => 'x'.repeat(size));
-  expect(mostThatFit({ someOf: texts(someOf), next: texts(next) })).toBe(most);
-});
+])(
+  '$most posts fit into an MCP answer if any posts of $someOf bytes precede those of $next bytes',
+  ({ someOf, next, most }) => {
+    const texts = (sizes: readonly number[]): string[] => sizes.map((size) => 'x'.repeat(size));
+    expect(mostThatFit({ someOf: texts(someOf), next: texts(next) })).toBe(most);
+  },
+);

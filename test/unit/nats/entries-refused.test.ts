@@ -22,7 +22,7 @@ const answered = (...outcomes: EachOutcome[]) => {
   return natsEntries({ broker, space: 'main', incarnation: 'd' }).storeEach({ entries: outcomes.map(() => entry) });
 };
 
-it('the entries of a join are stored one by one if the broker refuses them together, so that one alone holds up no join', async () => {
+it('the entries of a join are stored one by one if the broker refuses their batch as too large', async () => {
   const { period, faults, broker, entry: entryOf } = bench();
   const { copier } = await period();
   faults.refuse('entries.storeAll', '10054');
@@ -32,18 +32,18 @@ it('the entries of a join are stored one by one if the broker refuses them toget
 });
 
 describe('entries that are stored one by one', () => {
-  it('are all owed still when the broker refuses one for a reason of its own, whatever became of the others', async () => {
+  it('entries stored one by one all count as unanswered when a broker-side failure refuses one', async () => {
     for (const code of [10008, 10023, 10047, 10077]) {
       expect(await answered({ kind: 'stored', seq: 1 }, refusedWith(code))).toMatchObject({ kind: 'silent' });
     }
   });
 
-  it('are owed still when an earlier one with the same id is not decided in the cluster', async () => {
+  it('entries stored one by one count as unanswered while the cluster still processes the same id', async () => {
     const inProcess: EachOutcome = { kind: 'unanswered', why: 'in-process' };
     expect(await answered({ kind: 'duplicate', seq: 1 }, inProcess)).toMatchObject({ kind: 'silent' });
   });
 
-  it('are dropped by name where they are too large by themselves', async () => {
+  it('an entry that is too large by itself is reported as refused, and the others are stored', async () => {
     expect(await answered({ kind: 'stored', seq: 1 }, refusedWith(10054))).toEqual({
       kind: 'stored',
       known: [],

@@ -8,6 +8,6 @@ it.each<[DriverFailure | { kind: string; failure: DriverFailure } | { kind: stri
   [{ kind: 'no-responders', subject: 'a.b' }, 'no responders on a.b'],
   [{ kind: 'unexpected', message: 'broken' }, 'broken'],
   [{ kind: 'silent', why: 'the reading was given up' }, 'the reading was given up'],
-])('what the broker did not do is told in words: %o', (failure, words) => {
+])('the broker failure %o is described in plain words', (failure, words) => {
   expect(wordsOfFailure(failure)).toBe(words);
 });

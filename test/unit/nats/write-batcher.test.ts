@@ -26,7 +26,7 @@ function slowBroker() {
 }
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
-it('sends what came meanwhile together, in one batch, and tells each group where its last message is', async () => {
+it('the write batcher sends queued groups in one batch and returns each group’s last sequence', async () => {
   const broker = slowBroker();
   const batcher = new WriteBatcher(broker);
   const first = batcher.store([message('a'), message('b')]);
@@ -46,7 +46,7 @@ it('sends what came meanwhile together, in one batch, and tells each group where
   ]);
 });
 
-it('publishes a few groups of one message side by side, each with an outcome of its own, and many in one batch', async () => {
+it('the write batcher publishes a few single messages separately, and many in one batch', async () => {
   const broker = slowBroker();
   const batcher = new WriteBatcher(broker);
   const few = ['a', 'b', 'c'].map((subject) => batcher.store([message(subject)]));
@@ -70,7 +70,7 @@ it('publishes a few groups of one message side by side, each with an outcome of 
   expect(await many[0]).toEqual({ kind: 'stored', lastSeq: 11 });
 });
 
-it('tries the groups of a refused batch one by one: one group’s fault is not another’s', async () => {
+it('the write batcher retries the groups of a refused batch one by one, so only the faulty one fails', async () => {
   const broker = slowBroker();
   const batcher = new WriteBatcher(broker);
   const groups = [batcher.store([message('a'), message('b')]), batcher.store([message('c'), message('d')])];
@@ -88,7 +88,7 @@ it('tries the groups of a refused batch one by one: one group’s fault is not a
   expect(broker.asked.map(({ subjects }) => subjects.join(''))).toEqual(['abcd', 'ab', 'cd']);
 });
 
-it('does not go on with the groups of a refused batch when one of them is not answered: they were authorized before that', async () => {
+it('the write batcher stops retrying the groups of a refused batch once one is unanswered', async () => {
   const broker = slowBroker();
   const batcher = new WriteBatcher(broker);
   const groups = ['ab', 'cd', 'ef'].map((subjects) => batcher.store([...subjects].map(message)));
@@ -106,7 +106,7 @@ it.each([
   ['one batch', ['a', 'b'], silent],
   ['one message', ['a'], [{ kind: 'unanswered', why: 'timeout' }] satisfies EachOutcome[]],
 ] as const)(
-  'does not send what waited behind %s that was never answered: it was authorized before that',
+  'the write batcher does not send what was queued behind %s that was never answered',
   async (_, subjects, outcome) => {
     const broker = slowBroker();
     const batcher = new WriteBatcher(broker);

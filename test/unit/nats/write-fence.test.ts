@@ -59,7 +59,7 @@ function ground() {
 }
 const silentOne: BatchOutcome = { kind: 'unanswered', why: 'timeout' };
 
-it('what is sent in a row takes one turn', async () => {
+it('the write fence writes only one barrier for consecutive writes', async () => {
   const { fence, stored } = ground();
   expect(await fence.batch([message('a'), message('b')])).toMatchObject({ kind: 'stored', lastSeq: 18 });
   expect(await fence.each([message('c'), message('d')])).toEqual([
@@ -74,7 +74,7 @@ it('what is sent in a row takes one turn', async () => {
 it.each([
   ['batch', (fence: WriteFence) => fence.batch([message('late'), message('later')])],
   ['messages', (fence: WriteFence) => fence.each([message('late'), message('later')])],
-])('%s that arrive after the next turn was taken are not stored', async (_what, send) => {
+])('the write fence keeps out late writes (%s) that arrive after the next barrier', async (_what, send) => {
   const { fence, stored, keep, pass, release } = ground();
   await fence.batch([message('a')]);
   keep();
@@ -86,7 +86,7 @@ it.each([
   expect(await fence.batch([message('b')])).toMatchObject({ kind: 'stored' });
 });
 
-it('what arrived before the turn was taken is there when it stands', async () => {
+it('a late write that reaches the broker before the write fence’s next barrier is stored', async () => {
   const { fence, stored, keep, release } = ground();
   await fence.barrier();
   keep();
@@ -96,7 +96,7 @@ it('what arrived before the turn was taken is there when it stands', async () =>
   expect(stored()).toEqual(['barrier', 'late', 'barrier']);
 });
 
-it('a turn that is not answered stands for nothing', async () => {
+it('the write fence reports a silent broker for every write while its barrier is unanswered', async () => {
   const { fence, keep } = ground();
   keep();
   expect(await fence.barrier()).toEqual(silent);
@@ -104,7 +104,7 @@ it('a turn that is not answered stands for nothing', async () => {
   expect(await fence.each([message('a')])).toEqual(silent);
 });
 
-it('a turn that is denied is told as a denial', async () => {
+it('the write fence reports a denied barrier as a denial of each write', async () => {
   const { fence, refusals } = ground();
   const denied = { kind: 'denied', subject: 'barrier', operation: 'publish' } as const;
   refusals.push(denied, denied, denied);
@@ -113,7 +113,7 @@ it('a turn that is denied is told as a denial', async () => {
   expect(await fence.barrier()).toEqual(denied);
 });
 
-it('whoever lost the turn to somebody else takes it anew', async () => {
+it('the write fence writes a new barrier and retries after somebody else wrote to the stream', async () => {
   const { fence, stored, steer } = ground();
   await fence.batch([message('a')]);
   steer();
@@ -124,7 +124,7 @@ it('whoever lost the turn to somebody else takes it anew', async () => {
   expect(stored()).toEqual(['barrier', 'a', 'steered', 'barrier', 'b', 'steered', 'd', 'barrier', 'c']);
 });
 
-it('whoever loses three turns in a row goes without: nobody keeps it from going on', async () => {
+it('the write fence writes unfenced after three conflicts in a row, so that nobody can block it', async () => {
   const { fence, refusals } = ground();
   const conflict = { kind: 'conflict' } as const;
   // A turn is of sixteen messages, of which the first one decides.
@@ -135,7 +135,7 @@ it('whoever loses three turns in a row goes without: nobody keeps it from going 
   expect(await fence.each([message('b')])).toEqual([{ kind: 'stored', seq: 2 }]);
 });
 
-it('a message that is refused by itself keeps none of the others back', async () => {
+it('the write fence stores the other messages when the broker refuses one of them', async () => {
   const { fence, refusals, stored } = ground();
   await fence.barrier();
   refusals.push({ kind: 'refused', code: 10_054, message: 'too large' });
@@ -147,12 +147,12 @@ it('a message that is refused by itself keeps none of the others back', async ()
   expect(stored()).toEqual(['barrier', 'b', 'c']);
 });
 
-it('more side by side than the barrier takes sequences are not sent', async () => {
+it('the write fence throws on more parallel messages than its barrier has sequences', async () => {
   const { fence } = ground();
   await expect(fence.each(Array.from({ length: 17 }, () => message('a')))).rejects.toThrow('17 messages side by side');
 });
 
-it('what met a conflict beside a message that was not answered is not sent again: its authorization is too old by then', async () => {
+it('the write fence does not resend a conflicting message if another one beside it was unanswered', async () => {
   const { fence, stored, refusals } = ground();
   await fence.barrier();
   const unanswered = { kind: 'unanswered', why: 'timeout' } as const;

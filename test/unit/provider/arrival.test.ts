@@ -17,7 +17,7 @@ const register = {
 };
 const heartbeat = { v: 1, type: 'node.heartbeat', active_agents: 0, handlers_live: true };
 
-describe('arrival', () => {
+describe('a frame that arrives at the provider plane', () => {
   it.each([
     ['binary', new Uint8Array(3)],
     ['not JSON', '{'],
@@ -29,11 +29,11 @@ describe('arrival', () => {
     ['version 2', JSON.stringify({ ...heartbeat, v: 2 })],
     ['version "1"', JSON.stringify({ ...heartbeat, v: '1' })],
     ['ten thousand open brackets', '['.repeat(10_000)],
-  ])('refuses %s as no message, bound or not', (_, data) => {
+  ])('the provider plane refuses a frame (%s) as invalid_message, before and after registration', (_, data) => {
     for (const bound of [true, false]) expect(judge(data, bound)).toMatchObject({ code: 'invalid_message' });
   });
 
-  it('refuses everything but node.register on an unbound socket, whatever else is wrong with it', () => {
+  it('the provider plane refuses every frame but node.register on an unregistered socket', () => {
     for (const frame of [heartbeat, { v: 1, type: 'agent.register', x: null }, { v: 1, type: 'nonsense', id: 'q' }])
       expect(judge(JSON.stringify(frame), false)).toMatchObject({ code: 'provider_not_registered' });
     expect(judge(JSON.stringify(register), false)).toMatchObject({ outcome: 'accepted' });
@@ -53,28 +53,28 @@ describe('arrival', () => {
     ['an ack past whole numbers', { v: 1, type: 'delivery.ack', id: 'r1', agent: 'a', up_to_seq: 2 ** 53 }],
     ['a result with both ends', { v: 1, type: 'action.result', id: 'r1', invocation_id: 'x', output: 1, error: 'e' }],
     ['a result with neither end', { v: 1, type: 'action.result', id: 'r1', invocation_id: 'x' }],
-  ])('refuses %s by schema, with the id of the request', (_, frame) => {
+  ])('the provider plane refuses a frame with %s, and answers with the request’s id', (_, frame) => {
     expect(judge(JSON.stringify(frame))).toMatchObject({ outcome: 'refused', id: 'r1', code: 'invalid_message' });
   });
 
-  it('never repeats an id that is no id', () => {
+  it('the provider plane does not echo an invalid request id', () => {
     for (const id of [7, null, '', 'x'.repeat(129)])
       expect(judge(JSON.stringify({ v: 1, type: 'node.heartbeat', id }), false)).toMatchObject({ id: undefined });
   });
 
-  it('accepts null for resume_cursor and load, and for nothing else', () => {
+  it('the provider plane accepts null for resume_cursor and load, but not for machine_id', () => {
     expect(judge(JSON.stringify({ ...register, resume_cursor: null }))).toMatchObject({ outcome: 'accepted' });
     expect(judge(JSON.stringify({ ...heartbeat, load: null }))).toMatchObject({ outcome: 'accepted' });
     expect(judge(JSON.stringify({ ...register, machine_id: null }))).toMatchObject({ outcome: 'refused' });
   });
 
-  it('takes a name of 128 bytes and a result of null', () => {
+  it('the provider plane accepts a name of 128 bytes and an action result of null', () => {
     expect(judge(JSON.stringify({ ...register, name: 'ä'.repeat(64) }))).toMatchObject({ outcome: 'accepted' });
     const result = { v: 1, type: 'action.result', invocation_id: 'x', output: null };
     expect(judge(JSON.stringify(result))).toMatchObject({ outcome: 'accepted' });
   });
 
-  it('takes a frame of exactly the cap, and finds one byte more too big', () => {
+  it('the provider plane accepts a frame of exactly the size limit, and refuses one byte more', () => {
     const pad = (bytes: number) => `${JSON.stringify(heartbeat)}${' '.repeat(bytes)}`;
     const exact = frameBytes - JSON.stringify(heartbeat).length;
     expect(judge(pad(exact))).toMatchObject({ outcome: 'accepted' });

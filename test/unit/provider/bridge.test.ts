@@ -116,7 +116,7 @@ describe('the bridge', () => {
     confirm: () => void confirmed.push(seq),
   });
 
-  it('acknowledges nothing before its entry is settled, in whatever order that happens', async () => {
+  it('the bridge acknowledges each message only once its entry is settled, in any order', async () => {
     const space = new Space();
     const bridge = bridgeTo(space);
     for (const seq of [1, 2, 3]) bridge.take(deliver(seq));
@@ -135,7 +135,7 @@ describe('the bridge', () => {
     expect(bridge.owed).toBe(0);
   });
 
-  it('tells the daemon of new entries once, and after a restart again', async () => {
+  it('the bridge notifies the daemon of each new entry once, and again after a restart', async () => {
     const space = new Space();
     const disk = new Disk();
     const first = bridgeTo(space, disk);
@@ -151,7 +151,7 @@ describe('the bridge', () => {
     await until(() => handedOff.length === 3, 'the daemon is told again');
   });
 
-  it('tells the daemon at once of all that came together: each time costs a connection', async () => {
+  it('the bridge notifies the daemon in one call of messages that arrive together', async () => {
     const bridge = bridgeTo(new Space());
     bridge.take(deliver(1));
     bridge.take({ ...deliver(1), agentId: 'a2', agent: 'Bob' });
@@ -175,7 +175,7 @@ describe('the bridge', () => {
     return { space, second: bridgeTo(space, disk) };
   }
 
-  it('finds the entry of a repeat after a crash, and counts one that is settled as confirmed', async () => {
+  it('a restarted bridge does not store a redelivered message again, and acknowledges a settled one', async () => {
     const { space, second } = await afterOneOfTwo();
     for (const seq of [1, 2]) second.take(deliver(seq));
     await until(
@@ -191,7 +191,7 @@ describe('the bridge', () => {
     );
   });
 
-  it('takes a new message for no settled one though it has its sequence, after the plane’s database was restored', async () => {
+  it('the bridge stores a new message that reuses a settled sequence after a database restore', async () => {
     const { space, second } = await afterOneOfTwo();
     for (const seq of [1, 2]) second.take({ ...deliver(seq), msgId: `new${seq}` });
     await until(
@@ -201,7 +201,7 @@ describe('the bridge', () => {
     expect([confirmed, space.for(member)]).toEqual([[1], ['m2', 'new1', 'new2']]);
   });
 
-  it('asks a silent space again, and acknowledges nothing meanwhile', async () => {
+  it('the bridge retries while the space does not answer, and acknowledges nothing meanwhile', async () => {
     const space = new Space();
     space.answers.push({ kind: 'silent', why: 'timeout' }, { kind: 'silent', why: 'timeout' });
     space.isSilent = true;
@@ -217,7 +217,7 @@ describe('the bridge', () => {
     );
   });
 
-  it('waits for a disk that takes nothing: each entry is stored once, and confirmed when that is written down', async () => {
+  it('the bridge stores each entry once despite disk errors, and acknowledges only after writing its marks', async () => {
     const space = new Space();
     const disk = new Disk();
     disk.fails.read.push('EIO', 'EIO');
@@ -240,7 +240,7 @@ describe('the bridge', () => {
     expect(disk.kept.get('a1')).toEqual({ held: {}, settled: ['m1', 'm2'] });
   });
 
-  it('follows an agent that is retired and added again: what nobody read goes to the new lifecycle, and is confirmed there', async () => {
+  it('the bridge moves unread messages to the new lifecycle of an agent that is retired and added again', async () => {
     const space = new Space();
     const disk = new Disk();
     const bridge = bridgeTo(space, disk);
@@ -274,7 +274,7 @@ describe('the bridge', () => {
     expect(told.filter(({ event }) => event === 'link.bridge-follows')).toHaveLength(1);
   });
 
-  it('knows over a restart whose an entry was: one of a lifecycle that was retired meanwhile is not taken for settled', async () => {
+  it('a restarted bridge does not take the entry of a lifecycle retired meanwhile for settled', async () => {
     const space = new Space();
     const disk = new Disk();
     const first = bridgeTo(space, disk);
@@ -292,7 +292,7 @@ describe('the bridge', () => {
     expect(confirmed).toEqual([]);
   });
 
-  it('drops what can never be an entry, and acknowledges it', async () => {
+  it('the bridge drops and acknowledges a message that can never become an entry', async () => {
     const space = new Space();
     space.answers.push({ kind: 'unfit', why: 'too large' });
     const bridge = bridgeTo(space);
@@ -304,7 +304,7 @@ describe('the bridge', () => {
     expect(space.entries.size).toBe(0);
   });
 
-  it('acknowledges nothing for a member that may read nothing of the node any more, and delivers it once it may again', async () => {
+  it('the bridge holds messages for a member that may read no channel of the node, until it may again', async () => {
     const space = new Space();
     const bridge = bridgeTo(space);
     bridge.take(deliver(1));
@@ -328,7 +328,7 @@ describe('the bridge', () => {
     expect([[...space.entries.values()].toSorted(), confirmed]).toEqual([['m1', 'm2'], []]);
   });
 
-  it('says of each message that it drops it, if the member may read other channels of the node but not this one', async () => {
+  it('the bridge drops and logs a message if its member may read other channels of the node, but not this one', async () => {
     const space = new Space();
     space.read = ['hosted.n1.general'];
     const bridge = bridgeTo(space);
@@ -341,7 +341,7 @@ describe('the bridge', () => {
     ]);
   });
 
-  it('forgets what came on a connection that is gone: it comes again', async () => {
+  it('the bridge forgets the messages of a closed connection without acknowledging them', async () => {
     const space = new Space();
     const bridge = bridgeTo(space);
     const ended = new AbortController();
@@ -364,7 +364,7 @@ describe('a bridged post', () => {
     return { channel, message: JSON.parse(new TextDecoder().decode(post)) as Record<string, unknown> };
   };
 
-  it('has the channel of the node, the id of the message, and its text', () => {
+  it('a bridged post has the node’s channel, the message’s id and its text', () => {
     const { channel, message } = read({ channel: 'general', text: 'hello', from: 'Bob' });
     expect(channel).toMatch(/^hosted\.node_one_[a-z0-9]+\.general$/);
     expect(message).toMatchObject({
@@ -377,7 +377,7 @@ describe('a bridged post', () => {
     expect(read(7).message.parts).toEqual([{ kind: 'data', data: { type: 'message', data: 7 } }]);
   });
 
-  it('keeps two names apart that differ in what does not fit', () => {
+  it('the bridge keeps channel names distinct that differ only in characters it must replace', () => {
     expect(segment('general')).toBe('general');
     expect(segment('a b')).not.toBe(segment('a.b'));
     expect(segment('ä'.repeat(60)).length).toBeLessThan(80);
@@ -390,11 +390,11 @@ describe('a bridged post', () => {
     [['hosted.>'], true],
     [['*.*.*'], true],
     [['>'], true],
-  ])('knows whether whoever may read %j gets anything of a node', (patterns, isCovered) => {
+  ])('the bridge knows whether the read patterns %j cover any channel of a node', (patterns, isCovered) => {
     expect(coverBridged(patterns, 'n1')).toBe(isCovered);
   });
 
-  it('reads mappings, each name once', () => {
+  it('the bridge parses name mappings and refuses malformed or repeated ones', () => {
     expect([...parseMap(['A=local.a', 'B c=x.y'])]).toEqual([
       ['A', 'local.a'],
       ['B c', 'x.y'],
@@ -404,7 +404,7 @@ describe('a bridged post', () => {
   });
 });
 
-it('a channel named dm is told apart from direct messages', () => {
+it('the bridge keeps a channel named dm apart from direct messages', () => {
   const channelOf = (data: object) => bridgedChannel({ type: 'message', data }, 'n1');
   expect([{ to: 'ann' }, { channel: 'dm' }, { channel_name: 'dm' }].map(channelOf)).toEqual([
     'hosted.n1.dm',

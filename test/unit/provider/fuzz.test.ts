@@ -91,7 +91,7 @@ const data = fc.oneof(
 const always = <T>(arbitrary: fc.Arbitrary<T>, holds: (value: T) => void): void =>
   fc.assert(fc.property(arbitrary, holds), { numRuns });
 
-it("a client's frame is one of its type, or refused by name, and an unbound socket may only register", () => {
+it('any client frame is accepted as valid or refused, and an unregistered socket may only register', () => {
   let accepted = 0;
   always(fc.tuple(data, fc.boolean()), ([text, bound]) => {
     const arrival = judgeArrival({ data: text, bound, frameBytes: FRAME_BYTES });
@@ -113,7 +113,7 @@ it("a client's frame is one of its type, or refused by name, and an unbound sock
   expect(accepted).toBeGreaterThan(0);
 });
 
-it("a server's frame is a delivery or an answer in its shape, or unreadable with a reason", () => {
+it('any frame from the provider plane is read as a valid delivery or answer, or as unreadable with a reason', () => {
   always(fc.tuple(data, fc.oneof(frame, strange)), ([text, value]) => {
     const heard = readServerFrame(text);
     if (heard.kind === 'unreadable') expect(heard.why).not.toBe('');

@@ -8,7 +8,7 @@ import { postMessage } from '../../../src/provider/engine/messages.ts';
 import { bindAgent, createNode } from '../../../src/provider/engine/nodes.ts';
 import { openSqlite, sqliteStorage } from '../../../src/provider/storage/sqlite.ts';
 
-it('a large message to many agents is offered in requests that a Durable Object can hold', async () => {
+it('the provider plane splits a large message to many agents into requests that a Durable Object can hold', async () => {
   const database = openSqlite(':memory:');
   const storage = sqliteStorage(database);
   const engine: Engine = { storage, limits: parseLimits({}), now: () => Date.now(), newId: randomId };

@@ -19,16 +19,16 @@ describe('arbitration', () => {
       limits,
     });
 
-  it('refuses another instance one millisecond before the bound and accepts it at the bound', () => {
+  it('another provider instance is refused until the current one has been silent for 35 s', () => {
     expect(contest(34_999)).toEqual({ outcome: 'conflict', retryAfterMs: 250 });
     expect(contest(35_000)).toEqual({ outcome: 'accepted', supersedes: 'c1' });
   });
 
-  it('lets the same instance take over from itself at any age', () => {
+  it('a provider instance may replace its own connection at any time', () => {
     expect(contest(0, 'i1')).toEqual({ outcome: 'accepted', supersedes: 'c1' });
   });
 
-  it('gives guidance from 250 to 35,000 ms, also when a clock jumped', () => {
+  it('the retry delay in a provider conflict is between 250 and 35,000 ms, even after a clock jump', () => {
     fc.assert(
       fc.property(fc.integer({ min: -1e12, max: 34_999 }), (age) => {
         const verdict = contest(age);
@@ -37,7 +37,7 @@ describe('arbitration', () => {
     );
   });
 
-  it('tells a peer of the field about the guidance inside the message only', () => {
+  it('a provider conflict frame has retry_after_ms only in its message text, unless the field is enabled', () => {
     expect(Object.keys(conflictFrame('x', 300, false)).sort()).toEqual(['code', 'id', 'message', 'ok', 'type', 'v']);
     expect(conflictFrame('x', 300, false).message).toMatch(/ \(retry_after_ms=300\)$/);
     expect(conflictFrame('x', 300, true)).toMatchObject({ retry_after_ms: 300 });
@@ -45,20 +45,23 @@ describe('arbitration', () => {
 });
 
 describe('limits', () => {
-  it('refuses an attach bound that is not below the reap bound', () => {
+  it('the provider plane refuses a HOSTED_ATTACH_MS that is not below HOSTED_REAP_MS', () => {
     expect(() => parseLimits({ HOSTED_ATTACH_MS: '45000' })).toThrow('must be less than HOSTED_REAP_MS (45000)');
   });
 
-  it.each(['0', '-1', '1.5', 'x', '1e12'])('refuses %j for every variable, by its name', (input) => {
-    for (const variable of limitVariables)
-      expect(() => parseLimits({ [variable]: input })).toThrow(
-        `${variable} must be a whole number from 1 to 2147483647, not "${input}"`,
-      );
-  });
+  it.each(['0', '-1', '1.5', 'x', '1e12'])(
+    'the provider plane refuses %j for every limit, and names the variable',
+    (input) => {
+      for (const variable of limitVariables)
+        expect(() => parseLimits({ [variable]: input })).toThrow(
+          `${variable} must be a whole number from 1 to 2147483647, not "${input}"`,
+        );
+    },
+  );
 });
 
 describe('a connection', () => {
-  it('is stale from the attach bound on, and not before', () => {
+  it('a provider connection is stale from HOSTED_ATTACH_MS on, and not before', () => {
     expect(isStale(1_000, 1_000 + limits.attachMs - 1, limits)).toBe(false);
     expect(isStale(1_000, 1_000 + limits.attachMs, limits)).toBe(true);
     // The clock went back.
@@ -70,17 +73,17 @@ describe('readiness', () => {
   const provider = { name: 'broker', instance_id: 'i1' };
   const cursor = { name: 'relay:delivery-cursor-v1' };
 
-  it('binds default explicitly, with the connection as instance, for a register without provider', () => {
+  it('a registration without a provider gets the provider "default", with its connection as the instance', () => {
     expect(providerOf({}, 'c9')).toEqual({ name: 'default', instance: 'c9' });
     expect(modeOf({ capabilities: [cursor] })).toBe('immediate');
   });
 
-  it('is agent-scoped only with a provider and the cursor capability', () => {
+  it('a registration is agent-scoped only with a provider and the cursor capability', () => {
     expect(modeOf({ provider, capabilities: [cursor] })).toBe('agent_scoped');
     expect(modeOf({ provider, capabilities: [] })).toBe('immediate');
   });
 
-  it('keeps the ready set for the same name, instance and mode only', () => {
+  it('a new registration keeps the ready agents only for the same provider name, instance and mode', () => {
     const as = (name: string, instance: string, mode: 'immediate' | 'agent_scoped' | 'unknown' = 'agent_scoped') => ({
       provider: { name, instance },
       mode,
@@ -92,7 +95,7 @@ describe('readiness', () => {
     expect(keepsReadiness(undefined, as('b', 'i'))).toBe(false);
   });
 
-  it('names what is wrong with a declared identity and never adopts a default row', () => {
+  it('a declared agent is refused with a code for each mismatch, also if the default provider has it', () => {
     const agent = { id: 'a', name: 'Ann', node: 'n', provider: 'broker', released: false, bound: true };
     const fault = (changed: object | undefined) =>
       declarationFault({ agent_id: 'a', name: 'Ann' }, changed === undefined ? undefined : { ...agent, ...changed }, {
@@ -111,13 +114,13 @@ describe('readiness', () => {
 });
 
 describe('cursors', () => {
-  it('passes over the terminal prefix and stops below the lowest active row', () => {
+  it('a delivery cursor skips finished deliveries and stops below the lowest active one', () => {
     expect(settled({ cursor: 3, lowestActive: 4, highWater: 9 })).toEqual({ cursor: 3, skipped: 0 });
     expect(settled({ cursor: 3, lowestActive: 7, highWater: 9 })).toEqual({ cursor: 6, skipped: 3 });
     expect(settled({ cursor: 3, lowestActive: undefined, highWater: 9 })).toEqual({ cursor: 9, skipped: 6 });
   });
 
-  it('never moves back', () => {
+  it('a delivery cursor never moves back', () => {
     fc.assert(
       fc.property(
         fc.nat(100),
@@ -133,7 +136,7 @@ describe('cursors', () => {
 });
 
 describe('liveness', () => {
-  it('writes no heartbeat that says nothing new', () => {
+  it('the provider plane stores a heartbeat only if its load or handlers changed or the last write is out of date', () => {
     const last = { at: 10_000, load: 1, handlers: 2, active: 3 };
     expect(isProjectionDue(last, { ...last, at: 29_999, active: 4 }, limits)).toBe(false);
     expect(isProjectionDue(last, { ...last, at: 30_000 }, limits)).toBe(true);
@@ -144,7 +147,7 @@ describe('liveness', () => {
 });
 
 describe('capabilities', () => {
-  it('answers every advertised one, in order, and gives an action to one provider only', () => {
+  it('the provider plane answers every advertised capability in order, and gives an action to one provider only', () => {
     const advertised = ['relay:delivery-cursor-v1', 'relay:made-up', 'spawn:claude', 'release', 'spawn:claude', 'own'];
     const { accepted, actions } = judgeCapabilities(
       advertised.map((name) => ({ name })),

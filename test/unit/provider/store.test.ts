@@ -53,7 +53,7 @@ it.each([
   [1, 10],
   [5, 2],
   [50, 1],
-])('a page for %i agents with %i large posts each is bounded in bytes', async (agents, posts) => {
+])('a page of deliveries for %i agents with %i large posts each is bounded in bytes', async (agents, posts) => {
   await addAgents(agents);
   for (let n = 0; n < posts; n += 1) await post('世'.repeat(262_144));
   const wanted = column('SELECT id FROM agents').map((agent) => ({ agent, after: 0, again: true }));
@@ -64,7 +64,7 @@ it.each([
   expect(pages.filter((page) => page?.length === 0)).toEqual([]);
 });
 
-it('retention is off unless set, and removes only old messages that everybody has acknowledged', async () => {
+it('hosted retention is off unless set, and removes only old messages that everybody has acknowledged', async () => {
   await addAgents(2);
   const unacknowledged = ['queued', 'delivered', 'dead_lettered'];
   for (const text of [...unacknowledged, ...Array(600).fill('read')]) await post(text);
@@ -90,7 +90,7 @@ it('retention is off unless set, and removes only old messages that everybody ha
 const retained = (storage = engine.storage) =>
   applyRetention({ ...engine, storage, limits: parseLimits({ HOSTED_RETAIN_DAYS: '7' }) }, journal, () => true);
 
-it('retention reads a message that has to stay once, and removes it when its reader has left or skipped it', async () => {
+it('hosted retention reads an unacknowledged message once, and removes it after its reader leaves or skips it', async () => {
   await call('/v1/agents', { name: 'a0' });
   for (let n = 0; n < 1_100; n += 1) await post('unread');
   await call('/v1/dm', { to: 'a0', text: 'direct' });
@@ -114,7 +114,7 @@ it('retention reads a message that has to stay once, and removes it when its rea
   expect(column('SELECT id FROM messages UNION ALL SELECT id FROM deliveries')).toEqual([]);
 });
 
-it('retention removes old events and invocations that have ended, and no others', async () => {
+it('hosted retention removes old events and finished invocations, and no others', async () => {
   await call('/v1/agents', { name: 'old' });
   const invoked = database.prepare(
     `INSERT INTO action_invocations (id, workspace_id, node_id, provider_name, action, created_at, completed_at)
@@ -130,7 +130,7 @@ it('retention removes old events and invocations that have ended, and no others'
   expect(column('SELECT type FROM workspace_events')).toEqual(['agent.released']);
 });
 
-it('a cursor counts as stuck a minute after the later of its last move and the sending', async () => {
+it('a delivery cursor counts as stuck a minute after its last move or the delivery, whichever is later', async () => {
   await addAgents(1);
   for (const text of ['one', 'two']) await post(text);
   database.exec(`UPDATE deliveries SET status = 'delivered', delivered_at = ${now / 1000}`);
@@ -146,7 +146,7 @@ it('a cursor counts as stuck a minute after the later of its last move and the s
 it.each([
   ['read-only', 'query_only = 1', 'query_only = 0'],
   ['full', 'max_page_count = 1', 'max_page_count = 100000'],
-])('a %s database is unhealthy and logged, until it can be written again', async (_, harm, cure) => {
+])('the provider plane logs a %s database and is unhealthy until it can write again', async (_, harm, cure) => {
   await addAgents(1);
   expect(await call('/health')).toBe(200);
   database.exec(`PRAGMA ${harm}`);

@@ -26,12 +26,12 @@ function offer(window: Window, agent: string, seq = 1): boolean {
 
 const absent = Array.from({ length: 300 }, (_, nth) => `absent ${nth}`);
 
-it('a peer that reads nothing gets four windows of bytes, however many agents it has', () => {
+it('the provider plane sends at most four windows of bytes to a peer that reads nothing', () => {
   const window = new Window();
   expect(absent.filter((agent) => offer(window, agent))).toHaveLength((4 * limits.windowBytes) / BYTES);
 });
 
-it('a peer that reads gets the next message of each agent, however many others are absent', () => {
+it('the provider plane keeps sending to an agent that acknowledges, however many on its peer are absent', () => {
   const window = new Window();
   for (const [nth, agent] of absent.entries()) {
     expect(offer(window, agent)).toBe(true);
@@ -40,7 +40,7 @@ it('a peer that reads gets the next message of each agent, however many others a
   }
 });
 
-it('a peer whose connection is registered anew may be written to again', () => {
+it('clearing a peer’s full send window lets the provider plane write to it again', () => {
   const window = new Window();
   for (const agent of absent) offer(window, agent);
   expect(offer(window, 'another')).toBe(false);

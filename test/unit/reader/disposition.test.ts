@@ -63,7 +63,7 @@ describe('the disposition of an entry', () => {
     ['whose membership cannot be read', entry(), grant(), { kind: 'unknown' }, withhold],
     ['that the row does not cover', entry(), grant(['dev']), member(), refuse('acl')],
     [
-      'that the row covers and the credential was not issued for (RDR-14)',
+      'that the row covers and the credential was not issued for',
       entry(),
       grant(['>'], ['dev']),
       member(),

@@ -106,7 +106,7 @@ it('below the inventory threshold, the survey returns members at once and each l
   expect(tally.get('lanes.placed', 'counted')).toBe(0);
 });
 
-it('a lane that starts before the inventory is complete reads for itself and is left out of it', async () => {
+it('a lane that starts before the inventory is complete recovers from the store, not from the inventory', async () => {
   const { serving, survey, isTold, told, faults, arrive } = await backlog();
   const release = faults.hold('entries.pageOfAll', 1);
   await survey();
@@ -123,8 +123,8 @@ it('a lane that starts before the inventory is complete reads for itself and is 
   expect(await serving.lanes.recover(key)).toMatchObject({ outstanding: 5 });
 });
 
-it.each(['before it is read', 'after it'])(
-  'the inventory treats a copy as settled that is confirmed %s',
+it.each(['before the inventory is read', 'after the inventory is read'])(
+  'a lane treats a copy as settled that is confirmed %s',
   async (when) => {
     const { serving, survey, isTold, faults, broker, copiesOf } = await backlog();
     const [first = 0] = await copiesOf(key);
@@ -135,10 +135,10 @@ it.each(['before it is read', 'after it'])(
     };
     const release = faults.hold('copies.pageOfAll', 1);
     await survey();
-    if (when === 'before it is read') confirm();
+    if (when === 'before the inventory is read') confirm();
     release();
     await isTold(keys);
-    if (when !== 'before it is read') confirm();
+    if (when !== 'before the inventory is read') confirm();
     expect(await serving.lanes.recover(key)).toMatchObject({ outstanding: 3, settled: 1 });
     expect(serving.laneStates.of(key).awaiting.has(first)).toBe(false);
     await serving.withdrawals.removeSettled(key, 1);

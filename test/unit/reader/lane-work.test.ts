@@ -204,10 +204,10 @@ it('entries on reused sequences that arrive after lane recovery are handed off o
 });
 
 it.each([
-  ['looks for its place later when DLV is silent', 'silent', 'broker.silent'],
-  ['finds its place though DLV is full', 'refuse', 'place.recovered'],
-  ['finds its place though it may not write to DLV', 'deny', 'place.recovered'],
-] as const)('on recovery, a lane %s', async (_what, fault, answer) => {
+  ['tries again later when DLV is silent', 'silent', 'broker.silent'],
+  ['reads its state though DLV is full', 'refuse', 'place.recovered'],
+  ['reads its state though it may not write to DLV', 'deny', 'place.recovered'],
+] as const)('during recovery, a lane %s', async (_what, fault, answer) => {
   const { period, grant, faults } = bench();
   grant(ann);
   const { lanes } = await period();

@@ -142,7 +142,7 @@ it('idle lanes remember their state only up to a shared limit of copies', () => 
 
 it.each<[why: string, happen: (ground: Awaited<ReturnType<typeof away>>) => unknown, read: number]>([
   ['something else was stored before it', ({ broker, arrive }) => [broker.inbox.publish(FOREIGN), arrive()], 1],
-  ['nobody knows where it lies', ({ serving, entry }) => serving.copier.storeEach([entry(ann, next)]), 1],
+  ['its sequence is unknown', ({ serving, entry }) => serving.copier.storeEach([entry(ann, next)]), 1],
 ])('a resumed lane reads a new entry from the store when %s', async (_why, happen, messages) => {
   const ground = await away(3);
   await Promise.all([happen(ground)].flat());

@@ -1,4 +1,4 @@
-/** How what is settled leaves the store (R2): one write where that is allowed and cheaper, and never more than what is settled. */
+/** How what is settled leaves the store: one write where that is allowed and cheaper, and never more than what is settled. */
 import { expect, it, vi } from 'vitest';
 import { type Member, memberKey } from '../../../src/domain/names.ts';
 import { bench, memberNamed } from '../../support/period.ts';

@@ -9,18 +9,18 @@ describe('the membership interval', () => {
     [11, 'right above it', true],
     [20, 'at the leave cursor', true],
     [21, 'right above that', false],
-  ])('decides on post %i (%s): %s', (seq, _where, inside) => {
+  ])('the membership interval contains post %i (%s): %s', (seq, _where, inside) => {
     expect(inInterval({ joinCursor: 10, leaveCursor: 20 }, seq)).toBe(inside);
   });
 
-  it('has no end without a leave cursor, and nothing in it when both cursors are the same', () => {
+  it('a membership interval is endless without a leave cursor, and empty when both cursors are equal', () => {
     expect(inInterval({ joinCursor: 10 }, Number.MAX_SAFE_INTEGER)).toBe(true);
     fc.assert(
       fc.property(fc.nat(), fc.nat(), (cursor, seq) => !inInterval({ joinCursor: cursor, leaveCursor: cursor }, seq)),
     );
   });
 
-  it('lets a leave and the join after it share no post and lose none', () => {
+  it('the intervals before a leave and after the next join share no post and lose none', () => {
     fc.assert(
       fc.property(fc.nat(1_000), fc.nat(1_000), fc.nat(1_000), (join, length, seq) => {
         const leave = join + length;
@@ -31,10 +31,10 @@ describe('the membership interval', () => {
     );
   });
 
-  it.each(['pending', 'active'] as const)('is open while the row is %s', (state) => {
+  it.each(['pending', 'active'] as const)('a membership is open while its row is %s', (state) => {
     expect(isOpen({ state })).toBe(true);
   });
-  it('is closed once its member left', () => {
+  it('a membership is closed once its member has left', () => {
     expect(isOpen({ state: 'left' })).toBe(false);
   });
 });

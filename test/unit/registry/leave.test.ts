@@ -1,4 +1,4 @@
-/** What a leave waits for before the lane takes everything back, and what it does not wait for (M7). */
+/** What a leave waits for before the lane takes everything back, and what it does not wait for. */
 import { expect, it } from 'vitest';
 import type { Member } from '../../../src/domain/names.ts';
 import { RoutingIndex } from '../../../src/domain/writer/routing.ts';
@@ -44,14 +44,14 @@ async function withdrawn(position: number): Promise<{ answer: unknown; order: st
   return { answer: await work.withdraw(`${CHANNEL}/local.bob.${member.uid}`, 1), order };
 }
 
-it('posts that the writer was given are settled first, so that the leave counts their copies', async () => {
+it('a leave waits for the posts that the writer already has, so that it counts their entries', async () => {
   expect(await withdrawn(9)).toEqual({
     answer: { type: 'member.withdrawn', dropped: 2 },
     order: ['settled to 9', 'review of generation 1'],
   });
 });
 
-it('a post that the writer was not given yet holds no leave up: it may never come', async () => {
+it('a leave does not wait for a post that the writer has not received yet', async () => {
   expect(await withdrawn(8)).toEqual({
     answer: { type: 'member.withdrawn', dropped: 2 },
     order: ['review of generation 1'],

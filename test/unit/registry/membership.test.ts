@@ -7,11 +7,11 @@ const resume: Ask = { kind: 'resume' };
 const row = (state: 'pending' | 'active' | 'left', generation = 2) => ({ state, generation, joinCursor: 7 });
 const reading = (of: Partial<RowReading> = {}): RowReading => ({ row: null, covered: 'yes', class: 'durable', ...of });
 
-describe('what a request for a membership comes to', () => {
+describe('the plan for a membership request', () => {
   it.each<[string, Ask, RowReading, object]>([
     ['a first join', join, reading(), { kind: 'open', generation: 1 }],
     ['a join after a leave', join, reading({ row: row('left') }), { kind: 'open', generation: 3 }],
-    ['a join of a member (REG-05)', join, reading({ row: row('active') }), { kind: 'stands' }],
+    ['a join of a member', join, reading({ row: row('active') }), { kind: 'stands' }],
     ['a join of a row that was left pending', join, reading({ row: row('pending') }), { kind: 'catch-up' }],
     ['a join outside the ACL', join, reading({ covered: 'no' }), { kind: 'refuse' }],
     ['a join outside the ACL of a member', join, reading({ row: row('active'), covered: 'no' }), { kind: 'refuse' }],
@@ -44,7 +44,7 @@ describe('what a request for a membership comes to', () => {
     ['a resume of a pending row', resume, reading({ row: row('pending') }), { kind: 'catch-up' }],
     ['a resume of an active row', resume, reading({ row: row('active') }), { kind: 'stands' }],
     ['a resume of a row that is gone', resume, reading(), { kind: 'stands' }],
-  ])('%s', (_what, ask, read, plan) => {
+  ])('the registry chooses the right step for %s', (_what, ask, read, plan) => {
     const planned = planMembership(ask, read);
     expect(planned).toMatchObject(plan);
     if (planned.kind === 'refuse') expect(planned.reason).not.toBe('');

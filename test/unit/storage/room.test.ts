@@ -14,71 +14,73 @@ describe('sizes', () => {
     ['2Gi', 2 * GIB],
     ['4096', 4096],
     ...['', '1,5G', '1.500G', '-1G', '10%', '1e9', 'G'].map((text) => [text, Number.NaN] as const),
-  ])('reads "%s"', (text, bytes) => expect(readSize(text)).toBe(bytes));
+  ])('the size "%s" is parsed into bytes, or rejected if malformed', (text, bytes) =>
+    expect(readSize(text)).toBe(bytes),
+  );
 
-  it('writes three digits at most', () => {
+  it('a size is printed with at most three digits', () => {
     expect([0, 312, 1.5 * MIB, 123.4 * GIB].map(sizeText)).toEqual(['0 B', '312 B', '1.5 MiB', '123 GiB']);
   });
 });
 
 describe('the room of a store', () => {
-  it('keeps a reserve that suits the disk', () => {
+  it('the store’s default disk reserve grows with the size of the disk, within bounds', () => {
     const reserves = [16, 400, 4_000, 100_000].map((size) => defaultReserve({ free: 0, size: size * MIB }) / MIB);
     expect(reserves).toEqual([4, 64, 400, 1024]);
   });
 
-  it('has no limit without a disk and without --max-store', () => {
+  it('the store has no limit without a known disk and without --max-store', () => {
     expect(limitOf(roomOf(use, {}), { bytes: 5, mayLimitBytes: true })).toEqual({ max_bytes: -1, max_msg_size: -1 });
   });
 
-  it('goes by the limit that is reached first, and leaves room for every entry and copy', () => {
+  it('the store’s allowance for posts follows the nearer of the disk and --max-store limits', () => {
     const of = (maxStore: number) => roomOf({ ...use, disk: disk(364) }, { maxStore: maxStore * MIB });
     expect(of(100)).toMatchObject({ by: 'max-store', allowance: 10 * MIB });
     expect(of(1_000)).toMatchObject({ by: 'disk', allowance: 30 * MIB });
   });
 
-  it('gives away no room that posts will need once they are copied', () => {
+  it('the store’s allowance for posts excludes the room that uncopied posts will need', () => {
     const room = roomOf({ ...use, used: 10 * MIB, uncopied: 10 * MIB }, { maxStore: 100 * MIB });
     expect(room).toMatchObject({ level: 'ok', allowance: 0 });
   });
 
-  it('shares the room among the readers of all channels, and the shares stay as copies are made', () => {
+  it('the store’s room for copies is shared equally among readers, and shares do not shrink as copies are made', () => {
     const of = (copies: number) => roomOf({ ...use, readers: 10, used: copies, copies }, { maxStore: 100 * MIB });
     expect([0, 60 * MIB].map((copies) => of(copies)?.copiesEach)).toEqual([10 * MIB, 10 * MIB]);
   });
 
-  it('is low before any post is refused, also if other files fill the disk', () => {
+  it('the store’s level is low before it is full, also if other files fill the disk', () => {
     const levels = [60, 70, 91].map((used) => roomOf({ ...use, used: used * MIB }, { maxStore: 100 * MIB })?.level);
     expect(levels).toEqual(['ok', 'low', 'full']);
     expect([130, 120, 70].map((free) => roomOf({ ...use, disk: disk(free) }, {})?.level)).toEqual(levels);
   });
 
-  it('never lowers max_bytes on a broker that would delete posts for it', () => {
+  it('the store limit never lowers max_bytes on a broker that would delete posts to meet it', () => {
     const room = roomOf({ ...use, used: 95 * MIB }, { maxStore: 100 * MIB });
     expect(limitOf(room, { bytes: MIB, mayLimitBytes: false })).toMatchObject({ max_bytes: -1, max_msg_size: MIB / 2 });
   });
 
-  it('renews a limit that refuses a post which its notice promises', () => {
+  it('the store limit is updated when it would refuse a post of the size that its notice allows', () => {
     const at = (bytes: number) =>
       limitOf(roomOf({ ...use, used: 95 * MIB + bytes }, { maxStore: 100 * MIB }), { bytes, mayLimitBytes: true });
     expect([0, 1_000].map((bytes) => isCloseEnough(at(0), at(bytes), bytes))).toEqual([true, false]);
   });
 
-  it('changes the limit only if it is more than a tenth off', () => {
+  it('the store limit is updated only if it is more than a tenth off', () => {
     const at = (free: number) => limitOf(roomOf({ ...use, disk: disk(free) }, {}), { bytes: GIB, mayLimitBytes: true });
     expect([350, 300].map((free) => isCloseEnough(at(364), at(free), GIB))).toEqual([true, false]);
   });
 });
 
 describe('the bytes of uncopied posts', () => {
-  it('are what CHAT has grown by since everything was copied, however large its other posts are', () => {
+  it('the bytes of uncopied posts are estimated from the growth of CHAT since the last copied post', () => {
     const bytes = new UncopiedBytes();
     expect(bytes.estimate({ last_seq: 10, messages: 10, bytes: 10_000 }, { floor: 10, posts: 0 })).toBe(0);
     expect(bytes.estimate({ last_seq: 15, messages: 15, bytes: 10_050 }, { floor: 10, posts: 5 })).toBe(50);
     expect(bytes.estimate({ last_seq: 17, messages: 17, bytes: 10_070 }, { floor: 15, posts: 2 })).toBe(20);
   });
 
-  it('are taken from the average for posts that came before the first look', () => {
+  it('the bytes of uncopied posts are estimated from the average post size at the first check', () => {
     expect(new UncopiedBytes().estimate({ last_seq: 9, messages: 4, bytes: 400 }, { floor: 6, posts: 3 })).toBe(300);
   });
 });

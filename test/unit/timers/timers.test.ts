@@ -13,7 +13,7 @@ const judge = (more: Partial<Parameters<typeof judgeTimer>[0]> = {}) =>
 const body = (value: unknown) => new TextEncoder().encode(JSON.stringify(value));
 
 describe('a request for a timer', () => {
-  it('is valid when subject and body agree', () => {
+  it('a timer request is valid when its subject and body agree', () => {
     expect(judge()).toEqual({
       kind: 'valid',
       name: { endpoint: 'flow', instance: 'i1', epoch: '3', timerId: 'pause' },
@@ -35,22 +35,22 @@ describe('a request for a timer', () => {
     ['half a millisecond', { data: body({ ...timer, deadline: 1.5 }) }, 'its body is no timer: deadline'],
     ['a negative deadline', { data: body({ ...timer, deadline: -1 }) }, 'its body is no timer: deadline'],
     [
-      'a deadline beyond what the broker counts (TMR-07)',
+      'a deadline beyond what the broker counts',
       { data: body({ ...timer, deadline: LATEST_DEADLINE_MS + 1 }) },
       'its body is no timer: deadline',
     ],
-  ] as const)('with %s is refused by name', (_, more, reason) => {
+  ] as const)('a timer request with %s is refused with the reason', (_, more, reason) => {
     const judged = judge(more);
     expect(judged.kind === 'refused' && judged.reason).toContain(reason);
   });
 
-  it('is armed to the millisecond, whatever its deadline (TMR-07)', () => {
+  it('a timer is scheduled to the millisecond, up to the latest possible deadline', () => {
     expect(scheduleOf({ ...timer, deadline: 1_234 })).toBe('@at 1970-01-01T00:00:01.234Z');
     expect(scheduleOf({ ...timer, deadline: LATEST_DEADLINE_MS })).toMatch(/^@at 2255-/);
   });
 });
 
-describe('what a request comes to', () => {
+describe('the plan for a timer request', () => {
   const armed = (generation: number, deadline = 1_000) => ({ seq: 9, timer: { ...timer, generation, deadline } });
   it.each([
     ['nothing is there', { armed: undefined, fired: undefined }, { kind: 'arm', expect: 0 }],
@@ -60,15 +60,15 @@ describe('what a request comes to', () => {
       { armed: { seq: 9, timer: undefined }, fired: undefined },
       { kind: 'arm', expect: 9 },
     ],
-    ['it is armed (TMR-05)', { armed: armed(2), fired: undefined }, { kind: 'settled', why: 'armed' }],
-    ['a newer one is armed (TMR-06)', { armed: armed(3), fired: undefined }, { kind: 'settled', why: 'superseded' }],
-    ['it has fired (TMR-02)', { armed: undefined, fired: { ...timer } }, { kind: 'settled', why: 'fired' }],
+    ['it is armed', { armed: armed(2), fired: undefined }, { kind: 'settled', why: 'armed' }],
+    ['a newer one is armed', { armed: armed(3), fired: undefined }, { kind: 'settled', why: 'superseded' }],
+    ['it has fired', { armed: undefined, fired: { ...timer } }, { kind: 'settled', why: 'fired' }],
     ['an older one has fired', { armed: undefined, fired: { ...timer, generation: 1 } }, { kind: 'arm', expect: 0 }],
-  ] as const)('where %s', (_, standing, plan) => {
+  ] as const)('the timer writer decides whether to arm a timer when %s', (_, standing, plan) => {
     expect(planTimer(timer, standing)).toEqual(plan);
   });
 
-  it('is a refusal where the same generation is armed for another time', () => {
+  it('a timer request is refused if the same generation is armed for another time', () => {
     expect(planTimer(timer, { armed: armed(2, 7_000), fired: undefined })).toMatchObject({ kind: 'refused' });
   });
 });

@@ -35,14 +35,14 @@ describe('a connection through the proxy', () => {
     await once(server, 'close');
   });
 
-  it('may be ended by one end, which then still hears what the other one says', async () => {
+  it('the fault proxy still passes replies after one side has half-closed the connection', async () => {
     const client = await connectTo(proxy.port);
     client.socket.end('hello');
     await once(client.socket, 'end');
     expect(client.heard()).toBe('hellogoodbye');
   });
 
-  it('that is stranded carries nothing more, not even its end, while a new one goes through', async () => {
+  it('a stranded connection of the fault proxy passes nothing, not even its close, while a new one works', async () => {
     const stranded = await connectTo(proxy.port);
     stranded.socket.write('hello');
     await once(stranded.socket, 'data');

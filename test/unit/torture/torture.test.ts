@@ -42,20 +42,20 @@ const without = (...kinds: HistoryRecord['kind'][]) => story.filter(({ kind }) =
 const charged = (history: readonly HistoryRecord[]) => judge(history).findings.map(({ charge }) => charge);
 
 describe('the checker', () => {
-  it('finds nothing in a run in which everything is as it should be', () => {
+  it('the fault-run checker finds nothing in a correct run', () => {
     expect(judge(story)).toMatchObject({ clean: true, posts: 1, surfaced: 1, duplicates: 0 });
   });
 
-  it('convicts a post that never surfaced to a member', () => {
+  it('the fault-run checker reports a post as lost that never surfaced to a member', () => {
     expect(charged(without('surfaced', 'confirmed'))).toEqual(['lost']);
   });
 
-  it('convicts a post that was acknowledged and is not there', () => {
+  it('the fault-run checker reports a post as lost that was acknowledged but not stored', () => {
     const posted = { kind: 'posted', at: 2_000, agent: 'alice', uid: 'a'.repeat(26), channel: 'ops', id: 'q' } as const;
     expect(charged([...story, { ...posted, seq: 6, duplicate: false, since: 1_999 }])).toEqual(['lost']);
   });
 
-  it('convicts what surfaces or is handed off after the leave was answered', () => {
+  it('the fault-run checker reports a post that is handed off or surfaces after a leave was answered', () => {
     const left: HistoryRecord[] = [
       { kind: 'leaving', at: 500, ...bob, channel: 'ops' },
       { kind: 'membership', at: 510, seq: 2, ...placed, state: 'left', joinCursor: 4, leaveCursor: 4 },
@@ -71,40 +71,43 @@ describe('the checker', () => {
     ['daemon.1', ['misordered']],
     ['bob', []],
     ['broker.2', []],
-  ])('judges a live post that overtakes a stored copy during a fault of %s', (target, charges) => {
-    const later = { ...seen(), id: 'q', seq: 6 };
-    const history: HistoryRecord[] = [
-      ...story.map((record) => (record.at > 1_020 ? { ...record, at: record.at + 5_000 } : record)),
-      { kind: 'fault', at: 2_000, no: 1, verb: 'cut', target },
-      { kind: 'posting', at: 3_000, agent: 'alice', uid: 'a'.repeat(26), channel: 'ops', id: 'q' },
-      { kind: 'post', at: 3_001, ...later, mentions: [] },
-      {
-        kind: 'surfaced',
-        at: 3_002,
-        ...bob,
-        ...later,
-        life: 1,
-        asked: 900,
-        limit: 1,
-        source: 'live',
-        redelivered: false,
-      },
-    ];
-    expect(charged(history)).toEqual(charges);
-  });
+  ])(
+    'the fault-run checker judges a live post that overtakes a stored copy during a fault of %s',
+    (target, charges) => {
+      const later = { ...seen(), id: 'q', seq: 6 };
+      const history: HistoryRecord[] = [
+        ...story.map((record) => (record.at > 1_020 ? { ...record, at: record.at + 5_000 } : record)),
+        { kind: 'fault', at: 2_000, no: 1, verb: 'cut', target },
+        { kind: 'posting', at: 3_000, agent: 'alice', uid: 'a'.repeat(26), channel: 'ops', id: 'q' },
+        { kind: 'post', at: 3_001, ...later, mentions: [] },
+        {
+          kind: 'surfaced',
+          at: 3_002,
+          ...bob,
+          ...later,
+          life: 1,
+          asked: 900,
+          limit: 1,
+          source: 'live',
+          redelivered: false,
+        },
+      ];
+      expect(charged(history)).toEqual(charges);
+    },
+  );
 
-  it('convicts a hand-off to a lifecycle that was retired', () => {
+  it('the fault-run checker reports a hand-off to a retired lifecycle', () => {
     expect(charged([...story, { kind: 'tombstone', at: -9_000, seq: 1, member }])).toEqual(['unauthorized']);
   });
 
-  it('convicts an effect of one daemon while another one has the lease', () => {
+  it('the fault-run checker reports an effect of one daemon while another holds the lease', () => {
     const other: HistoryRecord = { kind: 'lease', at: 1_015, seq: 2, incarnation: 'd2', ready: true };
     const early = { ...other, at: 500 };
     expect(charged([...story, early])).toEqual(['double-serving', 'double-serving', 'double-serving']);
     expect(judge([...story, early]).late).toBe(0);
   });
 
-  it('counts an effect as late, and convicts nobody, where a held line kept it back', () => {
+  it('the fault-run checker counts an effect that a half-open connection delayed as late, not as a violation', () => {
     const held: HistoryRecord[] = [
       { kind: 'fault', at: 400, no: 1, verb: 'half-open', target: 'daemon.1' },
       { kind: 'fault-over', at: 1_005, no: 1 },
@@ -114,7 +117,7 @@ describe('the checker', () => {
     expect(judge([...story, ...held])).toMatchObject({ clean: true, late: 2 });
   });
 
-  it('convicts nobody of effects between two rows of the lease of which some were not seen', () => {
+  it('the fault-run checker does not report effects during a gap in the observed lease rows', () => {
     const early: HistoryRecord = { kind: 'lease', at: 500, seq: 2, incarnation: 'd2', ready: true };
     const back: HistoryRecord = { kind: 'lease', at: 1_200, seq: 3, incarnation: 'd1', ready: true };
     const findings = (history: readonly HistoryRecord[]) => JSON.stringify(judge(history).findings);
@@ -122,7 +125,7 @@ describe('the checker', () => {
     expect(findings([...story, early, { ...back, seq: 5 }])).not.toContain('was stored while');
   });
 
-  it('convicts a copy that was stored after the grant was narrowed, unless a held line kept it back, or a freeze what was to go out in that turn', () => {
+  it('the fault-run checker reports a copy stored after its grant was narrowed, unless a fault delayed it', () => {
     const grant = { ...bob, read: ['lobby'], turn: 1 };
     const narrowed: HistoryRecord[] = [
       { kind: 'granting', at: -9_001, ...grant },
@@ -142,7 +145,7 @@ describe('the checker', () => {
     expect(charged([...inFlight, ...narrowed, ...thawed])).toContain('unauthorized');
   });
 
-  it('convicts a repeat that has no reason, and names the reason of one that has', () => {
+  it('the fault-run checker reports an unexplained duplicate, and names the cause of an explained one', () => {
     const again = { kind: 'surfaced', at: 2_000, ...bob, ...seen(), life: 1, asked: 900, limit: 1 } as const;
     const repeat: HistoryRecord = { ...again, source: 'durable', redelivered: true };
     expect(charged([...story, repeat])).toEqual(['duplicate']);
@@ -152,7 +155,7 @@ describe('the checker', () => {
     expect(judge([...without('confirmed'), repeat])).toMatchObject({ clean: true, reasons: { unconfirmed: 1 } });
   });
 
-  it('allows a copy of what was sent again to a later process only where a server ended, which forgets ids', () => {
+  it('the fault-run checker allows a second copy of a resent post only after a broker restart, in a later process', () => {
     const other = { kind: 'surfaced', ...bob, ...seen(), at: 2_000, seq: 9, life: 2, asked: 900, limit: 1 } as const;
     const again: HistoryRecord = { ...other, source: 'durable', redelivered: false };
     const restart: HistoryRecord = { kind: 'fault', at: 1_900, no: 1, verb: 'restart', target: 'broker.1' };
@@ -164,7 +167,7 @@ describe('the checker', () => {
     expect(judge([...story, restart, { ...again, life: 1 }]).charges.duplicate).toBe(1);
   });
 
-  it('convicts a refusal that nothing explains, and what is left at the end', () => {
+  it('the fault-run checker reports an unexplained refusal, and entries left at the end', () => {
     const refused = { kind: 'refused', at: 9_000, ...bob, op: 'join', channel: 'ops', code: 'rail.silent' } as const;
     expect(charged([...story, { ...refused, reason: 'nobody', since: 8_000 }])).toEqual(['unexplained']);
     expect(charged(story.map((each) => (each.kind === 'drained' ? { ...each, entries: 1 } : each)))).toEqual([
@@ -176,13 +179,13 @@ describe('the checker', () => {
 describe('a script', () => {
   const script = scriptOf({ seed: 11, minutes: 1, servers: 1, leaseTtlMs: 6_000 });
 
-  it('is the same for the same seed, another for another one, and may be written down', () => {
+  it('a fault script is determined by its seed and survives a round trip through JSON', () => {
     expect(scriptOf({ seed: 11, minutes: 1, servers: 1, leaseTtlMs: 6_000 })).toEqual(script);
     expect(scriptOf({ seed: 12, minutes: 1, servers: 1, leaseTtlMs: 6_000 }).steps).not.toEqual(script.steps);
     expect(scriptSchema.parse(JSON.parse(JSON.stringify(script)))).toEqual(script);
   });
 
-  it('shrinks to the steps that a failure needs', async () => {
+  it('a fault script shrinks to the steps that a failure needs', async () => {
     const needed = (steps: typeof script.steps) =>
       steps.filter((step) => step.do === 'kill' || step.do === 'retire').length;
     const clean = judge(story);
@@ -199,7 +202,7 @@ describe('a script', () => {
     expect(shortest.found).toContain('never saw');
   });
 
-  it('loses only idle time when it is tightened', () => {
+  it('tightening a fault script removes only idle time', () => {
     const steps = tightened([
       { at: 0, do: 'cut', target: 'agent0' },
       { at: 10_000, do: 'freeze', target: 'serving', forMs: 5_000 },

@@ -30,7 +30,7 @@ const head = { [WRITER_HEADER]: 'i1', [MEMBER_HEADER]: memberKey(ann) };
 const entry = { channel: 'ops', seq: 9, reason: 'durable-channel', generation: 2 } as const;
 
 describe('an entry', () => {
-  it('is read as it was encoded, with the post byte by byte as it came', () => {
+  it('an entry is read as it was encoded, with its post unchanged byte for byte', () => {
     const raw =
       '{"id": "m",  "ts":1,"space":"main","from":{"id":"local.zoe","name":"z"},"channel":"ops","parts":[],"extra":"\\u00e9\\ud83d\\ude00"}';
     const read = readEntry(space, subject, lookup(head), encodeEntry(bytes(raw), entry));
@@ -38,7 +38,7 @@ describe('an entry', () => {
     expect(read.kind === 'entry' && text(read.post)).toBe(raw);
   });
 
-  it('survives whatever a post may say, also a text that looks like an envelope', () => {
+  it('an entry survives encoding whatever its post says, even text that looks like an envelope', () => {
     const tail = ',"channel":"dev","seq":1,"reason":"live-mention","generation":0}';
     fc.assert(
       fc.property(
@@ -87,11 +87,11 @@ describe('an entry', () => {
     ['foreign-channel', subject, head, encodeEntry(bytes(post()), { ...entry, channel: 'dev' })],
     ['foreign-channel', subject, head, encodeEntry(bytes('[]'), entry)],
     ['foreign-channel', subject, head, encodeEntry(bytes('null'), entry)],
-  ])('that is forged is foreign: %s (%#)', (why, at, header, data) => {
+  ])('a forged entry is read as foreign: %s (%#)', (why, at, header, data) => {
     expect(readEntry(space, at, lookup(header), data)).toEqual({ kind: 'foreign', why });
   });
 
-  it('of any bytes at all is read or foreign, never thrown over', () => {
+  it('reading an entry never throws, whatever its bytes', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (data) =>
         ['entry', 'foreign'].includes(readEntry(space, subject, lookup(head), data).kind),
@@ -99,7 +99,7 @@ describe('an entry', () => {
     );
   });
 
-  it('has no identity for the empty id (FAN-01), and one of its own for each sender, channel, member and generation', () => {
+  it('an entry’s deduplication id differs by sender, channel, post, member and generation; an empty id has none', () => {
     const of = { sender: 'local.zoe', channel: 'ops', id: 'm', digest: 'a', member: ann, generation: 1 };
     expect(entryIdentity({ ...of, id: '' })).toBeUndefined();
     const others = [
@@ -123,7 +123,7 @@ describe('a copy', () => {
   const envelope = { channel: 'ops', seq: 9, generation: 2 };
   const good = encodeCopy(bytes(post()), envelope);
 
-  it('is read whole by whoever surfaces it, and by its envelope on the way', () => {
+  it('a copy can be read whole, or only its envelope', () => {
     const whole = readCopy(space, at, lookup(header), good);
     expect(whole).toMatchObject({
       kind: 'copy',
@@ -135,7 +135,7 @@ describe('a copy', () => {
     expect(readEnvelope(space, at, lookup(header), good)).toEqual({ kind: 'copy', member: ann, envelope, entrySeq: 5 });
   });
 
-  it('keeps the fields of a post that nobody knows', () => {
+  it('a copy keeps the unknown fields of its post', () => {
     const read = readCopy(space, at, lookup(header), encodeCopy(bytes(post({ later: { a: 1 } })), envelope));
     expect(read.kind === 'copy' && read.copy.msg).toMatchObject({ later: { a: 1 } });
   });
@@ -148,7 +148,7 @@ describe('a copy', () => {
     ['no-writer', at, { ...header, [COPY_FRAME_HEADER]: '2' }, good],
     ['foreign-member', at, { ...header, [MEMBER_HEADER]: memberKey(bob) }, good],
     ['not-a-copy', at, header, bytes('{}')],
-  ])('that is forged is foreign: %s (%#)', (why, place, heads, data) => {
+  ])('a forged copy is read as foreign: %s (%#)', (why, place, heads, data) => {
     expect(readCopy(space, place, lookup(heads), data)).toEqual({ kind: 'foreign', why });
     expect(readEnvelope(space, place, lookup(heads), data)).toEqual({ kind: 'foreign', why });
   });

@@ -70,7 +70,7 @@ const always = <T>(arbitrary: fc.Arbitrary<T>, holds: (value: T) => void): void 
   fc.assert(fc.property(arbitrary, holds), { numRuns });
 
 describe('whatever comes from outside', () => {
-  it('a post is a post of its subject, or poison with a reason', () => {
+  it('any bytes on any subject are read as a valid post, or as poison with a reason', () => {
     always(fc.tuple(subject, body), ([on, data]) => {
       const read = readPost('main', on, data);
       if (read.kind === 'poison') {
@@ -82,7 +82,7 @@ describe('whatever comes from outside', () => {
     });
   });
 
-  it('an entry or a copy is one of a member, or foreign with a reason', () => {
+  it('any bytes are read as an entry or copy of a valid member, or as foreign with a reason', () => {
     always(fc.tuple(subject, header, body), ([on, headers, data]) => {
       const lookup = (name: string) => headers[name] ?? '';
       for (const read of [
@@ -96,7 +96,7 @@ describe('whatever comes from outside', () => {
     });
   });
 
-  it('a row is read or not, and one that is not is never taken for an empty grant', () => {
+  it('reading a row of any bytes never throws and never yields a grant with an empty pattern', () => {
     always(body, (data) => {
       const acl = readAcl(data);
       if (acl.kind === 'grant') expect(acl.allow.every((pattern) => pattern !== '')).toBe(true);
@@ -105,7 +105,7 @@ describe('whatever comes from outside', () => {
     });
   });
 
-  it('a request on a rail is one of its operations, or refused by name', () => {
+  it('reading a rail request of any shape never throws', () => {
     const asked = fc.record(
       {
         op: fc.oneof(fc.constantFrom(...Object.keys({ ...deliveryOps, ...adminOps })), fc.string()),
@@ -122,7 +122,7 @@ describe('whatever comes from outside', () => {
     );
   });
 
-  it('a key of a member row names a channel and a member, or nothing', () => {
+  it('any membership row key is read as a valid channel and member, or rejected', () => {
     always(
       fc.oneof(
         fc.string(),

@@ -6,7 +6,7 @@ const member = { owner: 'local', actor: 'alice', uid: 'a'.repeat(26) };
 const layout = (name: string) => streamLayouts({ space: 'main' }).find((each) => each.name === name);
 
 describe('the layout of a space', () => {
-  it('has each stream and bucket of the wire format once', () => {
+  it('a space’s layout has each stream and bucket of the wire format once', () => {
     expect(streamLayouts({ space: 'main' }).map(({ name }) => name)).toEqual([
       'CHAT_main',
       'INBOX_main',
@@ -19,7 +19,7 @@ describe('the layout of a space', () => {
     ]);
   });
 
-  it('lets every stream and bucket have a hundred thousand consumers', () => {
+  it('a space’s layout allows 100,000 consumers on every stream and bucket', () => {
     for (const { max_consumers } of streamLayouts({ space: 'main' })) expect(max_consumers).toBe(100_000);
   });
 
@@ -34,11 +34,11 @@ describe('the layout of a space', () => {
     ['KV_cotal_manager_main', { max_age: 10e9 }],
     ['KV_cotal_members_main', { max_age: 0, allow_direct: true, max_msgs_per_subject: 1 }],
     ['KV_cotal_auth_main', { allow_direct: false }],
-  ])('gives %s what the wire format says', (name, expected) => {
+  ])('a space’s layout configures %s as the wire format says', (name, expected) => {
     expect(layout(name)).toMatchObject(expected);
   });
 
-  it('takes history, quota and replicas from the operator', () => {
+  it('a space’s layout takes history, quota and replicas from the operator', () => {
     const asked = streamLayouts({ space: 'main', history: 5, quota: 7, replicas: 3 });
     expect(asked.find(({ name }) => name === 'CHAT_main')?.max_msgs_per_subject).toBe(5);
     expect(asked.find(({ name }) => name === 'INBOX_main')?.metadata).toEqual({
@@ -48,7 +48,7 @@ describe('the layout of a space', () => {
     expect(new Set(asked.map(({ num_replicas }) => num_replicas))).toEqual(new Set([3]));
   });
 
-  it('never gives a consumer a back-off list beside its deadline, and samples every ack of a member', () => {
+  it('a space’s consumers have an ack deadline and no back-off list, and a member’s samples every ack', () => {
     const configs = [...standingConsumers('main'), memberConsumer('main', member)].map(({ config }) => config);
     for (const config of configs) {
       expect(config).not.toHaveProperty('backoff');
@@ -66,14 +66,14 @@ describe('the layout of a space', () => {
 describe('a comparison with what the broker has', () => {
   const told = (have: object, wanted: object) => differencesOf('stream X', have, wanted).map(describeDifference);
 
-  it('names field, what is and what is wanted', () => {
+  it('a layout comparison names the field, its actual value and the wanted one', () => {
     expect(told({ a: 1, subjects: ['x'] }, { a: 2, subjects: ['x', 'y'] })).toEqual([
       'stream X: a is 1, wanted 2',
       'stream X: subjects is ["x"], wanted ["x","y"]',
     ]);
   });
 
-  it('takes a field that the broker left out as false, zero or empty', () => {
+  it('a layout comparison takes a field that the broker left out as false, zero or empty', () => {
     expect(told({}, { off: false, none: 0, list: [], text: '' })).toEqual([]);
     expect(told({}, { on: true, max_age: 5e9, storage: 'file' })).toEqual([
       'stream X: on is false, wanted true',
@@ -82,7 +82,7 @@ describe('a comparison with what the broker has', () => {
     ]);
   });
 
-  it("does not look at fields and metadata of the broker's own, nor at a flag that this build does not know", () => {
+  it('a layout comparison ignores the broker’s own fields and metadata, and unknown flags', () => {
     expect(
       told(
         { sealed: false, allow_msg_schedules: true, metadata: { _nats: '1', ours: 'x' } },

@@ -24,7 +24,7 @@ const read = (data: Uint8Array, at = subject) => readPost('main', at, data);
 const nested = (depth: number): string => `${'['.repeat(depth)}${']'.repeat(depth)}`;
 
 describe('a post', () => {
-  it('is read with its sender and channel by the subject, and with fields that nobody knows', () => {
+  it('a post is read with the sender and channel of its subject, and keeps unknown fields', () => {
     expect(read(bytes(post({ later: [1, { a: null }] })))).toMatchObject({
       kind: 'post',
       principal: 'local.ann',
@@ -38,7 +38,7 @@ describe('a post', () => {
     ['data', { kind: 'data', data: { a: [1, 'x', null, { b: true }] } }],
     ['artifact', { kind: 'artifact', name: 'a', mediaType: 'text/plain', digest: `sha256:${'0'.repeat(64)}`, size: 0 }],
     ['an extension kind', { kind: 'com.example.thing', anything: 1 }],
-  ])('may have a part of %s', (_what, part) => {
+  ])('a post is accepted with a part of this kind: %s', (_what, part) => {
     expect(read(bytes(post({ parts: [part] }))).kind).toBe('post');
   });
 
@@ -72,21 +72,21 @@ describe('a post', () => {
     ['foreign-sender', 'another sender', bytes(post({ from: { id: 'local.bob', name: 'bob' } }))],
     ['foreign-channel', 'another channel', bytes(post({ channel: 'dev' }))],
     ['foreign-space', 'another space in the body', bytes(post({ space: 'other' }))],
-  ])('is poison (%s): %s', (why, what, data) => {
+  ])('a malformed post is read as poison (%s): %s', (why, what, data) => {
     expect(read(data, what === 'another space' ? 'cotal.other.chat.local.ann.ops' : subject)).toMatchObject({
       kind: 'poison',
       why,
     });
   });
 
-  it('nested too deep to be looked through is poison, and throws nobody out', () => {
+  it('a post that is nested too deeply is read as poison, without throwing', () => {
     const deep = `{"id":"m","ts":1,"space":"main","from":{"id":"local.ann","name":"a"},"channel":"ops","parts":[{"kind":"data","data":${nested(50_000)}}]}`;
     const outcome = read(bytes(deep));
     expect(['not-a-message', 'not-json']).toContain(outcome.kind === 'poison' ? outcome.why : outcome.kind);
     expect(read(bytes(post({ parts: [{ kind: 'data', data: JSON.parse(nested(50)) }] }))).kind).toBe('post');
   });
 
-  it('of any bytes at all is a post or poison, never thrown over', () => {
+  it('reading a post never throws, whatever its bytes', () => {
     fc.assert(fc.property(fc.uint8Array({ maxLength: 300 }), (data) => ['post', 'poison'].includes(read(data).kind)));
     fc.assert(fc.property(fc.json(), (json) => ['post', 'poison'].includes(read(bytes(json)).kind)));
   });
@@ -95,18 +95,18 @@ describe('a post', () => {
 /** A post with a further member, which replaces one of the same name. */
 const withMember = (member: string): Uint8Array => bytes(`${JSON.stringify(post()).slice(0, -1)},${member}}`);
 
-describe('a post of another language', () => {
+describe('a post from a client in another language', () => {
   it.each([
     ['2030-01-31T12:00:00Z', 0],
     ['2030-01-31T12:00:00.123456+00:00', 123],
     ['2030-01-31 12:00:00.5', 500],
     ['2030-01-31T13:30+0130', 0],
     ['2030-01-31T07:00:00,25-05', 250],
-  ])('may have the time %s', (ts, ms) => {
+  ])('a post may give its time as the text %s', (ts, ms) => {
     expect(read(bytes(post({ ts })))).toMatchObject({ message: { ts: Date.UTC(2030, 0, 31, 12) + ms } });
   });
 
-  it('loses its null fields and nothing else, however it is written', () => {
+  it('reading a post drops its null optional fields and nothing else, however its JSON is formatted', () => {
     const nulls = { mentions: null, replyTo: null, contextId: null };
     const keepsTheRest = fc.property(fc.jsonValue(), fc.string(), fc.nat(2), (value, name, indent) => {
       const more = { [`"\\,}${name}`]: value, inner: nulls };
@@ -116,7 +116,7 @@ describe('a post of another language', () => {
     fc.assert(keepsTheRest, { seed: 1 });
   });
 
-  it('keeps its bytes if there is nothing to change', () => {
+  it('reading a post keeps its bytes if there is nothing to normalize', () => {
     const data = withMember(' "n" : 1.0 ');
     expect(read(data)).toMatchObject({ data });
   });
@@ -138,19 +138,19 @@ describe('a post of another language', () => {
     ['from', `"from":{"id":"local.ann","name":"ann","more":${nested(1_001)}}`],
     ['an unknown field', `"more":${nested(5_000)}`],
     ['body', '"n":NaN'],
-  ])('is refused with its sender and the field %s (%#)', (field, member) => {
+  ])('an invalid post is refused with its sender and the field %s (%#)', (field, member) => {
     const reason = expect.stringMatching(`^${field}: `);
     expect(read(withMember(member))).toMatchObject({ kind: 'poison', sender: 'local.ann', reason });
   });
 
-  it('is checked only up to its first invalid part or mention', () => {
+  it('validation of a post stops at its first invalid part or mention', () => {
     const many = Array(1_000).fill(1);
     expect(messageSchema.safeParse(post({ parts: many, mentions: many })).error?.issues).toHaveLength(2);
   });
 });
 
 describe('the names that a post mentions', () => {
-  it('are trimmed, lower-cased, each once, none empty', () => {
+  it('a post’s mentions are trimmed, lower-cased and deduplicated, and empty ones dropped', () => {
     const message = messageSchema.parse(post({ mentions: [' Ann', 'ANN ', '', '  ', 'bob'] }));
     expect(mentionsOf(message)).toEqual(['ann', 'bob']);
     expect(mentionsOf(messageSchema.parse(post()))).toEqual([]);
@@ -158,11 +158,11 @@ describe('the names that a post mentions', () => {
 });
 
 describe('the ids of a post', () => {
-  it('suppress nothing when empty', () => {
+  it('a post with an empty id is never deduplicated', () => {
     const message = messageSchema.parse(post({ id: '' }));
     expect(duplicateKey(message)).toBeUndefined();
   });
-  it('are told apart by sender and channel', () => {
+  it('a post’s deduplication key differs by id, sender and channel', () => {
     const of = (more: object) => messageSchema.parse(post(more));
     const all = [of({}), of({ channel: 'dev' }), of({ from: { id: 'local.bob', name: 'b' } }), of({ id: 'n' })];
     expect(new Set(all.map(duplicateKey)).size).toBe(4);
@@ -170,7 +170,7 @@ describe('the ids of a post', () => {
 });
 
 describe('JSON', () => {
-  it('that is none is undefined, and a value of another shape too', () => {
+  it('invalid JSON, or a value that fails its schema, is read as undefined', () => {
     expect(readJson(bytes('{'))).toBeUndefined();
     expect(readJson(bytes('5'))).toBe(5);
     expect(shaped(messageSchema, { id: 1 })).toBeUndefined();

@@ -16,11 +16,11 @@ describe('a request', () => {
     ['readHistory', { channel: 'ops' }],
     ['readHistory', { channel: 'ops', limit: 200 }],
     ['pendingCount', {}],
-  ])('%s is read', (op, args) => {
+  ])('a valid %s request is accepted on the delivery rail', (op, args) => {
     expect(ask(op, args)).toMatchObject({ kind: 'request', op, args });
   });
 
-  it('without args is read where none are wanted', () => {
+  it('a rail request without args is accepted if its operation needs none', () => {
     expect(readRequest('delivery', 'local.ann', { op: 'pendingCount' })).toMatchObject({ kind: 'request' });
   });
 
@@ -34,7 +34,7 @@ describe('a request', () => {
     ['a limit above 200', 'readHistory', { channel: 'ops', limit: 201 }],
     ['a limit of 0', 'readHistory', { channel: 'ops', limit: 0 }],
     ['args that are no object', 'readHistory', 'x'],
-  ])('with %s is refused by name', (_what, op, args) => {
+  ])('a rail request with %s is refused with rail.bad-args and its operation', (_what, op, args) => {
     expect(refusal(ask(op, args))).toMatch(new RegExp(`^rail\\.bad-args .*${String(op)}`));
   });
 
@@ -43,31 +43,31 @@ describe('a request', () => {
     ['null', null],
     ['a list', []],
     ['an op that is no text', { op: 5, args: {} }],
-  ])('whose body is %s is refused', (_what, body) => {
+  ])('a rail request whose body is %s is refused', (_what, body) => {
     expect(refusal(readRequest('delivery', 'local.ann', body))).toMatch(/^rail\.bad-args/);
   });
 
   it.each(['nonsense', 'constructor', '__proto__', 'toString', 'evictPrincipals'])(
-    'of the unknown operation %s is refused by name',
+    'a rail request for the unknown operation %s is refused by name',
     (op) => {
       expect(refusal(ask(op))).toMatch(/^rail\.unknown-op/);
       expect(refusal(ask(op))).toContain(op);
     },
   );
 
-  it('of one rail is unknown on the other', () => {
+  it('an operation of the delivery rail is unknown on the admin rail', () => {
     for (const op of Object.keys(deliveryOps)) {
       if (!(op in adminOps)) expect(refusal(ask(op, {}, 'delivery-admin'))).toMatch(/^rail\.unknown-op/);
     }
   });
 
-  it('that names another sender than its subject is refused', () => {
+  it('a rail request that names another sender than its subject is refused', () => {
     const body = { op: 'pendingCount', args: {}, from: { id: 'local.bob', name: 'bob' } };
     expect(refusal(readRequest('delivery', 'local.ann', body))).toMatch(/^rail\.bad-args .*local\.bob/);
     expect(readRequest('delivery', 'local.bob', body).kind).toBe('request');
   });
 
-  it('to evict takes 1 to 256 principals', () => {
+  it('an evictPrincipals request takes 1 to 256 principals', () => {
     const evict = (count: number) =>
       readRequest('delivery-admin', 'local.manager', {
         op: 'evictPrincipals',
@@ -78,13 +78,13 @@ describe('a request', () => {
 });
 
 describe('a reply', () => {
-  it('that fits is encoded as it is, to the byte', () => {
+  it('a rail reply that exactly fits the size limit is encoded unchanged', () => {
     const reply = { ok: true as const, data: 'é' };
     const bytes = new TextEncoder().encode(JSON.stringify(reply));
     expect(encodeReply('x', reply, bytes.length)).toEqual(bytes);
   });
 
-  it('that is one byte too large becomes a refusal with its size in bytes, not in characters (K2)', () => {
+  it('a rail reply that is one byte too large becomes a refusal with its size in bytes', () => {
     const reply = { ok: true as const, data: 'é'.repeat(500) };
     const size = new TextEncoder().encode(JSON.stringify(reply)).length;
     const refused = JSON.parse(new TextDecoder().decode(encodeReply('readHistory', reply, size - 1)));
@@ -105,7 +105,7 @@ describe('a reply subject', () => {
     ['cotal.main.dinbox.local.bob', false],
     ['', false],
     [undefined, false],
-  ])('%s lies in the request’s own subtree: %s (K3)', (reply, inside) => {
+  ])('the reply subject %s lies in its request’s own subtree: %s', (reply, inside) => {
     expect(isReplyOf(request, reply)).toBe(inside);
   });
 });

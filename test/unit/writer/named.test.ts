@@ -1,4 +1,4 @@
-/** A post that names somebody, and the grant of whoever is named, which was written before and is told after (F4). */
+/** A post that names somebody, and the grant of whoever is named, which was written before and is told after. */
 import { expect, it } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
 import { buckets, chatSubject, keySubject } from '../../../src/domain/wire/subjects.ts';
