@@ -48,7 +48,7 @@ export const define: Define = (command, frame) => {
           `  Copy each to its machine, and run in it:  nats-server -c ${NODE_CONFIG}`,
           kept === undefined
             ? `  Then, here:  cotal up --server ${servers} --replicas ${Math.min(nodes.length, 3)}`
-            : '  Restart one node at a time. For a new one in place of a lost one, then run "cotal cluster replace".',
+            : '  For a lost node, start only the new one and run "cotal cluster replace". Otherwise restart one node at a time.',
         ].join('\n'),
       );
       return 0;

@@ -1,5 +1,7 @@
 /** Brings the store of an existing space to this release's format and to the limits that were asked for, and tells the operator what follows from that. */
+
 import { numbers } from '../domain/daemon/numbers.ts';
+import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { Difference } from '../domain/wire/differences.ts';
 import { FORMAT } from '../domain/wire/format.ts';
 import { isQuotaStart, limitOf, QUOTA_AFTER_METADATA } from '../domain/wire/layout.ts';
@@ -18,6 +20,10 @@ export async function updateSpace(
 ): Promise<ProvisionOutcome> {
   const { journal } = access;
   const { space } = access.keys.space;
+  const history = outdated.find((each) => limitOf(each) === 'history');
+  if (history !== undefined && Number(history.wanted) < Number(history.have)) {
+    await refuseLoss(access, Number(history.wanted));
+  }
   const isFence = ({ of }: Difference): boolean => of === `stream ${bucketStream(buckets(space).delivery)}`;
   // The fence would stop the only daemon that serves.
   const mustWait = outdated.some(isFence) && (await isHeldByOlder(access));
@@ -40,6 +46,13 @@ export async function updateSpace(
   if (outdated.some(isQuotaStart) && quota !== numbers.quota) journal.tell('up.quota-applies', { space, quota });
   return outcome;
 }
+
+/** @throws Plane3Error `up.history-uncopied` if a history of this length might not hold all posts that are not copied yet. */
+const refuseLoss = (access: StoreAccess, history: number): Promise<void> =>
+  withStore(access, async ({ posts }) => {
+    const count = must(await posts.frontier(), 'frontier').seq - must(await posts.place(), 'place').floor;
+    if (count > history) throw new Plane3Error('up.history-uncopied', { count, history });
+  });
 
 const isHeldByOlder = (access: StoreAccess): Promise<boolean> =>
   withStore(access, async ({ daemon, space }) => {

@@ -87,3 +87,14 @@ it.each([
 ])('cotal up refuses %s %s, which lacks its unit', async (flag, value, words) => {
   expect(await ws.run(['up', flag, value])).toMatchObject({ code: 64, stderr: expect.stringContaining(words) });
 });
+
+it('cotal up refuses a lower --history that would remove posts before they are copied', async () => {
+  await up('--retain', 'off');
+  const [gina, hank] = [await mesh.member('gina', 'team.late'), await mesh.member('hank')];
+  await ws.run(['down', 'delivery']);
+  for (const text of upTo(5)) await hank.post({ channel: 'team.late', text });
+  const refused = await ws.run(['up', '--detach', '--history', 2]);
+  expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('--history 2 could remove posts') });
+  await up();
+  expect(await firstWords(gina, 5)).toEqual(upTo(5));
+});

@@ -7,6 +7,11 @@ export const launcherErrors = defineErrors({
     template: 'another program is using port {port} on {host}',
     help: 'Nothing was started. Stop that program, or choose another port with --port (0 for any free one).',
   },
+  'up.history-uncopied': {
+    kind: 'retry',
+    template: '--history {history} could remove posts that no daemon has copied yet; there are up to {count}',
+    help: 'No limit was changed. Run "cotal up" without --history first, and lower it once the daemon has caught up.',
+  },
   'up.broker-too-old': {
     kind: 'refuse',
     template: 'nats-server {version} is too old; at least {need} is required',

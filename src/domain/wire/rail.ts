@@ -293,7 +293,6 @@ const STORE_READS: readonly DeliveryOp[] = [
   'readHistory',
   'readThread',
   'postRecipients',
-  'roomFor',
   'pendingCount',
   'peekPending',
   'parkPost',

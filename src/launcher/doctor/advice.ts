@@ -119,7 +119,7 @@ const adviceAt = ({ root, space }: FactOptions): readonly Advice[] => {
     },
     {
       about: /^delivery\.shortfall$/,
-      say: 'these members have too many pending posts: let them read their inbox ("cotal inbox"), or raise the quota ("cotal up --detach --quota N"); "cotal channel history" shows what they missed; this is reported until they leave the channel',
+      say: 'these members have too many pending posts: let them read their inbox ("cotal inbox"), or raise the quota ("cotal up --detach --quota N"); "cotal channel history" shows what they missed; this is reported until they have caught up',
     },
     {
       about: /^delivery\.blocked$/,

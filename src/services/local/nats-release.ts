@@ -75,9 +75,10 @@ async function download(url: string, what: string): Promise<Uint8Array> {
   }
 }
 
-/** As curl reads these variables: `ALL_PROXY` stands in for both, and `host:port` needs no scheme. Empty for none. */
+/** As curl reads these variables: `ALL_PROXY` stands in for both, and `host:port` needs no scheme. Empty for none, or SOCKS. */
 function proxyFor(scheme: 'http' | 'https'): string {
   const names = [`${scheme}_proxy`, 'all_proxy'].flatMap((name) => [name, name.toUpperCase()]);
   const proxy = names.map((name) => process.env[name]?.trim()).find(Boolean) ?? '';
-  return proxy === '' || proxy.includes('://') ? proxy : `http://${proxy}`;
+  if (proxy !== '' && !proxy.includes('://')) return `http://${proxy}`;
+  return /^https?:/i.test(proxy) ? proxy : '';
 }

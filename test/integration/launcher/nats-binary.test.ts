@@ -90,6 +90,7 @@ describe('the search for a nats-server', () => {
   it.each([
     [{ HTTP_PROXY: 'http://PROXY' }, true],
     [{ all_proxy: 'PROXY' }, true],
+    [{ ALL_PROXY: 'socks5h://PROXY' }, false],
     [{ http_proxy: 'http://PROXY', NO_PROXY: 'example.com, 127.0.0.1' }, false],
   ])('with %j, the nats-server download uses the proxy: %s', async (variables, isProxied) => {
     const { name, archive, sha } = releaseFiles();
