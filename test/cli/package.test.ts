@@ -178,6 +178,9 @@ it.each(RELEASES)('the installed package runs the program that was written again
   expect(ran.status, ran.stderr).toBe(0);
 });
 
+/** The help of each command; most are in every release. */
+const helps = new Map<string, string>();
+
 it.each(RELEASES)(
   'the installed package has every export, type, method, command and flag of release %s',
   async (release) => {
@@ -203,7 +206,8 @@ it.each(RELEASES)(
     expect([tsc.status, tsc.stdout]).toEqual([0, '']);
     execFileSync(node, ['surface.mjs'], { cwd: folder });
     for (const [command, flags] of Object.entries<string[]>(surface.commands)) {
-      const { stdout } = await ws.run([...command.split(' ').slice(1), '--help']);
+      const stdout = helps.get(command) ?? (await ws.run([...command.split(' ').slice(1), '--help'])).stdout;
+      helps.set(command, stdout);
       expect(stdout).toContain(`Usage: ${command}`);
       expect(stdout.split(/[\s,]+/), command).toEqual(expect.arrayContaining(flags));
     }

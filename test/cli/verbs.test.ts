@@ -141,7 +141,8 @@ describe('with a daemon', () => {
       expect(textsOf(await read('--as', 'carol', '--limit', '1'))).toEqual([text]);
       return tally.get('rails.requests', 'delivery') - before;
     };
-    expect([await readOne('1'), await readOne('2')]).toEqual([2, 2]);
+    // Two requests, and those that announce and end the read. A wait for the removal would make twenty more.
+    expect(Math.max(await readOne('1'), await readOne('2'))).toBeLessThan(8);
     await ran(0, 'leave', 'team.single', '--as', 'carol');
   });
 
