@@ -73,6 +73,7 @@ it('cotal purge removes a parked post, and leaves another one parked', async () 
   const erased = await ws.run(['purge', '--post', seq, '--yes', '--json']);
   expect(erased.json()).toMatchObject({ posts: 1, parked: 1 });
   expect(await usage()).toContainEqual(expect.objectContaining({ channel: 'team.park', posts: 1, parked: 1 }));
+  expect((await ws.run(['purge', '--channel', 'team.park', '--yes', '--json'])).json()).toMatchObject({ parked: 1 });
 });
 
 it('cotal purge needs a selection and a running daemon, and doctor passes after it', async () => {

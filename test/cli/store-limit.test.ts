@@ -1,4 +1,5 @@
 /** `--max-store` and `--retain`, with the manager's part in this process. */
+import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { MIB } from '../../src/domain/sizes.ts';
 import { keepStoreLimit } from '../../src/manager/embed.ts';
@@ -50,7 +51,8 @@ it('the store refuses posts before pending ones would exceed --max-store, and al
   expect(refusal.message).toMatch(/the store is full: .* refused, because they would exceed --max-store/);
   expect(posted).toBeGreaterThan(20);
   expect(told.at(-1)).toContain('the store is full');
-  // A reader that asks for everything at once gets its share of the room.
+  // A reader that asks for everything at once gets its share of the room, which the daemon reads after the burst.
+  await pause(4_000);
   const batch = await carol.take({ limit: posted });
   expect((await measure()).use.used).toBeLessThan(64 * MIB);
   expect(batch.posts.length).toBeGreaterThan(1);

@@ -33,7 +33,8 @@ describe('ids', () => {
     const alice = await suite.agent('alice');
     const first = await alice.post(CHANNEL, { id: 'same' });
     expect(await alice.post(CHANNEL, { id: 'same' })).toBe(first);
-    const info = await alice.connection.request(`$JS.API.STREAM.INFO.${streams(suite.mesh.space).chat}`, '', PATIENCE);
+    const daemon = await suite.mesh.connect('delivery');
+    const info = await daemon.request(`$JS.API.STREAM.INFO.${streams(suite.mesh.space).chat}`, '', PATIENCE);
     expect(info.json()).toMatchObject({ config: { duplicate_window: 7_200e9 } });
   });
 
