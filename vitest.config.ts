@@ -1,4 +1,5 @@
 import { defineConfig } from 'vitest/config';
+import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { groups, patternsOf } from './test/groups.ts';
 
 const TIMEOUT_MS = 240_000;
@@ -22,9 +23,20 @@ const projects = groups
     },
   }));
 
+/** Short files that run for long. Vitest goes by size, so one of them would still run when all others have ended. */
+const STARTED_FIRST = /\/(torture\/(scripts|plants)|cli\/package|model\/seeds|worker\/acceptance-workerd)\.test\.ts$/;
+
+class LongestFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const isFirst = ({ moduleId }: TestSpecification): number => Number(STARTED_FIRST.test(moduleId));
+    return (await super.sort(files)).toSorted((a, b) => isFirst(b) - isFirst(a));
+  }
+}
+
 export default defineConfig({
   test: {
     retry: 0,
+    sequence: { sequencer: LongestFirst },
     globalSetup: ['test/support/home.ts'],
     // Also on two cores: most of a test's time is waiting for a process or for the disk.
     maxWorkers: 4,
