@@ -11,7 +11,7 @@ const isGone = (data: unknown): boolean => JSON.stringify(data) === JSON.stringi
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'AT1',
-    says: 'the session is attached exactly when its holder was issued',
+    says: "the session is attached exactly when its holder's credential was issued",
     when: (step) => step.before.begun && step.after.is('Attached') !== step.before.is('Attached'),
     holds: (step) =>
       step.before.is('Attached') ||
@@ -48,7 +48,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'AT2',
-    says: "it ends as ended only after the holder's row was removed",
+    says: "it reports the session as ended only after the holder's row was removed",
     when: ({ after }) => after.status === 'done' && after.is('Ended'),
     holds: (step) => step.heard('holder.removed') || step.fact.type,
   },
@@ -71,7 +71,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'AT4',
-    says: 'if it is not proved that the holder is gone, it ends as kept, with the reason',
+    says: 'if the holder is not proved gone, its row is kept and the result gives the reason',
     when: (step) => step.before.begun && step.before.is('Ending') && step.after.is('Kept'),
     holds: (step) => {
       const { end, reason } = step.after.context;
@@ -82,7 +82,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'AT4',
-    says: 'an answer that does not prove that the holder is gone ends it as kept',
+    says: "an eviction answer that does not prove the holder gone ends it with the holder's row kept",
     when: (step) => step.heard('wait.answered') && !isGone(step.fact.data),
     holds: (step) => step.after.is('Kept') || 'it goes on',
   },
@@ -107,14 +107,14 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'AT5',
-    says: 'that end is reported as failed, with the reason why the row is uncertain',
+    says: "if it is unknown whether the holder's row was stored, the result is failed, with the reason",
     when: (step) => step.heard('holder.doubtful'),
     holds: ({ after: { context }, fact }) =>
       (context.end === 'failed' && context.reason === fact.reason) || `${context.end}: ${context.reason}`,
   },
   {
     clause: 'AT5',
-    says: 'the outcome is set before the holder is ended, and changes only if the holder is kept',
+    says: "the result is set before the holder is revoked, and changes only if the holder's row is kept",
     when: (step) => step.before.begun && step.before.is('Ending') && !step.after.is('Kept'),
     holds: ({ before: { context: was }, after: { context: is } }) =>
       (is.end === was.end && is.reason === was.reason) || `${is.end}: ${is.reason}`,

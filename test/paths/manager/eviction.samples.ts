@@ -12,7 +12,7 @@ const batchOf = ({ remaining, batch }: Context) => remaining.slice(0, batch);
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'E1',
-    says: 'a request is sent only after the cursor was read, or after the previous request was recorded completely',
+    says: 'a request is sent only after the progress cursor was read, or the previous result was recorded',
     when: (step) => step.started('railWait') !== undefined,
     holds: (step) =>
       (step.before.is('Opening') && step.heard('cursor.opened')) ||
@@ -47,7 +47,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E1',
-    says: 'recorded holders are left out from then on, and the new revision is used',
+    says: "holders recorded as gone are left out of later requests, and the cursor's new revision is used",
     when: (step) => step.heard('cursor.recorded'),
     holds: ({ before, after, fact }) => {
       const proved = before.context.judged.verified;
@@ -59,7 +59,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E2',
-    says: 'it starts with the cursor of this freeze and its holders',
+    says: 'it starts by loading the progress cursor for its freeze and its holders',
     when: (step) => step.started('openCursor') !== undefined,
     holds: (step) => {
       const given = step.started('openCursor') as { opId: string; freezeToken: string; holders: string[] };
@@ -70,7 +70,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E2',
-    says: 'the cursor decides which holders remain, and at which revision',
+    says: 'the remaining holders and the revision are taken from the stored progress cursor',
     when: (step) => step.heard('cursor.opened'),
     holds: ({ after, fact }) =>
       (after.context.remaining === fact.remaining &&
@@ -89,7 +89,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E3',
-    says: 'it ends as verified only if no holder remains',
+    says: 'it ends as verified only if no holder remains to be evicted',
     when: ({ after }) => after.status === 'done' && after.is('Verified'),
     holds: ({ after }) =>
       (after.context.remaining.length === 0 && after.context.end === 'verified' && after.context.reason === '') ||
@@ -103,7 +103,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E3',
-    says: 'any other end carries the reason',
+    says: 'every result other than verified carries the reason',
     when: ({ after }) => after.status === 'done' && after.is('Unverified'),
     holds: (step) => {
       const { end, reason, judged } = step.after.context;
@@ -129,7 +129,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E3',
-    says: 'an answer that proves nobody gone ends it without a record; otherwise the record comes first',
+    says: 'an answer is recorded before the eviction ends, unless it proves no holder gone',
     when: (step) => step.heard('wait.answered'),
     holds: (step) => {
       const { judged, requests } = step.after.context;
@@ -139,7 +139,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E3',
-    says: 'if some holders remain after the record, it ends and names them',
+    says: 'if some holders are not proved gone after an answer was recorded, it ends and names them',
     when: (step) => step.heard('cursor.recorded') && step.before.context.judged.why !== undefined,
     holds: ({ before, after }) =>
       (after.is('Unverified') && after.context.reason === before.context.judged.why) || 'it goes on',

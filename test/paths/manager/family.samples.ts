@@ -12,7 +12,7 @@ const FREEZE = { endpoint: 'manager', instance: 'i1', opId: 'op1', freezeToken: 
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'FA1',
-    says: 'the eviction starts only after everything was revoked, with exactly the holders that were listed',
+    says: 'eviction starts only after all credentials were revoked, with exactly the holders that were listed',
     when: (step) => step.started('eviction') !== undefined,
     holds: (step) => {
       const given = step.started('eviction') as { holders: string[]; freezeToken: string; opId: string; batch: number };
@@ -22,7 +22,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'FA1',
-    says: 'the credentials that were listed are revoked next',
+    says: 'after listing the credentials, it revokes exactly those',
     when: (step) => step.heard('family.listed'),
     holds: (step) => {
       const given = step.started('revokeFamily') as { credentials: string[] } | undefined;
@@ -31,7 +31,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'FA2',
-    says: 'it ends as cleared exactly if the eviction was verified',
+    says: 'it ends as cleared exactly if the eviction of all holders was verified',
     when: ({ after }) => after.status === 'done',
     holds: ({ after, fact, ...step }) => {
       const verified = step.heard('eviction.ended') && fact.end === 'verified';
@@ -63,7 +63,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'FA3',
-    says: 'if the store does not answer, it starts again with the list after a pause',
+    says: 'if the store does not answer, it lists the credentials again after a pause',
     when: (step) => step.heard('store.unanswered') || step.elapsed === 'askAgain',
     holds: (step) =>
       step.elapsed === 'askAgain'

@@ -11,7 +11,7 @@ const livenessOf = (data: unknown): unknown => (data as { liveness?: unknown } |
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'G1',
-    says: 'the family is cleared only after the holder was proved gone, and for the freeze that was seen',
+    says: "credentials are revoked only after the gate's holder was proved gone, and for the freeze that was read",
     when: (step) => step.started('family') !== undefined,
     holds: (step) => {
       const { freezeToken, opId, instance } = step.started('family') as Record<string, string>;
@@ -21,7 +21,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G1',
-    says: 'it asks about the holder that the gate names',
+    says: 'the liveness check asks about the holder that the frozen gate names',
     when: (step) => step.started('railWait') !== undefined,
     holds: (step) => {
       const { op, args } = step.started('railWait') as { op: string; args: { principal: string } };
@@ -30,7 +30,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G1',
-    says: 'anything but a freeze by a registration with a known holder is refused by name',
+    says: 'a gate that no registration with a known holder froze is refused, with the specific reason',
     when: (step) =>
       step.heard('gate.absent', 'gate.otherwise', 'gate.unreadable') ||
       (step.heard('freeze.seen') && step.fact.holder === '') ||
@@ -49,7 +49,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G1',
-    says: 'a holder that is connected, or whose state is unknown, is refused by name',
+    says: "the repair is refused with the specific reason if the gate's holder is connected or its state is unknown",
     when: (step) => step.heard('wait.answered') && livenessOf(step.fact.data) !== 'gone',
     holds: (step) => {
       const { end, reason } = step.after.context;
@@ -87,13 +87,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G1',
-    says: 'if nobody answers, the lease row is read',
+    says: 'if no daemon answers the liveness check, the lease row is read',
     when: (step) => step.heard('wait.silent'),
     holds: (step) => (step.after.is('Working.Looking') && step.started('lookForHolder') !== undefined) || 'it is not',
   },
   {
     clause: 'G2',
-    says: 'if the gate has changed, it refuses as raced',
+    says: 'if somebody else changed the gate meanwhile, the repair is refused as raced',
     when: (step) =>
       step.heard('gate.raced') ||
       (step.heard('family.ended') && step.fact.end === 'raced') ||
@@ -106,7 +106,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G2',
-    says: 'the gate is opened at the freeze that was seen',
+    says: 'the write that reopens the gate names the freeze that was read',
     when: (step) => step.started('openGate') !== undefined || step.started('lookAtRegistration') !== undefined,
     holds: (step) => {
       const given = (step.started('openGate') ?? step.started('lookAtRegistration')) as Record<string, unknown>;
@@ -115,20 +115,20 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G3',
-    says: 'the gate is opened according to whether the commit was stored',
+    says: 'the write that reopens the gate says whether the interrupted registration was committed',
     when: (step) => step.heard('registration.seen'),
     holds: (step) => step.started('openGate')?.landed === step.fact.landed || 'it is not',
   },
   {
     clause: 'G3',
-    says: 'an opening whose answer was lost is not repeated',
+    says: 'a write that reopened the gate is not repeated if only its answer was lost',
     when: (step) =>
       step.heard('gate.open') && step.fact.settled === step.before.context.opId && step.fact.settled !== '',
     holds: (step) => step.started('forgetCursor') !== undefined || 'it is refused',
   },
   {
     clause: 'G3',
-    says: 'it ends as completed if the commit was stored, otherwise as repaired',
+    says: 'it ends as completed if the interrupted registration was committed, otherwise as repaired',
     when: ({ after }) => after.status === 'done' && after.is('Repaired'),
     holds: (step) =>
       (step.heard('cursor.forgotten') &&
@@ -137,7 +137,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G4',
-    says: 'the registration is read, and the gate opened, only after the family was cleared',
+    says: 'the registration is read, and the gate reopened, only after all holders were revoked and evicted',
     when: (step) => step.started('lookAtRegistration') !== undefined,
     holds: (step) =>
       (step.heard('family.ended') && step.fact.end === 'cleared' && step.after.context.holders === step.fact.holders) ||
@@ -158,7 +158,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G4',
-    says: 'if the store does not answer, it looks at the gate again after a pause',
+    says: 'if the store does not answer, it reads the gate again after a pause',
     when: (step) => step.heard('store.unanswered') || step.elapsed === 'askAgain',
     holds: (step) =>
       step.elapsed === 'askAgain'

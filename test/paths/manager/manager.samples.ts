@@ -49,7 +49,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG1',
-    says: 'it serves from the moment when the row says ready',
+    says: 'it serves from the moment when its lease row says ready',
     when: (step) => step.after.tagged('serving') && !(step.before.begun && step.before.tagged('serving')),
     holds: (step) =>
       (step.before.is(`${RAILED}.Declaring`) && step.heard('lease.ready') && told(step, 'tellServing')) ||
@@ -57,13 +57,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG1',
-    says: 'the services get the registered epoch',
+    says: 'its services are opened with the epoch that the registration committed',
     when: (step) => step.started('openServices') !== undefined,
     holds: (step) => step.started('openServices')?.processEpoch === step.fact.processEpoch || 'another',
   },
   {
     clause: 'MG2',
-    says: 'if a step fails, it ends with the name of the step and the reason',
+    says: 'if a startup step fails, it ends with the name of the step and the reason',
     when: (step) =>
       step.before.begun &&
       step.before.is('Running.Up') &&
@@ -102,7 +102,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG2',
-    says: 'after they were closed, the lease is released',
+    says: 'the lease is released once the services were closed',
     when: (step) =>
       step.before.begun &&
       step.before.is('Running.Ending.Closing') &&
@@ -112,7 +112,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG2',
-    says: 'a signal is logged and ends it as stopped',
+    says: 'a stop signal is logged and ends it as stopped',
     when: (step) => step.heard('stop.requested') && step.before.begun && step.before.is('Running.Up'),
     holds: (step) =>
       (step.after.is('Running.Ending') &&
@@ -122,7 +122,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG2',
-    says: 'its end has a time limit',
+    says: 'its shutdown has a time limit',
     when: (step) => step.elapsed === 'drain',
     holds: (step) => step.after.is('Ended') || 'it is not',
   },
@@ -141,7 +141,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG3',
-    says: 'a doubt about the lease ends the rail and everything that serves',
+    says: 'when the lease becomes uncertain, the rail and everything else that serves is stopped',
     when: (step) => step.before.begun && step.before.is(RAILED) && step.heard('lease.doubted'),
     holds: (step) =>
       (step.stopped('serveRail') && !step.after.running('renewal') && step.after.is('Running.Up.Doubted')) ||
@@ -149,7 +149,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG3',
-    says: 'a lost rail also raises a doubt about the lease, and is bound again after a pause',
+    says: 'a lost rail subscription makes it check the lease, and is bound again after a pause',
     when: (step) =>
       (step.before.begun && step.before.is(RAILED) && step.heard('rail.lost')) || told(step, 'doubt.raised'),
     holds: (step) =>
@@ -162,19 +162,19 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG4',
-    says: 'it renews credentials exactly if the store proof matched',
+    says: 'it renews credentials exactly if the daemon proved that it reads the same credential store',
     when: (step) => step.after.tagged('serving') && !(step.before.begun && step.before.tagged('serving')),
     holds: (step) => (step.started('renewal') !== undefined) === step.after.context.mayRenew || 'it does otherwise',
   },
   {
     clause: 'MG4',
-    says: 'only a matching store proof allows it to renew credentials',
+    says: 'only the proof that the daemon reads the same credential store permits it to renew credentials',
     when: (step) => step.before.begun && step.before.context.mayRenew !== step.after.context.mayRenew,
     holds: (step) => (step.heard('proof.ended') && step.fact.end === 'matched') || step.fact.type,
   },
   {
     clause: 'MG6',
-    says: 'it keeps the limit of the store exactly while it serves',
+    says: 'it runs the store-limit machine exactly while it serves',
     when: () => true,
     holds: ({ after }) => after.running('storeLimit') === after.tagged('serving') || 'it does otherwise',
   },
@@ -197,7 +197,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG5',
-    says: 'if the lease ends while the services are closed, it is sent nothing more',
+    says: 'if the lease actor ends while the services are closed, no more events are sent to that actor',
     when: (step) =>
       step.before.begun &&
       step.before.is('Running.Ending') &&

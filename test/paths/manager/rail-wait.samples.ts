@@ -15,21 +15,21 @@ const ENDS = {
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'W1',
-    says: 'the first attempt starts at once, and the deadline with it',
+    says: 'the first request is sent at once, and the deadline starts with it',
     when: ({ before }) => !before.begun,
     holds: (step) =>
       (step.started('askRail')?.since === null && step.armed('deadline')) || 'nothing is asked, or nothing bounds it',
   },
   {
     clause: 'W1',
-    says: 'another attempt follows only a silent one, after the pause',
+    says: 'a request is repeated only if it got no answer, and only after the pause',
     when: (step) => step.started('askRail') !== undefined && step.before.begun,
     holds: (step) =>
       (step.before.is('Waiting.Resting') && step.elapsed === 'nextGap') || `it follows ${step.fact.type}`,
   },
   {
     clause: 'W1',
-    says: 'a silent attempt is counted, and its start time and remaining time are kept',
+    says: 'an unanswered attempt is counted, and its start time and remaining time are kept',
     when: (step) => step.heard('rail.silent'),
     holds: ({ before, after, fact }) =>
       (after.context.attempts === before.context.attempts + 1 &&
@@ -45,7 +45,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'W2',
-    says: 'after a silent attempt there is a pause if another one could still be answered in time, otherwise none',
+    says: 'after an unanswered attempt it pauses exactly if another one could still be answered in time',
     when: (step) => step.heard('rail.silent'),
     holds: (step) => {
       const hasRoom = (step.fact.leftMs as number) >= 100;
@@ -98,7 +98,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'W5',
-    says: 'an attempt that had no time left does not change the last reason',
+    says: 'an attempt that had no time left does not overwrite the reason of the last failure',
     when: (step) => step.heard('rail.silent'),
     holds: ({ before, after, fact }) =>
       after.context.why === (fact.why === '' ? before.context.why : fact.why) || after.context.why,

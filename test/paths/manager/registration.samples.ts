@@ -11,7 +11,7 @@ const WRITES = ['freezeGate', 'commitRegistration', 'reopenGate'] as const;
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'RG1',
-    says: 'the commit is requested only after the family was cleared',
+    says: 'the new epoch is committed only after all earlier holders were revoked and evicted',
     when: (step) => step.started('commitRegistration') !== undefined,
     holds: (step) => (step.heard('family.ended') && step.fact.end === 'cleared') || `on ${step.fact.type}`,
   },
@@ -26,7 +26,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG1',
-    says: 'it ends as registered only after the gate was reopened and the cursor removed',
+    says: 'it ends as registered only after the gate was reopened and the eviction cursor removed',
     when: ({ after }) => after.status === 'done' && after.context.end === 'registered',
     holds: (step) =>
       (step.heard('cursor.forgotten') && step.after.is('Working') === false && step.after.is('Registered')) ||
@@ -34,7 +34,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG1',
-    says: 'the cursor is removed only after this operation has reopened the gate',
+    says: 'the eviction cursor is removed only after this registration has reopened the gate',
     when: (step) => step.started('forgetCursor') !== undefined,
     holds: (step) =>
       (step.before.is('Working.Reopening') && step.heard('gate.written')) ||
@@ -62,7 +62,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG2',
-    says: 'the family is cleared for the freeze that was written',
+    says: 'earlier holders are revoked and evicted under the freeze that this registration wrote',
     when: (step) => step.started('family') !== undefined,
     holds: (step) => {
       const { freezeToken, opId } = step.started('family') as { freezeToken: string; opId: string };
@@ -72,7 +72,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG2',
-    says: 'if somebody else was first, it ends as raced, and nothing follows',
+    says: 'if another process wrote first, it ends as raced and does nothing more',
     when: (step) =>
       step.heard('gate.raced', 'registration.raced') || (step.heard('family.ended') && step.fact.end === 'raced'),
     holds: (step) =>
@@ -101,7 +101,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG4',
-    says: 'after the time limit it ends in every state',
+    says: 'when its time limit expires, it ends in whatever state it is',
     when: (step) => step.elapsed === 'window',
     holds: (step) =>
       (step.after.is('CutShort') && step.after.context.end === 'cut-short' && !started(step.effects)) || 'it goes on',
@@ -127,7 +127,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG5',
-    says: 'what was already stored is not repeated',
+    says: 'a retry does not repeat a write that was already stored',
     when: (step) => step.heard('gate.ours', 'gate.settled'),
     holds: (step) =>
       (step.started('freezeGate') === undefined &&

@@ -23,7 +23,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN1',
-    says: 'the renewal lease is requested only if something is due or still has to be offered',
+    says: 'the renewal lease is requested only if a credential is due or the daemon has yet to adopt one',
     when: (step) => step.started('ownRenewal') !== undefined,
     holds: (step) =>
       step.heard('credentials.due') ||
@@ -32,7 +32,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN2',
-    says: 'the daemon is asked to adopt the fingerprint that was signed',
+    says: 'the daemon is asked to adopt the credential that was just signed, by its fingerprint',
     when: (step) => step.started('railWait') !== undefined,
     holds: (step) => {
       const { op, args } = step.started('railWait') as { op: string; args: { expected: string } };
@@ -44,7 +44,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN2',
-    says: 'adopted is recorded only if the answer names this fingerprint',
+    says: "a credential is recorded as adopted only if the daemon's answer names its fingerprint",
     when: (step) => step.heard('wait.answered'),
     holds: (step) => {
       const good = isAdopted(step.fact.data, step.before.context.offered);
@@ -57,7 +57,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN3',
-    says: 'a credential that was not adopted is kept as offered, unless the store has a newer one',
+    says: 'a credential that the daemon did not adopt stays on offer, unless the store has a newer one',
     when: (step) =>
       step.before.begun && step.before.context.offered !== '' && !step.heard('wait.answered', 'credentials.signed'),
     holds: (step) => {
@@ -69,13 +69,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN3',
-    says: 'if nothing else is due, it is offered again without signing it again',
+    says: 'if nothing else is due, an unadopted credential is offered again without a new signature',
     when: (step) => step.heard('renewal.ours') && step.before.context.names.length === 0,
     holds: (step) => step.started('railWait') !== undefined || 'it is signed',
   },
   {
     clause: 'RN3',
-    says: 'a refusal, no answer and an unreadable reply are recorded with the reason',
+    says: "the daemon's refusal, silence or unreadable reply is recorded with the reason",
     when: (step) => step.heard('wait.refused', 'wait.unreadable', 'wait.denied', 'wait.silent', 'wait.failed'),
     holds: (step) => {
       const given = step.started('recordOutcome');
@@ -85,7 +85,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN4',
-    says: 'every other end of a pass is recorded with the reason',
+    says: 'a renewal pass that ends without asking the daemon is recorded with the reason',
     when: (step) => step.heard('renewal.held', 'renewal.unanswered', 'signing.failed', 'store.unreadable'),
     holds: (step) => {
       const given = step.started('recordOutcome');
@@ -105,13 +105,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN4',
-    says: 'every record is followed by a pause',
+    says: 'it pauses after it has recorded the outcome of a renewal pass',
     when: (step) => step.heard('outcome.recorded'),
     holds: (step) => (step.after.is('Resting') && step.armed('rest')) || 'it is not',
   },
   {
     clause: 'RN5',
-    says: 'every pause counts a pass; only a check that finds nothing to do resets the count',
+    says: 'every pause raises the backoff count; only a check that finds nothing to renew resets it',
     when: (step) => step.before.begun && !step.ignored,
     holds: (step) => {
       const [before, after] = [step.before.context.passes, step.after.context.passes];
@@ -122,13 +122,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN5',
-    says: 'every check limits the time until the next one',
+    says: 'every check of the credentials starts a timer that limits the time until the next check',
     when: (step) => step.heard('credentials.due', 'credentials.fresh'),
     holds: (step) => step.after.context.waitMs === step.fact.waitMs || 'it is not kept',
   },
   {
     clause: 'RN4',
-    says: 'if nothing is due, it waits until the first credential is',
+    says: 'if no credential is due for renewal, it waits until the first one is',
     when: (step) => step.heard('credentials.fresh') && step.before.context.offered === '',
     holds: (step) =>
       (step.after.is('Waiting') && step.armed('untilDue') && step.after.context.waitMs === step.fact.waitMs) ||
@@ -136,7 +136,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN4',
-    says: 'after an unexpected failure, another pass follows after a pause',
+    says: 'after an unexpected failure, it pauses and then tries to renew again',
     when: (step) => step.heard('effect.failed') && !step.ignored,
     holds: (step) =>
       (step.after.is('Resting') &&
@@ -146,7 +146,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN4',
-    says: 'every timer ends with a check',
+    says: 'when any timer expires, it checks which credentials are due',
     when: (step) => step.elapsed !== undefined,
     holds: (step) => step.started('lookAtCredentials') !== undefined || 'it is not',
   },

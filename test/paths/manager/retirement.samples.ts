@@ -24,13 +24,13 @@ const isSuccessor = (step: Step<Context>): boolean =>
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'RT1',
-    says: 'belongings are removed only after the family was cleared',
+    says: "the agent's data is removed only after its credentials were revoked and its connections evicted",
     when: (step) => step.started('removeBelongings') !== undefined,
     holds: (step) => (step.heard('family.ended') && step.fact.end === 'cleared') || `on ${step.fact.type}`,
   },
   {
     clause: 'RT1',
-    says: 'the family is that of this lifecycle and this freeze',
+    says: 'the credentials to revoke are those of the lifecycle that is being retired, under its freeze',
     when: (step) => step.started('family') !== undefined,
     holds: (step) => {
       const given = step.started('family') as Record<string, string>;
@@ -45,10 +45,15 @@ const promises: readonly PathPromise<Context>[] = [
     'RT2',
     'the tombstone is written only after the belongings were removed',
   ),
-  follows('settleRetirement', 'tombstone.written', 'RT3', 'the head is settled only after the tombstone was written'),
+  follows(
+    'settleRetirement',
+    'tombstone.written',
+    'RT3',
+    "the lifecycle's head row is marked retired only after the tombstone was written",
+  ),
   {
     clause: 'RT2',
-    says: 'every write names the lifecycle and the revision of its head',
+    says: 'every write names the lifecycle and the revision of its head row',
     when: (step) => WRITES.some((id) => step.started(id) !== undefined),
     holds: (step) =>
       WRITES.flatMap((id) => (step.started(id) as Given | undefined) ?? []).every(
@@ -62,7 +67,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RT2',
-    says: 'the revision of the latest fact is used for the next write',
+    says: 'each write uses the revision that the last read or write returned',
     when: (step) =>
       step.heard('lifecycle.marked', 'belongings.removed') ||
       (step.heard('lifecycle.active', 'lifecycle.retiring') && !isSuccessor(step)),
@@ -70,7 +75,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RT2',
-    says: 'removed belongings are counted over all attempts',
+    says: "the counts of the agent's removed data add up over all attempts",
     when: (step) => step.heard('belongings.removed'),
     holds: ({ before: { context: was }, after: { context: is }, fact }) =>
       (is.durables === was.durables + (fact.durables as number) &&
@@ -80,7 +85,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RT3',
-    says: 'it ends as retired only after the head was settled, or if it finds that it was',
+    says: "it ends as retired only after the lifecycle's head row was marked retired, now or earlier",
     when: ({ after }) => after.status === 'done' && after.context.end === 'retired',
     holds: (step) =>
       (step.after.is('Retired') &&
@@ -140,13 +145,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RT6',
-    says: 'once started, it concerns the same lifecycle until its end',
+    says: 'once started, it never switches to another lifecycle of the agent',
     when: (step) => step.before.begun && step.before.context.uid !== '',
     holds: (step) => step.after.context.uid === step.before.context.uid || `it is about ${step.after.context.uid}`,
   },
   {
     clause: 'RT6',
-    says: 'a successor with the same name proves that the lifecycle is retired, and nothing more is requested',
+    says: "if a new lifecycle has the agent's name, the old one counts as retired and nothing more is requested",
     when: isSuccessor,
     holds: (step) => {
       const { end, reason } = step.after.context;

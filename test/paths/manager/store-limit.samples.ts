@@ -30,13 +30,13 @@ export const samples = samplesOf(storeLimitMachine, {
   promises: [
     {
       clause: 'SL1',
-      says: 'it begins with a measurement, and every pause ends with one',
+      says: 'it measures the store at the start and after every pause',
       when: (step) => !step.before.begun || step.elapsed !== undefined,
       holds: (step) => step.started('measureStore') !== undefined || 'nothing is measured',
     },
     {
       clause: 'SL1',
-      says: 'a measurement is kept, and the limit is set exactly if it is due or the level has changed',
+      says: "after a measurement, the stream's limit is set exactly if that is due or the fill level has changed",
       when: (step) => step.heard('store.measured'),
       holds: (step) => {
         const { level, isTight } = step.after.context;
@@ -47,13 +47,13 @@ export const samples = samplesOf(storeLimitMachine, {
     },
     {
       clause: 'SL2',
-      says: 'the history is aged once the limit is set',
+      says: "old posts are aged out after the stream's limit was set",
       when: (step) => step.heard('limit.set'),
       holds: (step) => step.started('ageHistory') !== undefined || 'it is not',
     },
     {
       clause: 'SL3',
-      says: 'after a whole round the last failure is forgotten, and the pause is short exactly if the room is tight',
+      says: 'a successful round clears the last failure; the next pause is short exactly if space is tight',
       when: (step) => step.heard('history.aged'),
       holds: (step) =>
         (step.after.context.why === null && step.armed(step.before.context.isTight ? 'soon' : 'later')) ||
@@ -61,13 +61,13 @@ export const samples = samplesOf(storeLimitMachine, {
     },
     {
       clause: 'SL4',
-      says: 'a level is logged exactly if it is another one',
+      says: "the store's fill level is logged exactly when it changes",
       when: (step) => step.heard('store.measured'),
       holds: (step) => told(step, 'tellLevel') === (step.fact.level !== step.before.context.level) || 'it is not',
     },
     {
       clause: 'SL4',
-      says: 'a failure is kept and followed by the long pause, and logged exactly if its reason is another one',
+      says: 'a failure is followed by the long pause, and logged only if its reason differs from the last',
       when: hasFailed,
       holds: (step) =>
         (step.armed('later') &&

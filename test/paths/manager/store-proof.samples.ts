@@ -28,7 +28,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'SP1',
-    says: 'the answer is verified against this challenge',
+    says: "the daemon's answer is verified against the challenge that was sent",
     when: (step) => step.heard('wait.answered'),
     holds: (step) => {
       const given = step.started('verifyProof');
@@ -37,13 +37,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'SP1',
-    says: 'it ends as matched only if the verification says so',
+    says: "it ends as matched only if the daemon's answer passed verification",
     when: ({ after }) => after.status === 'done' && after.is('Matched'),
     holds: (step) => (step.heard('proof.matched') && step.from === 'verifyProof') || `said by ${step.fact.type}`,
   },
   {
     clause: 'SP2',
-    says: 'a mismatch names both stores',
+    says: 'a mismatch names the credential stores of both the manager and the daemon',
     when: (step) => step.heard('proof.mismatched'),
     holds: ({ after, fact }) => {
       const { message, ours, theirs } = after.context.outcome;
@@ -53,7 +53,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'SP3',
-    says: 'every end has a result and a message',
+    says: 'every final state gives a result and a message',
     when: ({ after }) => after.status === 'done',
     holds: ({ after, fact }) => {
       const { end, message } = after.context.outcome;
@@ -79,7 +79,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'SP4',
-    says: 'if nobody answers, the lease row is read',
+    says: 'if no daemon answers the challenge, the lease row is read',
     when: (step) => step.heard('wait.silent'),
     holds: (step) => step.started('lookForHolder') !== undefined || 'it is not looked for',
   },

@@ -27,7 +27,8 @@ const told = (faults: readonly string[]): string =>
 
 /** Registers every path test of a machine of the catalogue: the six kinds, and the snapshot's way through JSON. */
 export function provesPaths(name: string, samples: AnySamples): void {
-  describe(`the machine ${name}`, () => {
+  describe('path tests', () => {
+    const subject = `${name} machine`;
     const entry = catalogue.find((each) => each.name === name);
     if (entry === undefined) throw new Error(`"${name}" is not in src/machines/catalogue.ts`);
     let known: Exploration | undefined;
@@ -40,49 +41,49 @@ export function provesPaths(name: string, samples: AnySamples): void {
       known = undefined;
     });
 
-    it('is walked to the end: the limit is not hit, and the clamp hides nothing that a guard reads', () => {
+    it(`${subject} is explored within the step limit, and its clamp hides nothing that a guard reads`, () => {
       expect(told([...unfinished(explored()), ...hidden(explored())])).toBe('');
     });
-    it('has a sample for every event, invoke and timer, and none for what it does not have', () => {
+    it(`${subject} has a test sample for every event, invoke and timer, and no stale sample`, () => {
       expect(told([...unsampled(explored()), ...misnamed(explored())])).toBe('');
     });
-    it('reaches every declared state and takes every declared transition, eventless ones too', () => {
+    it(`${subject} has no unreachable state and no transition that is never taken`, () => {
       expect(told(unreached(explored()))).toBe('');
     });
-    it('ends only where it says so: no event and no failure of a child kills it', () => {
+    it(`${subject} does not crash on any event or on the failure of a child`, () => {
       expect(told(deaths(explored()))).toBe('');
     });
-    it('has no dead end, and no state that waits unbounded', () => {
+    it(`${subject} has no dead end, and no state that can wait forever`, () => {
       expect(told(deadEnds(explored()))).toBe('');
     });
-    it('sends nothing to a child that has ended', () => {
+    it(`${subject} sends nothing to a child that has ended`, () => {
       expect(told(unheard(explored()))).toBe('');
     });
-    it('walks its happy path', () => {
+    it(`${subject} goes through the states of its declared happy path in order`, () => {
       expect(told(unhappy(explored()))).toBe('');
     });
     for (const promise of samples.promises) {
-      it(`${promise.clause}: ${promise.says}`, () => {
+      it(`${subject}: ${promise.says}`, () => {
         expect(told(broken(explored(), promise))).toBe('');
       });
     }
-    it('does as a live actor what was calculated, along every shortest path', () => {
+    it(`${subject} behaves as a running actor as its calculated transitions predict`, () => {
       const all = explored();
       expect(told(routesOver(all).flatMap((route) => differences(all, route)))).toBe('');
     });
-    it('has a snapshot that is JSON, and the same after it was saved and restored twice', () => {
+    it(`${subject} has a snapshot that is plain JSON and is unchanged by saving and restoring`, () => {
       expect(told([...notJson(explored()), ...unsaveable(explored())])).toBe('');
     });
     if (entry.restorable) {
-      it('loses no timer and no eventless transition when it is restored', () => {
+      it(`${subject} loses no timer and no eventless transition when it is restored`, () => {
         expect(told(unrestorable(explored()))).toBe('');
       });
     }
-    it(`is as the golden table diagrams/${pathOf(name)}.md says (npm run generate writes it anew)`, () => {
+    it(`the transition table diagrams/${pathOf(name)}.md is up to date (npm run generate)`, () => {
       const golden = readFileSync(new URL(`../../../diagrams/${pathOf(name)}.md`, import.meta.url), 'utf8');
       expect(goldenTable(name, explored())).toBe(golden);
     });
-    it(`is as diagrams/${pathOf(name)}.svg and .mmd show it, and there no text lies on another (npm run generate)`, async () => {
+    it(`diagrams/${pathOf(name)}.svg and .mmd are up to date, and no labels overlap (npm run generate)`, async () => {
       const there = (file: string) => readFileSync(new URL(`../../../diagrams/${file}`, import.meta.url), 'utf8');
       const drawn = there(chartFile(name));
       const { svg, mmd, overlaps } = await drawingOf(chartOf(name, explored()));
