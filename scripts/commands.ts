@@ -2,9 +2,9 @@
 import { writeFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import { commands } from '../src/cli/commands.ts';
-import { type CommandEntry, Frame } from '../src/cli/frame.ts';
-import { Output } from '../src/cli/output.ts';
 import { addCommands, createProgram } from '../src/cli/program.ts';
+import { type CommandEntry, Frame } from '../src/cli/shared/frame.ts';
+import { Output } from '../src/cli/shared/output.ts';
 
 function helpOf(command: Command): string {
   const parts: string[] = [];

@@ -1,11 +1,11 @@
 /** The command line: arguments → command → exit code. */
 import { commands } from './commands.ts';
-import { checkValues, checkVersionFlag, optionWords } from './doubtful.ts';
-import { tellFailure } from './failure.ts';
-import { Frame } from './frame.ts';
-import { Output } from './output.ts';
-import type { SharedOptions } from './place.ts';
 import { addCommands, commandIn, createProgram } from './program.ts';
+import { checkValues, checkVersionFlag, optionWords } from './shared/ambiguous-arguments.ts';
+import { tellFailure } from './shared/failure.ts';
+import { Frame } from './shared/frame.ts';
+import { Output } from './shared/output.ts';
+import type { SharedOptions } from './shared/workspace.ts';
 
 async function main(argv: readonly string[]): Promise<number> {
   const out = new Output({ json: optionWords(argv).includes('--json') });

@@ -1,9 +1,9 @@
 /** The root command `cotal`, with the options that all commands share. */
 import { Command, Help, Option } from 'commander';
-import { checkValues } from './doubtful.ts';
-import { filled } from './flags.ts';
-import { type CommandEntry, examples, type Frame } from './frame.ts';
-import { version } from './version.ts';
+import { checkValues } from './shared/ambiguous-arguments.ts';
+import { filled } from './shared/flags.ts';
+import { type CommandEntry, examples, type Frame } from './shared/frame.ts';
+import { version } from './shared/version.ts';
 
 export const withSharedOptions = (program: Command): Command =>
   program

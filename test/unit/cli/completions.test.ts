@@ -1,11 +1,11 @@
 import { spawnSync } from 'node:child_process';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { commands as all } from '../../../src/cli/commands.ts';
-import { completionsFor, shells } from '../../../src/cli/completions.ts';
-import { Frame } from '../../../src/cli/frame.ts';
-import { Output } from '../../../src/cli/output.ts';
 import { addCommands, createProgram } from '../../../src/cli/program.ts';
-import { type CommandWords, everyCommand } from '../../../src/cli/words.ts';
+import { Frame } from '../../../src/cli/shared/frame.ts';
+import { Output } from '../../../src/cli/shared/output.ts';
+import { completionsFor, shells } from '../../../src/cli/tools/completions.ts';
+import { type CommandWords, everyCommand } from '../../../src/cli/tools/words.ts';
 
 const frame = new Frame({ out: new Output({ json: true }), shared: () => ({}), commands: all });
 let commands: CommandWords[] = [];

@@ -1,7 +1,7 @@
 /** What `cotal join` tells a person is what the client said of the membership, and nothing more. */
 import { expect, it } from 'vitest';
-import { textOf } from '../../../src/cli/join.ts';
-import { Output } from '../../../src/cli/output.ts';
+import { textOf } from '../../../src/cli/agents/join.ts';
+import { Output } from '../../../src/cli/shared/output.ts';
 import { LIVE_CHANNEL } from '../../../src/client/plane-watch.ts';
 
 const out = new Output({ json: true });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { duration, names, patterns } from '../../../src/cli/flags.ts';
+import { duration, names, patterns } from '../../../src/cli/shared/flags.ts';
 import { mentioned, mentionsIn } from '../../../src/domain/client/mentions.ts';
 import { readTime } from '../../../src/domain/times.ts';
 

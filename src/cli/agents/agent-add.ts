@@ -1,0 +1,53 @@
+/** `cotal agent add`: adds an agent with its permissions, and writes its credential. */
+import { mkdirSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { parseToken } from '../../domain/names.ts';
+import { SECRET_FOLDER } from '../../services/local/files.ts';
+import { agentCredsPath } from '../../services/local/mint.ts';
+import { askManager } from '../shared/ask-manager.ts';
+import { patterns } from '../shared/flags.ts';
+import { type Define, examples } from '../shared/frame.ts';
+import { principalNamed } from '../shared/open-mesh.ts';
+
+interface Options {
+  readonly read?: readonly string[];
+  readonly post?: readonly string[];
+}
+
+export const define: Define = (command, frame) => {
+  command
+    .argument('<name>', 'name of the new agent: letters, digits and _', parseToken)
+    .option('--read <patterns>', 'channels it may read, as patterns separated by commas', patterns)
+    .option('--post <patterns>', 'channels it may post to, as patterns separated by commas', patterns)
+    .action(
+      frame.action<[name: string, options: Options]>(async (call, name, { read = [], post = [] }) => {
+        const place = call.place();
+        const principal = principalNamed(name);
+        const path = agentCredsPath(place, principal);
+        // Create the directory first: if that fails, nothing was changed on the mesh.
+        mkdirSync(dirname(path), { recursive: true, mode: SECRET_FOLDER });
+        const { lifecycleUid } = await askManager(place, 'provision', { name, read: [...read], post: [...post] });
+        call.out.answer(
+          { name, principal, lifecycleUid, read, post, creds: path },
+          `${call.out.paint('green', '✓')} ${call.out.paint('bold', principal)} may read ${said(read)} and post to ${said(post)}\n  credential: ${path}${read.length + post.length === 0 ? NO_RIGHTS : ''}`,
+        );
+        return 0;
+      }),
+    );
+  command.addHelpText('after', PATTERNS);
+  examples(
+    command,
+    "cotal agent add alice --read 'team.>' --post 'team.>'",
+    'cotal agent add bob --read team.plan,team.general',
+  );
+};
+
+const NO_RIGHTS = '\n  Give it permissions with "cotal agent grant".';
+
+export const PATTERNS = `
+Patterns:
+  team.plan  this channel
+  team.*     all channels directly below "team"
+  team.>     all channels below "team", at any depth`;
+
+export const said = (patterns: readonly string[]): string => (patterns.length === 0 ? 'nothing' : patterns.join(', '));

@@ -1,0 +1,40 @@
+/** `cotal agent export`: writes the one file that an agent needs on another machine. */
+import { resolve } from 'node:path';
+import { agentFileText, brokerIn } from '../../domain/client/agent-file.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { brokerFromOutside } from '../../launcher/cluster/handout.ts';
+import { readIfThere, SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../../services/local/files.ts';
+import { gitWarning } from '../../services/local/git.ts';
+import { filled, urls } from '../shared/flags.ts';
+import { type Define, examples } from '../shared/frame.ts';
+import { actorNamed, agentCreds, principalNamed } from '../shared/open-mesh.ts';
+import { brokerOf } from '../shared/workspace.ts';
+
+export const define: Define = (command, frame) => {
+  command
+    .argument('<name>', 'name of the agent, or owner.name')
+    .option('--out <file>', 'where to write it (default: NAME.creds)', filled('--out'))
+    .option('--server <urls>', 'the servers as the agent reaches them (default: those of the mesh)', urls)
+    .action(
+      frame.action(async (call, name: string, flags: { out?: string; server?: string }) => {
+        const place = call.place();
+        const broker = brokerFromOutside({ ...flags, ...place });
+        const creds = agentCreds(place, name, brokerOf(place, broker.url));
+        const file = resolve(flags.out ?? `${actorNamed(name)}.creds`);
+        const before = readIfThere(file);
+        if (before && brokerIn(before) === undefined) throw new Plane3Error('cluster.occupied', { out: file });
+        writeAtomic(file, agentFileText(creds, broker), SECRET_FILE, SECRET_FOLDER);
+        const warning = gitWarning(file);
+        if (warning !== undefined) call.out.remark(warning);
+        if (/\/\/(127\.|localhost:|\[::1\])/.test(broker.url)) {
+          call.out.remark('! Only this machine reaches that address. For others: "cotal up --tls --host ADDRESS".');
+        }
+        call.out.answer(
+          { name, principal: principalNamed(name, place), file, servers: broker.url },
+          `✓ wrote ${file} for ${broker.url}\n  Keep it private. Use it anywhere:  cotal inbox --as ${file}`,
+        );
+        return 0;
+      }),
+    );
+  examples(command, 'cotal agent export bob', 'cotal agent export bob --out bob.creds --server mesh.example.com:4222');
+};

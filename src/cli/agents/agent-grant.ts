@@ -1,0 +1,51 @@
+/** `cotal agent grant`: changes what an agent may read and post to. */
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { agentCredsPath } from '../../services/local/mint.ts';
+import { askManager } from '../shared/ask-manager.ts';
+import { patterns } from '../shared/flags.ts';
+import { type Define, examples } from '../shared/frame.ts';
+import { principalNamed } from '../shared/open-mesh.ts';
+import { PATTERNS, said } from './agent-add.ts';
+
+interface Options {
+  readonly read?: readonly string[];
+  readonly post?: readonly string[];
+}
+
+export const define: Define = (command, frame) => {
+  command
+    .argument('<name>', 'name of the agent, or owner.name')
+    .option(
+      '--read <patterns>',
+      'all channels it may read from now on, as patterns separated by commas; "" for none',
+      patterns,
+    )
+    .option('--post <patterns>', 'all channels it may post to from now on, likewise', patterns)
+    .action(
+      frame.action<[name: string, options: Options]>(async (call, name, { read, post }) => {
+        if (read === undefined && post === undefined) {
+          throw new Plane3Error('cli.usage', { reason: 'use --read, --post or both', command: 'cotal agent grant' });
+        }
+        const place = call.place();
+        const principal = principalNamed(name, place);
+        const granted = await askManager(place, 'grant', {
+          principal,
+          ...(read === undefined ? {} : { read: [...read] }),
+          ...(post === undefined ? {} : { post: [...post] }),
+        });
+        const now = granted as { read: string[]; post: string[]; effect: string; reason: string };
+        const words =
+          now.effect === 'withdrawn'
+            ? ''
+            : `\n  Posts that are already pending are checked once a delivery daemon is running (${now.reason}).`;
+        const creds = agentCredsPath(place, principal);
+        call.out.answer(
+          { name, creds, ...granted },
+          `${call.out.paint('green', '✓')} ${call.out.paint('bold', principal)} may read ${said(now.read)} and post to ${said(now.post)}${words}\n  credential: ${creds}`,
+        );
+        return 0;
+      }),
+    );
+  command.addHelpText('after', PATTERNS);
+  examples(command, "cotal agent grant alice --read 'team.>,news'", "cotal agent grant alice --post ''");
+};

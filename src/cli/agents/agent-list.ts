@@ -1,0 +1,43 @@
+/** `cotal agent list`: lists the agents of the space, with their state and what they may read. */
+import { existsSync } from 'node:fs';
+import { listAgents } from '../../manager/roster.ts';
+import { agentCredsPath } from '../../services/local/mint.ts';
+import { type Define, examples } from '../shared/frame.ts';
+import { withRights } from '../shared/open-mesh.ts';
+import { tellRows } from '../shared/table.ts';
+import { said } from './agent-add.ts';
+
+const COLOURS = { active: 'green', incomplete: 'yellow', retiring: 'dim', retired: 'dim', unreadable: 'dim' } as const;
+
+export const define: Define = (command, frame) => {
+  command.action(
+    frame.action(async (call) => {
+      const { out } = call;
+      const place = call.place();
+      const agents = await withRights(place, 'manager', ({ connection }) =>
+        listAgents({ connection, space: place.space }),
+      );
+      const rows = agents.map(({ principal, ...agent }) => {
+        const path = agentCredsPath(place, principal);
+        const creds = existsSync(path) ? path : null;
+        const isActive = agent.state === 'active';
+        const record = { name: principal.slice(principal.indexOf('.') + 1), principal, ...agent, creds };
+        const cells = [
+          out.paint('bold', principal),
+          out.paint(COLOURS[agent.state], agent.state),
+          agent.read === null ? (isActive ? 'permissions unknown' : '') : `may read ${said(agent.read)}`,
+          agent.state === 'incomplete'
+            ? '(if nobody is adding it now, retire it and add it again)'
+            : isActive && creds === null
+              ? '(its credential is not in this workspace)'
+              : '',
+        ];
+        return { record, cells };
+      });
+      tellRows(out, rows);
+      if (agents.length === 0) out.text('no agents yet; add one with "cotal agent add NAME"');
+      return 0;
+    }),
+  );
+  examples(command, 'cotal agent list', 'cotal agent list --json');
+};

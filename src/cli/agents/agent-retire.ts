@@ -1,0 +1,55 @@
+/**
+ * `cotal agent retire`: removes an agent for good. The credential file is deleted by whoever does the work, not here:
+ * by the time the answer arrives, the name may have been reused, and the file may belong to the new agent.
+ */
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { askManager } from '../shared/ask-manager.ts';
+import { type Define, examples } from '../shared/frame.ts';
+import { principalNamed } from '../shared/open-mesh.ts';
+import { counted } from '../shared/table.ts';
+
+export const define: Define = (command, frame) => {
+  command.argument('<name>', 'name of the agent, or owner.name').action(
+    frame.action<[name: string]>(async (call, name) => {
+      const place = call.place();
+      const principal = principalNamed(name);
+      const outcome = (await call.out.waiting(`retiring ${principal}`, askManager(place, 'retire', { principal }))) as {
+        end: string;
+        reason: string;
+        durables: number;
+        memberships: number;
+        marks: number;
+        uid: string;
+        shutOut?: number;
+      };
+      const { end, reason, durables, memberships, marks, uid, shutOut = 0 } = outcome;
+      if (end === 'unknown') {
+        // Another spelling is only offered, because a retirement cannot be undone.
+        const meant = principalNamed(name, place);
+        const state = meant === principal ? 'never added' : `did you mean ${meant}?`;
+        throw new Plane3Error('agent.unknown', { principal, state });
+      }
+      if (end !== 'retired' && end !== 'already') throw new Plane3Error('agent.not-retired', { principal, reason });
+      const repaired =
+        shutOut === 0 ? '' : `\n  Revoked ${counted(shutOut, 'credential')} that the broker still accepted.`;
+      call.out.answer(
+        {
+          name,
+          principal,
+          lifecycleUid: uid,
+          state: 'retired',
+          already: end === 'already',
+          durables,
+          memberships,
+          marks,
+          ...(shutOut > 0 && { shutOut }),
+        },
+        end === 'already'
+          ? `• ${principal} was already retired${repaired}`
+          : `${call.out.paint('green', '✓')} ${call.out.paint('bold', principal)} is retired (${counted(memberships, 'membership')} removed)${repaired}`,
+      );
+      return 0;
+    }),
+  );
+  examples(command, 'cotal agent retire alice');
+};

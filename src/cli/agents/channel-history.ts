@@ -1,0 +1,40 @@
+/** `cotal channel history`: prints the newest posts of a channel that the agent may read. */
+import { typedChannel } from '../../domain/names.ts';
+import { HISTORY_MAX } from '../../domain/wire/rail.ts';
+import { asAgent } from '../shared/as-agent.ts';
+import { whole } from '../shared/flags.ts';
+import { type Define, examples } from '../shared/frame.ts';
+import { lineOf, textOf } from '../shared/message-text.ts';
+
+interface Options {
+  readonly as: string;
+  readonly limit?: number;
+}
+
+export const define: Define = (command, frame) => {
+  command
+    .argument('<channel>', 'the channel', typedChannel)
+    .requiredOption('--as <name>', 'the agent that reads it')
+    .option(
+      '--limit <n>',
+      `how many posts to show, up to ${HISTORY_MAX} (default: 100)`,
+      whole('--limit', 1, HISTORY_MAX),
+    )
+    .action(
+      frame.action<[channel: string, options: Options]>(async (call, channel, { as, limit }) => {
+        const { out } = call;
+        const read = await asAgent(call, as, (agent) => agent.history(channel, limit === undefined ? {} : { limit }));
+        for (const { seq, msg } of read.items) {
+          const post = { message: msg, channel, seq, durable: false };
+          out.answer(lineOf(post), textOf(out, { ...post, durable: true }));
+        }
+        for (const { seq, bytes } of read.omitted ?? []) {
+          out.remark(`! post ${seq} was left out: its ${bytes} bytes are too large for a reply`);
+        }
+        if (!read.complete) out.remark('! some older posts did not fit into the reply');
+        if (read.items.length === 0) out.text('no posts yet');
+        return 0;
+      }),
+    );
+  examples(command, 'cotal channel history team.general --as alice --limit 20');
+};

@@ -1,0 +1,79 @@
+/** `cotal channel list`: lists every channel that was configured or has posts, with its class. */
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { terminalText } from '../../domain/terminal-text.ts';
+import { readJson, shaped } from '../../domain/wire/message.ts';
+import { CHANNEL_DEFAULTS, type ChannelRow, channelRowSchema, effectiveClass } from '../../domain/wire/rows.ts';
+import { buckets, readChatSubject, streams } from '../../domain/wire/subjects.ts';
+import { wordsOfFailure } from '../../services/nats/connection/driver-errors.ts';
+import { listKeys, listSubjects, readRow } from '../../services/nats/rows/rows.ts';
+import { type Define, examples } from '../shared/frame.ts';
+import { type Opened, withRights } from '../shared/open-mesh.ts';
+import { counted, tellRows } from '../shared/table.ts';
+
+export const define: Define = (command, frame) => {
+  command.action(
+    frame.action(async (call) => {
+      const { out } = call;
+      const place = call.place();
+      const { space } = place;
+      const [rows, posts] = await Promise.all([
+        withRights(place, 'provisioner', (opened) => rowsOf(opened, space)),
+        withRights(place, 'manager', (opened) => postsOf(opened, space)),
+      ]);
+      const defaults = rows.get(CHANNEL_DEFAULTS);
+      const names = [...new Set([...rows.keys(), ...posts.keys()])].filter((name) => name !== CHANNEL_DEFAULTS).sort();
+      const listed = [CHANNEL_DEFAULTS, ...names].map((channel) => {
+        const row = rows.get(channel);
+        const isOwn = row?.deliveryClass !== undefined;
+        const isDefaults = channel === CHANNEL_DEFAULTS;
+        const deliveryClass = effectiveClass(row, defaults);
+        const count = posts.get(channel) ?? 0;
+        const description = row?.description === undefined ? {} : { description: row.description };
+        const record = { channel, class: deliveryClass, own: isOwn, ...(isDefaults ? {} : { posts: count }) };
+        const cells = [
+          out.paint('bold', channel),
+          isOwn || isDefaults ? deliveryClass : `${deliveryClass} ${out.paint('dim', '(default)')}`,
+          isDefaults ? 'all other channels' : counted(count, 'post'),
+          terminalText(row?.description ?? '').replaceAll('\n', ' '),
+        ];
+        return { record: { ...record, ...description }, cells };
+      });
+      tellRows(out, listed);
+      return 0;
+    }),
+  );
+  examples(command, 'cotal channel list');
+};
+
+const fail = (what: string, failure: { kind: string }): never => {
+  throw new Plane3Error('channel.list', { what, reason: wordsOfFailure(failure) });
+};
+
+async function rowsOf({ connection }: Opened, space: string): Promise<Map<string, ChannelRow>> {
+  const bucket = buckets(space).channels;
+  const listed = await listKeys({ connection, bucket, filter: '>' });
+  if (listed.kind === 'failed') return fail('the channel rows', listed.failure);
+  const rows = new Map<string, ChannelRow>();
+  await Promise.all(
+    listed.keys.map(async (key) => {
+      const read = await readRow({ connection, bucket, key });
+      if (read.kind === 'failed') return fail(key, read.failure);
+      const row = read.kind === 'found' ? shaped(channelRowSchema, readJson(read.data)) : undefined;
+      if (row !== undefined) rows.set(key, row);
+    }),
+  );
+  return rows;
+}
+
+/** The number of stored posts of each channel. Ignores subjects that are not those of a channel. */
+async function postsOf({ connection }: Opened, space: string): Promise<Map<string, number>> {
+  const filter = `cotal.${space}.chat.>`;
+  const listed = await listSubjects({ connection, stream: streams(space).chat, filter });
+  if (listed.kind === 'failed') return fail('the posts', listed.failure);
+  const posts = new Map<string, number>();
+  for (const [subject, count] of listed.subjects) {
+    const place = readChatSubject(space, subject);
+    if (place !== undefined) posts.set(place.channel, (posts.get(place.channel) ?? 0) + count);
+  }
+  return posts;
+}

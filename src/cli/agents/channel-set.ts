@@ -1,0 +1,96 @@
+/** `cotal channel set`: changes a channel's class for later posts, and waits until the delivery daemon knows it. */
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { typedChannel } from '../../domain/names.ts';
+import { readJson, shaped } from '../../domain/wire/message.ts';
+import { CHANNEL_DEFAULTS, channelRowSchema, type DeliveryClass } from '../../domain/wire/rows.ts';
+import { buckets, streams } from '../../domain/wire/subjects.ts';
+import { withClass } from '../../domain/writer/classes.ts';
+import { wordsOfFailure } from '../../services/nats/connection/driver-errors.ts';
+import { readRow, writeRow } from '../../services/nats/rows/rows.ts';
+import { StreamStore } from '../../services/nats/streams/stream-store.ts';
+import { askAdmin, gated, whyNot } from '../shared/admin-rail.ts';
+import { oneOf } from '../shared/flags.ts';
+import { type Define, examples } from '../shared/frame.ts';
+import { type Opened, withRights } from '../shared/open-mesh.ts';
+
+interface Options {
+  readonly class: DeliveryClass;
+  readonly description?: string;
+}
+
+/** How often to try when other writes come first. */
+const ATTEMPTS = 5;
+
+export const define: Define = (command, frame) => {
+  command
+    .argument(
+      '<channel>',
+      `the channel, or ${CHANNEL_DEFAULTS} for all channels that were not set themselves`,
+      (text) => (text === CHANNEL_DEFAULTS ? text : typedChannel(text)),
+    )
+    .requiredOption(
+      '--class <class>',
+      'durable: members get every post, also later; live: only while they are connected',
+      oneOf('--class', ['durable', 'live']),
+    )
+    .option('--description <text>', 'what the channel is for')
+    .action(
+      frame.action<[channel: string, options: Options]>(async (call, channel, options) => {
+        const { out } = call;
+        const place = call.place();
+        const { space } = place;
+        const { revision, answer } = await withRights(place, 'manager', async (manager) => {
+          const revision = await withRights(place, 'provisioner', (provisioner) =>
+            setRow({ manager, provisioner }, space, channel, options),
+          );
+          const asked = askAdmin({ ...manager, space }, 'channelSeen', { channel, revision });
+          return { revision, answer: await out.waiting('waiting for the delivery daemon', asked) };
+        });
+        const seen = answer.kind === 'answered';
+        const reason = seen ? {} : { reason: whyNot(answer) };
+        const name = channel === CHANNEL_DEFAULTS ? 'channels that were not set themselves are' : `${channel} is`;
+        out.answer(
+          { channel, class: options.class, revision, seen, ...reason },
+          seen
+            ? `${out.paint('green', '✓')} ${name} now ${options.class}`
+            : `${out.paint('yellow', '!')} ${name} now ${options.class} for later posts, but the change was not seen yet: ${reason.reason}`,
+        );
+        return 0;
+      }),
+    );
+  examples(
+    command,
+    'cotal channel set team.general --class durable',
+    `cotal channel set ${CHANNEL_DEFAULTS} --class live`,
+  );
+};
+
+/** Changes the class in the channel's row and keeps its other fields. Returns the row's revision. */
+async function setRow(
+  as: { manager: Opened; provisioner: Opened },
+  space: string,
+  channel: string,
+  options: Options,
+): Promise<number> {
+  const { connection } = as.provisioner;
+  const bucket = buckets(space).channels;
+  const fail = (reason: { kind: string }): never => {
+    throw new Plane3Error('channel.set', { channel, reason: wordsOfFailure(reason) });
+  };
+  for (let attempt = 1; ; attempt++) {
+    const read = await readRow({ connection, bucket, key: channel });
+    if (read.kind === 'failed') return fail(read.failure);
+    const before = read.kind === 'found' ? shaped(channelRowSchema, readJson(read.data)) : {};
+    if (before === undefined) return fail({ kind: 'its current settings are invalid' });
+    const { class: deliveryClass, description } = options;
+    const chat = await new StreamStore(gated(as.manager), streams(space).chat).info();
+    if (chat.kind !== 'reply') return fail(chat);
+    const value = {
+      ...withClass(before, deliveryClass, chat.value.state.last_seq),
+      ...(description === undefined ? {} : { description }),
+    };
+    const written = await writeRow({ connection, bucket, key: channel, value, expect: read.revision });
+    if (written.kind === 'stored') return written.revision;
+    if (written.kind !== 'conflict' || attempt === ATTEMPTS) return fail(written);
+  }
+}

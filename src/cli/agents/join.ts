@@ -1,0 +1,51 @@
+/** `cotal join`: makes an agent a member of a channel, and reports whether the membership is durable or only live. */
+import type { Standing } from '../../client/client.ts';
+import { LIVE_CHANNEL } from '../../client/plane-watch.ts';
+import { typedChannel } from '../../domain/names.ts';
+import { JoinedChannels } from '../../services/local/joined-channels.ts';
+import { asAgent } from '../shared/as-agent.ts';
+import { type Define, examples } from '../shared/frame.ts';
+import type { Output } from '../shared/output.ts';
+import { counted } from '../shared/table.ts';
+
+export const define: Define = (command, frame) => {
+  command
+    .argument('<channel>', 'the channel', typedChannel)
+    .requiredOption('--as <name>', 'the agent that joins')
+    .action(
+      frame.action<[channel: string, options: { as: string }]>(async (call, channel, { as }) => {
+        const { standing, member, open } = await asAgent(call, as, async (agent, place) => {
+          const standing = await call.out.waiting(`joining ${channel}`, agent.join(channel));
+          await new JoinedChannels(place, agent.member).add(channel, { generation: standing.generation });
+          return { standing, member: agent.principal, open: agent.open };
+        });
+        const { channel: _channel, ...rest } = standing;
+        call.out.answer({ channel, member, ...rest }, textOf(call.out, member, standing, open));
+        return 0;
+      }),
+    );
+  examples(command, 'cotal join team.general --as alice');
+};
+
+const HINT =
+  '\n  It gets posts only while it is connected. Once a delivery daemon is running, "cotal inbox" makes the join durable.';
+
+/** The output for people. */
+export function textOf(out: Output, member: string, standing: Standing, open: boolean): string {
+  const { channel, state, reason, shortfall } = standing;
+  const who = `${out.paint('bold', member)} joined ${channel}`;
+  if (state === 'live' && (open || reason === LIVE_CHANNEL)) {
+    const kind = open ? 'this is an open mesh' : 'it is a live channel';
+    return `${out.paint('green', '✓')} ${who}; ${kind}: posts arrive only while the agent is connected`;
+  }
+  if (state === 'joining') {
+    const first = out.paint('yellow', '!');
+    return `${first} ${out.paint('bold', member)} is not subscribed to ${channel} yet: ${reason}${HINT}`;
+  }
+  if (state !== 'durable') {
+    return `${out.paint('yellow', '!')} ${who} live, durable backstop unestablished: ${reason}${HINT}`;
+  }
+  const short =
+    shortfall === undefined ? '' : `; ${counted(shortfall.count, 'post')} not copied, because its quota was reached`;
+  return `${out.paint('green', '✓')} ${who} (durable)${short}`;
+}

@@ -1,0 +1,82 @@
+/** `cotal backup`: saves a running space in one file. */
+import { createReadStream, createWriteStream, statSync } from 'node:fs';
+import { Socket } from 'node:net';
+import { join, resolve } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import type { Manifest } from '../../launcher/backup/archive.ts';
+import { backUp } from '../../launcher/backup/backup.ts';
+import { meshKeys } from '../../services/local/auth-store.ts';
+import { gitWarning } from '../../services/local/git.ts';
+import { withScratch } from '../../services/local/scratch.ts';
+import { connectOnce } from '../../services/nats/connection/connect.ts';
+import { dialError } from '../../services/nats/connection/dial-error.ts';
+import type { ExitCode } from '../shared/failure.ts';
+import { filled } from '../shared/flags.ts';
+import { type Call, type Define, examples } from '../shared/frame.ts';
+import { isOpen } from '../shared/open-mesh.ts';
+import { Progress } from '../shared/progress.ts';
+import { brokerOf } from '../shared/workspace.ts';
+import { STANDARD_STREAM } from './backup-file.ts';
+
+export const define: Define = (command, frame) => {
+  command
+    .argument('<file>', 'file to write, or - for stdout; an older backup of that name is replaced', filled('the file'))
+    .action(
+      frame.action(async (call, file: string): Promise<ExitCode> => {
+        if (file === STANDARD_STREAM) return toStdout(call);
+        const path = resolve(file);
+        const { space, startedAt } = await save(call, path);
+        const bytes = statSync(path).size;
+        const warning = gitWarning(path);
+        if (warning !== undefined) call.out.remark(warning);
+        call.out.answer({ file: path, space, startedAt, bytes }, savedText(space, path, bytes));
+        return 0;
+      }),
+    );
+  examples(command, 'cotal backup main.backup', 'cotal backup - | gpg --symmetric --output main.backup.gpg');
+};
+
+const savedText = (space: string, where: string, bytes: number): string =>
+  `✓ saved space ${space} in ${where} (${bytes} bytes)\n  Keep it private: it has the keys of the mesh and all posts.`;
+
+/** The backup is complete before its first byte is sent, so a slow reader holds up no snapshot. */
+function toStdout(call: Call): Promise<ExitCode> {
+  const failed = (reason: string) => new Plane3Error('backup.failed', { path: 'stdout', reason });
+  if (process.stdout.isTTY) throw failed('it is a terminal');
+  if (process.env.COTAL_STDOUT_CLOSED) throw failed('it is closed');
+  if (call.out.json) throw failed('--json needs it for the answer');
+  return withScratch(async (folder): Promise<ExitCode> => {
+    const path = join(folder, 'backup');
+    const { space } = await save(call, path);
+    const { size } = statSync(path);
+    // For a file, Node's own stream would take a short write on a full disk for a whole one.
+    const stdout =
+      process.stdout instanceof Socket ? process.stdout : createWriteStream('', { fd: 1, autoClose: false });
+    await pipeline(createReadStream(path), stdout, { signal: call.stopped() }).catch((error: unknown) => {
+      throw failed(call.stopped().reason === 'stdout' ? 'its reader has ended' : messageOf(error));
+    });
+    call.out.remark(savedText(space, 'stdout', size));
+    return 0;
+  });
+}
+
+async function save(call: Call, path: string): Promise<Manifest> {
+  const [place, bar, stopped] = [call.place(), new Progress(), call.stopped()];
+  const address = brokerOf(place);
+  if (isOpen(address)) throw new Plane3Error('mesh.open', { space: place.space });
+  return backUp({
+    path,
+    root: place.root,
+    keys: await meshKeys({ ...place, create: false }),
+    timeoutMs: 30_000,
+    dial: (credential) =>
+      connectOnce({ ...address, name: 'backup', credential }).catch((error: unknown) => {
+        throw dialError(address.url, error);
+      }),
+    progress: (step, done) => {
+      if (stopped.aborted) throw new Error(`received ${stopped.reason}`);
+      bar.say(step, done);
+    },
+  }).finally(bar.stop);
+}

@@ -1,0 +1,28 @@
+/**
+ * `cotal doctor`: runs the checks of `cotal status` and gives advice. Exits with 1 if a check failed or is unknown.
+ * `--fix` repairs what can be repaired on this machine.
+ */
+import { adviceFor } from '../../launcher/doctor/advice.ts';
+import { factsOf } from '../../launcher/doctor/facts.ts';
+import { repair } from '../../launcher/doctor/repair.ts';
+import { type Define, examples } from '../shared/frame.ts';
+import { askedOf, tellFacts } from './status.ts';
+
+export const define: Define = (command, frame) => {
+  command.option(
+    '--fix',
+    'repair what can be repaired automatically: stale process records, missing or expiring credentials, an expiring certificate authority, and revocations that the broker lacks',
+  );
+  command.action(
+    frame.action(async (call, { fix }: { fix?: boolean }) => {
+      const place = call.place();
+      if (fix === true) for (const done of await repair(place)) call.out.remark(`• ${done}`);
+      const asked = askedOf(place);
+      const facts = await factsOf(asked);
+      tellFacts(call.out, facts);
+      for (const advice of adviceFor(facts, asked)) call.out.remark(`→ ${advice}`);
+      return facts.every(({ ok }) => ok === true) ? 0 : 1;
+    }),
+  );
+  examples(command, 'cotal doctor', 'cotal doctor --fix');
+};

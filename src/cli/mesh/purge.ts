@@ -1,0 +1,93 @@
+/** `cotal purge`: removes posts from the history and from every member. Without `--yes` it only shows them. */
+import { LIFE_S } from '../../domain/auth/profiles.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { typedChannel } from '../../domain/names.ts';
+import { sizeText } from '../../domain/sizes.ts';
+import type { UsageTable } from '../../domain/storage/holding.ts';
+import type { Selection } from '../../domain/storage/purge-plan.ts';
+import { type PurgePorts, planPurge, purge } from '../../services/storage/purge.ts';
+import { limitOnce } from '../../services/storage/store-limit.ts';
+import { askAdmin, gated, whyNot } from '../shared/admin-rail.ts';
+import { filled, whole } from '../shared/flags.ts';
+import { type Define, examples } from '../shared/frame.ts';
+import { type Opened, principalNamed, withRights } from '../shared/open-mesh.ts';
+import type { Place } from '../shared/workspace.ts';
+import { usageText } from './usage-text.ts';
+
+const MAY_HOLD_IT = [
+  'agents that have read it or are reading now, and replies that quote it',
+  'backups, and the files in which cotal mcp keeps long posts',
+  "the broker's files: as a copy that was confirmed earlier, until its file is rewritten, and in a cluster's logs",
+  'the disk below the file system, and its snapshots',
+];
+
+export const define: Define = (command, frame) => {
+  command
+    .option('--sender <name>', 'the posts of this agent, also of a retired one', filled('--sender'))
+    .option('--channel <channel>', 'the posts of this channel', typedChannel)
+    .option('--post <seq>', 'the post with this number; its bytes are overwritten', postNumber)
+    .option('--yes', 'remove them; without it, they are only shown')
+    .action(
+      frame.action(async (call, { yes = false, ...given }: Selection & { yes?: boolean }) => {
+        const { out } = call;
+        const { sender, channel, post } = given;
+        if ((sender ?? channel ?? post) === undefined) {
+          throw new Plane3Error('cli.usage', { reason: 'give --sender, --channel or --post', command: 'cotal purge' });
+        }
+        const place = call.place();
+        const selection: Selection = {
+          ...(sender === undefined ? {} : { sender: principalNamed(sender, place) }),
+          ...(channel === undefined ? {} : { channel }),
+          ...(post === undefined ? {} : { post }),
+        };
+        const work = yes ? remove(place, selection) : look(place, selection);
+        const { total, rows } = await out.waiting(yes ? 'removing posts' : 'reading the store', work);
+        const isErased = yes && post !== undefined;
+        const record = { removed: yes, ...total, rows, ...(isErased && { mayStillHold: MAY_HOLD_IT }) };
+        if (rows.length === 0) {
+          out.answer(record, `${out.paint('yellow', '!')} no stored post matches`);
+          return post === undefined ? 0 : 1;
+        }
+        const verdict = yes
+          ? `${out.paint('green', '✓')} ${isErased ? 'erased' : 'removed'} ${sizeText(total.bytes)}`
+          : `would remove ${sizeText(total.bytes)}; members would never get what is pending`;
+        out.answer(record, `${usageText(out, rows)}\n${verdict}`);
+        if (!yes) out.remark('! nothing was removed: add --yes');
+        if (isErased) out.remark(`! if it had a secret, change that. These may still hold it:${listed(MAY_HOLD_IT)}`);
+        return yes ? 0 : 1;
+      }),
+    );
+  command.addHelpText('after', '\nOptions that are given together must all match. Without --yes, the exit code is 1.');
+  examples(
+    command,
+    'cotal purge --sender builder',
+    'cotal purge --sender builder --channel team.logs --yes',
+    'cotal purge --post 1207 --yes',
+  );
+};
+
+const postNumber = (text: string): number => whole('--post', 1, Number.MAX_SAFE_INTEGER)(text.replace(/^\s*#/, ''));
+const listed = (lines: readonly string[]): string => lines.map((line) => `\n  - ${line}`).join('');
+
+/** Reading a large store, and removing millions of entries, takes longer than other commands. */
+const withDay = <T>(place: Place, profile: 'storage' | 'manager', work: (opened: Opened) => Promise<T>): Promise<T> =>
+  withRights(place, profile, work, LIFE_S.storage);
+
+async function look(place: Place, selection: Selection): Promise<UsageTable> {
+  const plan = await withDay(place, 'storage', (opened) => planPurge({ ...place, broker: gated(opened) }, selection));
+  return plan.usage;
+}
+
+const remove = (place: Place, selection: Selection): Promise<UsageTable> =>
+  withDay(place, 'storage', (storage) =>
+    withDay(place, 'manager', async (manager) => {
+      const broker = gated(storage);
+      const ask: PurgePorts['ask'] = async (args) => {
+        const answer = await askAdmin({ ...manager, ...place }, 'dropEntries', args);
+        return answer.kind === 'answered' ? undefined : whyNot(answer);
+      };
+      const removed = await purge({ ...place, broker, ask }, selection);
+      await limitOnce(place, broker);
+      return removed;
+    }),
+  );

@@ -1,0 +1,32 @@
+/** `cotal restore`: makes a workspace of a backup. The next `up` loads its streams, into whichever broker it uses. */
+import { unpack } from '../../launcher/backup/workspace.ts';
+import type { ExitCode } from '../shared/failure.ts';
+import { filled } from '../shared/flags.ts';
+import { type Define, examples } from '../shared/frame.ts';
+import { withBackup } from './backup-file.ts';
+
+const RIGHTS_RETURN = [
+  '! Rights are those of the backup: agents that were retired, narrowed or rotated since have their old rights again.',
+  '  Repeat these commands after "cotal up". Agents that were added since can connect and are not listed:',
+  '  "cotal doctor" names those that are connected, and "cotal agent retire NAME" shuts such a one out.',
+  '  "cotal agent resign --all" shuts out all of them; every exported file must then be written again.',
+].join('\n');
+
+export const define: Define = (command, frame) => {
+  command.argument('<file>', 'file that "cotal backup" wrote, or - for stdin', filled('the file')).action(
+    frame.action(async (call, file: string): Promise<ExitCode> => {
+      const { root } = call.placeToMake();
+      const { space, startedAt } = await withBackup(call, file, async ({ path, manifest }) => {
+        await unpack(root, path, manifest);
+        return manifest;
+      });
+      call.out.answer(
+        { root, space, startedAt },
+        `✓ restored space ${space} of ${startedAt} in ${root}\n  Start it there with "cotal up", or on a cluster with "cotal up --server URL,URL,URL --replicas 3".`,
+      );
+      call.out.remark(RIGHTS_RETURN);
+      return 0;
+    }),
+  );
+  examples(command, 'cotal restore main.backup --root /srv/mesh && cotal up --root /srv/mesh');
+};

@@ -1,0 +1,187 @@
+/**
+ * `cotal up`: starts broker, delivery daemon and manager, in the foreground until it is stopped, or in the background.
+ */
+
+import { resolve } from 'node:path';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import type { AskedSettings, MeshSettings } from '../../domain/launcher/mesh-settings.ts';
+import { type HostPort, parseServers } from '../../domain/servers.ts';
+import { createUp, type UpReport } from '../../launcher/up.ts';
+import { logPath } from '../../services/local/process-record.ts';
+import type { Journal } from '../../services/ports.ts';
+import type { ExitCode } from '../shared/failure.ts';
+import { filled, oneOf, portOf, urls, whole } from '../shared/flags.ts';
+import { type Define, examples } from '../shared/frame.ts';
+import { journalOf } from '../shared/journal.ts';
+import { Progress } from '../shared/progress.ts';
+import { httpAddress, httpFlag, httpText, inspectFlag, inspectPort, watched } from '../shared/watching.ts';
+import { addStoreFlags, type StoreFlags, storeLimitsOf } from './store-flags.ts';
+
+interface UpFlags extends StoreFlags {
+  readonly detach?: boolean;
+  readonly standby?: boolean;
+  readonly open?: boolean;
+  readonly host?: string;
+  readonly port?: number;
+  readonly server?: string;
+  readonly tls?: boolean;
+  readonly tlsCert?: string;
+  readonly tlsKey?: string;
+  readonly tlsCa?: string;
+  readonly manager: boolean;
+  readonly replicas?: number;
+  readonly durability?: MeshSettings['durability'];
+  readonly history?: number;
+  readonly quota?: number;
+  readonly inspect?: number | true;
+  readonly http?: HostPort;
+}
+
+export const define: Define = (command, frame) => {
+  command
+    .option('-d, --detach', 'run in the background; return once everything is ready')
+    .option('--standby', 'if another daemon serves, stand by for it; if a crashed one left its lease, wait for that')
+    .option('--open', 'a mesh without accounts, for trying things out: live messages only, nothing is stored')
+    .option('--host <address>', 'address to listen on (first start: 127.0.0.1)', filled('--host'))
+    .option('--port <n>', 'port of the broker, 0 for any free one (first start: 4222)', portOf('--port'))
+    .option('--server <urls>', 'start no broker, and use these servers: URL,URL,URL (see "cotal cluster init")', urls)
+    .option('--tls', 'require TLS, with a certificate authority created for this mesh')
+    .option('--tls-cert <file>', 'require TLS, with your own certificate, which must name --host', filled('--tls-cert'))
+    .option('--tls-key <file>', 'the key of that certificate', filled('--tls-key'))
+    .option(
+      '--tls-ca <file>',
+      "the authority of the broker's certificate, if the system does not know it",
+      filled('--tls-ca'),
+    )
+    .option('--no-manager', 'do not start a manager; nothing renews the daily credential of the daemon then')
+    .option(
+      '--replicas <n>',
+      'copies of each stored message (first start: 3 on three or more nodes, otherwise 1)',
+      whole('--replicas', 1, 5),
+    )
+    .option(
+      '--durability <how>',
+      'strict: every acknowledged message is on disk; relaxed: synced every two minutes, faster (first start: strict)',
+      oneOf('--durability', ['strict', 'relaxed']),
+    )
+    .option('--history <n>', 'posts to keep for each channel and sender (first start: 10000)', whole('--history', 1))
+    .option('--quota <n>', 'most pending posts that a member can have (first start: 100000)', whole('--quota', 1))
+    .option(
+      inspectFlag,
+      'allow "cotal inspect"; the port is that of the delivery daemon (default: any free one)',
+      portOf('--inspect'),
+    )
+    .option(
+      httpFlag,
+      'serve metrics and health of the delivery daemon here; a port alone is for this machine only',
+      httpAddress,
+    );
+  addStoreFlags(command).action(
+    frame.action(async (call, flags: UpFlags): Promise<ExitCode> => {
+      const { root, space } = call.placeToMake();
+      const asked = askedOf(space, flags);
+      const port = inspectPort(flags.inspect);
+      const progress = new Progress();
+      const told = journalOf('up', logPath({ root, what: 'delivery', space }));
+      const journal: Journal = {
+        tell: (...event) => {
+          progress.clear();
+          told.tell(...event);
+        },
+      };
+      const watch = await watched({
+        ...{ root, what: 'up', space, journal },
+        inspect: port === undefined || flags.detach === true ? undefined : 0,
+      });
+      const up = createUp({
+        root,
+        asked,
+        manager: flags.manager,
+        isForeground: flags.detach !== true,
+        standby: flags.standby === true,
+        journal,
+        progress: progress.say,
+        ...(watch === undefined ? {} : { inspect: watch.inspect }),
+        wordsFor: (what) => [
+          ...(port === undefined ? [] : ['--inspect', String(what === 'delivery' ? port : 0)]),
+          ...(flags.http === undefined || what !== 'delivery' ? [] : ['--http', httpText(flags.http)]),
+        ],
+        onUp: (report) => {
+          progress.stop();
+          call.out.answer(report, textOf(report, space, flags.detach !== true));
+        },
+      });
+      const stopped = call.stopped();
+      stopped.addEventListener('abort', () => up.stop(String(stopped.reason)));
+      progress.say('starting');
+      const ended = await up.run();
+      await watch?.close();
+      progress.stop();
+      if (ended.code !== 0 && ended.end !== 'unbound') {
+        if (ended.help !== '') call.out.remark(`  ${ended.help}`);
+        if (call.out.json) call.out.answer({ healthy: false, end: ended.end, reason: ended.message }, '');
+      }
+      return ended.code;
+    }),
+  );
+  command.addHelpText(
+    'after',
+    '\n--open, --server, the TLS options and options with a "first start" value are remembered for later starts.\n--replicas cannot be changed later. A lower --history removes older posts at once.',
+  );
+  examples(
+    command,
+    'cotal up                          # in the foreground; Ctrl-C stops it',
+    'cotal up --detach                 # in the background; "cotal down" stops it',
+    'cotal up --standby                # after a crash, or while a daemon elsewhere serves',
+    'cotal up --tls --host 0.0.0.0',
+    'cotal up --server 10.0.0.1:4222,10.0.0.2:4222,10.0.0.3:4222 --replicas 3',
+    'cotal up --detach --http 9464',
+  );
+};
+
+const askedOf = (space: string, flags: UpFlags): AskedSettings => {
+  const { host, port, durability, replicas, history, quota, tlsCert, tlsKey, tlsCa } = flags;
+  if ((tlsCert === undefined) !== (tlsKey === undefined)) {
+    throw new Plane3Error('tls.unusable', { path: tlsCert ?? tlsKey, reason: '--tls-cert and --tls-key go together' });
+  }
+  return {
+    space,
+    open: flags.open === true,
+    ...(tlsCert && tlsKey && { certificate: { certFile: resolve(tlsCert), keyFile: resolve(tlsKey) } }),
+    ...(tlsCa && { caFile: resolve(tlsCa) }),
+    tls: flags.tls === true || (tlsCert ?? tlsCa) !== undefined || /tls:\/\//i.test(flags.server ?? ''),
+    ...(flags.server === undefined ? {} : { servers: parseServers(flags.server) }),
+    manager: flags.manager,
+    ...(host === undefined ? {} : { host }),
+    ...(port === undefined ? {} : { port }),
+    ...(durability === undefined ? {} : { durability }),
+    layout: {
+      ...(replicas === undefined ? {} : { replicas }),
+      ...(history === undefined ? {} : { history }),
+      ...(quota === undefined ? {} : { quota }),
+      ...storeLimitsOf(flags),
+    },
+  };
+};
+
+function textOf({ healthy, mode, broker, delivery, manager, log }: UpReport, space: string, stays: boolean): string {
+  return [
+    healthy
+      ? `✓ the mesh of space ${space} is up`
+      : `! the mesh of space ${space} is up, but some parts are not serving; "cotal doctor" says why`,
+    `  broker    ${broker.url}  (${broker.pid === null ? '' : `pid ${broker.pid}, `}${mode === 'open' ? 'open mesh' : `durability ${broker.durability}`})`,
+    ...(delivery === null
+      ? []
+      : [
+          `  delivery  ${delivery.standby ? 'another daemon serves; standing by' : delivery.responder === 'bound' ? 'serving' : 'not serving yet'} (pid ${delivery.pid ?? 'unknown'})`,
+        ]),
+    ...(manager === null
+      ? []
+      : [`  manager   ${manager.pid === null ? 'not serving yet' : `running (pid ${manager.pid})`}`]),
+    ...(manager === null && delivery !== null && !stays
+      ? ['  manager   not started: run "cotal doctor --fix" every few hours, or the delivery daemon ends within a day']
+      : []),
+    `  log       ${log}`,
+    stays ? '  Press Ctrl-C to stop it.' : '  Check it with "cotal status", stop it with "cotal down".',
+  ].join('\n');
+}

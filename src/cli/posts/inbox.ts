@@ -1,0 +1,250 @@
+/**
+ * `cotal inbox`: prints the pending posts of an agent, and confirms each one after printing it. Posts that were pulled
+ * but not printed go back to the broker, however the command ends.
+ */
+import { fstatSync } from 'node:fs';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Agent, Surfaced } from '../../client/client.ts';
+import { heldNotice, isAllHeld, WINDOW } from '../../client/held-notice.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { JoinedChannels } from '../../services/local/joined-channels.ts';
+import { asAgent, warningsOf } from '../shared/as-agent.ts';
+import { duration, whole } from '../shared/flags.ts';
+import { type Call, type Define, examples } from '../shared/frame.ts';
+import { lineOf, type ShownPost, textOf } from '../shared/message-text.ts';
+import { counted } from '../shared/table.ts';
+import { look, whyNoLook } from './inbox-look.ts';
+import { establish, followJoined } from './rejoin.ts';
+
+interface Options {
+  readonly as: string;
+  readonly follow?: true;
+  readonly limit?: number;
+  readonly confirm: boolean;
+  readonly wait?: number;
+}
+
+/** How long to wait until the daemon has handed off the pending posts, and how often to ask. */
+const PATIENCE_MS = 2_000;
+const ASK_EVERY_MS = 100;
+/** How many confirmations may be in progress at a time. */
+const CONFIRMING = 64;
+/**
+ * A pipe accepts posts until its reader has closed it. So that `head` has the time for that, the n-th of the first posts
+ * is followed by a pause of `PIPE_PAUSE_MS / n`.
+ */
+const PIPE_PAUSE_MS = 100;
+const PIPE_PAUSES = 20;
+
+const PIPES = `
+A post is confirmed once stdout has accepted it, and a pipe accepts more than
+its reader may use. To take only some posts, use --limit instead of "| head".`;
+
+export const define: Define = (command, frame) => {
+  command
+    .requiredOption('--as <name>', 'the agent that reads')
+    .option('--follow', 'keep running and print posts as they arrive, including live ones')
+    .option('--limit <n>', 'stop after this many posts', whole('--limit', 1))
+    .option('--no-confirm', 'only look, also at posts that are held or put off; they stay pending')
+    .option(
+      '--wait <duration>',
+      'if nothing is pending, wait this long for a post: 30s, 5m, or milliseconds',
+      duration('--wait', 'ms', 0),
+    )
+    .action(
+      frame.action<[options: Options]>(async (call, options) => {
+        if (process.env.COTAL_STDOUT_CLOSED === '1') throw new Plane3Error('client.output-closed', {});
+        const stop = call.stopped();
+        const follow = options.follow === true;
+        const more = follow ? { journal: warningsOf(call.out, true), presence: { kind: 'agent' } } : {};
+        return asAgent(
+          call,
+          options.as,
+          async (agent, place) => {
+            const joined = new JoinedChannels(place, agent.member);
+            const tell = (refusal: string) => call.out.remark(`! ${refusal}`);
+            const { refusals, recorded } = await establish(agent, joined, follow);
+            for (const refusal of refusals) tell(refusal);
+            const reader = new Reader(call, agent, options, stop);
+            const stopFollowing = follow ? followJoined(agent, joined, recorded, tell) : undefined;
+            await reader.run().finally(stopFollowing);
+            return reader.end();
+          },
+          more,
+        );
+      }),
+    );
+  command.addHelpText('after', PIPES);
+  examples(
+    command,
+    'cotal inbox --as bob',
+    'cotal inbox --as bob --limit 1 --wait 5s --json',
+    'cotal inbox --as bob --follow',
+  );
+};
+
+class Reader {
+  readonly #call: Call;
+  readonly #agent: Agent;
+  readonly #options: Options;
+  readonly #stop: AbortSignal;
+  readonly #confirming = new Set<Promise<void>>();
+  readonly #isPipe = fstatSync(process.stdout.fd).isFIFO();
+  #printed = 0;
+  #unanswered = 0;
+  /** Why the last of them failed. */
+  #why = '';
+  #lost = false;
+  /** Why the last request for the number of pending posts failed. */
+  #unknown: Error | undefined;
+
+  constructor(call: Call, agent: Agent, options: Options, stop: AbortSignal) {
+    this.#call = call;
+    this.#agent = agent;
+    this.#options = options;
+    this.#stop = stop;
+  }
+
+  get #left(): number {
+    return (this.#options.limit ?? Number.POSITIVE_INFINITY) - this.#printed;
+  }
+
+  get #over(): boolean {
+    return this.#left <= 0 || this.#stop.aborted || this.#lost;
+  }
+
+  async run(): Promise<void> {
+    if (!this.#options.confirm && !this.#agent.open && (await this.#look())) return;
+    await (this.#options.follow ? this.#read({ follow: true }) : this.#drain());
+  }
+
+  /** Prints the posts as the daemon shows them. False if it cannot. */
+  async #look(): Promise<boolean> {
+    const { follow = false, wait: waitMs = 0 } = this.#options;
+    const remark = (line: string): void => this.#call.out.remark(line);
+    try {
+      for await (const post of look({ agent: this.#agent, follow, waitMs, stop: this.#stop, remark })) {
+        await this.#print(post);
+        if (this.#over) break;
+      }
+      return true;
+    } catch (error) {
+      const why = whyNoLook(error);
+      if (why === undefined || this.#printed > 0) throw error;
+      remark(`! ${why}, so the posts are pulled and returned: that counts as an attempt, and may change their order`);
+      return false;
+    }
+  }
+
+  /** Prints until nothing is pending, as far as the daemon knows. If nothing was printed, waits for `--wait`. */
+  async #drain(): Promise<void> {
+    do {
+      await this.#handedOff();
+      const before = this.#printed;
+      await this.#read({ idleMs: 0 });
+      if (this.#over || !this.#options.confirm) break;
+      if (this.#printed === before) break;
+      await Promise.all(this.#confirming);
+    } while ((await this.#owed()) !== undefined);
+    const { wait = 0 } = this.#options;
+    if (this.#printed > 0 || this.#over || wait === 0) return;
+    await this.#read({ idleMs: wait, first: true });
+    if (this.#printed > 0 && !this.#over && this.#options.confirm) await this.#read({ idleMs: 0 });
+  }
+
+  async #read(how: { idleMs?: number; follow?: boolean; first?: boolean }): Promise<void> {
+    const { first = false, ...options } = how;
+    const limit = first && !this.#options.confirm ? this.#left : first ? 1 : this.#left;
+    for await (const post of this.#agent.read({ ...options, limit, signal: this.#stop })) {
+      await this.#print(post);
+      if (this.#lost) return;
+      if (this.#options.confirm) await this.#confirm(post);
+    }
+  }
+
+  async #print(post: ShownPost): Promise<void> {
+    const { out } = this.#call;
+    if (!(await out.delivered(lineOf(post), textOf(out, post)))) {
+      this.#lost = true;
+      return;
+    }
+    this.#printed++;
+  }
+
+  async #confirm(post: Surfaced): Promise<void> {
+    const confirming = post.confirm().then((outcome) => {
+      this.#confirming.delete(confirming);
+      if (outcome.kind !== 'unanswered') return;
+      this.#unanswered++;
+      this.#why = outcome.why;
+    });
+    this.#confirming.add(confirming);
+    if (this.#confirming.size >= CONFIRMING) await Promise.race(this.#confirming);
+    if (this.#isPipe && this.#printed <= PIPE_PAUSES && !this.#over) await pause(PIPE_PAUSE_MS / this.#printed);
+  }
+
+  /**
+   * The pending posts. Undefined if there are none, or if the number is unknown; `#unknown` is set then. An open mesh
+   * has none.
+   */
+  async #owed() {
+    if (this.#agent.open) return undefined;
+    try {
+      const { pending, handedOff } = await this.#agent.pendingCount();
+      this.#unknown = undefined;
+      return pending === 0 ? undefined : { pending, handedOff };
+    } catch (error) {
+      this.#unknown = error instanceof Error ? error : new Error(String(error));
+      return undefined;
+    }
+  }
+
+  /** Waits briefly until the daemon has handed off the pending posts, or as many as are still to be printed. */
+  async #handedOff(): Promise<void> {
+    const until = performance.now() + PATIENCE_MS;
+    while (!this.#stop.aborted && performance.now() < until) {
+      const owed = await this.#owed();
+      if (owed === undefined || owed.handedOff >= Math.min(owed.pending, WINDOW, this.#left)) return;
+      await new Promise((resolve) => setTimeout(resolve, ASK_EVERY_MS));
+    }
+  }
+
+  /**
+   * Reports the outcome and returns the exit code.
+   * @throws Plane3Error if nothing was printed but posts may be pending: `client.on-the-way` if there are some,
+   *   `rail.silent` or another error of `pendingCount` if that is unknown.
+   */
+  async end(): Promise<0 | 1> {
+    const { out } = this.#call;
+    await Promise.all(this.#confirming);
+    if (this.#unanswered > 0) {
+      out.remark(
+        `! the broker did not answer ${counted(this.#unanswered, 'confirmation')}; these posts may come again (${this.#why})`,
+      );
+      return 1;
+    }
+    if (this.#options.follow === true || this.#over) return 0;
+    if (this.#printed > 0 && !this.#options.confirm) return 0;
+    const left = await this.#remainder();
+    if (typeof left === 'string') {
+      if (this.#printed === 0) out.text('no new posts');
+      out.remark(`• ${left}`);
+      return 0;
+    }
+    if (this.#printed > 0) {
+      if (left !== undefined) out.remark(`! there may be more: ${left.message}`);
+      return 0;
+    }
+    if (left !== undefined) throw left;
+    out.text('no new posts');
+    return 0;
+  }
+
+  /** Why there may still be posts to read; a notice if the pending ones are all held; undefined if there are none. */
+  async #remainder(): Promise<Error | string | undefined> {
+    const owed = this.#unknown === undefined ? await this.#owed() : undefined;
+    if (owed === undefined) return this.#unknown;
+    const counts = { pending: owed.pending, held: (await this.#agent.deliveredCount()) ?? 0 };
+    return isAllHeld(counts) ? heldNotice(counts) : new Plane3Error('client.on-the-way', owed);
+  }
+}

@@ -1,0 +1,51 @@
+/** `cotal mcp`: serves an agent's tools to an application that speaks MCP. */
+import type { WithAgent } from '../../mcp/connection.ts';
+import { JoinedChannels } from '../../services/local/joined-channels.ts';
+import { asAgent } from '../shared/as-agent.ts';
+import { oneOf } from '../shared/flags.ts';
+import { type Define, examples } from '../shared/frame.ts';
+import { version } from '../shared/version.ts';
+import { establish } from './rejoin.ts';
+
+/** Applications end a call after a minute, of which `inbox` may wait 50 s. */
+const TIMEOUT_MS = 8_000;
+
+export const define: Define = (command, frame) => {
+  command
+    .requiredOption('--as <name>', 'the agent that the application acts as')
+    .option(
+      '--confirm <rule>',
+      'explicit: a post stays pending until the model confirms it or replies to it; shown: until inbox has shown it',
+      oneOf('--confirm', ['explicit', 'shown']),
+      'shown',
+    )
+    .action(
+      frame.action<[options: { as: string; confirm: string }]>(async (call, { as, confirm }) => {
+        const { serveMcp } = await import('../../mcp/server.ts');
+        const more = { timeoutMs: TIMEOUT_MS };
+        const withAgent: WithAgent = (work) =>
+          asAgent(
+            call,
+            as,
+            async (agent, place) => {
+              // This completes joins that were made without a daemon. A connection that has joined also gets posts live,
+              // whose copies a later call would repeat.
+              await establish(agent, new JoinedChannels(place, agent.member), false);
+              return agent.standings().length === 0 ? work(agent) : asAgent(call, as, work, more);
+            },
+            more,
+          );
+        if (process.stdin.isTTY) call.out.remark('• waiting for MCP on stdin; see "cotal mcp --help". Ctrl-C stops it');
+        await serveMcp(
+          { withAgent, version: version(), isExplicit: confirm === 'explicit', warn: frame.warn },
+          call.stopped(),
+        );
+        return 0;
+      }),
+    );
+  command.addHelpText(
+    'after',
+    '\nEnter this command in the MCP settings of the application, which starts it.\nIts tools are inbox, post, channels and history, and confirm with --confirm explicit.',
+  );
+  examples(command, 'cotal mcp --as bob --confirm explicit --root /path/to/workspace');
+};

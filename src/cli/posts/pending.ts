@@ -1,0 +1,81 @@
+/**
+ * `cotal pending`: shows how many posts are pending for each agent. Without a daemon, or while it cannot copy posts,
+ * the number is unknown, which is not the same as zero.
+ */
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import type { ArgsOf, DataOf } from '../../domain/wire/rail.ts';
+import { askAdmin, whyNot } from '../shared/admin-rail.ts';
+import { type Define, examples } from '../shared/frame.ts';
+import { type Opened, principalNamed, withRights } from '../shared/open-mesh.ts';
+import { tellRows } from '../shared/table.ts';
+
+type Owed = DataOf<'owed'>['members'][number];
+
+export const define: Define = (command, frame) => {
+  command.argument('[name]', 'only this agent (default: all that have pending posts)').action(
+    frame.action<[name: string | undefined]>(async (call, name) => {
+      const { out } = call;
+      const place = call.place();
+      const principal = name === undefined ? undefined : principalNamed(name, place);
+      const read = await withRights(place, 'manager', (opened) => readOwed(opened, place.space, principal));
+      if (read.kind === 'unknown') {
+        const { reason } = read;
+        const unknown = { pending: null, handedOff: null, oldestAgeMs: null, givenUp: null, reason };
+        out.answer(
+          { member: principal ?? null, ...unknown },
+          `${out.paint('yellow', '!')} unknown how many posts are pending${principal === undefined ? '' : ` for ${principal}`}: ${reason}`,
+        );
+        return 1;
+      }
+      const rows = read.members.map(({ member, ...owed }) => {
+        const uid = member.slice(member.lastIndexOf('.') + 1);
+        const owner = member.slice(0, member.lastIndexOf('.'));
+        return {
+          record: { member: owner, lifecycleUid: uid, ...owed },
+          cells: [out.paint('bold', owner), textOf(owed)],
+        };
+      });
+      tellRows(out, rows);
+      if (rows.length === 0) out.text('no posts are pending');
+      return 0;
+    }),
+  );
+  examples(command, 'cotal pending', 'cotal pending bob --json');
+};
+
+type Read = { kind: 'read'; members: Owed[] } | { kind: 'unknown'; reason: string };
+
+export async function readOwed({ connection, credential }: Opened, space: string, principal?: string): Promise<Read> {
+  const members: Owed[] = [];
+  for (;;) {
+    const after = members.at(-1)?.member;
+    const args: ArgsOf<'owed'> = {
+      ...(principal === undefined ? {} : { principal }),
+      ...(after === undefined ? {} : { after }),
+    };
+    const answer = await askAdmin({ connection, credential, space }, 'owed', args);
+    if (answer.kind === 'refused' && answer.code !== 'rail.uncopied') {
+      throw new Plane3Error('rail.refused', { op: 'owed', reason: answer.message, code: answer.code });
+    }
+    if (answer.kind !== 'answered') return { kind: 'unknown', reason: whyNot(answer) };
+    members.push(...answer.data.members);
+    if (!answer.data.more || answer.data.members.length === 0) return { kind: 'read', members };
+  }
+}
+
+function textOf({
+  pending,
+  handedOff,
+  oldestAgeMs,
+  givenUp,
+  shortfall,
+  blocked,
+  parked,
+}: Omit<Owed, 'member'>): string {
+  const waiting = pending === handedOff ? '' : `, ${pending - handedOff} of them not handed off yet`;
+  const age = oldestAgeMs === null ? '' : `, the oldest for ${Math.round(oldestAgeMs / 1000)} s`;
+  const given = givenUp === 0 ? '' : `; ${givenUp} kept until its permissions can be found`;
+  const short = shortfall === undefined ? '' : `; ${shortfall.count} not copied, because its quota was reached`;
+  const stuck = blocked ? `; blocked: it has read ${handedOff} without confirming them, and gets no later post` : '';
+  return `${pending === 0 ? 'nothing' : pending} pending${waiting}${age}${given}${short}${stuck}${parked ? `; ${parked} parked` : ''}`;
+}

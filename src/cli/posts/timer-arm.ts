@@ -1,0 +1,114 @@
+/** `cotal timer arm`: requests a workflow timer, and says whether the daemon has set it. */
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Command } from 'commander';
+import { inboxPrefix } from '../../domain/auth/permissions.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { isTimerToken, LATEST_DEADLINE_MS, type Timer, type TimerName } from '../../domain/timers/timers.ts';
+import { readTime } from '../../domain/times.ts';
+import { wordsOfFailure } from '../../services/nats/connection/driver-errors.ts';
+import { Timers } from '../../services/timers/timers.ts';
+import { duration, whole } from '../shared/flags.ts';
+import { type Define, examples } from '../shared/frame.ts';
+import { withRights } from '../shared/open-mesh.ts';
+
+export interface NameOptions {
+  readonly endpoint: string;
+  readonly instance: string;
+  readonly epoch: string;
+}
+interface Options extends NameOptions {
+  readonly generation: number;
+  readonly at?: number;
+  readonly in?: number;
+  readonly wait: number;
+}
+const LOOK_MS = 50;
+export const CENTURY_MS = 36_500 * 86_400_000;
+
+const token = (name: string) => (text: string) => {
+  if (isTimerToken(text)) return text;
+  throw new Plane3Error('timer.token', { name, input: text });
+};
+/** Parses a time with a time zone, or milliseconds since the epoch. */
+function moment(text: string): number {
+  const read = readTime(text.trim());
+  if ('at' in read && read.at >= 0 && read.at <= LATEST_DEADLINE_MS) return read.at;
+  const reason = 'why' in read ? read.why : 'it is out of range';
+  throw new Plane3Error('timer.deadline', { input: text, reason, latest: new Date(LATEST_DEADLINE_MS).toISOString() });
+}
+
+export const withTimerName = (command: Command): Command =>
+  command
+    .argument('<timer>', 'name of the timer', token('the timer'))
+    .requiredOption('--endpoint <token>', 'endpoint that runs the workflow', token('--endpoint'))
+    .requiredOption('--instance <token>', 'instance of the endpoint', token('--instance'))
+    .requiredOption('--epoch <token>', 'epoch of the instance', token('--epoch'));
+
+export const define: Define = (command, frame) => {
+  withTimerName(command)
+    .option(
+      '--generation <n>',
+      'a timer with a higher generation replaces the current one',
+      whole('--generation', 1),
+      1,
+    )
+    .option('--at <time>', 'when it fires, for example 2030-01-31T12:00:00Z', moment)
+    .option(
+      '--in <duration>',
+      'or: how soon it fires: 30s, 5m, 2d, or milliseconds',
+      duration('--in', 'ms', 0, CENTURY_MS),
+    )
+    .option(
+      '--wait <duration>',
+      'how long to wait for the confirmation that it is set: 30s, or milliseconds',
+      duration('--wait', 'ms', 0),
+      5_000,
+    )
+    .action(
+      frame.action<[timerId: string, options: Options]>(async (call, timerId, options) => {
+        const { out } = call;
+        const { endpoint, instance, epoch, generation } = options;
+        if ((options.at === undefined) === (options.in === undefined)) throw new Plane3Error('timer.when', {});
+        const deadline = options.at ?? Date.now() + (options.in ?? 0);
+        const name: TimerName = { endpoint, instance, epoch, timerId };
+        const timer: Timer = { v: 1, timerId, generation, deadline };
+        const place = call.place();
+        const state = await withRights(place, 'scheduler', async ({ connection, credential }) => {
+          const timers = new Timers({
+            connection,
+            inboxPrefix: inboxPrefix(credential.publicKey),
+            space: place.space,
+          });
+          const asked = await timers.ask(name, timer);
+          if (asked.kind !== 'asked') throw new Plane3Error('timer.ask', { timerId, reason: wordsOfFailure(asked) });
+          return out.waiting('waiting for the delivery daemon', seen(timers, name, timer, options.wait));
+        });
+        const at = new Date(deadline).toISOString();
+        out.answer(
+          { timerId, generation, deadline, state: state ?? 'asked' },
+          state === undefined
+            ? `${out.paint('yellow', '!')} ${timerId} is requested, but not set yet: this happens once a delivery daemon is running`
+            : `${out.paint('green', '✓')} ${timerId} (generation ${generation}) ${state === 'armed' ? `is set for ${at}` : 'has fired'}`,
+        );
+        return 0;
+      }),
+    );
+  command.addHelpText(
+    'after',
+    '\nWhen a timer fires, the stream EPT_SPACE gets a message on cotal.SPACE.ept.ENDPOINT.INSTANCE.EPOCH.TIMER.fire.',
+  );
+  examples(
+    command,
+    'cotal timer arm pause1 --endpoint flow --instance i1 --epoch 1 --in 5m',
+    'cotal timer arm pause1 --endpoint flow --instance i1 --epoch 1 --at 2030-01-31T12:00:00Z',
+  );
+};
+
+async function seen(timers: Timers, name: TimerName, timer: Timer, waitMs: number) {
+  const end = performance.now() + waitMs;
+  for (;;) {
+    const state = await timers.stateOf(name, timer);
+    if (state !== undefined || performance.now() >= end) return state;
+    await pause(LOOK_MS);
+  }
+}

@@ -1,0 +1,130 @@
+/** `cotal work`: runs a command for each post of an agent. */
+import type { Agent } from '../../client/client.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { JoinedChannels } from '../../services/local/joined-channels.ts';
+import { INPUTS } from '../../work/command-input.ts';
+import { EXIT_LATER, EXIT_PARK, type Outcome } from '../../work/job.ts';
+import { mustExist } from '../../work/run.ts';
+import { work } from '../../work/worker.ts';
+import { asAgent, warningsOf } from '../shared/as-agent.ts';
+import { duration, oneOf, whole } from '../shared/flags.ts';
+import { type Call, type Define, examples } from '../shared/frame.ts';
+import type { Output } from '../shared/output.ts';
+import { establish } from './rejoin.ts';
+
+interface Options {
+  readonly as: string;
+  readonly reply?: true;
+  readonly input?: (typeof INPUTS)[number];
+  readonly timeout?: number;
+  readonly grace?: number;
+  readonly attempts?: number;
+  readonly backoff?: number;
+  readonly pause?: number;
+  readonly maxHops?: number;
+  readonly limit?: number;
+}
+
+const DAY_MS = 86_400_000;
+const [STDOUT, STDERR] = [1, 2];
+
+const RULES = `
+The command gets the post on stdin, and COTAL_FROM, COTAL_CHANNEL, COTAL_ID and
+COTAL_ATTEMPT in its environment. Exit 0 confirms the post, ${EXIT_PARK} parks it, and ${EXIT_LATER}
+means "not now" and costs no attempt. After any other exit it is run again.`;
+
+/** A bare number counts seconds, as for timeout(1). */
+const time = (name: string) => (text: string) =>
+  /^\s*\d+\s*$/.test(text) ? 1_000 * whole(name, 1, DAY_MS / 1_000)(text) : duration(name, 'ms', 1, DAY_MS)(text);
+
+export const define: Define = (command, frame) => {
+  command
+    .usage('--as <name> [options] -- <command...>')
+    .argument('<command...>', 'the program and its arguments; no shell is used')
+    .requiredOption('--as <name>', 'the agent whose posts are worked on')
+    .option('--reply', "post the command's stdout as the answer")
+    .option('--input <form>', 'text, or json for the whole post (default: text)', oneOf('--input', INPUTS))
+    .option('--attempts <n>', 'park a post after this many failed runs (default: 3)', whole('--attempts', 1))
+    .option('--timeout <duration>', 'end a run after this time: 90s, 5m, or seconds (default: 30m)', time('--timeout'))
+    .option('--grace <duration>', 'time between TERM and KILL (default: 5s)', time('--grace'))
+    .option('--backoff <duration>', 'first wait before a run is repeated (default: 1s)', time('--backoff'))
+    .option('--pause <duration>', 'first pause once three posts in a row have failed (default: 1m)', time('--pause'))
+    .option('--max-hops <n>', 'longest chain of replies between workers (default: 8)', whole('--max-hops', 1))
+    .option('--limit <n>', 'stop after this many posts', whole('--limit', 1))
+    .action(
+      frame.action<[words: string[], options: Options]>(async (call, words, options) => {
+        // Without it, an option of the command could be taken for one of ours.
+        if (process.argv.at(-words.length - 1) !== '--') {
+          throw new Plane3Error('cli.usage', { reason: 'the command goes last, after "--"', command: 'cotal work' });
+        }
+        mustExist(words[0] ?? '');
+        const stop = call.stopped();
+        const more = { journal: warningsOf(call.out), presence: { kind: 'agent' } };
+        // This completes joins that were made without a daemon. A connection that has joined also gets posts live,
+        // which nothing keeps if their run fails.
+        await asAgent(call, options.as, async (agent, place) => {
+          if (agent.open) throw new Plane3Error('mesh.open', { space: agent.space });
+          const { refusals } = await establish(agent, new JoinedChannels(place, agent.member), false);
+          for (const refusal of refusals) call.out.remark(`! ${refusal}`);
+          await checkRights(call.out, agent, options);
+        });
+        await asAgent(call, options.as, (agent) => workAs(call, agent, words, { ...options, stop }), more);
+        return 0;
+      }),
+    );
+  command.addHelpText('after', RULES);
+  examples(
+    command,
+    'cotal work --as bob -- ./handle.sh',
+    'cotal work --as bob --reply -- codex exec --skip-git-repo-check -',
+    'cotal work --as bob --input json --limit 1 -- jq .from',
+  );
+};
+
+async function checkRights(out: Output, agent: Agent, { reply }: Options): Promise<void> {
+  const member = agent.principal;
+  if (reply && (await agent.grant()).post.length === 0) throw new Plane3Error('work.mute', { member });
+  const memberships = await agent.memberships().catch(() => undefined);
+  if (memberships?.every(({ state }) => state === 'left')) {
+    out.remark(`! ${member} is a member of no channel; "cotal join" makes it one`);
+  }
+}
+
+function workAs({ out }: Call, agent: Agent, command: string[], options: Options & { stop: AbortSignal }) {
+  out.remark(`• working as ${agent.principal}; Ctrl-C stops it`);
+  return work({
+    agent,
+    command,
+    stop: options.stop,
+    input: options.input ?? 'text',
+    stdout: options.reply ? 'reply' : out.json ? STDERR : STDOUT,
+    attempts: options.attempts ?? 3,
+    timeoutMs: options.timeout ?? 30 * 60_000,
+    graceMs: options.grace ?? 5_000,
+    backOffMs: options.backoff ?? 1_000,
+    pauseMs: options.pause ?? 60_000,
+    mostHops: options.maxHops ?? 8,
+    remaining: options.limit ?? null,
+    tell: (outcome) => (out.json ? out.answer(outcome, '') : out.remark(lineOf(outcome))),
+    warn: (line) => out.remark(`! ${line}`),
+    tellPause: ({ streak, waitMs }) =>
+      out.remark(`! ${streak} posts in a row have failed; pausing for ${waitMs / 1_000} s`),
+  });
+}
+
+function lineOf({ outcome, channel, seq, from, attempt, reason, replySeq, waitMs = 0 }: Outcome): string {
+  const post = `${channel} #${seq} of ${from}`;
+  const again = `next run in ${waitMs / 1_000} s`;
+  switch (outcome) {
+    case 'confirmed':
+      return `✓ ${post}: ${reason ?? (replySeq === undefined ? 'done' : `answered by #${replySeq}`)}`;
+    case 'failed':
+      return `! ${post}: attempt ${attempt} failed (${reason}); ${again}`;
+    case 'deferred':
+      return `• ${post}: not now; ${again}`;
+    case 'parked':
+      return `✗ ${post} is parked: ${reason}; see "cotal parked"`;
+    case 'withdrawn':
+      return `• ${post} is no longer pending`;
+  }
+}

@@ -1,0 +1,61 @@
+/** `cotal hosted serve`: runs the provider plane in this process with a single SQLite file, without Cloudflare. */
+import type { Watch } from '../../inspector/watch.ts';
+import { serveHosted } from '../../provider/server/serve.ts';
+import type { ExitCode } from '../shared/failure.ts';
+import { filled, portOf } from '../shared/flags.ts';
+import { type Define, examples } from '../shared/frame.ts';
+import { journalOf } from '../shared/journal.ts';
+import { inspectFlag, inspectPort, watched } from '../shared/watching.ts';
+
+interface Flags {
+  readonly db: string;
+  readonly host: string;
+  readonly port: number;
+  readonly inspect?: number | true;
+}
+
+export const define: Define = (command, frame) => {
+  command
+    .requiredOption('--db <file>', 'database file (created if it does not exist)', filled('--db'))
+    .option('--host <address>', 'address to listen on', filled('--host'), '127.0.0.1')
+    .option('--port <n>', 'port to listen on, 0 for any free one', portOf('--port'), 8787)
+    .option(
+      inspectFlag,
+      'allow "cotal inspect", on this port (default: any free one); needs a workspace',
+      portOf('--inspect'),
+    )
+    .action(
+      frame.action(async (call, { db, host, port, inspect: asked }: Flags): Promise<ExitCode> => {
+        const stopped = call.stopped();
+        const journal = journalOf('hosted');
+        const inspect = inspectPort(asked);
+        const place = inspect === undefined ? undefined : call.place();
+        let watch: Watch | undefined;
+        const server = await serveHosted({
+          db,
+          host,
+          port,
+          env: process.env,
+          journal,
+          look: (step) => watch?.hand(step),
+        });
+        // Start the inspector only now, so that a server that fails to start opens no port and does not replace the
+        // address of a running one.
+        if (place !== undefined) watch = await watched({ ...place, what: 'hosted', journal, inspect });
+        call.out.answer({ url: server.url, db }, `  Nodes connect to ${server.url}/v1/node/ws. Press Ctrl-C to stop.`);
+        await new Promise<void>((resolve) => {
+          stopped.addEventListener('abort', () => resolve());
+          if (stopped.aborted) resolve();
+        });
+        await server.stop();
+        await watch?.close();
+        return 0;
+      }),
+    );
+  examples(
+    command,
+    'cotal hosted serve --db ./hosted.db',
+    'cotal hosted serve --db ./hosted.db --inspect',
+    'HOSTED_REAP_MS=60000 cotal hosted serve --db ./hosted.db --port 0',
+  );
+};

@@ -1,0 +1,283 @@
+/**
+ * `cotal provider`: connects to a hosted node as one of its providers, and stays connected in the foreground. Messages
+ * for mapped agents become pending entries of members in the local space. Messages for other agents are printed, and
+ * acknowledged once the system has accepted the output.
+ */
+import { randomUUID } from 'node:crypto';
+import { readNumbers } from '../../domain/config.ts';
+import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { type Member, parsePrincipal, readMember } from '../../domain/names.ts';
+import { bridgedChannels, coverBridged, parseMap } from '../../domain/provider/bridge.ts';
+import { readLinkNumbers } from '../../domain/provider/link-numbers.ts';
+import { listAgents } from '../../manager/roster.ts';
+import { Bridge } from '../../provider/link/bridge.ts';
+import type { LinkHealth } from '../../provider/link/health.ts';
+import { checkNames, parseBase, startHostedLink, type TokenFrom } from '../../provider/link/hosted-link.ts';
+import type { Deliveries, Delivery } from '../../provider/link/ports.ts';
+import { onceResolved } from '../../services/daemon/bind-name-wait.ts';
+import { meshKeys } from '../../services/local/auth-store.ts';
+import { systemClock } from '../../services/local/clock.ts';
+import { readIfThere, writeAtomic } from '../../services/local/files.ts';
+import { mint } from '../../services/local/mint.ts';
+import { bridgeMarks, hostedTokens } from '../../services/local/provider-files.ts';
+import { connectOnce } from '../../services/nats/connection/connect.ts';
+import { unresolvedName } from '../../services/nats/connection/driver-errors.ts';
+import { HostedEntries } from '../../services/nats/streams/hosted-entries.ts';
+import type { Journal } from '../../services/ports.ts';
+import { Tally } from '../../services/tally.ts';
+import { askAdmin } from '../shared/admin-rail.ts';
+import type { ExitCode } from '../shared/failure.ts';
+import { duration, list, portOf } from '../shared/flags.ts';
+import { type Call, type Define, examples } from '../shared/frame.ts';
+import { journalOf } from '../shared/journal.ts';
+import { type Opened, withRights } from '../shared/open-mesh.ts';
+import { version } from '../shared/version.ts';
+import { inspectFlag, inspectPort, watched } from '../shared/watching.ts';
+import { brokerOf, type Place } from '../shared/workspace.ts';
+
+interface Flags {
+  readonly url: string;
+  readonly nodeId: string;
+  readonly nodeName?: string;
+  readonly provider: string;
+  readonly token?: string;
+  readonly tokenFile?: string;
+  readonly map?: readonly string[];
+  readonly agent?: readonly string[];
+  readonly healthFile?: string;
+  readonly poll: number;
+  readonly inspect?: number | true;
+}
+
+const HALF_A_DAY_MS = 12 * 3_600_000;
+const DAY_S = 24 * 3_600;
+
+export const define: Define = (command, frame) => {
+  command
+    .requiredOption('--url <address>', 'address of the provider plane')
+    .requiredOption('--node-id <id>', 'id of your node there')
+    .option('--node-name <name>', 'name of the node (default: its id)')
+    .option('--provider <name>', 'name of this provider on the node', 'broker')
+    .option('--token <token>', 'token of the node (visible to other processes; prefer --token-file)')
+    .option('--token-file <file>', 'file with the token of the node (default: COTAL_NODE_TOKEN)')
+    .option('--map <names>', 'agents to deliver to, as hostedName=owner.name, separated by commas', list)
+    .option('--agent <names>', 'further hosted agents, separated by commas, whose messages are printed', list)
+    .option('--health-file <file>', 'write the state of the connection to this file, as JSON')
+    .option(
+      '--poll <duration>',
+      'how often to check which messages were confirmed: 2s, or milliseconds',
+      duration('--poll', 'ms', 10),
+      1_000,
+    )
+    .option(
+      inspectFlag,
+      'allow "cotal inspect", on this port (default: any free one); needs a workspace',
+      portOf('--inspect'),
+    )
+    .action(frame.action(async (call, flags: Flags): Promise<ExitCode> => provide(call, flags)));
+  examples(
+    command,
+    'cotal provider --url wss://plane.example --node-id n1 --token-file ./node.token --map Ann=local.ann',
+    'COTAL_WORKSPACE_KEY=… cotal provider --url ws://127.0.0.1:8787 --node-id n1 --agent Ann --json',
+  );
+};
+
+async function provide(call: Call, flags: Flags): Promise<ExitCode> {
+  const { url, nodeId, nodeName = nodeId, provider, map: mapped = [], agent: printed = [] } = flags;
+  const base = parseBase(url);
+  const numbers = readLinkNumbers(process.env);
+  const map = parseMap(mapped);
+  checkNames({ node: nodeId, 'node name': nodeName, provider });
+  for (const name of printed) checkNames({ agent: name });
+  const agents = [...new Set([...map.keys(), ...printed])];
+  if (agents.length === 0) throw new Plane3Error('link.no-agents', {});
+  const tokens = tokensOf(flags);
+  const journal = journalOf('provider');
+  const stopped = call.stopped();
+  const setting = { base, nodeId, map, journal, pollMs: flags.poll };
+  const bridge = map.size === 0 ? undefined : await bridgeOf(call, setting);
+  const print = printing(call);
+  const deliveries: Deliveries = {
+    take: (delivery) => (map.has(delivery.agent) ? bridge?.bridge.take(delivery) : print.take(delivery)),
+  };
+  const inspect = inspectPort(flags.inspect);
+  const watch =
+    inspect === undefined ? undefined : await watched({ ...call.place(), what: 'provider', journal, inspect });
+  const link = startHostedLink({
+    base,
+    tokens,
+    node: {
+      nodeId,
+      nodeName,
+      provider: { name: provider, instance: randomUUID() },
+      version: version(),
+      maxAgents: agents.length,
+    },
+    agents,
+    numbers,
+    deliveries,
+    journal,
+    onHealth: healthTo(call, journal, flags.healthFile),
+    ...(watch === undefined ? {} : { inspect: watch.inspect }),
+  });
+  stopped.addEventListener('abort', () => link.stop());
+  if (stopped.aborted) link.stop();
+  const ended = await link.ended;
+  await bridge?.close();
+  await watch?.close();
+  if (ended.end === 'stopped') return 0;
+  if (ended.failure?.code === 'node_token_proof_required') call.out.remark(`  ${ended.failure.message}`);
+  call.out.remark('  No message was lost. Run the command again with a valid token for the node.');
+  return 1;
+}
+
+function tokensOf({ token, tokenFile, nodeId }: Flags): TokenFrom {
+  if (tokenFile !== undefined) return { kind: 'read', read: () => readText(tokenFile) };
+  const given = token ?? process.env.COTAL_NODE_TOKEN ?? '';
+  if (given !== '') return { kind: 'read', read: () => given };
+  const workspaceKey = process.env.COTAL_WORKSPACE_KEY ?? '';
+  if (workspaceKey === '') throw new Plane3Error('link.no-token', { node: nodeId });
+  return { kind: 'made', workspaceKey, store: hostedTokens() };
+}
+
+/** Undefined if the file cannot be read now; the link tries again. */
+function readText(path: string): string | undefined {
+  try {
+    return readIfThere(path);
+  } catch {
+    return undefined;
+  }
+}
+
+const printing = (call: Call): Deliveries => ({
+  take(delivery: Delivery) {
+    const { agent, agentId, seq, msgId, mode, payload, isRepeat } = delivery;
+    const record = { agent, agentId, seq, id: msgId, mode, payload, repeat: isRepeat };
+    const text = `${call.out.paint('bold', agent)} ${seq}${isRepeat ? ' (again)' : ''}  ${JSON.stringify(payload.data)}`;
+    void call.out.delivered(record, text).then((taken) => {
+      if (taken) delivery.confirm();
+    });
+  },
+});
+
+/**
+ * Keeps the health file up to date, and with `--json` prints a line for each change of state. If the file cannot be
+ * written, the command logs that and continues.
+ */
+function healthTo(call: Call, journal: Journal, file: string | undefined): (health: LinkHealth) => void {
+  let state: string | undefined;
+  let written = '';
+  let isTold = false;
+  const keep = (path: string, health: LinkHealth): void => {
+    const { counters: _, ...steady } = health;
+    const text = JSON.stringify(steady);
+    if (text === written) return;
+    try {
+      writeAtomic(path, `${JSON.stringify(health)}\n`, 0o600);
+      written = text;
+      isTold = false;
+    } catch (error) {
+      if (!isTold) journal.tell('link.health-unwritten', { why: messageOf(error) });
+      isTold = true;
+    }
+  };
+  return (health) => {
+    if (file !== undefined) keep(file, health);
+    if (health.state === state) return;
+    state = health.state;
+    if (call.out.json) call.out.answer({ health }, '');
+  };
+}
+
+interface BridgeSetting {
+  readonly base: URL;
+  readonly nodeId: string;
+  readonly map: ReadonlyMap<string, string>;
+  readonly journal: Journal;
+  readonly pollMs: number;
+}
+
+async function bridgeOf(call: Call, { base, nodeId, map, journal, pollMs }: BridgeSetting) {
+  const place = call.place();
+  const members = await onceResolved(() => membersOf(place, { map, nodeId }), {
+    clock: systemClock,
+    numbers: readNumbers(process.env),
+    unresolved: unresolvedName,
+    tell: (facts) => journal.tell('link.nameless', facts),
+    signal: call.stopped(),
+  });
+  const inbox = new HostedEntries({
+    space: place.space,
+    writer: 'provider-link',
+    timeoutMs: 5_000,
+    renewAfterMs: HALF_A_DAY_MS,
+    dial: () => dialSpace(place),
+  });
+  const bridge = new Bridge({
+    inbox,
+    members,
+    space: place.space,
+    node: nodeId,
+    marks: bridgeMarks({ ...place, origin: base.origin, nodeId }),
+    journal,
+    tally: new Tally(),
+    handOff: (principals) => void handOff(place, principals),
+    pollMs,
+  });
+  return {
+    bridge,
+    async close() {
+      await bridge.stop();
+      await inbox.close();
+    },
+  };
+}
+
+/** Errors are ignored: a daemon that does not answer now finds the entries later by itself. */
+async function handOff(place: Place, principals: readonly string[]): Promise<void> {
+  const { space } = place;
+  const ask = (opened: Opened) =>
+    Promise.all(principals.map((principal) => askAdmin({ ...opened, space }, 'handOff', { principal })));
+  await withRights(place, 'manager', ask).catch(() => {});
+}
+
+/** Connects with the permissions of the delivery daemon. The credential is created here and kept only in memory. */
+async function dialSpace(place: Place) {
+  const { url, tls } = brokerOf(place);
+  const keys = await meshKeys({ ...place, create: false });
+  const credential = await mint(keys, {
+    profile: { profile: 'delivery', space: place.space },
+    name: 'local.provider',
+    lifeS: DAY_S,
+  });
+  const connection = await connectOnce({
+    url,
+    name: 'cotal provider',
+    credential,
+    ...(tls === undefined ? {} : { tls }),
+  });
+  return { connection, publicKey: credential.publicKey };
+}
+
+/**
+ * The current lifecycle of each mapped agent.
+ * @throws Plane3Error `link.no-agent`; `link.no-grant` if an agent may read nothing of what arrives for it.
+ */
+async function membersOf(
+  place: Place,
+  { map, nodeId }: Pick<BridgeSetting, 'map' | 'nodeId'>,
+): Promise<Map<string, Member>> {
+  const listed = await withRights(place, 'manager', ({ connection }) => listAgents({ connection, space: place.space }));
+  const members = new Map<string, Member>();
+  for (const [hosted, principal] of map) {
+    const found = listed.find((each) => each.principal === parsePrincipal(principal) && each.state === 'active');
+    const member = readMember(`${principal}.${found?.lifecycleUid ?? ''}`);
+    if (member === undefined) throw new Plane3Error('link.no-agent', { agent: principal });
+    // If its permissions cannot be read, what arrives waits.
+    const read = found?.read ?? null;
+    if (read !== null && !coverBridged(read, nodeId))
+      throw new Plane3Error('link.no-grant', { agent: principal, channels: bridgedChannels(nodeId) });
+    members.set(hosted, member);
+  }
+  return members;
+}

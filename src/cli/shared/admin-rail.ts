@@ -1,0 +1,46 @@
+/** Sends a request from the command line to the delivery daemon's rail for managers. */
+import type { NatsConnection } from '@nats-io/nats-core';
+import { inboxPrefix } from '../../domain/auth/permissions.ts';
+import type { AdminOp, ArgsOf } from '../../domain/wire/rail.ts';
+import type { Credential } from '../../services/credential.ts';
+import { GatedBroker } from '../../services/nats/connection/gated-broker.ts';
+import { askRail, type RailAnswer } from '../../services/nats/rails/rail-client.ts';
+import { CLI_PRINCIPAL } from './open-mesh.ts';
+
+const TIMEOUT_MS = 10_000;
+
+export const gated = ({
+  connection,
+  credential,
+}: {
+  connection: NatsConnection;
+  credential: Credential;
+}): GatedBroker =>
+  new GatedBroker({
+    connection,
+    inboxPrefix: inboxPrefix(credential.publicKey),
+    timeoutMs: TIMEOUT_MS,
+    gate: () => (connection.isClosed() ? 'the connection is closed' : undefined),
+  });
+
+export function askAdmin<O extends AdminOp>(
+  of: { connection: NatsConnection; credential: Credential; space: string },
+  op: O,
+  args: ArgsOf<O>,
+): Promise<RailAnswer<O>> {
+  return askRail({ broker: gated(of), space: of.space, principal: CLI_PRINCIPAL, op, args });
+}
+
+/** Describes why there is no answer. */
+export function whyNot(answer: Exclude<RailAnswer<AdminOp>, { kind: 'answered' }>): string {
+  switch (answer.kind) {
+    case 'silent':
+      return `no delivery daemon answers (${answer.why})`;
+    case 'unreadable':
+      return 'the reply of the delivery daemon is invalid';
+    case 'denied':
+      return `the broker denied ${answer.subject}`;
+    case 'refused':
+      return answer.message;
+  }
+}

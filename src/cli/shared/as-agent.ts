@@ -1,0 +1,78 @@
+/** Runs a command as an agent, with its credential from this workspace or from the file of `cotal agent export`. */
+
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { type Agent, type AgentOptions, connectAgent } from '../../client/client.ts';
+import { brokerIn } from '../../domain/client/agent-file.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { type LogName, logCatalogue, operatorLine } from '../../domain/log-events/catalogue.ts';
+import { readIfThere } from '../../services/local/files.ts';
+import { cotalHome } from '../../services/local/nats-binary.ts';
+import type { Journal } from '../../services/ports.ts';
+import type { Call } from './frame.ts';
+import { actorNamed, agentCreds, isOpen } from './open-mesh.ts';
+import type { Output } from './output.ts';
+import { brokerOf, type Place } from './workspace.ts';
+
+/** Generous, so that a short-lived process on a busy machine does not mistake its own slowness for a missing answer. */
+const TIMEOUT_MS = 10_000;
+
+/** Connects as the agent, runs `work`, and disconnects. */
+export async function asAgent<T>(
+  call: Call,
+  name: string,
+  work: (agent: Agent, place: Place) => Promise<T>,
+  more: Partial<AgentOptions> = {},
+): Promise<T> {
+  const { agent, place } = await connectAs(call, name, more);
+  try {
+    return await work(agent, place);
+  } finally {
+    await agent.close();
+  }
+}
+
+/** @param name Of an agent, or the path of its file. `place` is where its joined channels are remembered. */
+async function connectAs(
+  call: Call,
+  name: string,
+  more: Partial<AgentOptions> = {},
+): Promise<{ agent: Agent; place: Place }> {
+  const usual = { journal: warningsOf(call.out), timeoutMs: TIMEOUT_MS, ...more };
+  if (name.includes('/') || (name.includes('.') && existsSync(name))) {
+    const agent = await connectAgent({ creds: () => exported(name), ...usual });
+    return { agent, place: { root: join(cotalHome(), 'exported'), space: agent.space } };
+  }
+  const place = call.place();
+  const address = brokerOf(place);
+  const agent = await connectAgent({
+    url: address.url,
+    ...(isOpen(address)
+      ? { open: { space: place.space, name: actorNamed(name) } }
+      : { creds: () => agentCreds(place, name, address) }),
+    ...(address.tls === undefined ? {} : { tls: address.tls }),
+    ...usual,
+  });
+  return { agent, place };
+}
+
+function exported(path: string): string {
+  const text = readIfThere(path, 1);
+  if (text !== undefined && brokerIn(text) !== undefined) return text;
+  const reason = text === undefined ? 'there is no such file' : 'it is not a file of "cotal agent export"';
+  throw new Plane3Error('credential.unreadable', { path, reason });
+}
+
+/** Events that the command's own output already covers. */
+const ANSWERED: readonly LogName[] = ['client.unestablished', 'client.durable', 'client.left'];
+
+/** Prints log events as remarks. `all` includes those that the output of a short command already covers. */
+export function warningsOf(out: Output, all = false): Journal {
+  return {
+    tell: (event, ...[facts]) => {
+      const line = operatorLine(event, (facts ?? {}) as never);
+      const wanted = all || (logCatalogue[event].level !== 'info' && !ANSWERED.includes(event));
+      if (line !== undefined && wanted) out.remark(line);
+    },
+  };
+}

@@ -1,0 +1,57 @@
+/** Reports a failed command: an error on stderr, with `--json` also an object on stdout, and an exit code. */
+import { CommanderError } from 'commander';
+import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { validSpelling } from '../../domain/names.ts';
+import { DASH_HINT } from './ambiguous-arguments.ts';
+import type { Output } from './output.ts';
+
+/** 0: done, or asked to stop. 1: refused or failed. 2: a repair was refused. 64: wrong usage. */
+export type ExitCode = 0 | 1 | 2 | 64;
+
+/** Prints what happened and what to do next. Returns the exit code. */
+export function tellFailure(error: unknown, out: Output, command: string): number {
+  if (error instanceof CommanderError) {
+    if (error.exitCode === 0) return 0;
+    const hint =
+      error.code === 'commander.unknownOption' && ['cotal post', 'cotal ask'].includes(command) ? `; ${DASH_HINT}` : '';
+    return tellFailure(
+      new Plane3Error('cli.usage', { reason: usageOf(error) + hint, command }, { cause: error }),
+      out,
+      command,
+    );
+  }
+  // Such as a full disk, or a directory that is not ours.
+  if (error instanceof Error && 'syscall' in error) {
+    return tellFailure(new Plane3Error('system.refused', { reason: error.message }, { cause: error }), out, command);
+  }
+  const known = error instanceof Plane3Error;
+  const message = messageOf(error);
+  const code = known ? error.code : 'unexpected';
+  const help = known ? helpOf(error) : 'This is an internal error. Please report it with the stack trace above.';
+  if (!known && error instanceof Error && error.stack !== undefined) process.stderr.write(`${error.stack}\n`);
+  out.remark(`✗ ${message}`);
+  out.remark(`  ${help}`);
+  try {
+    if (out.json) out.answer({ error: { code, message, help } }, '');
+  } catch {
+    // It may be stdout that cannot be written.
+  }
+  return known ? error.exit : 1;
+}
+
+function helpOf(error: Plane3Error): string {
+  const spelling = validSpelling(error);
+  return spelling === undefined ? error.help : `Did you mean ${spelling}? ${error.help}`;
+}
+
+/**
+ * Commander's own message, including its suggestion. If only a group such as `cotal agent` was given, says that a
+ * command is missing.
+ */
+const usageOf = ({ code, message }: CommanderError): string =>
+  code === 'commander.help'
+    ? 'a command is missing'
+    : message
+        .replace(/^error: /, '')
+        .replaceAll('\n', ' ')
+        .trim();

@@ -1,0 +1,74 @@
+/** Parsers for arguments and options. They throw before the command has done anything. */
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { parsePattern } from '../../domain/names.ts';
+import { readDuration } from '../../domain/times.ts';
+
+/** Splits a list at its commas and trims the parts: `a, b`. The lists of a repeated option add up. */
+export function list(text: string, before?: readonly string[]): string[] {
+  const parts = text
+    .split(',')
+    .map((part) => part.trim())
+    .filter((part) => part !== '');
+  if (parts.length === 0 && text.includes(',')) throw new Plane3Error('flag.empty', { name: 'every part of a list' });
+  return [...new Set([...(before ?? []), ...parts])];
+}
+
+/** A list of agents, which spaces and semicolons separate too. */
+export const names = (text: string, before?: readonly string[]): string[] =>
+  list(text.trim().replace(/[\s;]+/g, ','), before);
+
+/** Addresses of servers, which are passed on as one text. */
+export const urls = (text: string, before?: string): string => (before === undefined ? text : `${before},${text}`);
+
+/** Spaces do not separate patterns: `team >` would grant everything. */
+export const patterns = (text: string, before?: readonly string[]): string[] =>
+  list(text, before).map((pattern) => parsePattern(pattern.replace(/^#(?=\w)/, '')));
+
+/** Any text but an empty one, which an unset variable of a script leaves. */
+export const filled =
+  (name: string) =>
+  (text: string): string => {
+    if (text !== '') return text;
+    throw new Plane3Error('flag.empty', { name });
+  };
+
+/** A whole number in a range. `name` is the option's name, for the error message. */
+export const whole =
+  (name: string, least: number, most: number = 2 ** 31 - 1) =>
+  (text: string): number => {
+    const value = /^\d{1,15}$/.test(text.trim()) ? Number(text) : Number.NaN;
+    if (value >= least && value <= most) return value;
+    throw new Plane3Error('number.positive', { name, input: text, least, most });
+  };
+
+/** A duration such as `5m`, as a number of `unit`, which is also what a bare number counts. */
+export const duration =
+  (name: string, unit: 'ms' | 's' | 'min', least: number, most: number = 2 ** 31 - 1) =>
+  (text: string): number => {
+    if (/^\s*-?\d+\s*$/.test(text)) return whole(name, least, most)(text);
+    const value = readDuration(text.trim()) / readDuration(`1${unit}`);
+    if (value >= least && value <= most) return value;
+    throw new Plane3Error('number.duration', { name, input: text, least, most, unit });
+  };
+
+const MOST_PORT = 65_535;
+
+/** A port number; 0 stands for any free port. */
+export const portOf = (name: string): ((text: string) => number) => whole(name, 0, MOST_PORT);
+
+/** A parser that also lists the accepted words, for completions. */
+export interface WordReader<Word extends string> {
+  (text: string): Word;
+  readonly words: readonly Word[];
+}
+
+/** Accepts one of the given words. */
+export const oneOf = <const Word extends string>(name: string, words: readonly Word[]): WordReader<Word> =>
+  Object.assign(
+    (text: string): Word => {
+      const found = words.find((word) => word === text.trim().toLowerCase());
+      if (found !== undefined) return found;
+      throw new Plane3Error('flag.word', { name, input: text, words: words.join(', ') });
+    },
+    { words },
+  );

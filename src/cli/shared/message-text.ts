@@ -1,0 +1,44 @@
+/** Formats a post for a terminal, and as a line of JSON. */
+import { terminalText } from '../../domain/terminal-text.ts';
+import type { Message, Part } from '../../domain/wire/message.ts';
+import type { Output } from './output.ts';
+
+export interface ShownPost {
+  readonly message: Message;
+  readonly channel: string;
+  readonly seq: number | null;
+  readonly durable: boolean;
+  readonly redelivered?: boolean;
+}
+
+/** The message with `channel`, `seq` and `durable`, which replace fields of the same name in the message. */
+export const lineOf = ({ message, channel, seq, durable, redelivered }: ShownPost): object => ({
+  ...message,
+  channel,
+  seq,
+  durable,
+  ...(redelivered === true ? { redelivered } : {}),
+});
+
+export function textOf(out: Output, { message, channel, seq, durable }: ShownPost): string {
+  const place = `${channel}${seq === null ? '' : ` #${seq}`}${durable ? '' : ' (live)'}`;
+  const mentions = message.mentions?.length ? ` → ${terminalText(message.mentions.join(', '))}` : '';
+  const head = `${out.paint('dim', place)} ${out.paint('bold', terminalText(message.from.id))}${mentions}${threadOf(message)}`;
+  // Further lines are set off, so that none can pass for a post of somebody else.
+  return `${head}: ${message.parts.map(partText).join(' ')}`.replaceAll('\n', '\n  │ ');
+}
+
+/** The ids are quoted, because their sender may have put anything into them. */
+function threadOf({ replyTo, contextId }: Message): string {
+  const notes = Object.entries({ 'reply to': replyTo, context: contextId }).flatMap(([name, id]) =>
+    id ? [`${name} ${terminalText(JSON.stringify(id))}`] : [],
+  );
+  return notes.length === 0 ? '' : ` (${notes.join(', ')})`;
+}
+
+function partText(part: Part): string {
+  if (part.kind === 'text') return terminalText(part.text);
+  if (part.kind === 'data') return terminalText(JSON.stringify(part.data));
+  if (part.kind === 'artifact') return `[${terminalText(part.name)}]`;
+  return `[${terminalText(part.kind)}]`;
+}

@@ -1,0 +1,118 @@
+/**
+ * Connects a command to the mesh. Each connection gets a new short-lived credential, signed with the workspace's own
+ * keys. Also finds the credentials of agents that `cotal agent add` has written:
+ *
+ *   <root>/.cotal/space.<key>/agents/<owner>.<actor>.creds     (0600)
+ */
+
+import { basename, dirname } from 'node:path';
+import type { NatsConnection } from '@nats-io/nats-core';
+import { accountOf } from '../../domain/auth/claims.ts';
+import type { Profile } from '../../domain/auth/profiles.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { parsePrincipal, parseToken } from '../../domain/names.ts';
+import { type Credential, readCreds } from '../../services/credential.ts';
+import { accountsOf, type MeshKeys, meshKeys } from '../../services/local/auth-store.ts';
+import { namesIn, readIfThere } from '../../services/local/files.ts';
+import { agentCredsPath, mint } from '../../services/local/mint.ts';
+import { connectOnce } from '../../services/nats/connection/connect.ts';
+import { dialError } from '../../services/nats/connection/dial-error.ts';
+import { type BrokerAddress, brokerOf, type Place } from './workspace.ts';
+
+/** The principal of the command line in its requests to daemon and manager. */
+export const CLI_PRINCIPAL = 'local.cli';
+/** Lifetime of a command's credential, in seconds. */
+const COMMAND_LIFE_S = 600;
+
+export type MintedProfile = 'manager' | 'operator' | 'provisioner' | 'observer' | 'scheduler' | 'storage';
+
+export interface Opened {
+  readonly connection: NatsConnection;
+  readonly keys: MeshKeys;
+  /** The credential of this connection. */
+  readonly credential: Credential;
+}
+
+/**
+ * Connects with the permissions of a profile, runs `work`, and disconnects.
+ * @throws Plane3Error `auth.missing` if the workspace has no keys for this space, `broker.unreachable` with the URL
+ *   and the reason.
+ */
+export async function withRights<T>(
+  place: Place,
+  profile: MintedProfile,
+  work: (opened: Opened) => Promise<T>,
+  lifeS: number = COMMAND_LIFE_S,
+): Promise<T> {
+  const address = brokerOf(place);
+  if (isOpen(address)) throw new Plane3Error('mesh.open', { space: place.space });
+  const keys = await meshKeys({ ...place, create: false });
+  const credential = await mint(keys, {
+    profile: profileOf(profile, place, keys),
+    name: CLI_PRINCIPAL,
+    lifeS,
+  });
+  const connection = await dial(address, credential);
+  try {
+    return await work({ connection, keys, credential });
+  } finally {
+    await connection.close();
+  }
+}
+
+function profileOf(profile: MintedProfile, { space }: Place, keys: MeshKeys): Profile {
+  switch (profile) {
+    case 'manager':
+    case 'operator':
+      return { profile, space, principal: CLI_PRINCIPAL };
+    case 'provisioner':
+    case 'scheduler':
+    case 'storage':
+      return { profile, space };
+    case 'observer':
+      return { profile, accounts: accountsOf(keys.space) };
+  }
+}
+
+async function dial({ url, tls }: BrokerAddress, credential: Credential): Promise<NatsConnection> {
+  try {
+    return await connectOnce({ url, name: 'cotal', credential, ...(tls === undefined ? {} : { tls }) });
+  } catch (error) {
+    throw dialError(url, error);
+  }
+}
+
+/** Whether this is an open mesh: no accounts, no credentials, live messages only. */
+export const isOpen = ({ record }: BrokerAddress): boolean => record !== undefined && record.accountKey === undefined;
+
+/** The actor in a name or a principal. */
+export const actorNamed = (name: string): string => principalNamed(name).split('.')[1] ?? name;
+
+/**
+ * Turns `NAME` or `@NAME` into `local.NAME`. A principal stays as it is.
+ * @param place If it has an agent whose name differs only in case, that one is meant: there cannot be both.
+ */
+export function principalNamed(typed: string, place?: Place): string {
+  const name = typed.trim().replace(/^@/, '');
+  const principal = name.includes('.') ? parsePrincipal(name) : `local.${parseToken(name)}`;
+  const files = place === undefined ? [] : namesIn(dirname(agentCredsPath(place, principal)));
+  const [only, ...others] = files.filter((file) => file.toLowerCase() === `${principal}.creds`.toLowerCase());
+  return only === undefined || others.length > 0 ? principal : basename(only, '.creds');
+}
+
+/**
+ * The text of an agent's credential file in this workspace.
+ * @throws Plane3Error `agent.no-credential`, `credential.unreadable`, `place.other-account` if it belongs to another
+ *   mesh.
+ */
+export function agentCreds(place: Place, name: string, address: BrokerAddress): string {
+  const path = agentCredsPath(place, principalNamed(name, place));
+  const text = readIfThere(path);
+  if (text === undefined) throw new Plane3Error('agent.no-credential', { name, path });
+  const account = accountOf(readCreds(text, path).claims);
+  const recorded = address.record?.accountKey;
+  if (recorded !== undefined && recorded !== account) {
+    throw new Plane3Error('place.other-account', { path, account, space: place.space, recorded });
+  }
+  return text;
+}

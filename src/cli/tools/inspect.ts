@@ -1,0 +1,108 @@
+/** `cotal inspect`: opens the inspector of a process that runs with `--inspect`, or prints its address. */
+import { spawn } from 'node:child_process';
+import { rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { type Address, type Inspected, inspected, readAddress, urlOf } from '../../inspector/address.ts';
+import { STATELY } from '../../inspector/inspector.ts';
+import { SECRET_FILE } from '../../services/local/files.ts';
+import { cotalFolder } from '../../services/local/workspace.ts';
+import type { ExitCode } from '../shared/failure.ts';
+import { oneOf } from '../shared/flags.ts';
+import { type Define, examples } from '../shared/frame.ts';
+import type { Place } from '../shared/workspace.ts';
+
+interface InspectFlags {
+  readonly stately?: boolean;
+  readonly open: boolean;
+}
+
+const ANSWER_MS = 5_000;
+
+export const define: Define = (command, frame) => {
+  command
+    .argument(
+      '[process]',
+      `${inspected.join(', ')} (default: the first of these that is running with --inspect)`,
+      oneOf('process', inspected),
+    )
+    .option('--no-open', 'print the address, but do not open the browser')
+    .option('--stately', 'use the inspector of stately.ai, which needs the internet');
+  command.action(
+    frame.action(async (call, wanted: Inspected | undefined, flags: InspectFlags): Promise<ExitCode> => {
+      const place = call.place();
+      const running = await answering(place);
+      const [what, address] = choose(place, running, wanted);
+      const url = `${urlOf(address)}${flags.stately === true ? 'stately' : ''}`;
+      const opened = flags.open && !call.out.json && openPage(place, url);
+      const others = [...running.keys()].filter((name) => name !== what);
+      call.out.answer(
+        { process: what, pid: address.pid, url, opened, others },
+        [
+          opened
+            ? `✓ opened the inspector of ${what} (pid ${address.pid}) in your browser:`
+            : `The inspector of ${what} (pid ${address.pid}) is at:`,
+          `  ${url}`,
+          '  The address works on this machine until the process ends. It only shows things; nothing can be changed.',
+          ...(flags.stately === true
+            ? [`  The page sends what it shows, without secrets, to ${STATELY}/inspect.`]
+            : []),
+          ...(others.length === 0
+            ? []
+            : [`  Also available: ${others.map((name) => `cotal inspect ${name}`).join(', ')}`]),
+        ].join('\n'),
+      );
+      return 0;
+    }),
+  );
+  examples(command, 'cotal up --inspect', 'cotal inspect', 'cotal inspect up --no-open', 'cotal inspect --stately');
+};
+
+/** The processes of this space whose inspector answers. */
+async function answering({ root, space }: Place): Promise<Map<Inspected, Address>> {
+  const found = new Map<Inspected, Address>();
+  for (const what of inspected) {
+    const address = readAddress({ root, what, space });
+    if (address !== undefined && (await answers(address))) found.set(what, address);
+  }
+  return found;
+}
+
+async function answers(address: Address): Promise<boolean> {
+  try {
+    return (await fetch(urlOf(address), { method: 'HEAD', signal: AbortSignal.timeout(ANSWER_MS) })).ok;
+  } catch {
+    return false;
+  }
+}
+
+function choose(
+  { root, space }: Place,
+  running: ReadonlyMap<Inspected, Address>,
+  wanted: Inspected | undefined,
+): readonly [Inspected, Address] {
+  const [first] = running;
+  if (first === undefined) throw new Plane3Error('inspect.none', { space, root });
+  if (wanted === undefined) return first;
+  const address = running.get(wanted);
+  if (address !== undefined) return [wanted, address];
+  throw new Plane3Error('inspect.other', { what: wanted, space, running: [...running.keys()].join(', ') });
+}
+
+/**
+ * Opens the browser, if this is a terminal on a machine with a desktop. The URL contains a token, and other users can
+ * see the arguments of a process. So the browser gets the path of a file that only its owner can read, and the file
+ * redirects to the URL.
+ */
+function openPage({ root }: Place, url: string): boolean {
+  const isMac = process.platform === 'darwin';
+  const hasDesktop = isMac || process.env.DISPLAY !== undefined || process.env.WAYLAND_DISPLAY !== undefined;
+  if (process.stdout.isTTY !== true || !hasDesktop) return false;
+  const page = join(cotalFolder(root), 'inspect.html');
+  rmSync(page, { force: true });
+  writeFileSync(page, `<!doctype html><meta http-equiv="refresh" content="0; url=${url}" />\n`, { mode: SECRET_FILE });
+  const browser = spawn(isMac ? 'open' : 'xdg-open', [page], { stdio: 'ignore', detached: true });
+  browser.on('error', () => {});
+  browser.unref();
+  return browser.pid !== undefined;
+}
