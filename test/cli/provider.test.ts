@@ -71,7 +71,7 @@ async function openPlane(serving = cotal): Promise<Plane> {
       expect(response.status).toBe(201);
     },
     agent(name) {
-      const database = new DatabaseSync(db(), { readOnly: true });
+      const database = new DatabaseSync(db(), { readOnly: true, timeout: 30_000 });
       try {
         return database
           .prepare(
@@ -419,7 +419,7 @@ describe('cotal hosted', () => {
     const link = cotalOf(mesh, { env: { COTAL_WORKSPACE_KEY: made.last<{ key: string }>().key } });
     const linked = link.start('provider', '--url', url, '--node-id', 'held', '--agent', 'Zoe', '--json');
     await ready(linked);
-    const holder = new DatabaseSync(db());
+    const holder = new DatabaseSync(db(), { timeout: 30_000 });
     const status = () => holder.prepare("SELECT status FROM node_providers WHERE node_id = 'held'").get()?.status;
     try {
       holder.exec('BEGIN IMMEDIATE');
@@ -444,7 +444,7 @@ describe('cotal hosted', () => {
     const made = await cotal.run('hosted', 'workspace', 'add', 'beta', '--db', db(), '--json');
     const { key, id } = made.last<{ key: string; id: string }>();
     expect(key).toMatch(/^rk_live_/);
-    const database = new DatabaseSync(db());
+    const database = new DatabaseSync(db(), { timeout: 30_000 });
     expect(database.prepare('SELECT key_hash FROM workspaces WHERE id = ?').get(id)).toEqual({
       key_hash: createHash('sha256').update(key).digest('hex'),
     });

@@ -95,7 +95,7 @@ describe('cotal repair default-provider', () => {
     const emit = (step: string, ...args: string[]) => repair('--emit', run, '--step', step, ...args, '--json');
     /** What the person does: runs the file, as wrangler does, and keeps what it prints. */
     const executed = async (step: string): Promise<Record<string, unknown>> => {
-      const database = new DatabaseSync(db);
+      const database = new DatabaseSync(db, { timeout: 30_000 });
       const statements = readFileSync(join(run, `${step}.sql`), 'utf8')
         .trimEnd()
         .split('\n');
@@ -140,7 +140,7 @@ describe('cotal repair default-provider', () => {
     const seconds = () => Math.floor(Date.now() / 1_000);
     /** `node` has a live broker alone; on `node_legacy` a live default is the owner of what bears its name. */
     const heartbeats = () => {
-      const database = new DatabaseSync(db);
+      const database = new DatabaseSync(db, { timeout: 30_000 });
       database.exec(`UPDATE node_providers SET last_heartbeat_at = unixepoch()
         WHERE status = 'online' AND node_id IN ('node', 'node_legacy')`);
       database.close();
@@ -151,7 +151,7 @@ describe('cotal repair default-provider', () => {
     const written = seconds();
     await until(() => seconds() > written, 'the next second');
     heartbeats();
-    const database = new DatabaseSync(db, { readOnly: true });
+    const database = new DatabaseSync(db, { readOnly: true, timeout: 30_000 });
     const found = database.prepare(readFileSync(join(run, 'dry-run.sql'), 'utf8')).all();
     database.close();
     expect(found.map((row) => row.agent_id)).toEqual(POISONED);

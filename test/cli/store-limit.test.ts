@@ -1,5 +1,4 @@
 /** `--max-store` and `--retain`, with the manager's part in this process. */
-import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { MIB } from '../../src/domain/sizes.ts';
 import { keepStoreLimit } from '../../src/manager/embed.ts';
@@ -10,17 +9,17 @@ import { firstWords, flood, upTo } from '../support/flood.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
 
-const mesh = new RunningMesh(['--max-store', '16M', '--history', '20']);
+const mesh = new RunningMesh(['--max-store', '16M']);
 const { ws } = mesh;
 
-const measure = () =>
+const measure = (isKept?: boolean) =>
   withStorage(
     {
       keys: mesh.station.keys,
       timeoutMs: 30_000,
       dial: (credential) => connectOnce({ url: mesh.url, name: 'test', credential }),
     },
-    (broker) => new StoreLimit({ root: ws.root, space: 'main' }).measure(broker),
+    (broker) => new StoreLimit({ root: ws.root, space: 'main' }).measure(broker, isKept),
   );
 const up = async (...words: string[]) => expect(await ws.run(['up', '--detach', ...words])).toMatchObject({ code: 0 });
 
@@ -51,8 +50,13 @@ it('the store refuses posts before pending ones would exceed --max-store, and al
   expect(refusal.message).toMatch(/the store is full: .* refused, because they would exceed --max-store/);
   expect(posted).toBeGreaterThan(20);
   expect(told.at(-1)).toContain('the store is full');
-  // A reader that asks for everything at once gets its share of the room, which the daemon reads after the burst.
-  await pause(4_000);
+  // A reader that asks for everything at once gets its share of the room. A new daemon knows the current one.
+  await until(async () => {
+    const { use, isDue } = await measure(true);
+    return use.uncopied === 0 && !isDue;
+  }, 'the limit does not settle');
+  await ws.run(['down', 'delivery']);
+  await up();
   const batch = await carol.take({ limit: posted });
   expect((await measure()).use.used).toBeLessThan(64 * MIB);
   expect(batch.posts.length).toBeGreaterThan(1);
@@ -64,6 +68,17 @@ it('the store refuses posts before pending ones would exceed --max-store, and al
     () => told.at(-1)?.startsWith('store.roomy'),
     () => told,
   );
+});
+
+it('the manager stops a sender whose posts replace older ones at --history, and all accepted posts are delivered', async () => {
+  await up('--history', '20');
+  const ivan = await mesh.member('ivan', 'team.c');
+  keep();
+  const { posted, refusal } = await flood(await mesh.member('judy'), 'team.c', { bytes: 400_000 });
+  expect(refusal.message).toContain('the store is full');
+  expect(posted).toBeGreaterThan(20);
+  expect(await firstWords(ivan, posted)).toEqual(upTo(posted));
+  await until(() => ivan.post({ channel: 'team.b', text: 'x'.repeat(1_000_000) }), 'posts do not resume');
 });
 
 it('--retain expires the history, but neither a pending post nor one that is not copied yet', async () => {
