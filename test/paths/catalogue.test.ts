@@ -8,7 +8,7 @@ it('every machine file is in the catalogue, with samples and a path test', () =>
   expect(unproved().join('\n')).toBe('');
 });
 
-it('a machine without samples or test is named', () => {
+it('the catalogue check names a machine that has no samples or no machine file', () => {
   const [lease] = catalogue;
   if (lease === undefined) throw new Error('the catalogue is empty');
   const faults = unproved([...catalogue, { ...lease, name: 'ghost' }]);
@@ -16,14 +16,14 @@ it('a machine without samples or test is named', () => {
   expect(faults).toContain('the catalogue lists "ghost", which has no machine file');
 });
 
-it('every machine has its place in the tree of actors', () => {
+it('every machine appears exactly once in the supervision tree', () => {
   const names = ({ name, children = [] }: Supervised): string[] => [name, ...children.flatMap(names)];
   const placed = supervision.flatMap(names);
   expect(catalogue.map(({ name }) => name).filter((name) => !placed.includes(name))).toEqual([]);
   expect(placed.filter((name, n) => placed.indexOf(name) !== n)).toEqual([]);
 });
 
-it('no source starts an actor from a stored snapshot: timers would not be armed again (PTH-01)', () => {
+it('no source file starts an actor from a stored snapshot, which would lose its timers', () => {
   const restoring = filesWith(
     /\b(restoreSnapshot|getPersistedSnapshot)\b|createActor\([^;]*\bsnapshot:/,
     'src/**/*.ts',

@@ -31,7 +31,7 @@ export const samples = samplesOf(clientMachine, {
   promises: [
     {
       clause: 'C1',
-      says: 'it starts open, with its connection, its reading, its presence and its watch of routes',
+      says: 'it starts its connection, reading, presence and route watch at once',
       when: ({ before }) => !before.begun,
       holds: ({ after }) =>
         (after.is(open) && ['connection', 'reading', 'announcePresence', 'watchRoutes'].every(after.running)) ||
@@ -39,7 +39,7 @@ export const samples = samplesOf(clientMachine, {
     },
     {
       clause: 'C1',
-      says: 'a join or leave goes to the actor of its channel, which is started for the first',
+      says: "a join or leave goes to its channel's actor, which is started on first use",
       when: (step) => step.before.is(open) && step.heard('join.requested', 'leave.requested'),
       holds: (step) => {
         const { type, channel } = step.fact;
@@ -53,7 +53,7 @@ export const samples = samplesOf(clientMachine, {
     },
     {
       clause: 'C2',
-      says: 'news of the connection reaches every membership and the reading; after a reconnect the plane is checked',
+      says: 'a lost or restored connection is told to every membership and the reading; a reconnect checks the plane',
       when: (step) => step.before.is(open) && step.heard('connection.lost', 'connection.restored'),
       holds: (step) => {
         const wanted = [...memberships(step), 'reading'].map((id) => `${step.fact.type} to ${id}`);
@@ -89,7 +89,7 @@ export const samples = samplesOf(clientMachine, {
     },
     {
       clause: 'C4',
-      says: 'it keeps why it closes, and logs that unless it was asked to',
+      says: 'it keeps the reason why it closes, and logs it unless the caller asked for the close',
       when: (step) => step.before.is(open) && step.heard('close.requested', 'connection.closed', 'effect.failed'),
       holds: (step) => {
         const { reason = '', asked } = step.after.context.closed ?? {};
@@ -104,7 +104,7 @@ export const samples = samplesOf(clientMachine, {
     },
     {
       clause: 'C4',
-      says: 'the first reason stays',
+      says: 'a later reason to close does not overwrite the first one',
       when: ({ before }) => before.begun && !before.is(open),
       holds: ({ before, after }) => isDeepStrictEqual(before.context.closed, after.context.closed) || 'it is replaced',
     },

@@ -15,14 +15,14 @@ export const samples = samplesOf(connectionMachine, {
   promises: [
     {
       clause: 'N1',
-      says: 'it starts as up, and follows the socket until it is closed',
+      says: 'it starts as connected, and watches the socket until that is closed',
       when: ({ after }) => after.status === 'active',
       holds: ({ before, after }) =>
         (after.running('watchSocket') && (before.begun || after.is('Open.Up'))) || 'it misses news',
     },
     {
       clause: 'N1',
-      says: 'it is reported as lost exactly when it stops being up',
+      says: 'the connection is reported as lost exactly when it stops being up',
       when: ({ before, after }) => before.begun && after.is('Open'),
       holds: ({ before, after, reported }) =>
         (reported('connection.lost') !== undefined) === (before.is('Open.Up') && !after.is('Open.Up')) ||
@@ -30,7 +30,7 @@ export const samples = samplesOf(connectionMachine, {
     },
     {
       clause: 'N1',
-      says: 'it is up again, is reported as restored and lets waiting calls go on exactly when the ping is answered',
+      says: 'the connection counts as restored, and waiting calls go on, exactly when the ping is answered',
       when: ({ before }) => before.begun,
       holds: (step) => {
         const signs = [
@@ -43,7 +43,7 @@ export const samples = samplesOf(connectionMachine, {
     },
     {
       clause: 'N1',
-      says: 'a lost socket is waited for',
+      says: 'after the socket is lost, it waits for the reconnect',
       when: (step) => step.before.is('Open') && step.heard('socket.lost', 'socket.dropped'),
       holds: ({ after }) => after.is('Open.Down') || 'it counts on the old socket',
     },
@@ -61,13 +61,13 @@ export const samples = samplesOf(connectionMachine, {
     },
     {
       clause: 'N2',
-      says: 'a socket that showed an older credential is dropped on request',
+      says: 'a socket that authenticated with an older credential is dropped on request',
       when: (step) => step.heard('renewal.requested') && (step.before.is('Open.Up') || step.before.is('Open.Proving')),
       holds: (step) => step.started('dropSocket') !== undefined || 'the old credential stays in use',
     },
     {
       clause: 'N3',
-      says: 'it ends exactly when the socket is closed or cannot be followed, and reports why',
+      says: 'it ends exactly when the socket is closed or can no longer be watched, and reports why',
       when: ({ before }) => before.is('Open'),
       holds: (step) => {
         const isOver = step.heard('socket.closed') || step.from === 'watchSocket';

@@ -71,7 +71,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A1',
-    says: 'a live membership ends only by the broker, a lost connection, a leave, or a leave by somebody else',
+    says: "a live membership ends only by the broker's refusal, a lost connection, or a leave by anybody",
     when: ({ before, after }) => before.tagged('live') && !after.tagged('live'),
     holds: (step) =>
       step.heard('live.refused', 'live.lost', 'connection.lost', 'leave.requested', 'membership.closed') ||
@@ -80,7 +80,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A1',
-    says: 'if the broker refuses the subscription, the channel counts as left, with the reason; for good if it was not live yet',
+    says: 'a subscription that the broker refuses counts as left, with the reason; for good if never live',
     when: (step) => step.heard('live.refused') && step.before.is('Subscribed'),
     holds: ({ before, after, fact }) =>
       (after.is(before.is('Subscribed.JoiningLive') ? 'Left' : 'Denied.Resting') &&
@@ -91,7 +91,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A8',
-    says: 'after a narrowed grant the credential is looked at again and again, with a pause that starts short and grows',
+    says: 'after a grant was narrowed, the credential is checked repeatedly, with a growing pause',
     when: (step) => step.after.is('Denied.Resting') && !step.ignored,
     holds: (step) =>
       (step.armed('renewAgain') && (step.heard('live.refused') ? step.after.context.failures === 0 : counted(step))) ||
@@ -99,14 +99,14 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A8',
-    says: 'the pause ends with a look at the credential, and a reconnect ends it at once',
+    says: 'after a revoked subscription, the credential is checked when the pause ends or at a reconnect',
     when: (step) =>
       step.before.is('Denied.Resting') && (step.elapsed === 'renewAgain' || step.heard('connection.restored')),
     holds: (step) => step.started('renewAccess')?.channel === 'team.general' || 'nobody looks',
   },
   {
     clause: 'A8',
-    says: 'it subscribes again if the credential allows that, and otherwise waits',
+    says: 'a revoked subscription is made again if the credential allows it, and otherwise waits',
     when: (step) => step.from === 'renewAccess',
     holds: (step) =>
       step.after.is(step.heard('access.allowed') ? 'Subscribed.JoiningLive' : 'Denied.Resting') || 'it does the other',
@@ -129,7 +129,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A2',
-    says: 'durable is reported only after a grant',
+    says: 'a membership is reported as durable only after the daemon granted it',
     when: ({ before, after }) => after.tagged('durable') && !before.tagged('durable'),
     holds: (step) => (step.from === 'askDurable' && step.heard('durable.granted')) || `said on ${step.fact.type}`,
   },
@@ -154,7 +154,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A2',
-    says: 'the time is that of the first reason, the text that of the latest',
+    says: 'a membership that is not durable shows the time of the first failure and the reason of the latest',
     when: (step) =>
       step.before.tagged('live') && step.after.is(joinedLive) && step.heard('durable.withheld', 'durable.unanswered'),
     holds: (step) => {
@@ -166,7 +166,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A2',
-    says: 'an unexpected failure is a reason too',
+    says: 'an unexpected failure is shown as the reason why the membership is not durable',
     when: (step) => failing(step, 'askDurable') && step.before.is(asking),
     holds: (step) =>
       (step.after.is(resting) && backstopOf(step).reason.includes('surprise') && counted(step)) || 'it is not told',
@@ -180,7 +180,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A2',
-    says: 'while a durable membership is verified, no answer changes nothing, but a refusal ends it',
+    says: 'when a durable membership is verified, a timeout changes nothing, but a refusal ends it',
     when: (step) =>
       step.before.is(verifying) &&
       (step.heard('durable.unanswered', 'durable.withheld') || failing(step, 'askDurable')),
@@ -192,7 +192,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A2',
-    says: 'an outcome counts as settled only while no request is in progress',
+    says: 'a join or leave counts as settled only while no request is in progress',
     when: ({ after }) => after.tagged('settled'),
     holds: ({ after }) =>
       !(after.running('askDurable') || after.running('closeDurable') || after.is('Subscribed.JoiningLive')) ||
@@ -200,7 +200,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A2',
-    says: 'as soon as there is an outcome, it counts as settled',
+    says: 'a join or leave counts as settled as soon as it has an outcome',
     when: ({ after }) => after.tagged('live') && !after.running('askDurable'),
     holds: ({ after }) => after.tagged('settled') || 'nobody learns of it',
   },
@@ -215,19 +215,19 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A3',
-    says: 'the pause between two requests ends with a request',
+    says: 'after the retry pause, the daemon is asked for the membership again',
     when: (step) => elapsedIn(step, resting) && step.before.is(resting),
     holds: (step) => asks(step, 'askDurable') !== undefined || 'nobody asks',
   },
   {
     clause: 'A3',
-    says: 'news ends the pause at once',
+    says: 'the retry pause ends at once when the daemon becomes ready or the channel becomes durable',
     when: (step) => isNews(step) && step.before.is(resting),
     holds: (step) => asks(step, 'askDurable') !== undefined || 'it waits for its time',
   },
   {
     clause: 'A3',
-    says: 'news during a request is kept: if the answer does not make the membership durable, the request is repeated',
+    says: 'if the daemon or channel changes during a request that then fails, the request is repeated',
     when: (step) =>
       (isNews(step) && step.before.is(`${asking}.Once`)) ||
       (step.before.is(`${asking}.Again`) && step.heard('durable.withheld', 'durable.unanswered')),
@@ -238,13 +238,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A3',
-    says: 'a new request starts without earlier news',
+    says: 'a new request forgets earlier notices that the daemon or the channel changed',
     when: (step) => asks(step, 'askDurable') !== undefined && step.after.is(joinedLive),
     holds: ({ after }) => after.is(`${asking}.Once`) || 'it would be asked for ever',
   },
   {
     clause: 'A3',
-    says: 'the lease and channel rows are followed while the daemon is needed, and checked often while something is not established',
+    says: 'lease and channel rows are watched while the daemon is needed, and polled while a request is unsettled',
     when: () => true,
     holds: (step) => {
       const follows = step.after.is(joinedLive) || step.after.is(durable) || step.after.is('Closing');
@@ -258,13 +258,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A1',
-    says: 'it starts as left',
+    says: 'it starts as not joined',
     when: ({ before }) => !before.begun,
     holds: ({ after }) => after.is('Left') || 'it joins by itself',
   },
   {
     clause: 'A3',
-    says: 'if following the rows fails, it is started again, and the membership is not affected',
+    says: 'if the watch of the lease and channel rows fails, it is restarted without affecting the membership',
     when: (step) => failing(step, 'followPlane') && step.before.running('followPlane'),
     holds: (step) =>
       (step.started('followPlane') !== undefined &&
@@ -285,7 +285,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A3',
-    says: 'a verification without an answer is repeated after a pause, and at once after news',
+    says: 'an unanswered verification is repeated after a pause, or at once if the daemon or channel changes',
     when: (step) =>
       step.before.is(unverified) &&
       (elapsedIn(step, unverified) || step.heard('plane.ready', 'connection.restored', 'join.requested')),
@@ -293,13 +293,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A3',
-    says: 'each verification schedules the next one',
+    says: 'each verification of a durable membership schedules the next one',
     when: ({ before, after }) => after.is(standing) && !before.is(standing),
     holds: (step) => step.armed('verifyEvery') || 'it is the last one',
   },
   {
     clause: 'A4',
-    says: 'late answers change nothing',
+    says: 'an answer to a request that is no longer running changes nothing',
     when: ({ late }) => late !== undefined,
     holds: (step) => step.ignored || 'a late answer counts',
   },
@@ -320,7 +320,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A5',
-    says: 'an unanswered leave is repeated after a pause, and at once after news',
+    says: 'an unanswered leave is repeated after a pause, or at once if the daemon or channel changes',
     when: (step) =>
       step.before.is('Closing') &&
       (step.heard('leave.unanswered') ||
@@ -360,7 +360,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A5',
-    says: 'if join is called before a leave was answered, the leave is still owed, and its generation counts as closed',
+    says: 'a join before a leave was answered keeps that leave pending, and its generation counts as closed',
     when: (step) => step.heard('join.requested') && step.before.is('Closing'),
     holds: (step) => {
       const asked = openGeneration(step.before.context.backstop);
@@ -370,13 +370,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A5',
-    says: 'an owed leave is part of every request, until a membership is granted or the leave is settled',
+    says: 'a pending leave is sent with every request, until a membership is granted or the leave is answered',
     when: (step) => asks(step, 'askDurable') !== undefined,
     holds: (step) => asks(step, 'askDurable')?.owedLeave === backstopOf(step).owedLeave || 'it is forgotten',
   },
   {
     clause: 'A5',
-    says: 'only a grant or the end of the leave settles it',
+    says: 'a pending leave is cleared only by a granted join or by the end of that leave',
     when: ({ before }) => before.begun && before.context.backstop.owedLeave !== null,
     holds: (step) =>
       backstopOf(step).owedLeave !== null ||
@@ -385,7 +385,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A5',
-    says: 'a grant settles the owed leave',
+    says: 'a granted join clears the pending leave',
     when: (step) => step.heard('durable.granted'),
     holds: (step) => backstopOf(step).owedLeave === null || 'it would be left at the next question',
   },
@@ -410,7 +410,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A6',
-    says: 'a request names the generation that is believed to be open, so that the registry can say that it was closed; after a join none',
+    says: 'a request names the generation that is believed to be open, except after a new call of join',
     when: (step) => asks(step, 'askDurable') !== undefined,
     holds: (step) =>
       asks(step, 'askDurable')?.generation === (step.after.context.asked ? 0 : openGeneration(backstopOf(step))) ||
@@ -418,7 +418,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A6',
-    says: 'a join is remembered until the next grant, in every state',
+    says: 'a call of join is remembered until the daemon grants it, in every state',
     when: ({ before }) => before.begun,
     holds: (step) =>
       step.after.context.asked ===
@@ -427,7 +427,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A6',
-    says: 'a join of a live membership asks anew at once, and stays subscribed',
+    says: 'joining a channel that is already live asks the daemon again at once, and stays subscribed',
     when: (step) => step.heard('join.requested') && step.before.tagged('live'),
     holds: (step) =>
       (asks(step, 'askDurable') !== undefined && step.after.tagged('durable') === step.before.tagged('durable')) ||
@@ -435,7 +435,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A1',
-    says: 'an accepted subscription is live',
+    says: 'a channel becomes live when the broker accepts the subscription',
     when: (step) => step.heard('live.bound') && step.before.is('Subscribed.JoiningLive'),
     holds: ({ after }) => after.is(joinedLive) || 'it is not',
   },
@@ -471,7 +471,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A7',
-    says: 'only that, the broker, or a leave ends the wait for the connection',
+    says: 'while offline, it waits until the connection is restored, the broker refuses, or leave is called',
     when: (step) => isCutOff(step.before) && !isCutOff(step.after),
     holds: (step) =>
       step.heard('connection.restored', 'live.refused', 'live.lost', 'leave.requested') ||

@@ -18,14 +18,14 @@ export const samples = samplesOf(questionMachine, {
   promises: [
     {
       clause: 'K1',
-      says: 'it begins by subscribing, and listens to the end',
+      says: 'it subscribes to replies first, and stays subscribed until it ends',
       when: ({ after }) => after.status === 'active',
       holds: ({ before, after }) =>
         (after.running('hearReplies') && (before.begun || after.is('Open.Subscribing'))) || 'a reply can be missed',
     },
     {
       clause: 'K2',
-      says: 'once it listens, it looks for a named question and posts any other; a named one only if that is missing',
+      says: "once subscribed it posts the question; one with a caller's id only if the history lacks it",
       when: ({ before }) => before.begun,
       holds: ({ before, heard, started }) => {
         const isBound = before.is('Open.Subscribing') && heard('live.bound');
@@ -39,13 +39,13 @@ export const samples = samplesOf(questionMachine, {
     },
     {
       clause: 'K3',
-      says: 'with a stored question the wait begins, and the history is read',
+      says: 'once the question is stored, the deadline starts and the history is searched for a reply',
       when: (step) => step.heard('question.stored'),
       holds: (step) => (step.armed('deadline') && step.started('findReply') !== undefined) || 'it does not wait',
     },
     {
       clause: 'K3',
-      says: 'a look that finds nothing is repeated after a pause, within the same deadline',
+      says: 'a search of the history that finds no reply is repeated after a pause, within the same deadline',
       when: (step) => (step.from === 'findReply' && step.heard('reply.missing')) || step.elapsed === 'lookAgain',
       holds: (step) =>
         (!step.armed('deadline') &&
@@ -54,7 +54,7 @@ export const samples = samplesOf(questionMachine, {
     },
     {
       clause: 'K4',
-      says: 'the deadline starts the last look, and only that times out',
+      says: 'at the deadline the history is searched once more, and only then does the question time out',
       when: ({ before }) => before.is('Open'),
       holds: (step) =>
         ((step.started('lastLook') !== undefined) === (step.elapsed === 'deadline') &&
@@ -63,7 +63,7 @@ export const samples = samplesOf(questionMachine, {
     },
     {
       clause: 'K5',
-      says: 'it is answered exactly by a reply to a stored question',
+      says: 'it ends as answered exactly when a reply to the stored question arrives',
       when: ({ before }) => before.is('Open'),
       holds: ({ before, after, heard }) =>
         after.is('Answered') === (heard('reply.found') && (before.is('Open.Waiting') || before.is('Open.Overdue'))) ||
@@ -71,7 +71,7 @@ export const samples = samplesOf(questionMachine, {
     },
     {
       clause: 'K5',
-      says: 'it fails exactly when it cannot listen, or an effect fails',
+      says: 'it fails exactly when it cannot subscribe to replies, or an effect fails',
       when: ({ before }) => before.is('Open'),
       holds: ({ after, heard }) => after.is('Failed') === heard('live.lost', 'effect.failed') || 'it waits in vain',
     },

@@ -44,7 +44,7 @@ export const samples = samplesOf(readingMachine, {
   promises: [
     {
       clause: 'I1',
-      says: 'it starts without a read',
+      says: 'it starts idle, with no read in progress',
       when: ({ before }) => !before.begun,
       holds: ({ after }) => after.is('Idle') || 'it reads by itself',
     },
@@ -61,31 +61,31 @@ export const samples = samplesOf(readingMachine, {
     },
     {
       clause: 'I1',
-      says: 'when a read ends, its copies go back',
+      says: 'when a read ends, its unconfirmed copies are returned to the broker',
       when: (step) => step.before.is('Reading') && step.heard('read.ended'),
       holds: (step) => step.started('returnAll') !== undefined || 'they wait for the ack wait',
     },
     {
       clause: 'I1',
-      says: 'the next read may begin exactly when that is over',
+      says: "the next read may begin exactly when the last one's copies were returned to the broker",
       when: ({ before }) => before.begun && !before.is('Idle'),
       holds: (step) => step.after.is('Idle') === (step.from === 'returnAll') || 'it is too early, or never',
     },
     {
       clause: 'I1',
-      says: 'a close settles the copies, in every state',
+      says: 'closing the client returns the unconfirmed copies, in every state',
       when: (step) => step.heard('close.requested') && step.before.status === 'active' && !step.before.is('Closing'),
       holds: (step) => step.started('settleCopies') !== undefined || 'they wait for the ack wait',
     },
     {
       clause: 'I1',
-      says: 'it ends exactly when that is over',
+      says: 'after a close, it ends exactly when the copies were returned to the broker',
       when: ({ before }) => before.status === 'active',
       holds: (step) => (step.after.status === 'done') === (step.from === 'settleCopies') || 'it is too early, or never',
     },
     {
       clause: 'I2',
-      says: 'stale copies go back, and so do those from before a reconnect',
+      says: 'copies that waited too long, or are from before a reconnect, are returned to the broker',
       when: (step) =>
         (step.before.is(pulling) && step.heard('copies.stale')) ||
         (step.before.is('Reading.Offline') && step.heard('connection.restored')),
@@ -105,25 +105,25 @@ export const samples = samplesOf(readingMachine, {
     },
     {
       clause: 'I3',
-      says: 'a lost connection is waited for',
+      says: 'a read that loses its connection waits for the reconnect',
       when: (step) => step.before.is(online) && step.heard('connection.lost'),
       holds: (step) => step.armed('reconnectWait') || 'the read fails at once',
     },
     {
       clause: 'I3',
-      says: 'only a following read waits for the connection for ever',
+      says: 'only a read in follow mode waits for the connection without a time limit',
       when: (step) => step.elapsed === 'reconnectWait',
       holds: ({ after }) => after.tagged('failed') !== after.context.follow || 'it hangs, or gives up',
     },
     {
       clause: 'I4',
-      says: 'shuffled copies are sorted',
+      says: 'copies that arrive out of order are sorted',
       when: (step) => step.before.is(pulling) && step.heard('copies.shuffled'),
       holds: (step) => step.started('sortCopies') !== undefined || 'they surface out of order',
     },
     {
       clause: 'I4',
-      says: 'posts surface only while it is online and no copies are moved; it pulls then, except in a pause',
+      says: 'posts are shown only while it is online and no copies are being returned or sorted',
       when: () => true,
       holds: ({ after }) => {
         const isFree = after.is(online) && !['returnAhead', 'sortCopies', 'checkConsumer'].some(after.running);
@@ -149,7 +149,7 @@ export const samples = samplesOf(readingMachine, {
     },
     {
       clause: 'I5',
-      says: 'after the check it pauses, unless the consumer is gone or a read that does not follow has lost three pulls',
+      says: 'after a lost pull it pauses and retries, unless the consumer is gone or a one-off read lost three pulls',
       when: (step) => step.from === 'checkConsumer',
       holds: (step) => {
         const { follow, failures, why } = step.after.context;
@@ -172,7 +172,7 @@ export const samples = samplesOf(readingMachine, {
     },
     {
       clause: 'I6',
-      says: 'if it cannot keep them, the read fails with the reason',
+      says: 'if a read cannot keep its posts from other readers, it fails with the reason',
       when: (step) => step.from === 'extendCopies',
       holds: ({ after, fact }) => (after.is('Reading.Failed') && after.context.why === fact.message) || 'nobody learns',
     },

@@ -50,7 +50,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'B2',
-      says: 'otherwise the rest of the window passes before the next measurement',
+      says: 'an outage that is still shorter than the window is measured again when the rest has passed',
       when: (step) => step.heard('window.measured') && !step.after.is('Gone'),
       holds: ({ fact, before, after, armed }) =>
         (armed('window') &&
@@ -59,7 +59,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'B3',
-      says: 'past the backstop is reported by the clock alone, however long this process was stalled',
+      says: 'an outage longer than the hard limit is reported by the clock alone, even if this process was stalled',
       when: (step) => step.heard('backstop.measured'),
       holds: ({ fact, after, reported, before }) => {
         const isPast = fact.elapsedMs >= before.context.backstopMs;
@@ -69,7 +69,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'B3',
-      says: 'otherwise the rest of the backstop passes before the next measurement',
+      says: 'an outage that is still below the hard limit is measured again when the rest has passed',
       when: (step) => step.heard('backstop.measured') && !step.after.is('PastBackstop'),
       holds: ({ fact, before, after, armed }) =>
         (armed('backstop') && after.context.backstopWaitMs === before.context.backstopMs - fact.elapsedMs) ||
@@ -77,7 +77,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'B3',
-      says: 'it never reports an end without a measurement',
+      says: 'it never reports the broker as gone without measuring the outage',
       when: ({ after }) => after.status === 'done',
       holds: (step) => step.heard('window.measured', 'backstop.measured') || `it is given on ${step.fact.type}`,
     },
@@ -101,7 +101,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'B4',
-      says: 'a reconnect of the resident connection stops both timers',
+      says: "a reconnect of the daemon's main connection stops both outage timers",
       when: ({ before, fact }) =>
         before.is('Disconnected') &&
         fact.type === 'broker.reconnected' &&
@@ -130,7 +130,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'C7',
-      says: 'a new resident connection is watched from the start: as connected, or with both timers running',
+      says: 'a new main connection is watched from the start: as connected, or with both outage timers running',
       when: ({ fact }) => fact.type === 'connection.replaced',
       holds: ({ after, fact, armed }) => {
         if (after.context.connection !== fact.connection) return 'the old one is watched';
@@ -141,7 +141,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'B8',
-      says: 'a disconnect and a final close start both timers, counted from the moment it happened',
+      says: 'a disconnect or a final close starts both outage timers, counted from the moment it happened',
       when: ({ before, fact }) =>
         before.is('Connected') &&
         ['broker.disconnected', 'broker.closed'].includes(fact.type) &&
@@ -156,7 +156,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'B4',
-      says: 'either timer can end an outage without the other, and otherwise only a reconnect, an expired credential or a new connection does',
+      says: 'an outage ends only by one of its timers, a reconnect, an expired credential or a new connection',
       when: ({ before, after }) => before.is('Disconnected') && !after.is('Disconnected'),
       holds: ({ fact }) =>
         [

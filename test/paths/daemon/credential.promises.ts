@@ -45,7 +45,7 @@ const dials = (step: CredentialStep) => step.started('openResident') !== undefin
 export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'C1',
-    says: 'after the expiry nothing connects until a credential was proved',
+    says: 'after the expiry nothing connects until the broker has accepted a renewed credential',
     when: (step) => step.before.begun && step.before.is(AWAITING) && dials(step),
     holds: (step) =>
       (step.before.is(`${AWAITING}.proof.Flying.Proving`) && step.heard('credential.proved')) ||
@@ -65,7 +65,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C2',
-    says: 'a renewal that is not proved does not affect the resident connection',
+    says: "a renewal that the broker has not accepted does not affect the daemon's main connection",
     when: (step) => fails(step) || step.heard('credential.unproved'),
     holds: (step) =>
       (!dials(step) && !told(step, 'moveIn') && step.reported('connection.replaced') === undefined) ||
@@ -73,7 +73,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'there is one flight at a time; requests that arrive during it wait',
+    says: 'only one reload attempt runs at a time; requests that arrive during it wait',
     when: (step) => isFlying(step) && asks(step),
     holds: (step) =>
       (step.after.is(`${FRESH}.Flying`) &&
@@ -84,7 +84,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'a flight starts with a deadline and a fresh read of the store, for everyone who waits',
+    says: 'a reload attempt starts with a deadline and a fresh read of the store, for all waiting callers',
     when: ({ before, after }) =>
       after.is(`${FRESH}.Flying.Rereading`) && !(before.begun && before.is(`${FRESH}.Flying`)),
     holds: (step) =>
@@ -95,7 +95,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'when a flight ends, every request that waited for it from the start is answered',
+    says: 'when a reload attempt ends, every request that waited for it from the start is answered',
     when: (step) => ends(step) && step.before.context.asked.length > 0,
     holds: (step) => {
       const answered = answersOf(step).map(({ ticket }) => ticket);
@@ -109,7 +109,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'a request that arrived during a flight is answered by it only if it expects the result; otherwise it joins the next flight',
+    says: 'a request made during a reload attempt gets its result only if it expects it, else waits for the next',
     when: (step) => ends(step) && step.before.context.later.length > 0,
     holds: (step) => {
       const answers = new Map(answersOf(step).map(({ ticket, answer }) => [ticket, answer]));
@@ -126,7 +126,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C4',
-    says: 'before the start is complete, a reload is refused at once and changes nothing',
+    says: 'before the daemon has started, a reload is refused at once and changes nothing',
     when: (step) => step.before.begun && step.before.is('Living.reloads.Refused') && step.heard('reload.asked'),
     holds: (step) => {
       const [answer] = answersOf(step);
@@ -141,7 +141,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C4',
-    says: 'once the start is complete, every reload is admitted',
+    says: 'once the daemon has started, every reload request is accepted',
     when: (step) =>
       (step.before.begun && step.before.is('Living.reloads.Refused') && step.heard('daemon.started')) ||
       (step.before.begun &&
@@ -172,7 +172,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C5',
-    says: 'a new credential is proved after a regular check, or if a caller expects it',
+    says: 'a new credential is tested against the broker after a regular check, or if a caller expects it',
     when: (step) =>
       step.before.begun &&
       step.before.is(`${FRESH}.Flying.Rereading`) &&
@@ -184,7 +184,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C5',
-    says: 'callers that expect the credential in use get "adopted", without another proof',
+    says: 'callers that expect the credential in use get "adopted", without another test connection',
     when: (step) =>
       step.before.begun && step.before.is(`${FRESH}.Flying.Rereading`) && step.heard('credential.unchanged'),
     holds: (step) => {
@@ -196,7 +196,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'after a proof, callers are answered first, and then the new connection is opened',
+    says: 'once the broker accepts a renewal, callers are answered first, and then the new connection is opened',
     when: (step) => isFlying(step) && step.before.is(`${FRESH}.Flying.Proving`) && step.heard('credential.proved'),
     holds: (step) => {
       const dialled = step.effects.findIndex((effect) => effect.kind === 'start' && effect.id === 'openResident');
@@ -211,8 +211,8 @@ export const promises: readonly PathPromise<Context>[] = [
     },
   },
   {
-    clause: 'CRD-03',
-    says: 'a regular check without a renewal is logged and counted; a requested one is not counted',
+    clause: 'C3',
+    says: 'a regular check that finds no renewal is logged and counted; a requested reload is not counted',
     when: (step) =>
       fails(step) || (isFlying(step) && step.before.running('readCredential') && step.heard('credential.unchanged')),
     holds: (step) => {
@@ -222,7 +222,7 @@ export const promises: readonly PathPromise<Context>[] = [
     },
   },
   {
-    clause: 'CRD-03',
+    clause: 'C3',
     says: 'after a check without a renewal the next one is delayed; a check that is not due waits for its time',
     when: (step) => step.before.begun && step.before.is(`${FRESH}.Measuring`) && step.heard('life.measured'),
     holds: (step) => {
@@ -239,7 +239,7 @@ export const promises: readonly PathPromise<Context>[] = [
     },
   },
   {
-    clause: 'CRD-04',
+    clause: 'C3',
     says: 'when a timer expires, the remaining lifetime is measured or the store is read',
     when: (step) => step.elapsed === 'tick' || step.elapsed === 'lookAgain',
     holds: (step) =>
@@ -248,7 +248,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'a reload that is requested between two checks starts a flight at once',
+    says: 'a reload that is requested between two regular checks starts at once',
     when: (step) =>
       step.before.begun &&
       ['Measuring', 'Waiting', 'Resting'].some((state) => step.before.is(`${FRESH}.${state}`)) &&
@@ -260,7 +260,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C7',
-    says: 'a new connection becomes the resident one, and this is reported',
+    says: "a new connection becomes the daemon's main connection, and this is reported",
     when: (step) => step.before.running('openResident') && step.heard('resident.opened'),
     holds: (step) => {
       const report = step.reported('connection.replaced');
@@ -278,7 +278,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C7',
-    says: 'while the old connection still works, a failed dial is only repeated',
+    says: 'while the old connection still works, a failed attempt to open the new one is only retried',
     when: (step) =>
       step.before.begun &&
       step.before.is(`${FRESH}.Swapping.Dialing`) &&
@@ -292,7 +292,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C7',
-    says: 'if the old connection had ended, the first failed dial starts the clock of the broker watch; later ones do not',
+    says: 'if the old connection had ended, only the first failure to connect starts the broker outage clock',
     when: (step) => step.before.begun && step.before.is(RENEWED) && step.heard('resident.unreachable'),
     holds: (step) => {
       const report = step.reported('connection.replaced');
@@ -312,13 +312,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C7',
-    says: 'the pause between two dials ends with a dial',
+    says: 'after the pause that follows a failure to connect, it connects again',
     when: (step) => step.elapsed === 'dialAgain',
     holds: (step) => dials(step) || 'it is not dialled',
   },
   {
     clause: 'B5',
-    says: "when the resident connection's credential expires, this is logged, all waiting requests are dropped, and the backstop counts from then",
+    says: 'when the credential in use expires, it logs that, drops waiting requests and starts the hard limit',
     when: expires,
     holds: (step) => {
       const { since, asked, later, failures } = step.after.context;
@@ -337,13 +337,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'B6',
-    says: 'the expiry of another connection changes nothing',
+    says: 'an expiry reported by any connection but the current one changes nothing',
     when: (step) => step.before.begun && step.heard('credential.expired') && !expires(step),
     holds: ({ ignored }) => ignored || 'it is heard',
   },
   {
     clause: 'B5',
-    says: 'only a proof or the backstop ends the wait for a renewal',
+    says: 'after an expiry it waits until the broker accepts a renewal or the hard limit is reached',
     when: ({ before, after }) => before.begun && before.is(AWAITING) && !after.is(AWAITING),
     holds: (step) =>
       (step.heard('credential.proved') && step.after.is(`${RENEWED}.Dialing`) && dials(step)) ||
@@ -352,7 +352,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'B5',
-    says: 'exactly when the backstop is reached, the lapse is logged and reported',
+    says: 'it logs and reports the credential as lapsed exactly when the hard limit after the expiry is reached',
     when: (step) => step.before.begun && step.before.running('measureExpiry') && step.heard('expiry.measured'),
     holds: (step) => {
       const isPast = step.fact.elapsedMs >= step.before.context.backstopMs;
@@ -366,7 +366,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'B5',
-    says: 'the backstop is measured from the expiry, and a failed measurement is repeated',
+    says: 'the hard limit is measured from the expiry, and a failed measurement is repeated',
     when: (step) => step.elapsed === 'backstop' || (step.from === 'measureExpiry' && step.heard('effect.failed')),
     holds: (step) =>
       step.elapsed === 'backstop'
@@ -374,8 +374,8 @@ export const promises: readonly PathPromise<Context>[] = [
         : step.armed('backstop') || 'the clock has stopped',
   },
   {
-    clause: 'CRD-11',
-    says: 'while the credential is expired, a check that ends without a proof is repeated after a pause',
+    clause: 'B5',
+    says: 'while the credential is expired, a check that finds no accepted renewal is repeated after a pause',
     when: (step) =>
       step.before.begun &&
       step.before.is(`${AWAITING}.proof.Flying`) &&
@@ -390,8 +390,8 @@ export const promises: readonly PathPromise<Context>[] = [
       'it is not looked at again',
   },
   {
-    clause: 'CRD-11',
-    says: 'that pause ends with a check, and any credential that may be valid is proved',
+    clause: 'B5',
+    says: 'while expired, it checks the store after each pause and tests any credential that may be valid',
     when: (step) =>
       step.elapsed === 'waitForRenewal' ||
       (step.before.begun &&
@@ -403,7 +403,7 @@ export const promises: readonly PathPromise<Context>[] = [
         : step.after.is(`${AWAITING}.proof.Flying.Proving`)) || 'it is passed over',
   },
   {
-    clause: 'CRD-03',
+    clause: 'C3',
     says: 'the reason why there is no renewal is also logged while the credential is expired',
     when: (step) =>
       step.before.begun &&
@@ -415,7 +415,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C7',
-    says: 'if a dial fails unexpectedly, it returns to the proof, and the expiry clock continues',
+    says: 'if connecting fails unexpectedly, the credential is tested again, and the expiry clock continues',
     when: (step) =>
       step.before.begun && step.before.is(RENEWED) && step.heard('effect.failed') && step.from === 'openResident',
     holds: (step) =>
@@ -425,7 +425,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'after the connection was replaced, requests that arrived meanwhile get their flight',
+    says: 'after the connection was replaced, a reload starts for the requests that arrived meanwhile',
     when: (step) =>
       step.before.begun && step.before.is(`${FRESH}.Swapping`) && (asks(step) || step.heard('resident.opened')),
     holds: (step) => {
@@ -441,7 +441,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C1',
-    says: 'it starts by measuring the remaining lifetime',
+    says: "it starts by measuring the credential's remaining lifetime",
     when: ({ before }) => !before.begun,
     holds: (step) =>
       (step.after.is(`${FRESH}.Measuring`) && step.after.is('Living.reloads.Refused')) || 'it begins elsewhere',

@@ -63,7 +63,7 @@ const isReason = (step: DaemonStep) => {
 export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[] = [
   {
     clause: 'D1',
-    says: 'the start begins with the root, and each step begins when the previous one is done',
+    says: 'startup first resolves the workspace root, and each step begins when the previous one is done',
     when: (step) =>
       order.some((id) => step.started(id) !== undefined) || (step.before.is('Starting') && step.heard('step.done')),
     holds: (step) => {
@@ -86,7 +86,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D1',
-    says: 'the record is written once the lease is held, also after a doubt, and the stores are opened after that',
+    says: 'the process record is written whenever the lease is held or confirmed, before the stores are opened',
     when: (step) =>
       step.started('writeRecord') !== undefined ||
       (step.heard('lease.held') && (step.before.is('Leased.Claiming') || step.before.is('Leased.Quiesced'))) ||
@@ -124,13 +124,13 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D7',
-    says: 'that reason is forgotten when the posts are open and confirmations are received',
+    says: 'the reason for not serving is cleared when the posts are open and confirmations are received',
     when: (step) => stands(step) || (step.before.is('Leased.Serving.Railed') && step.heard('fanout.opened')),
     holds: ({ after }) => after.context.why === null || 'it is told although it is over',
   },
   {
     clause: 'D1',
-    says: 'the pause between two attempts to open the stores ends with an attempt',
+    says: 'after failing to open the stores and pausing, it tries to open them again',
     when: (step) => step.elapsed === 'askAgain',
     holds: (step) => step.started('openStores') !== undefined || 'nobody asks',
   },
@@ -148,7 +148,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D6',
-    says: 'that pause ends with an attempt to connect',
+    says: 'after the pause for an unresolved host name, it tries to connect again',
     when: (step) => step.elapsed === 'dialAgain' && step.before.is('Starting.AwaitingName'),
     holds: (step) => step.started('reachBroker') !== undefined || 'nobody dials',
   },
@@ -170,7 +170,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'K1',
-    says: 'the rails stop before everything else in the serving period',
+    says: 'when serving ends, the request rails stop before everything else',
     when: (step) => step.stopped('rails'),
     holds: ({ effects }) => {
       const stops = effects.flatMap((effect) => (effect.kind === 'stop' ? [effect.id] : []));
@@ -182,7 +182,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'K1',
-    says: 'lost rails raise a doubt; before they were bound, the daemon waits for them',
+    says: 'rails lost while serving trigger a lease check; if they were never bound, the daemon waits for them',
     when: (step) => step.before.is('Leased.Serving.Railed') && step.heard('rails.lost'),
     holds: (step) => {
       const doubt = sent(step, 'lease', 'doubt.raised');
@@ -192,7 +192,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'L1',
-    says: 'serving is reported when the row says ready, and started when the row is watched',
+    says: 'it reports serving when the lease row says ready, and started when that row is watched',
     when: (step) =>
       step.reported('daemon.serving') !== undefined ||
       step.reported('daemon.started') !== undefined ||
@@ -210,7 +210,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'L3',
-    says: 'a doubt stops every effect and is reported with its reason',
+    says: 'when the lease becomes uncertain, every effect is stopped and the reason is reported',
     when: (step) => step.heard('lease.doubted') && step.before.is('Leased') && !isEnding(step),
     holds: (step) => {
       const running = [...serving, 'registry', 'rails', 'openStores', 'writeRecord'].filter((id) =>
@@ -228,14 +228,14 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'L3',
-    says: 'a lost or replaced connection first raises a doubt about the lease',
+    says: 'a lost or replaced connection first triggers a check of the lease',
     when: (step) =>
       step.heard('broker.disconnected', 'connection.replaced') && step.before.is('Leased') && !isEnding(step),
     holds: (step) => sent(step, 'lease', 'doubt.raised') !== undefined || 'it is not told',
   },
   {
     clause: 'D2',
-    says: 'before the lease, any reason to end closes the daemon, and there is nothing to release',
+    says: 'before it claims the lease, any reason to end closes the daemon without a release',
     when: (step) => step.before.is('Starting') && (isReason(step) || step.after.is('Closing')),
     holds: (step) => (step.after.is('Closing') && !told(step, 'leaveRecord')) || 'it leaves a trace',
   },
@@ -253,7 +253,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D3',
-    says: 'a fault is logged; then the record is given up and the lease released, unless the lease has already ended',
+    says: 'a fault is logged; then the process record and the lease are released, unless the lease has ended',
     when: (step) => isReason(step) && step.before.is('Leased') && !isLeaseOver(step),
     holds: (step) => {
       const isTold = !step.heard('effect.failed') || told(step, 'tellFault');
@@ -267,7 +267,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D3',
-    says: 'before the lease, a fault is logged too',
+    says: 'a fault that happens before the lease is claimed is logged',
     when: (step) => step.before.is('Starting') && step.heard('effect.failed'),
     holds: (step) => (told(step, 'tellFault') && step.after.is('Closing')) || 'the start hangs',
   },
@@ -283,7 +283,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D4',
-    says: 'after the lease has ended it is sent nothing more, and the daemon closes',
+    says: 'after the lease actor has ended, nothing more is sent to it, and the daemon closes',
     when: (step) => isReason(step) && step.before.is('Leased') && isLeaseOver(step),
     holds: (step) => {
       const isTold = !step.heard('effect.failed') || told(step, 'tellFault');
@@ -321,7 +321,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D4',
-    says: 'closing has a time limit',
+    says: 'closing the daemon has a time limit',
     when: ({ before, after }) => after.is('Closing') && !before.is('Closing'),
     holds: (step) => (step.armed('drainLimit') && step.started('closeAll') !== undefined) || 'it may take for ever',
   },
@@ -334,7 +334,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'R1',
-    says: 'while reader and registry run, their events reach them',
+    says: 'while the reader and the registry run, the events meant for them are forwarded',
     when: (step) =>
       (step.before.is('Leased.Serving') && step.heard('members.owed', 'rows.changed', 'review.asked')) ||
       (step.before.running('registry') && step.heard('membership.asked')),
@@ -346,7 +346,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'M1',
-    says: 'if the stores can no longer be followed, a doubt is raised, so that the row stops saying ready and a new serving period starts',
+    says: 'if the stores can no longer be watched, it stops being ready, checks the lease and restarts serving',
     when: (step) =>
       (step.before.is('Leased.Serving') || step.before.is('Leased.Preparing')) && step.heard('stores.lost'),
     holds: (step) => {
@@ -356,7 +356,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'R9',
-    says: 'lost confirmations raise a doubt once the rails are bound; before that, the daemon waits for them',
+    says: 'losing the feed of confirmations triggers a lease check once the rails are bound; before, it waits',
     when: (step) => step.before.is('Leased.Serving') && step.heard('confirmations.lost'),
     holds: (step) => {
       const doubt = sent(step, 'lease', 'doubt.raised');
@@ -366,7 +366,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'R9',
-    says: 'what is ready already is remembered until it is lost',
+    says: 'it remembers that the writer or the reader is ready until that part reports a loss',
     when: (step) =>
       step.before.is('Leased.Serving.Looping') &&
       step.heard('fanout.opened', 'confirmations.bound', 'confirmations.lost') &&

@@ -16,7 +16,7 @@ describe('the life of the daemon', () => {
   });
   const phasesOf = ({ snapshot }: Spot) => phases.filter((phase) => snapshot.hasTag(phase));
 
-  it('is Starting → LeaseHeld → Serving → BrokerGone / CredExpired on every path', () => {
+  it("the daemon's phases follow Starting → LeaseHeld → Serving → BrokerGone / CredExpired on every path", () => {
     for (const { spot } of all.beginnings) expect(phasesOf(spot)).toEqual(['Starting']);
     expect(Object.fromEntries(phases.map((phase) => [phase, phasesAfter(all, phase)]))).toEqual({
       Starting: ['LeaseHeld', 'BrokerGone', 'CredExpired'],
@@ -27,17 +27,17 @@ describe('the life of the daemon', () => {
     });
   });
 
-  it('is in at most one phase, and enters LeaseHeld only when the lease says so', () => {
+  it('the daemon is in at most one phase, and enters LeaseHeld only when the lease is reported as held', () => {
     expect(Math.max(...all.spots.map((spot) => phasesOf(spot).length))).toBe(1);
     const entering = all.edges.filter(({ step }) => !step.before.tagged('LeaseHeld') && step.after.tagged('LeaseHeld'));
     expect(new Set(entering.map(({ step }) => step.fact.type))).toEqual(new Set(['lease.held']));
   });
 
-  it('keeps the names of timer events, which contain the id of their state', () => {
+  it('no phase of the daemon has a timer of its own, so the names of timer events do not change', () => {
     expect(phases.flatMap((phase) => daemonMachine.getStateNodeById(phase).after)).toEqual([]);
   });
 
-  it('is as diagrams/life.svg shows it (npm run generate)', async () => {
+  it('diagrams/life.svg is up to date (npm run generate)', async () => {
     const svg = readFileSync('diagrams/life.svg', 'utf8');
     expect(await drawingOf(lifeChart(all))).toMatchObject({ svg, overlaps: [] });
   });

@@ -10,7 +10,7 @@ const isStopping = ({ before }: LeaseStep) => before.is('Releasing') || before.i
 export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = [
   {
     clause: 'L1',
-    says: 'ready is reported only after the row that says ready was stored, and again whenever the service is ready again',
+    says: 'ready is reported only after a ready lease row was stored, and again each time the service recovers',
     when: (step) =>
       step.reported('lease.ready') !== undefined ||
       (step.before.is('Held.Ready.Serving') && step.heard('service.ready')),
@@ -28,7 +28,7 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L1',
-    says: 'the row says ready exactly while the service is ready',
+    says: 'the lease row says ready exactly while the service is ready',
     when: (step) => step.started('renewLease') !== undefined,
     holds: (step) => step.started('renewLease')?.ready === step.after.is('Held.Ready') || 'the row tells otherwise',
   },
@@ -87,13 +87,13 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L2',
-    says: 'if that claim succeeds, the lease is released',
+    says: 'a claim that succeeds after a stop was requested is released',
     when: (step) => step.before.is('Claiming.Unwanted') && step.heard('row.stored'),
     holds: (step) => step.started('releaseLease')?.revision === step.fact.revision || 'it is kept',
   },
   {
     clause: 'L2',
-    says: 'if its outcome is unknown, the row is read',
+    says: "if a claim's outcome is unknown after a stop was requested, the lease row is read",
     when: (step) =>
       step.before.is('Claiming.Unwanted') &&
       (step.elapsed === 'claimGrace' || step.heard('write.unanswered', 'effect.failed')),
@@ -101,13 +101,13 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L2',
-    says: 'if another daemon holds the row, there is nothing to release',
+    says: 'a stop during a claim releases nothing if another daemon holds the lease row',
     when: (step) => step.before.is('Claiming.Unwanted') && step.heard('row.held'),
     holds: ({ after }) => after.is('Released') || 'it is not over',
   },
   {
     clause: 'L2',
-    says: 'entering the claim sends it',
+    says: 'entering the claiming state sends the claim to the broker',
     when: ({ before, after }) => after.is('Claiming') && !before.is('Claiming'),
     holds: (step) =>
       (step.after.is('Claiming.Wanted') && step.started('claimLease') !== undefined) || 'nothing is claimed',

@@ -9,7 +9,7 @@ const isMiss = (step) =>
 export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = [
   {
     clause: 'L3',
-    says: 'every reason for a doubt leads to the state Doubtful',
+    says: 'every event that makes the lease uncertain leads to the state Doubtful',
     when: (step) =>
       step.before.is('Held') &&
       (step.heard('write.conflicted', 'write.unanswered', 'effect.failed', 'doubt.raised') ||
@@ -20,7 +20,7 @@ export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L3',
-    says: 'a doubt is reported with its reason before the row is read',
+    says: 'an uncertain lease is reported with the reason before the lease row is read',
     when: ({ before, after }) => before.is('Held') && after.is('Doubtful'),
     holds: (step) => {
       const report = step.effects.findIndex(({ kind }) => kind === 'report');
@@ -40,7 +40,7 @@ export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L3',
-    says: 'a change of the row that is not newer than the known revision raises no doubt',
+    says: 'a change of the row that is not newer than the known revision does not make the lease uncertain',
     when: (step) =>
       step.before.tagged('serving') &&
       step.heard('row.foreign', 'row.gone') &&
@@ -49,7 +49,7 @@ export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L3',
-    says: 'a claim with an unknown outcome is a doubt',
+    says: 'a claim with an unknown outcome makes the lease uncertain',
     when: (step) => step.before.is('Claiming.Wanted') && step.heard('write.unanswered', 'effect.failed'),
     holds: ({ after }) => after.is('Doubtful') || 'nobody knows whose the row is',
   },
@@ -71,7 +71,7 @@ export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L3',
-    says: 'otherwise the row is read at once',
+    says: 'an uncertain lease is read back at once, except after an unexpected failure or repeated timeouts',
     when: (step) =>
       !step.before.is('Doubtful') &&
       step.after.is('Doubtful') &&
@@ -81,7 +81,7 @@ export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L3',
-    says: 'in doubt the row is read again and again',
+    says: 'while the lease is uncertain, the row is read repeatedly',
     when: ({ after }) => after.is('Doubtful'),
     holds: ({ after, armed, before, ignored }) =>
       after.is('Doubtful.Asking') === after.running('inquireLease') &&
@@ -91,32 +91,32 @@ export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L3',
-    says: 'the pause between two reads ends with a read',
+    says: 'while the lease is uncertain, the row is read again after each pause',
     when: (step) => step.elapsed === 'askAgain',
     holds: (step) => step.started('inquireLease') !== undefined || 'nobody asks',
   },
   {
     clause: 'L3',
-    says: 'only the content of the row, or a stop, ends a doubt',
+    says: 'an uncertain lease stays uncertain until the row was read or a stop is requested',
     when: ({ before, after }) => before.is('Doubtful') && !after.is('Doubtful'),
     holds: (step) => step.from === 'inquireLease' || step.heard('stop.requested') || `it ended by ${step.fact.type}`,
   },
   {
     clause: 'L3',
-    says: 'if the row is ours, the lease is held again; if it is gone, it is claimed again',
+    says: 'an uncertain lease is held again if the row is ours, and claimed again if the row is gone',
     when: (step) => step.before.is('Doubtful') && step.heard('row.ours', 'row.absent'),
     holds: ({ after, fact }) =>
       after.is(fact.type === 'row.ours' ? 'Held' : 'Claiming.Wanted') || 'the row tells otherwise',
   },
   {
     clause: 'L3',
-    says: 'the lease is then held as not ready, until the service says that it is ready',
+    says: 'a lease that was just claimed or confirmed is held as not ready until the service says that it is ready',
     when: ({ before, after }) => !before.is('Held') && after.is('Held'),
     holds: ({ after }) => after.is('Held.NotReady') || 'it is ready without a word of the service',
   },
   {
     clause: 'L3',
-    says: 'the row is renewed before anything else, because the last renewal may be old',
+    says: 'a lease that was confirmed again is renewed first, because the last renewal may be old',
     when: (step) => step.before.is('Doubtful') && step.heard('row.ours'),
     holds: (step) => step.started('renewLease')?.revision === step.fact.revision || 'it is held by an old renewal',
   },

@@ -12,7 +12,7 @@ const asks = ({ effects }: LeaseStep) => effects.some(({ kind }) => kind === 'st
 export const ending: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = [
   {
     clause: 'L5',
-    says: 'the revision is always that of our latest row',
+    says: 'the known revision is always that of our latest lease row',
     when: (step) => step.heard('row.stored', 'row.ours'),
     holds: ({ after, fact }) => after.context.revision === fact.revision || 'the revision is not kept',
   },
@@ -29,7 +29,7 @@ export const ending: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = 
   },
   {
     clause: 'L5',
-    says: 'a stop releases a held lease at once, and in doubt reads the row first',
+    says: 'a stop releases a held lease at once, and reads the row first if the lease is uncertain',
     when: (step) => step.heard('stop.requested') && (step.before.is('Held') || step.before.is('Doubtful')),
     holds: ({ before, after, armed }) =>
       (after.is(before.is('Held') ? 'Releasing.Giving' : 'Releasing.Looking') && armed('releaseGrace')) ||
@@ -37,7 +37,7 @@ export const ending: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = 
   },
   {
     clause: 'L5',
-    says: 'if the revision has changed, the row is read, and released if it is still ours',
+    says: 'if a release finds a changed revision, the row is read, and released if it is still ours',
     when: (step) => step.before.is('Releasing') && step.heard('write.conflicted', 'row.ours'),
     holds: ({ after, fact }) =>
       after.is(fact.type === 'row.ours' ? 'Releasing.Giving' : 'Releasing.Looking') || 'a row of ours is left',
@@ -53,7 +53,7 @@ export const ending: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = 
   },
   {
     clause: 'L5',
-    says: 'it ends if the row was removed or is not ours, if nobody answers, and after the time limit',
+    says: 'a release ends if the row was removed or is not ours, if nobody answers, or at the time limit',
     when: (step) =>
       step.before.is('Releasing') &&
       (step.elapsed === 'releaseGrace' ||

@@ -14,19 +14,19 @@ const ENDS = { 'work.done': 'Done', 'work.failed': 'Failed', 'effect.failed': 'F
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'N1',
-    says: 'the work starts at once',
+    says: 'the first attempt to connect starts at once',
     when: ({ before }) => !before.begun,
     holds: (step) => step.started('work') !== undefined || 'nothing is done',
   },
   {
     clause: 'N1',
-    says: 'any result other than an unresolved name ends the wait at once',
+    says: 'any result other than an unresolved host name ends the wait at once',
     when: (step) => step.heard('work.done', 'work.failed', 'effect.failed'),
     holds: ({ after, fact }) => after.is(ENDS[fact.type as keyof typeof ENDS]) || 'it waits',
   },
   {
     clause: 'N2',
-    says: 'an unresolved name is logged and counted, and the work is repeated after a pause, while there is time',
+    says: 'an unresolved host name is logged and counted, and retried after a pause while there is time',
     when: (step) => step.heard('name.unresolved') && isInTime(step),
     holds: (step) => {
       const { nameless: times, namelessSince } = step.after.context;
@@ -39,7 +39,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'N2',
-    says: 'the pause ends with the work',
+    says: 'after the pause, it tries to connect again',
     when: (step) => step.elapsed === 'dialAgain',
     holds: (step) => step.started('work') !== undefined || 'nothing is done',
   },

@@ -10,13 +10,13 @@ export const samples = samplesOf(railsMachine, {
   promises: [
     {
       clause: 'K1',
-      says: 'it starts unbound',
+      says: 'it starts without subscriptions for requests',
       when: ({ before }) => !before.begun,
       holds: ({ after }) => after.is('Serving.Unbound') || 'it begins elsewhere',
     },
     {
       clause: 'K1',
-      says: 'it serves only after the responder was bound, and reports that',
+      says: 'it serves only after the responder has subscribed, and reports that',
       when: (step) => step.after.tagged('serving') && !step.before.tagged('serving'),
       holds: (step) =>
         (step.heard('rails.bound') && step.reported('rails.bound') !== undefined) || `serves on ${step.fact.type}`,
@@ -29,7 +29,7 @@ export const samples = samplesOf(railsMachine, {
     },
     {
       clause: 'K1',
-      says: 'if the responder is lost or fails, that is logged and reported, and it is bound again after a pause',
+      says: 'if the responder is lost or fails, that is logged and reported, and it resubscribes after a pause',
       when: (step) => step.before.is('Serving') && step.heard('rails.lost', 'effect.failed'),
       holds: (step) => {
         const why: unknown = step.reported('rails.lost')?.why;
@@ -42,14 +42,14 @@ export const samples = samplesOf(railsMachine, {
     },
     {
       clause: 'K1',
-      says: 'the pause ends with a new responder, which is not bound yet',
+      says: 'after the pause it starts a new responder, which does not count as subscribed yet',
       when: (step) => step.elapsed === 'backOff',
       holds: (step) =>
         (step.after.is('Serving.Unbound') && step.started('serveRails') !== undefined) || 'nobody serves',
     },
     {
       clause: 'K1',
-      says: 'pauses get longer with every loss and are reset when it is bound',
+      says: 'retry pauses get longer with every lost subscription and are reset once it is subscribed',
       when: ({ before, after }) => before.begun && before.context.failures !== after.context.failures,
       holds: ({ before, after, fact }) =>
         after.context.failures === (fact.type === 'rails.bound' ? 0 : before.context.failures + 1) ||
@@ -57,13 +57,13 @@ export const samples = samplesOf(railsMachine, {
     },
     {
       clause: 'K1',
-      says: 'every loss is counted',
+      says: 'every loss of the subscriptions is counted for the backoff',
       when: (step) => step.before.is('Serving') && step.after.is('BackingOff'),
       holds: ({ before, after }) => after.context.failures > before.context.failures || 'it is not',
     },
     {
       clause: 'K1',
-      says: 'a bound responder resets the count',
+      says: 'a responder that has subscribed resets the count of losses',
       when: (step) => step.heard('rails.bound') && step.before.is('Serving.Unbound'),
       holds: ({ after }) => after.context.failures === 0 || 'it does not',
     },

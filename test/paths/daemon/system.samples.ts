@@ -71,7 +71,7 @@ export const samples = samplesOf(systemMachine, {
     },
     {
       clause: 'L3',
-      says: 'the daemon also gets every disconnect and final close',
+      says: 'every disconnect and final close of the connection is forwarded to the daemon',
       when: (step) => step.before.is('Watching') && step.heard(...connection) && isResident(step),
       holds: (step) => {
         const isOutage = step.heard('broker.disconnected', 'broker.closed');
@@ -126,14 +126,14 @@ export const samples = samplesOf(systemMachine, {
     },
     {
       clause: 'B5',
-      says: 'a lapsed credential ends the daemon',
+      says: 'a credential that expired and was not renewed in time ends the daemon',
       when: (step) => step.before.is('Watching') && step.heard('credential.lapsed'),
       holds: (step) =>
         (sentTo(step, 'daemon')[0]?.type === 'credential.lapsed' && step.after.is('Ending')) || 'it goes on',
     },
     {
       clause: 'C4',
-      says: 'once the start is complete, the renewal admits reloads',
+      says: 'once the daemon has started, the credential machine is told to accept reloads',
       when: (step) => step.before.is('Watching.Serving') && step.heard('daemon.started'),
       holds: (step) => sentTo(step, 'credential')[0]?.type === 'daemon.started' || 'it is not told',
     },
@@ -150,7 +150,7 @@ export const samples = samplesOf(systemMachine, {
     },
     {
       clause: 'U1',
-      says: 'the start and every doubt are logged',
+      says: "the daemon's start is logged, and so is every time that its lease becomes uncertain",
       when: (step) => step.before.is('Watching.Serving') && step.heard('daemon.started', 'daemon.quiesced'),
       holds: (step) =>
         told(step, step.heard('daemon.started') ? 'tellStarted' : 'tellQuiesced') || 'nobody hears of it',
@@ -180,7 +180,7 @@ export const samples = samplesOf(systemMachine, {
     },
     {
       clause: 'D3',
-      says: "the daemon's reason is kept",
+      says: 'the reason why the daemon ended is kept',
       when: (step) => step.heard('daemon.ended'),
       holds: ({ after, fact }) =>
         (after.context.end === fact.end && after.context.message === fact.message) || 'it is forgotten',

@@ -25,7 +25,7 @@ export const samples = samplesOf(doorMachine, {
   promises: [
     {
       clause: 'I1',
-      says: 'the port is opened at once',
+      says: 'the inspector or metrics port is opened at once',
       when: ({ before }) => !before.begun,
       holds: (step) => step.started('keepDoor')?.port === step.after.context.port || 'nobody opens it',
     },
@@ -41,7 +41,7 @@ export const samples = samplesOf(doorMachine, {
     },
     {
       clause: 'I1',
-      says: 'after the pause the same port is tried',
+      says: 'after the retry pause, it tries to open the same port again',
       when: (step) => step.elapsed === 'backOff',
       holds: (step) => step.started('keepDoor')?.port === step.before.context.port || 'it is not asked for',
     },
@@ -61,20 +61,20 @@ export const samples = samplesOf(doorMachine, {
     },
     {
       clause: 'I2',
-      says: 'a refusal is logged once, and again only if the reason changes',
+      says: 'a failure to open the port is logged once, and again only if the reason changes',
       when: (step) => step.before.is('Keeping') && step.heard('door.refused', 'door.lost'),
       holds: (step) =>
         acted(step, 'tellRefused') === (step.fact.why !== step.before.context.why) || 'it is told wrongly',
     },
     {
       clause: 'I3',
-      says: 'after a stop nothing listens',
+      says: 'after a stop, nothing listens on the port',
       when: (step) => step.heard('stop.requested') && step.before.status === 'active',
       holds: ({ after }) => (after.is('Closed') && !after.running('keepDoor')) || 'it goes on',
     },
     {
       clause: 'I3',
-      says: 'only a stop ends it',
+      says: 'it ends only on a stop, never because the port failed',
       when: ({ before, after }) => before.begun && before.status === 'active' && after.status !== 'active',
       holds: ({ fact }) => fact.type === 'stop.requested' || `it ends on ${fact.type}`,
     },

@@ -49,14 +49,14 @@ const promise = (when: boolean, verdict: true | string) => ({
   holds: () => verdict,
 });
 
-describe('the kit, over a machine that spawns, waits, counts and looks up peers', () => {
+describe('the path test kit on a correct example machine', () => {
   const whole = explore(switchboardMachine, samples);
 
-  it('finds nothing wrong with what is right', () => {
+  it('the path test kit reports no fault for a correct machine', () => {
     expect(only([...unsampled(whole), ...misnamed(whole), ...unhappy(whole), ...faultsOf(whole)])).toBe('');
   });
 
-  it('does as a live actor what was calculated: spawned children, a peer replaced under its name, stopped siblings', () => {
+  it('the path test kit predicts a running actor with spawned children, a replaced peer and stopped siblings', () => {
     const routes = routesOver(whole);
     expect(only(routes.flatMap((route) => differences(whole, route)))).toBe('');
     const fired = new Set(routes.flatMap(({ shots }) => shots.map(({ label }) => label)));
@@ -65,11 +65,11 @@ describe('the kit, over a machine that spawns, waits, counts and looks up peers'
     }
   });
 
-  it('saves and restores a snapshot with its children twice', () => {
+  it('the path test kit saves and restores a snapshot with its children twice', () => {
     expect(only([...notJson(whole), ...unsaveable(whole)])).toBe('');
   });
 
-  it('kills every mutant, or names the survivor', () => {
+  it('the path test kit detects every mutant of its example machine', () => {
     const golden = goldenTable('switchboard', whole);
     const verdicts = mutantsOf(switchboardMachine, {}).map((mutant) => judge(mutant, samples, golden));
     expect(verdicts.length).toBeGreaterThan(50);
@@ -77,16 +77,16 @@ describe('the kit, over a machine that spawns, waits, counts and looks up peers'
   });
 });
 
-describe('the kit convicts', () => {
+describe('the path test kit on faulty machines', () => {
   const faults = (machine: AnyStateMachine, check: (e: ReturnType<typeof explore>) => string[], given = samples) =>
     only(check(explore(machine, given)));
 
-  it('an event without a sample', () => {
+  it('the path test kit reports an event without a sample', () => {
     const events = samples.events.filter((sample) => (sample as AnyEventObject).type !== 'trunk.down');
     expect(faults(switchboardMachine, unsampled, { ...samples, events })).toBe('no sample for trunk.down');
   });
 
-  it('an answer that is never given, and answers of a child that is not there', () => {
+  it('the path test kit reports an effect without sample results, and sample results for a missing child', () => {
     expect(faults(switchboardMachine, unsampled, { ...samples, answers: { dail: [{ type: 'trunk.up' }] } })).toBe(
       [
         'no sample for trunk.refused',
@@ -96,7 +96,7 @@ describe('the kit convicts', () => {
     );
   });
 
-  it('an invoke without id and without onError', () => {
+  it('the path test kit reports an invoke without id and without onError', () => {
     const machine = changed((config) => {
       stateOf(config, 'Open').invoke = { src: 'listen' };
     });
@@ -104,27 +104,27 @@ describe('the kit convicts', () => {
     expect(faults(machine, unsampled)).toContain('has no onError');
   });
 
-  it('a state that is never reached and a transition that is never taken', () => {
+  it('the path test kit reports a state that is never reached and a transition that is never taken', () => {
     const machine = changed((config) => {
       config.states.Lost = { on: { 'trunk.up': 'Open' } };
     });
     expect(faults(machine, unreached)).toBe('the state Lost is never reached\nnever taken: Lost on trunk.up → Open');
   });
 
-  it('an eventless transition that is never taken (PTH-02)', () => {
+  it('the path test kit reports an eventless transition that is never taken', () => {
     const machine = changed((config) => {
       stateOf(config, 'Refused').always = [{ guard: 'isExhausted', target: 'GivenUp' }, 'Pausing', 'Dialing'];
     });
     expect(faults(machine, unreached)).toBe('never taken: Refused on always #3 → Dialing');
   });
 
-  it('an excuse for what is taken all the same, and one for nothing', () => {
+  it('the path test kit reports an "untaken" entry whose transition is taken or does not exist', () => {
     const untaken = { 'Dialing on trunk.up → Open': 'why not', 'Dialing on nothing → Open': 'why not' };
     expect(faults(switchboardMachine, unreached, { ...samples, untaken })).toContain('taken, though the samples say');
     expect(faults(switchboardMachine, misnamed, { ...samples, untaken })).toContain('"Dialing on nothing → Open"');
   });
 
-  it('a dead end, and a state that waits for nobody', () => {
+  it('the path test kit reports a dead end, and a state that can wait forever', () => {
     const machine = changed((config) => {
       stateOf(config, 'Pausing').after = { pause: 'Stuck' };
       stateOf(config, 'Pausing').on = {};
@@ -136,7 +136,7 @@ describe('the kit convicts', () => {
     expect(found).toContain('Stuck waits with no effect and no timer');
   });
 
-  it('a state whose only effect has ended without moving it', () => {
+  it('the path test kit reports a state that is stuck after its only effect has ended', () => {
     const machine = changed((config) => {
       const dialing = stateOf(config, 'Dialing');
       dialing.after = {};
@@ -145,7 +145,7 @@ describe('the kit convicts', () => {
     expect(faults(machine, deadEnds)).toContain('Dialing waits with no effect and no timer');
   });
 
-  it('a promise that is broken, with the edge, and one that is never exercised', () => {
+  it('the path test kit reports a broken promise with its transition, and a promise that never applies', () => {
     const machine = switchboardMachine;
     expect(faults(machine, (e) => broken(e, promise(true, 'it is not')))).toContain(
       'X1 as it should be: it is not\n    at [empty]',
@@ -154,27 +154,27 @@ describe('the kit convicts', () => {
     expect(faults(machine, (e) => broken(e, promise(true, true)))).toBe('');
   });
 
-  it('a promise about a state that does not exist', () => {
+  it('the path test kit reports a promise about a state that does not exist', () => {
     const holds = ({ after }: Step<never>) => after.is('Nowhere') || 'elsewhere';
     const about = { ...promise(true, true), holds };
     expect(() => faults(switchboardMachine, (e) => broken(e, about))).toThrow('no state "Nowhere"');
   });
 
-  it('a machine that a late failure ends, and says what to do', () => {
+  it("the path test kit reports a machine that crashes on a child's late failure, and names the fix", () => {
     const machine = changed((config) => {
       config.on = {};
     });
     expect(faults(machine, deaths)).toContain('spread `ignoreLateErrors`');
   });
 
-  it('a failure of a spawned child that nobody answers', () => {
+  it('the path test kit reports an unhandled failure of a spawned child', () => {
     const machine = changed((config) => {
       delete stateOf(config, 'Open').on['xstate.error.actor.line.*'];
     });
     expect(faults(machine, deaths)).toContain('a failure is not answered');
   });
 
-  it('a context that grows for ever: the limit is hit, and that fails (PTH-03)', () => {
+  it('the path test kit fails at its step limit when a context grows without bound', () => {
     const machine = changed((config) => {
       stateOf(config, 'Refused').always = 'Pausing';
     });
@@ -183,13 +183,13 @@ describe('the kit convicts', () => {
     expect(explore(machine, endless as unknown as AnySamples).limitHit).toBe(true);
   });
 
-  it('a clamp that hides what a guard reads', () => {
+  it('the path test kit reports a clamp that hides what a guard reads', () => {
     expect(faults(switchboardMachine, hidden)).toBe('');
     const blind = { ...samples, clamp: ({ callers }: { callers: string[] }) => ({ callers: [...callers].sort() }) };
     expect(faults(switchboardMachine, hidden, blind as unknown as AnySamples)).toContain('the clamp hides');
   });
 
-  it('a machine that is not pure: the live actor does otherwise', () => {
+  it('the path test kit reports an impure machine, whose running actor differs from the prediction', () => {
     let calls = 0;
     const machine = switchboardMachine.provide({
       actions: {
@@ -203,26 +203,26 @@ describe('the kit convicts', () => {
     expect(only(routesOver(impure).flatMap((route) => differences(impure, route)))).toContain('context after');
   });
 
-  it('a happy path that cannot be walked', () => {
+  it('the path test kit reports a declared happy path that the machine cannot take', () => {
     expect(faults(switchboardMachine, unhappy, { ...samples, happy: ['Dialing', 'GivenUp'] })).toBe('');
     expect(faults(switchboardMachine, unhappy, { ...samples, happy: ['Dialing', 'Stopped', 'Open'] })).toContain(
       'from Stopped to Open, but no step does',
     );
   });
 
-  it('a restorable machine with timers or eventless transitions (PTH-01)', () => {
+  it('the path test kit reports a restorable machine with timers or eventless transitions', () => {
     expect(faults(switchboardMachine, unrestorable)).toContain('the timer pause of switchboard.Pausing');
     expect(faults(switchboardMachine, unrestorable)).toContain('switchboard.Refused has `always`');
   });
 
-  it('a context that JSON would lose', () => {
+  it('the path test kit reports a context that does not survive JSON', () => {
     const machine = changed((config) => {
       config.context = { callers: [], refusals: 0, since: new Date(0) };
     });
     expect(faults(machine, notJson)).toContain('the context is not JSON at context.since');
   });
 
-  it('a table that is not the golden one any more, whatever small thing changed', () => {
+  it('the generated transition table changes with every small change of the machine', () => {
     const golden = goldenTable('switchboard', explore(switchboardMachine, samples));
     const machine = changed((config) => {
       stateOf(config, 'Pausing').on = {};
@@ -231,8 +231,8 @@ describe('the kit convicts', () => {
   });
 });
 
-describe('the clock of the live runs', () => {
-  it('lets a timer overtake an earlier one, and leaves that one armed', () => {
+describe('the fake clock of the path tests', () => {
+  it("the path tests' fake clock can fire a later timer first, and leaves the earlier one armed", () => {
     const clock = new PathClock();
     const elapsed: string[] = [];
     clock.setTimeout(() => elapsed.push('early'), 10);

@@ -18,14 +18,14 @@ export const samples = samplesOf(adoptionMachine, {
   promises: [
     {
       clause: 'AD1',
-      says: 'the servers are asked first',
+      says: 'before anything is written, the servers are asked whether they have the space',
       when: (step) => step.heard('workspace.read'),
       holds: (step) =>
         (step.started('askServers') !== undefined && step.after.context.state === step.fact.state) || 'they are not',
     },
     {
       clause: 'AD2',
-      says: 'an empty workspace gets the keys, a restore is abandoned, and keys that are there are kept',
+      says: "an empty workspace gets the backup's keys, a begun restore is abandoned, and existing keys are kept",
       when: (step) => step.from === 'askServers' && step.heard('step.done'),
       holds: (step) => step.started(FIRST_WRITE[step.before.context.state]) !== undefined || 'another step follows',
     },

@@ -29,7 +29,7 @@ const failsAtFirst = (step: ChildStep) =>
 export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] = [
   {
     clause: 'U1',
-    says: 'the child counts as serving only after a proof, and this is reported with its pid',
+    says: 'the process counts as serving only after the broker showed that it does, and its pid is reported',
     when: ({ before, after }) => after.tagged('serving') && !before.tagged('serving'),
     holds: (step) =>
       (isProving(step) &&
@@ -40,13 +40,13 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U1',
-    says: 'serving is reported only in that case',
+    says: 'serving is reported only when the process was proved to serve',
     when: (step) => step.reported('child.serving') !== undefined,
     holds: ({ after }) => after.tagged('serving') || 'it is reported too early',
   },
   {
     clause: 'U1',
-    says: 'every proof is accepted',
+    says: 'a process that was proved to serve always counts as serving',
     when: (step) => isProving(step) && step.heard('serving.proved'),
     holds: ({ after }) => after.is('Running.Serving') || 'it is not taken',
   },
@@ -61,7 +61,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U1',
-    says: 'if it does not serve in time, it is reported as unbound and asked further',
+    says: 'a process that does not serve in time is reported as unbound, and polling continues',
     when: (step) => step.elapsed === 'patience' && !step.ignored,
     holds: (step) =>
       ((step.after.is('Running.Unbound') || step.after.is('Restarting.Proving.Overdue')) &&
@@ -79,19 +79,19 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U1',
-    says: 'lost is reported only after an exit',
+    says: 'a process is reported as lost only after it has exited',
     when: (step) => step.reported('child.lost') !== undefined,
     holds: (step) => step.heard('process.exited') || 'it lives',
   },
   {
     clause: 'U1',
-    says: 'unbound is reported only after the time limit',
+    says: 'a process is reported as unbound (not serving) only after the time limit',
     when: (step) => step.reported('child.unbound') !== undefined,
     holds: (step) => step.elapsed === 'patience' || 'too early',
   },
   {
     clause: 'U1',
-    says: 'the time limit starts with each start of the process and is not extended',
+    says: 'the time limit for serving starts with each start of the process and is not extended',
     when: ({ before, after }) =>
       (after.is('Launching.Proving') && !before.is('Launching.Proving')) ||
       (after.is('Restarting.Proving') && !before.is('Restarting.Proving')),
@@ -116,7 +116,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U6',
-    says: 'a process counts as its own exactly once it has started one',
+    says: 'a process counts as started by this run exactly once this run has spawned one',
     when: ({ after }) => after.is('Launching'),
     holds: (step) =>
       step.after.context.isOwn ===
@@ -138,7 +138,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U2',
-    says: 'the pid is that of the latest process',
+    says: 'the pid that it keeps is that of the latest process',
     when: (step) => step.heard('process.spawned'),
     holds: ({ after, fact }) => (after.context.pid === fact.pid && lives(after)) || 'another one is watched',
   },
@@ -182,7 +182,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U2',
-    says: 'the pause ends with an attempt',
+    says: 'after the restart pause, the process is started again',
     when: (step) => step.elapsed === 'nextAttempt' && !step.ignored,
     holds: (step) => spawns(step) || 'nothing is started',
   },
@@ -201,7 +201,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U3',
-    says: 'every exit is explained, with its code and signal, before anything else happens',
+    says: 'the cause of every exit is determined from its code and signal before anything else happens',
     when: (step) => lives(step.before) && step.heard('process.exited'),
     holds: (step) => {
       const asked = step.started('explainExit');
@@ -231,14 +231,14 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U3',
-    says: 'a stop mark that is found while the process starts runs the shared stop, and the process is not announced',
+    says: 'a process that is marked as stopped while it starts is stopped, and is not announced',
     when: (step) => isProving(step) && step.heard('process.marked'),
     holds: (step) =>
       (step.started('stop')?.target === 'delivery' && step.reported('child.serving') === undefined) || 'it runs on',
   },
   {
     clause: 'U3',
-    says: 'once that stop, or another one, has ended the process, it is reported as stopped and not restarted',
+    says: 'once any stop has ended the process, it is reported as stopped and not restarted',
     when: (step) => step.heard('stop.ended') && ['stopped', 'absent'].includes(String(step.fact.end)),
     holds: (step) =>
       (step.after.is('Stopped') && step.reported('child.stopped') !== undefined && !asks(step)) ||
@@ -246,7 +246,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U3',
-    says: 'while somebody else is stopping it, it waits for at most the duration of a stop, then asks one last time',
+    says: 'while somebody else stops the process, it waits at most as long as a stop takes, then tries once more',
     when: (step) => step.heard('stop.ended') && step.fact.end === 'held' && !step.before.is('Dismissing.AskingLast'),
     holds: (step) =>
       (step.after.is('Dismissing.Resting') &&
@@ -257,7 +257,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U3',
-    says: 'when the other stop has ended, or the time is over, it asks for the stop again',
+    says: "when another process's stop has ended or the wait is over, it tries to stop the process again",
     when: (step) =>
       (step.before.is('Dismissing.Resting') && step.heard('turn.free')) ||
       (step.elapsed === 'turnPatience' && !step.ignored),
@@ -268,7 +268,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U3',
-    says: 'a process that no stop could end is reported as left, with the reason, and still watched',
+    says: 'a process that no stop could end is reported as left running, with the reason, and still watched',
     when: (step) =>
       step.heard('stop.ended') &&
       (['survived', 'failed', 'needed'].includes(String(step.fact.end)) ||

@@ -31,7 +31,7 @@ const begins = ({ before, after }: LauncherStep) =>
 export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>[] = [
   {
     clause: 'up',
-    says: 'it starts by locking the root',
+    says: '"up" starts by locking the workspace root',
     when: ({ before }) => !before.begun,
     holds: (step) =>
       (step.started('lockRoot') !== undefined && step.started('plan') === undefined) || 'it begins with something else',
@@ -50,7 +50,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'up',
-    says: 'each step begins only when the previous one is done',
+    says: 'each step of "up" begins only when the previous one is done',
     when: (step) => step.heard('step.done', 'lock.taken'),
     holds: (step) => {
       const next: Record<string, string> = {
@@ -140,7 +140,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U1',
-    says: 'that wait has a time limit, which further losses do not extend; then the child does not count as serving',
+    says: 'the wait for a replaced child has a fixed time limit, after which the child counts as not serving',
     when: (step) =>
       (isLaunching(step) && step.heard('child.lost')) || (step.elapsed === 'relaunchPatience' && !step.ignored),
     holds: (step) => {
@@ -178,7 +178,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U1',
-    says: 'the latest report of a child counts',
+    says: "a child's state is taken from its latest report",
     when: (step) =>
       step.before.is('Running') && step.heard('child.serving', 'child.unbound', 'child.lost', 'child.stopped'),
     holds: (step) => {
@@ -265,13 +265,13 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U4',
-    says: 'targets are stopped one after the other',
+    says: 'the processes are stopped one after the other',
     when: (step) => step.started('stop') !== undefined,
     holds: (step) => step.started('stop')?.target === step.after.context.targets[0] || 'another one is stopped',
   },
   {
     clause: 'U4',
-    says: 'after a stop has ended or failed, the next target follows; a stop by somebody else is awaited',
+    says: "after one process's stop has ended or failed, the next follows; a stop by somebody else is awaited",
     when: (step) => step.before.is('Stopping') && step.from === 'stop' && step.heard('stop.ended', 'effect.failed'),
     holds: (step) => {
       const { targets } = step.before.context;
@@ -295,7 +295,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U4',
-    says: 'when the other stop has ended, or the time is over, the same target is stopped again',
+    says: "when somebody else's stop has ended or the wait is over, the same process is stopped again",
     when: (step) =>
       (step.before.is('Stopping.Resting') && step.heard('turn.free')) ||
       (step.elapsed === 'turnPatience' && !step.ignored),
@@ -306,7 +306,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U4',
-    says: 'a target that could not be stopped is named at the end',
+    says: 'a process that could not be stopped is named in the result',
     when: (step) =>
       step.before.is('Stopping') &&
       (step.fact.end === 'survived' ||
@@ -321,7 +321,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U4',
-    says: 'a successful stop does not change the result',
+    says: 'stopping a process successfully does not change the result of "up"',
     when: (step) => step.before.is('Stopping') && ['stopped', 'absent', 'needed'].includes(String(step.fact.end)),
     holds: (step) => step.after.context.end === step.before.context.end || 'the end is another one',
   },

@@ -31,13 +31,13 @@ export const samples = samplesOf(rebuildMachine, {
   promises: [
     {
       clause: 'RB1',
-      says: 'a store that has lost nothing is only completed',
+      says: 'a store that has lost nothing only gets its missing parts, without a rebuild',
       when: (step) => step.heard('store.whole'),
       holds: (step) => step.started('complete') !== undefined || 'it is not',
     },
     {
       clause: 'RB2',
-      says: 'a loss is confirmed first',
+      says: 'a lost stream or bucket is confirmed as lost before anything is rebuilt',
       when: (step) => step.heard('store.damaged'),
       holds: (step) =>
         (step.started('confirmLoss') !== undefined && String(step.after.context.lost) === String(step.fact.lost)) ||

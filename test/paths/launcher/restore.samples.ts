@@ -27,7 +27,7 @@ export const samples = samplesOf(restoreMachine, {
   promises: [
     {
       clause: 'RS1',
-      says: 'the next stream is deleted if it was begun, loaded if it is absent, and left if it is whole',
+      says: 'a half-restored stream is deleted, an absent one is loaded, and a complete one is left alone',
       when: (step) => step.heard('streams.surveyed') || (step.from === 'awaitReplicas' && step.heard('step.done')),
       holds: (step) => {
         const left = step.from === 'survey' ? step.fact.streams : step.before.context.streams.slice(1);
@@ -39,7 +39,7 @@ export const samples = samplesOf(restoreMachine, {
     },
     {
       clause: 'RS2',
-      says: 'a stream is deleted, loaded, noted and replicated, in this order',
+      says: 'a stream is deleted, loaded, recorded as complete and replicated, in this order',
       when: (step) => step.heard('step.done') && String(step.from) in NEXT_STEP,
       holds: (step) =>
         step.started(NEXT_STEP[step.from])?.name === step.before.context.streams[0]?.name || `after ${step.from}`,

@@ -9,7 +9,7 @@ export const inOrder = <Context>(clause: string, effects: readonly string[]): Pa
     const before = effects[nth];
     return {
       clause,
-      says: `${effect} starts when ${before} is done, and only then`,
+      says: `the step ${effect} starts when the step ${before} is done, and only then`,
       when: (step) => step.started(effect) !== undefined || (step.from === before && step.heard('step.done')),
       holds: (step) => (step.from === before && step.started(effect) !== undefined) || `after ${step.from}`,
     };
@@ -29,7 +29,7 @@ export const ending = <Context extends { reason: string | null }>(
   ...Object.entries(ends).map(
     ([effect, state]): PathPromise<Context> => ({
       clause,
-      says: `the run ends as ${state} when ${effect} is done, and only then`,
+      says: `the run ends as ${state} when the step ${effect} is done, and only then`,
       when: (step) => step.after.is(state) || (step.from === effect && step.heard('step.done')),
       holds: ({ from, after }) => (from === effect && after.is(state) && after.context.reason === null) || `${from}`,
     }),

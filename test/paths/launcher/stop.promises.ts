@@ -13,13 +13,13 @@ const acts = (step: StopStep) =>
 export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] = [
   {
     clause: 'S1',
-    says: 'it starts with the reservation',
+    says: 'it starts by taking the lock that allows only one stop at a time',
     when: ({ before }) => !before.begun,
     holds: (step) => (step.started('reserve') !== undefined && !acts(step)) || 'it begins with something else',
   },
   {
     clause: 'S1',
-    says: 'without the reservation it does nothing and names the process that has it',
+    says: 'without the stop lock it does nothing, and names the process that holds the lock',
     when: (step) => step.heard('reservation.held'),
     holds: (step) =>
       (step.after.is('Ended') &&
@@ -31,19 +31,19 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   },
   {
     clause: 'S1',
-    says: 'a reservation that was not obtained is not released',
+    says: 'a stop lock that was not obtained is not released',
     when: ({ before, after }) => before.is('Reserving') && after.is('Ended'),
     holds: (step) => step.started('release') === undefined || "somebody else's reservation would go",
   },
   {
     clause: 'S1',
-    says: 'a reservation is always released, whatever the result',
+    says: 'the stop lock is always released, whatever the result',
     when: ({ before, after }) => before.is('Reserved') && !after.is('Reserved'),
     holds: (step) => step.started('release') !== undefined || 'the reservation stays',
   },
   {
     clause: 'S1',
-    says: 'it ends only after the reservation was released, or that has failed',
+    says: 'it ends only after the stop lock was released, or releasing it has failed',
     when: ({ before, after }) => before.is('Leaving') && !after.is('Leaving'),
     holds: (step) =>
       (step.after.is('Ended') && step.from === 'release' && step.heard('reservation.released', 'effect.failed')) ||
@@ -51,7 +51,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   },
   {
     clause: 'S1',
-    says: 'if the reservation fails, it ends as failed',
+    says: 'if taking the stop lock fails, it ends as failed',
     when: (step) => step.before.is('Reserving') && step.heard('effect.failed'),
     holds: ({ after, fact }) =>
       (after.is('Ended') && after.context.end === 'failed' && after.context.message === fact.message) ||
@@ -67,19 +67,19 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   },
   {
     clause: 'S6',
-    says: 'the processes are looked for only after the mark was written',
+    says: 'processes are looked for only after the do-not-restart mark was written',
     when: (step) => step.started('findProcess') !== undefined && step.before.is('Reserved.Marking'),
     holds: (step) => step.heard('target.marked') || 'whoever starts it again would not see it',
   },
   {
     clause: 'S6',
-    says: 'the mark is written before anything is looked for',
+    says: 'the do-not-restart mark is written before any process is looked for',
     when: (step) => step.before.is('Reserved.Checking') && step.heard('dependants.none'),
     holds: (step) => (step.started('mark') !== undefined && !step.after.is('Reserved.Looking')) || 'it is not marked',
   },
   {
     clause: 'S6',
-    says: 'after every death it looks again',
+    says: 'after each process has died, it looks for remaining ones',
     when: (step) =>
       step.heard('process.gone') &&
       (step.from !== undefined || step.before.is('Reserved.Waiting') || step.before.is('Reserved.Confirming')),
@@ -121,7 +121,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   },
   {
     clause: 'S2',
-    says: 'after each signal it waits for the death, for a limited time',
+    says: 'after each signal it waits for the process to die, for a limited time',
     when: (step) => step.heard('signal.sent') && !step.ignored,
     holds: (step) =>
       (step.started('awaitDeath')?.pid === step.after.context.pid &&
@@ -138,7 +138,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   },
   {
     clause: 'S3',
-    says: 'the credential is removed only if the death is confirmed: a process that was found is gone, or a recorded one is dead',
+    says: "the process's credential is removed only once the process is confirmed dead",
     when: (step) => step.started('removeTraces') !== undefined,
     holds: (step) => {
       const wasFound = step.before.context.pid !== 0;
@@ -160,7 +160,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   },
   {
     clause: 'S4',
-    says: 'if no process is found, none is signalled, and the record is removed',
+    says: 'if no process is found, no signal is sent, and the process record is removed',
     when: (step) => step.heard('process.none'),
     holds: (step) =>
       (signalled(step) === undefined &&

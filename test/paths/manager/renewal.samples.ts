@@ -122,7 +122,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN5',
-    says: 'every check of the credentials starts a timer that limits the time until the next check',
+    says: 'every check of the credentials sets how long it waits until the next one',
     when: (step) => step.heard('credentials.due', 'credentials.fresh'),
     holds: (step) => step.after.context.waitMs === step.fact.waitMs || 'it is not kept',
   },

@@ -43,7 +43,7 @@ const promises: readonly PathPromise<Context>[] = [
     'writeTombstone',
     'belongings.removed',
     'RT2',
-    'the tombstone is written only after the belongings were removed',
+    "the tombstone is written only after the agent's data was removed",
   ),
   follows(
     'settleRetirement',

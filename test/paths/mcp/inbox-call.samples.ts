@@ -26,7 +26,7 @@ export const samples = samplesOf(inboxCallMachine, {
   promises: [
     {
       clause: 'X1',
-      says: 'it waits for its turn, and then takes posts for its caller',
+      says: 'a call waits for earlier calls to finish, and then takes posts for its caller',
       when: () => true,
       holds: ({ before, after, from, started }) =>
         ((before.begun || after.running('awaitTurn')) &&
@@ -36,7 +36,7 @@ export const samples = samplesOf(inboxCallMachine, {
     },
     {
       clause: 'X1',
-      says: 'its turn is over exactly when its posts are settled, or it is aborted before its turn',
+      says: "the next call may start exactly when this one's posts are settled, or it was aborted while queued",
       when: ({ before }) => before.begun && !before.tagged('settled'),
       holds: (step) =>
         step.after.tagged('settled') ===
@@ -45,13 +45,13 @@ export const samples = samplesOf(inboxCallMachine, {
     },
     {
       clause: 'X2',
-      says: 'an aborted call still waits for what it is taking',
+      says: 'a call that is aborted while it fetches posts still waits for that fetch',
       when: (step) => step.before.is('Taking') && step.heard('call.aborted'),
       holds: ({ after }) => after.is('Taking.Unwanted') || 'posts are left held',
     },
     {
       clause: 'X2',
-      says: 'it answers with whatever it has taken, unless those are posts that nobody wants',
+      says: 'a call answers with whatever it fetched, unless it has posts and was aborted',
       when: ({ before }) => before.begun,
       holds: (step) => {
         const isShown = step.heard('posts.taken') && step.before.is('Taking.Wanted');
@@ -71,7 +71,7 @@ export const samples = samplesOf(inboxCallMachine, {
     },
     {
       clause: 'X3',
-      says: 'written posts count as seen at once if the model confirms them, and otherwise after the crossing time',
+      says: 'sent posts count as seen at once if the model confirms them, else after waiting for a cancellation',
       when: ({ before }) => before.begun,
       holds: ({ before, after, heard, elapsed, armed, started }) => {
         const isWritten = before.is('Writing') && heard('answer.written');
@@ -86,7 +86,7 @@ export const samples = samplesOf(inboxCallMachine, {
     },
     {
       clause: 'X3',
-      says: 'only a cancellation within the crossing time puts the posts in doubt',
+      says: 'sent posts are marked as possibly unseen only by a cancellation right after the answer',
       when: ({ before }) => before.begun,
       holds: ({ before, heard, started }) =>
         (started('doubtPosts')?.outcome === 'crossed') === (before.is('Crossing') && heard('call.cancelled')) ||
@@ -94,19 +94,19 @@ export const samples = samplesOf(inboxCallMachine, {
     },
     {
       clause: 'X4',
-      says: 'a call that has had its posts repeated is over',
+      says: 'a cancelled call ends once its posts were queued to be shown again',
       when: (step) => did(step, 'repeat'),
       holds: ({ after }) => after.status === 'done' || 'it can repeat them again',
     },
     {
       clause: 'X4',
-      says: 'a cancellation is not missed while the posts are kept, or afterwards',
+      says: 'a cancellation is not missed while the posts are being marked as seen, or afterwards',
       when: (step) => step.before.is('Keeping.Accepted') && (step.heard('call.cancelled') || isSettling(step)),
       holds: (step) => step.after.is(isSettling(step) ? 'Answered' : 'Keeping.Cancelled') || 'it is missed',
     },
     {
       clause: 'X4',
-      says: 'seen posts are repeated exactly after a cancellation, and the call ends with that or with unseen posts',
+      says: 'posts that count as seen are shown again exactly after a cancellation of their call',
       when: ({ before }) => before.begun && before.status === 'active',
       holds: (step) => {
         const { before, after } = step;

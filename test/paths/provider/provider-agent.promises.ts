@@ -13,7 +13,7 @@ const isAlone = (step: AgentStep) => step.heard('row.alone') && step.before.is('
 export const promises: readonly PathPromise<AgentContext>[] = [
   {
     clause: 'R1',
-    says: 'nothing but its cursor changes an agent that is not ready',
+    says: 'an agent that is not ready ignores everything until its cursor was sent',
     when: (step) => step.before.is('NotReady') && !step.heard('cursor.sent'),
     holds: (step) => step.ignored || `changed by ${step.fact.type}`,
   },
@@ -27,7 +27,7 @@ export const promises: readonly PathPromise<AgentContext>[] = [
   },
   {
     clause: 'R1',
-    says: 'its tags tell the registry its state',
+    says: 'its tags match its state, so that the registry knows when to read a page for it',
     when: () => true,
     holds: ({ after }) => {
       const either = (name: string) => after.is(`Ready.Replaying.${name}`) || after.is(`Ready.Draining.${name}`);
@@ -53,7 +53,7 @@ export const promises: readonly PathPromise<AgentContext>[] = [
   },
   {
     clause: 'R2',
-    says: 'nothing else starts a replay, and only an empty page ends one',
+    says: 'only a first or skipping cursor starts a replay, and only an empty page ends one',
     when: (step) => step.after.is('Ready') && !startsReplay(step) && !isEmpty(step),
     holds: ({ before, after }) =>
       (before.is('Ready.Replaying') === after.is('Ready.Replaying') && before.context.base === after.context.base) ||
@@ -67,7 +67,7 @@ export const promises: readonly PathPromise<AgentContext>[] = [
   },
   {
     clause: 'R3',
-    says: 'a live agent drains exactly when a row may be waiting',
+    says: 'a live agent goes back to reading stored rows exactly when one may be waiting',
     when: (step) => step.before.is('Ready.Live') && step.after.is('Ready') && !startsReplay(step),
     holds: (step) =>
       step.after.is('Ready.Draining') === step.heard('rows.queued', 'cursor.sent', 'window.filled') ||
@@ -75,7 +75,7 @@ export const promises: readonly PathPromise<AgentContext>[] = [
   },
   {
     clause: 'R4',
-    says: 'it waits from a full window until that is freed',
+    says: 'an agent whose delivery window is full waits until there is room',
     when: (step) => step.after.is('Ready') && !startsReplay(step) && !isAlone(step),
     holds: (step) =>
       step.after.tagged('full') ===
@@ -84,13 +84,13 @@ export const promises: readonly PathPromise<AgentContext>[] = [
   },
   {
     clause: 'R4',
-    says: 'with room again it goes on where it was',
+    says: 'when its delivery window has room again, the agent continues where it was',
     when: (step) => step.heard('window.freed'),
     holds: ({ before, after }) => phase(before) === phase(after) || 'it is somewhere else',
   },
   {
     clause: 'R5',
-    says: '`sent` is the highest row that is known to be written',
+    says: '`sent` is the highest row that is known to be written to the socket',
     when: (step) => step.before.is('Ready') && !startsReplay(step),
     holds: (step) => {
       const written = step.heard('frames.written') ? Number(step.fact.seq) : 0;

@@ -58,20 +58,20 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H2',
-    says: 'each socket sends one register',
+    says: 'each socket sends exactly one register request',
     when: (step) => step.started('writeRegister') !== undefined,
     holds: (step) => step.heard('transport.opened') || 'it is asked for again',
   },
   {
     clause: 'H2',
-    says: 'the deadline of the register also covers its reply',
+    says: 'the time limit for registering also covers the wait for the reply',
     when: (step) => step.heard('register.written'),
     holds: ({ after, armed }) =>
       (after.is('Attempt.Unregistered.Registering') && !armed('registerWithin')) || 'the wait begins anew',
   },
   {
     clause: 'H3',
-    says: 'a deliver before Ready ends the attempt',
+    says: 'a deliver frame that arrives before registration is complete ends the connection attempt',
     when: (step) => isUnregistered(step) && step.heard('deliver.uncertified'),
     holds: (step) => (failing(step) && step.after.context.failure?.code === 'early_deliver') || 'it goes on',
   },
@@ -85,13 +85,13 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H4',
-    says: 'the socket lives exactly as long as the attempt',
+    says: 'the socket is open exactly as long as the connection attempt lasts',
     when: ({ after }) => after.begun,
     holds: ({ after }) => after.running('holdSocket') === after.is('Attempt') || 'it does not',
   },
   {
     clause: 'H4',
-    says: 'every attempt opens a new socket',
+    says: 'every connection attempt opens a new socket',
     when: (step) => step.after.is('Attempt') && !(step.before.begun && step.before.is('Attempt')),
     holds: (step) =>
       (step.after.is('Attempt.Disconnected') &&
@@ -101,7 +101,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H4',
-    says: 'only the end of the pause starts another attempt',
+    says: 'another connection attempt starts only when the backoff pause is over',
     when: (step) => step.before.begun && step.before.is('BackingOff') && step.after.is('Attempt'),
     holds: (step) => step.elapsed === 'retryAfter' || `dialled by ${step.fact.type}`,
   },
@@ -137,7 +137,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H5',
-    says: 'their messages are kept',
+    says: 'the error message of a closed socket, a failed write or an unexpected failure is kept',
     when: (step) => failing(step) && step.heard('transport.closed', 'write.failed', 'effect.failed'),
     holds: ({ fact, after }) => {
       const said = String(after.context.failure?.message);
@@ -160,7 +160,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H5',
-    says: 'a failed dial is retried and keeps its code',
+    says: 'a failure to connect is retried and keeps its error code',
     when: (step) => step.before.begun && step.before.is('Attempt.Disconnected') && step.heard('dial.failed'),
     holds: (step) => (failing(step) && step.after.context.failure?.code === step.fact.code) || 'it is not',
   },
@@ -176,7 +176,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H6',
-    says: 'the pause depends on the consecutive failures and on what the peer asked for with the last one',
+    says: 'the backoff depends on the consecutive failures and on the delay that the peer last asked for',
     when: (step) => step.started('planRetry') !== undefined,
     holds: (step) => {
       const input = step.started('planRetry');
@@ -189,7 +189,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H6',
-    says: 'the pause is as long as planned',
+    says: 'the backoff timer runs for the delay that was calculated',
     when: (step) => step.heard('retry.planned'),
     holds: (step) => {
       const timer = step.effects.find((effect) => effect.kind === 'arm');
@@ -204,14 +204,14 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H6',
-    says: 'if the pause cannot be planned, there is still one',
+    says: 'if calculating the backoff fails, it still pauses before reconnecting',
     when: (step) => step.before.begun && step.before.is('BackingOff.Planning') && step.heard('effect.failed'),
     holds: (step) =>
       (step.after.is('BackingOff.Waiting') && step.armed('retryAfter')) || 'it spins or it rests for ever',
   },
   {
     clause: 'H6',
-    says: 'the failures are reset only by an inventory reply that leaves no gap',
+    says: 'the failure count is reset only by an inventory reply that leaves no gap',
     when: ({ before, after }) => before.begun && after.context.failures < before.context.failures,
     holds: (step) =>
       (step.heard('inventory.replied') && step.fact.gaps === 0 && step.after.context.failures === 0) ||
@@ -219,7 +219,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H6',
-    says: 'every such reply resets them',
+    says: 'every inventory reply that leaves no gap resets the failure count',
     when: (step) => isReady(step) && step.heard('inventory.replied') && step.fact.gaps === 0,
     holds: ({ after }) =>
       (after.context.failures === 0 &&
@@ -235,19 +235,19 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H7',
-    says: 'that time limit starts with Ready and with every reply, and with nothing else',
+    says: 'the timer for a silent peer starts with Ready and with every reply, and with nothing else',
     when: (step) => step.armed('deadAfter'),
     holds: (step) => step.heard('register.accepted', 'reply.came') || `anew by ${step.fact.type}`,
   },
   {
     clause: 'H7',
-    says: 'every reply restarts it',
+    says: 'every reply restarts the timer for a silent peer',
     when: (step) => isReady(step) && step.heard('reply.came'),
     holds: (step) => step.armed('deadAfter') || 'it is not',
   },
   {
     clause: 'H8',
-    says: 'in Ready, heartbeat, inventory and that time limit start at once',
+    says: 'in Ready, the heartbeat, the inventory and the timer for a silent peer start at once',
     when: (step) => step.after.is('Attempt.Ready') && !isReady(step),
     holds: (step) =>
       (step.started('sendHeartbeat') !== undefined &&
@@ -264,7 +264,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H8',
-    says: 'each of them schedules the next one',
+    says: 'each heartbeat and each inventory request schedules the next one',
     when: (step) =>
       step.after.is('Attempt.Ready') && step.from !== undefined && step.heard('heartbeat.written', 'inventory.replied'),
     holds: (step) => step.armed(step.heard('heartbeat.written') ? 'heartbeatEvery' : 'inventoryEvery') || 'none is',
@@ -309,7 +309,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H9',
-    says: 'every open socket resets it',
+    says: 'every socket that opens resets the count of 401 responses',
     when: (step) => step.before.begun && step.before.is('Attempt.Disconnected') && step.heard('transport.opened'),
     holds: ({ after }) => after.context.unauthorized === 0 || 'it does not',
   },
@@ -356,7 +356,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H11',
-    says: 'a gap is logged, and an inventory is requested unless one is in progress or due',
+    says: 'a gap in the deliveries is logged, and an inventory is requested unless one is in progress or due',
     when: (step) => isReady(step) && step.heard('gap.met'),
     holds: (step) =>
       (step.after.is('Attempt.Ready') &&
@@ -366,7 +366,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H11',
-    says: 'a gap that an inventory reply does not close ends the session',
+    says: 'a gap in the deliveries that an inventory reply does not close ends the session',
     when: (step) => isReady(step) && step.heard('inventory.replied') && Number(step.fact.gaps) > 0,
     holds: (step) => (failing(step) && step.after.context.failure?.code === 'sequence_gap') || 'it is deaf for ever',
   },

@@ -21,7 +21,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'P1',
-    says: 'it is bound to the accepted provider, in the accepted mode',
+    says: 'a socket is bound to the provider and the mode of the accepted register',
     when: (step) => step.heard('register.accepted') && !step.ignored,
     holds: ({ after, fact }) => {
       const mode = fact.mode === 'agent_scoped' ? 'Bound.AgentScoped' : 'Bound.Immediate';
@@ -33,7 +33,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'P1',
-    says: 'a deliverable socket is bound, and a bound one has a provider',
+    says: 'only a bound socket can get deliveries, and a bound one always has a provider',
     when: ({ after }) => after.tagged('deliverable') || after.tagged('bound'),
     holds: ({ after }) => (after.tagged('bound') && after.context.provider !== null) || 'it is bound to nobody',
   },
@@ -53,7 +53,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'P3',
-    says: 'after a failed register nothing is deliverable',
+    says: 'after a failed register, nothing can be delivered on the socket',
     when: (step) => step.heard('register.failed') && (step.before.tagged('bound') || step.before.is('Unbound')),
     holds: ({ before, after }) =>
       (!after.tagged('deliverable') &&
@@ -63,7 +63,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'P4',
-    says: 'the time of a requested register is kept',
+    says: 'the time when a register was requested is kept',
     when: (step) => step.heard('register.asked') && !ended(step.before),
     holds: ({ before, after, fact }) =>
       (after.context.registerAskedAt === fact.at &&
@@ -92,13 +92,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'P5',
-    says: 'passing time only reaps, and changes nothing else',
+    says: 'the passing of time can close an overdue socket, and changes nothing else',
     when: (step) => step.heard('time.passed') && !step.after.is('Reaped'),
     holds: (step) => step.ignored || 'time changed something',
   },
   {
     clause: 'P6',
-    says: 'an accepted challenger supersedes only a bound socket',
+    says: 'a newly registered connection supersedes this socket only if this one is bound',
     when: (step) => step.heard('challenger.accepted'),
     holds: ({ before, after, ignored }) =>
       (before.tagged('bound') ? after.is('Superseded') : ignored) || 'the wrong one is superseded',

@@ -89,7 +89,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'X3',
-    says: 'a snapshot can be applied again, but not after a rollback',
+    says: 'the repair can be applied again from its snapshot, but not after a rollback',
     when: (step) => found(step, 'apply', 'taken', 'applied', 'undone'),
     holds: (step) => (step.fact.standing === 'undone' ? refusedAs(step, 'undone') : started(step, 'countRows') || 'no'),
   },

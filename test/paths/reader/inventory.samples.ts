@@ -43,7 +43,7 @@ export const samples = samplesOf(inventoryMachine, {
   promises: [
     {
       clause: 'V1',
-      says: 'a round has the next members in order, as many as there is room for, and these are read',
+      says: 'a round reads the next members in order, as many as there is room for',
       when: (step) => step.started('readRound') !== undefined,
       holds: (step) => {
         const { round, later, room } = step.after.context;
@@ -58,7 +58,7 @@ export const samples = samplesOf(inventoryMachine, {
     },
     {
       clause: 'V1',
-      says: 'after a round was taken, exactly the members after it remain',
+      says: 'after the lanes took a round, exactly the members after it remain to be read',
       when: (step) => step.heard('round.taken'),
       holds: ({ before, after }) =>
         isSame(everybody(after.context), everybody(before.context).slice(before.context.round.length)) ||
@@ -85,7 +85,7 @@ export const samples = samplesOf(inventoryMachine, {
     },
     {
       clause: 'V2',
-      says: 'members are reported only then, or if the inventory gives up',
+      says: 'members are reported only after their round was read, or if the inventory gives up',
       when: (step) => step.before.begun,
       holds: (step) =>
         toldOf(step) === undefined || step.heard('round.read') || isGivenUp(step) || 'somebody is told of',
@@ -106,7 +106,7 @@ export const samples = samplesOf(inventoryMachine, {
     },
     {
       clause: 'V4',
-      says: 'a new count replaces all previous work',
+      says: 'a new list of members with pending entries replaces all work in progress',
       when: (step) => step.heard('members.counted'),
       holds: (step) =>
         (step.after.is('Reading') &&

@@ -66,7 +66,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R2',
-    says: 'the lane counts exactly what the facts say: only confirmed, refused or withdrawn copies count as settled',
+    says: "its counts follow the effects' results: only confirmed, refused or withdrawn copies are settled",
     when: ({ before, ignored }) => before.begun && !ignored,
     holds: (step) => {
       const due = counted(step);
@@ -80,7 +80,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R2',
-    says: 'only settled entries are removed',
+    says: 'an entry is removed only if its copy was confirmed, refused or withdrawn',
     when: (step) => step.started('removeSettled') !== undefined,
     holds: (step) =>
       (step.started('removeSettled')?.settled === step.after.context.settled && step.after.context.settled > 0) ||
@@ -88,7 +88,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R3',
-    says: 'a batch is handed off only right after it was authorized, and every authorized batch is',
+    says: 'every authorized batch is handed off right after its authorization, and no other batch is',
     when: (step) => step.started('handOff') !== undefined || (step.heard('batch.authorized') && step.fact.release > 0),
     holds: (step) =>
       (step.heard('batch.authorized') && step.fact.release > 0 && step.started('handOff') !== undefined) ||
@@ -96,13 +96,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R3',
-    says: 'before a new batch is chosen, pending reviews are made, and settled entries are removed if there are many or nothing else waits',
+    says: 'before a new batch, due reviews run, and settled entries are removed if many or nothing else waits',
     when: (step) => step.started('authorizeBatch') !== undefined,
     holds: ({ after }) => (!mustReview(after.context) && !mustRemove(after.context)) || 'a batch is chosen too early',
   },
   {
     clause: 'R3',
-    says: 'a review is made as soon as no other effect runs',
+    says: "a requested review of the member's copies starts as soon as no other effect runs",
     when: ({ before, after }) =>
       before.begun && mustReview(after.context) && isIn(after, [...waits, 'Unknown', 'Authorizing']),
     holds: ({ after, before, ignored }) =>
@@ -110,7 +110,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R3',
-    says: 'a review is told how many requests it has to handle',
+    says: "a review of the member's copies is given the number of review requests that it covers",
     when: (step) => step.started('reviewCopies') !== undefined,
     holds: (step) =>
       (mustReview(step.after.context) && step.started('reviewCopies')?.reviews === step.after.context.reviews) ||
@@ -118,19 +118,19 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R4',
-    says: 'no batch is chosen while the window is full or nothing waits',
+    says: "no batch is chosen while the member's window is full or no entry waits",
     when: (step) => step.started('authorizeBatch') !== undefined,
     holds: ({ after: { context } }) => (!isFull(context) && context.waiting > 0) || 'a batch is chosen all the same',
   },
   {
     clause: 'R2',
-    says: 'after a hand-off, or a batch that was refused completely, the mark is stored before anything else is decided',
+    says: 'after a hand-off or a fully refused batch, the hand-off position is stored before anything else',
     when: (step) => step.heard('copies.stored') || (step.heard('batch.authorized') && step.fact.release === 0),
     holds: (step) => step.started('markHandedOff') !== undefined || 'a restart would not know',
   },
   {
     clause: 'R2',
-    says: 'after each fact the lane does what is due first: review, remove, retry, hand off, collect, wait, rest',
+    says: 'it picks its next job by priority: review, remove, retry, hand off, collect, wait, idle',
     when: (step) =>
       (step.heard('place.recovered', 'batch.empty') ||
         (step.before.is('Withdrawing') && step.heard('copies.withdrawn')) ||
@@ -170,7 +170,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R2',
-    says: 'no answer and an unexpected failure decide nothing: after a pause the state is recovered again',
+    says: 'after a timeout or an unexpected failure it pauses, then recovers its state from the store',
     when: isTrouble,
     holds: (step) => (step.after.is('BackingOff') && step.armed('backOff')) || 'something is decided',
   },
@@ -191,14 +191,14 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R6',
-    says: 'a retired lifecycle loses everything it has at once, with retries of its own',
+    says: 'all entries and copies of a retired agent are removed at once, with a fresh retry count',
     when: (step) => step.heard('lifecycle.retired'),
     holds: (step) =>
       (step.started('removeEverything') !== undefined && step.after.context.failures === 0) || 'it is not removed',
   },
   {
     clause: 'R6',
-    says: 'what arrived during that removal is removed too',
+    says: "entries that arrive while a retired agent's entries are being removed are removed too",
     when: (step) => isRetired(step) && step.heard('entries.removed'),
     holds: ({ before, after }) => {
       const { waiting, reviews } = before.context;
@@ -209,7 +209,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R6',
-    says: 'a failed removal is retried after a pause; after the allowed number of retries it is given up and logged',
+    says: 'a failed removal for a retired agent is retried after a pause, then given up and logged at the limit',
     when: (step) => step.heard('removal.failed'),
     holds: (step) => {
       const isOut = step.before.context.failures >= step.before.context.retries;
@@ -240,7 +240,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R6',
-    says: 'the pause between two removals ends with a removal',
+    says: 'after a failed removal for a retired agent and a pause, the removal is tried again',
     when: (step) => step.elapsed === 'removalRetry',
     holds: (step) =>
       step.started(step.before.is('Retired') ? 'removeEverything' : 'removeSettled') !== undefined ||
@@ -259,13 +259,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R7',
-    says: 'after such a review the state is recovered again, because the row may exist now',
+    says: 'after a review without an ACL row, the state is recovered again, because the row may exist now',
     when: (step) => step.before.is('Reconsidering') && step.heard('copies.withdrawn'),
     holds: (step) => step.started('recoverPlace') !== undefined || 'it is not asked for',
   },
   {
     clause: 'R7',
-    says: 'giving up is stored before it is logged, with the number of attempts, and only after all retries',
+    says: 'giving up on a missing ACL row comes after all retries, and is stored before it is logged',
     when: (step) => step.started('markGivenUp') !== undefined || acted(step, 'tellGivenUp') !== undefined,
     holds: (step) => {
       const { unknowns, retries } = step.before.context;
@@ -282,7 +282,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R7',
-    says: 'giving up is logged once; a review that was requested meanwhile is still made',
+    says: 'giving up on a missing ACL row is logged once; a review that was requested meanwhile still runs',
     when: (step) => (step.before.is('GivingUp') && step.heard('mark.stored')) || step.heard('verdict.stands'),
     holds: (step) => {
       if ((acted(step, 'tellGivenUp') !== undefined) !== step.heard('mark.stored')) return 'it is told wrongly';
@@ -291,14 +291,14 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R5',
-    says: 'nudges are counted in every state, and an idle lane acts on them at once',
+    says: 'wake-ups are counted in every state, and an idle lane acts on them at once',
     when: (step) => step.heard(...nudges),
     holds: ({ before, after, ignored }) =>
       ignored ? 'it is lost' : after.context.nudges === before.context.nudges + 1 || 'it is not counted',
   },
   {
     clause: 'R5',
-    says: 'a lane reports that it may end only if it has handled every nudge, or has given up a removal',
+    says: 'a lane reports that it may end only if it has handled every wake-up, or has given up a removal',
     when: (step) => step.reported('lane.quiet') !== undefined,
     holds: (step) => {
       const report = step.reported('lane.quiet');
@@ -315,7 +315,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R8',
-    says: 'after a mark it may end exactly if its member is up to date and nothing else is left to do',
+    says: 'after storing its position it may end exactly if its member is up to date and no work is left',
     when: (step) => step.from === 'markHandedOff' && step.heard('mark.stored'),
     holds: ({ before: { context }, fact, reported }) =>
       (reported('lane.quiet') !== undefined) ===
@@ -337,13 +337,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R5',
-    says: 'so does a lane that has handed off a full window, even if the member confirms at once, or that has to review again',
+    says: 'a lane that has handed off a full window, or has to review again, reports its state as recovered',
     when: (step) => hasFilled(step) || reviewsAgain(step),
     holds: (step) => step.reported('lane.placed') !== undefined || 'it keeps others from theirs',
   },
   {
     clause: 'R5',
-    says: 'a lane that recovers its state, or hands off its first copies, does not report that yet',
+    says: 'a lane does not report its state as recovered while it still recovers or hands off its first copies',
     when: (step) => step.reported('lane.placed') !== undefined,
     holds: (step) =>
       isIn(step.after, placed) ||
@@ -361,7 +361,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R5',
-    says: 'an idle lane also reports how many nudges it has handled; others do not',
+    says: 'only an idle lane reports how many wake-ups it has handled',
     when: (step) => step.reported('lane.placed') !== undefined,
     holds: (step) =>
       step.reported('lane.placed')?.rests === (isIn(step.after, resting) ? step.after.context.nudges : undefined) ||
@@ -369,7 +369,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R5',
-    says: 'an idle lane ends only after some time',
+    says: 'an idle lane ends only after its idle time has passed',
     when: ({ before, after }) => isIn(after, resting) && JSON.stringify(after.value) !== JSON.stringify(before.value),
     holds: (step) => step.armed('laneRest') || 'it lives for ever',
   },

@@ -93,7 +93,7 @@ export const samples = samplesOf(readerMachine, {
   promises: [
     {
       clause: 'R1',
-      says: 'the first survey starts only after the reader receives confirmations',
+      says: 'the first scan for pending entries starts only after it has subscribed to confirmations',
       when: (step) => step.started('survey')?.all === true || step.heard('confirmations.bound'),
       holds: (step) =>
         !step.before.is('Listening.Binding') ||
@@ -102,13 +102,13 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R1',
-      says: 'it receives confirmations during all of its work',
+      says: 'it stays subscribed to confirmations for as long as it works',
       when: ({ before, after }) => before.is('Listening') || after.is('Listening'),
       holds: ({ after }) => after.running('hearConfirmations') === after.is('Listening') || 'nobody listens',
     },
     {
       clause: 'R1',
-      says: 'if confirmations may have been missed, or the first survey failed, it starts again after a pause',
+      says: 'if confirmations may have been missed, or the first scan failed, it starts again after a pause',
       when: (step) =>
         step.before.is('Listening') &&
         (step.heard('confirmations.lost') ||
@@ -121,14 +121,14 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R1',
-      says: 'at its start, and after that pause, it first subscribes to confirmations',
+      says: 'at its start and at every restart, it first subscribes to confirmations',
       when: (step) => !step.before.begun || step.elapsed === 'backOff',
       holds: (step) =>
         (step.after.is('Listening.Binding') && step.started('hearConfirmations') !== undefined) || 'nobody listens',
     },
     {
       clause: 'R1',
-      says: 'surveys are repeated regularly; if the broker does not answer, the next one follows as usual',
+      says: 'the scan for pending entries is repeated regularly, also after one that the broker did not answer',
       when: (step) =>
         step.elapsed === 'surveyEvery' ||
         (step.before.is('Listening.Comparing') && step.heard('broker.silent', 'survey.made', 'survey.counted')) ||
@@ -140,13 +140,13 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R1',
-      says: 'a successful first survey resets the failures',
+      says: 'a successful first scan for pending entries resets the failure count',
       when: (step) => step.before.is('Listening.Surveying') && step.heard('survey.made', 'survey.counted'),
       holds: ({ after }) => after.context.failures === 0 || 'the pauses stay long',
     },
     {
       clause: 'R8',
-      says: 'counted members are passed to the inventory and not to a lane',
+      says: 'members that the first scan counted are passed to the inventory and not to a lane',
       when: (step) => step.heard('survey.counted'),
       holds: (step) => {
         const { counted } = step.fact;
@@ -162,7 +162,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R9',
-      says: 'it reports each time when it receives confirmations; when it no longer does, that is logged and reported',
+      says: 'it reports each subscription to confirmations, and logs and reports each loss of it',
       when: (step) =>
         step.before.is('Listening') ||
         step.reported('confirmations.bound') !== undefined ||
@@ -180,7 +180,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R5',
-      says: "a nudge reaches the member's lane and is counted, in every state",
+      says: 'a wake-up for a member reaches its lane and is counted, in every state',
       when: isNudge,
       holds: (step) => {
         for (const { member, nudge, count } of nudgesOf(step)) {
@@ -226,7 +226,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R8',
-      says: 'the number of idle lanes stays within its limit; each has recovered its state and got no nudge since',
+      says: 'idle lanes stay within their limit; each has recovered its state and got no wake-up since',
       when: ({ after }) => after.status === 'active',
       holds: (step) => {
         const { resting, restingLimit, lanes, placing } = step.after.context;
@@ -238,7 +238,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R8',
-      says: 'a lane that becomes idle after handling every nudge is kept, unless another member needs its place',
+      says: 'an idle lane that has handled every wake-up is kept, unless another member needs its slot',
       when: (step) => step.heard('lane.placed') && step.before.context.lanes?.[step.fact.member] !== undefined,
       holds: (step) => {
         const { member, rests } = step.fact;
@@ -266,13 +266,13 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R5',
-      says: 'every known lane is running',
+      says: 'every lane that it has on record is a running actor',
       when: ({ after }) => after.status === 'active',
       holds: ({ after }) => Object.values(after.context.lanes).every(({ id }) => after.running(id)) || 'a lane is dead',
     },
     {
       clause: 'R5',
-      says: 'a lane is ended exactly when it has handled every nudge, and its place is given to the next member',
+      says: 'a lane is ended exactly when it has handled every wake-up, and its slot goes to the next member',
       when: (step) => step.heard('lane.quiet') && step.before.context.lanes?.[step.fact.member] !== undefined,
       holds: (step) => {
         const { member, nudges } = step.fact;
@@ -310,14 +310,14 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R8',
-      says: 'a prepared lane no longer counts as searching; one that had reported its state is not counted again',
+      says: 'a lane that has its entries in memory no longer counts against the limit of lanes searching the store',
       when: (step) => step.heard('lane.prepared'),
       holds: ({ before, after, fact: { member } }) =>
         after.context.placing[member] === (member in before.context.placing ? false : undefined) || 'it is miscounted',
     },
     {
       clause: 'R8',
-      says: 'every new lane counts as recovering',
+      says: 'every new lane counts against the limit of lanes that recover their state',
       when: ({ effects }) => effects.some((effect) => effect.kind === 'start' && effect.id.startsWith('lane.')),
       holds: ({ before, after }) =>
         lanesOf(after.context)

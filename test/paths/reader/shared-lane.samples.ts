@@ -39,7 +39,7 @@ export const samples = samplesOf(sharedLaneMachine, {
   promises: [
     {
       clause: 'U1',
-      says: 'a hand-off starts exactly when batches were authorized, and marks exactly when it has ended',
+      says: 'a hand-off starts exactly when batches were authorized, and positions are stored exactly when it ends',
       when: ({ before }) => before.begun,
       holds: ({ heard, fact, started }) =>
         ((started('handOffAll') !== undefined) === (heard('batches.authorized') && fact.count > 0) &&
@@ -48,7 +48,7 @@ export const samples = samplesOf(sharedLaneMachine, {
     },
     {
       clause: 'U1',
-      says: 'one step runs at a time, and one runs while entries wait',
+      says: 'at most one hand-off step runs at a time, and one always runs while entries wait',
       when: ({ after }) => after.is('Running'),
       holds: ({ after }) => {
         const running = copies.filter((effect) => after.running(effect)).length;
@@ -57,7 +57,7 @@ export const samples = samplesOf(sharedLaneMachine, {
     },
     {
       clause: 'U1',
-      says: 'nudges are counted, and only those that an effect has met are subtracted',
+      says: 'wake-ups are counted, and only those that an effect has handled are subtracted',
       when: ({ before }) => before.is('Running'),
       holds: ({ before, after, heard, fact }) => {
         const next = (count: number, nudge: string, answer: string) =>
@@ -72,7 +72,7 @@ export const samples = samplesOf(sharedLaneMachine, {
     },
     {
       clause: 'U1',
-      says: 'work starts only for nudges, and is told their number',
+      says: 'work starts only after wake-ups, and is given their number',
       when: ({ started }) => started('authorizeAll') !== undefined || started('removeAll') !== undefined,
       holds: ({ started, after: { context } }) => {
         const [chosen, removal] = [started('authorizeAll'), started('removeAll')];
@@ -85,7 +85,7 @@ export const samples = samplesOf(sharedLaneMachine, {
     },
     {
       clause: 'U2',
-      says: 'a removal runs exactly while confirmations wait, whatever the hand-off does',
+      says: 'confirmed entries are being removed exactly while some wait, whatever the hand-off does',
       when: ({ after }) => after.is('Running'),
       holds: ({ after }) => after.running('removeAll') === after.context.settled > 0 || 'it does not',
     },
@@ -98,7 +98,7 @@ export const samples = samplesOf(sharedLaneMachine, {
     },
     {
       clause: 'U3',
-      says: 'exactly the members that are behind are reported',
+      says: 'exactly the members that are behind are reported, so that they get a lane of their own',
       when: ({ before }) => before.begun,
       holds: ({ heard, fact, reported }) => {
         const behind = heard(...answered) && fact.behind.length > 0 ? fact.behind : undefined;
@@ -107,7 +107,7 @@ export const samples = samplesOf(sharedLaneMachine, {
     },
     {
       clause: 'U4',
-      says: 'exactly a failure ends all work for good, and is reported',
+      says: 'an unexpected failure, and nothing else, ends all work for good and is reported',
       when: ({ before }) => before.begun,
       holds: ({ before, after, heard, reported }) => {
         const fails = before.is('Running') && heard('effect.failed');
@@ -120,7 +120,7 @@ export const samples = samplesOf(sharedLaneMachine, {
     },
     {
       clause: 'U4',
-      says: 'until then it hears who is due',
+      says: 'until it fails, it keeps listening for members that have work due',
       when: ({ after }) => !after.is('Failed'),
       holds: ({ after }) => after.running('hearDue') || 'nobody listens',
     },

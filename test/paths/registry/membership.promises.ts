@@ -20,7 +20,7 @@ const isTrouble = (step: MembershipStep) => step.from !== undefined && step.hear
 export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'M1',
-    says: "the catch-up starts only after the pending row was written or found, and from the row's cursor",
+    says: "a join's catch-up starts only after the pending row was written or found, and from the row's cursor",
     when: (step) => step.started('catchUp') !== undefined,
     holds: (step) => {
       const cursor = written(step, 'openRow') ? step.fact.joinCursor : step.fact.row?.joinCursor;
@@ -60,7 +60,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M3',
-    says: "the answer has the row's generation and cursor",
+    says: "the answer to a join has the row's generation and cursor",
     when: (step) => isPlan(step, 'stands') || written(step, 'activateRow'),
     holds: (step) => {
       const read = isPlan(step, 'stands') ? step.fact.row : undefined;
@@ -74,7 +74,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M4',
-    says: 'a pending row is completed, whoever wrote it',
+    says: 'a join whose row is still pending is completed, whoever wrote the row',
     when: (step) => isPlan(step, 'catch-up'),
     holds: (step) => step.started('catchUp')?.generation === step.fact.row?.generation || 'it stays pending',
   },
@@ -95,7 +95,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M5',
-    says: 'that join is answered as not durable, with the reason',
+    says: 'a join that lost part of its catch-up to retention is answered as not durable, with the reason',
     when: (step) => step.before.is('Abandoning') && written(step, 'closeRow'),
     holds: (step) => {
       const answer = answerIn(step);
@@ -171,7 +171,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M7',
-    says: 'a generation is closed before it is withdrawn, and a closed one is withdrawn again',
+    says: 'a leave closes the generation before it withdraws the copies; a repeated leave withdraws them again',
     when: (step) =>
       step.started('withdraw') !== undefined ||
       isPlan(step, 'withdraw') ||
@@ -184,7 +184,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M7',
-    says: 'the generation that is closed is the one in the row',
+    says: 'a leave closes the generation that the membership row names',
     when: (step) => isPlan(step, 'close'),
     holds: (step) => step.started('closeRow')?.generation === step.fact.row?.generation || 'another one is closed',
   },
@@ -201,13 +201,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M4',
-    says: 'every successful read or write resets the pauses',
+    says: 'every successful read or write resets the backoff',
     when: (step) => step.heard('row.read') || written(step, 'openRow'),
     holds: (step) => isPlan(step, 'refuse') || step.after.context.failures === 0 || 'the pauses stay long',
   },
   {
     clause: 'M4',
-    says: 'the pause ends with reading the row',
+    says: 'after the retry pause, the membership row is read again',
     when: (step) => step.elapsed === 'backOff',
     holds: (step) => step.started('readRow')?.key === step.before.context.key || 'nothing is read',
   },

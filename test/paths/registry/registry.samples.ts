@@ -51,7 +51,7 @@ export const samples = samplesOf(registryMachine, {
   promises: [
     {
       clause: 'M4',
-      says: 'at the start every pending row gets an actor that completes it',
+      says: 'at the start, every unfinished join gets an actor that completes it',
       when: (step) => step.heard('rows.pending'),
       holds: (step) => {
         const keys: string[] = step.fact.keys;
@@ -61,14 +61,14 @@ export const samples = samplesOf(registryMachine, {
     },
     {
       clause: 'M4',
-      says: 'the pending rows are listed at the start and after every pause',
+      says: 'unfinished joins are listed at the start and after every retry pause',
       when: (step) => !step.before.begun || step.elapsed === 'backOff',
       holds: (step) =>
         (step.after.is('Resuming') && step.started('listPending') !== undefined) || 'they are not asked for',
     },
     {
       clause: 'M4',
-      says: 'if the broker does not answer or the list fails, it is requested again after a growing pause',
+      says: 'if listing the unfinished joins fails or times out, it is retried after a growing pause',
       when: (step) =>
         step.before.is('Resuming') &&
         (step.heard('broker.silent') || (step.from === 'listPending' && step.heard('effect.failed'))),
@@ -78,7 +78,7 @@ export const samples = samplesOf(registryMachine, {
     },
     {
       clause: 'M6',
-      says: 'all requests for one row go to one actor, in order, in every state',
+      says: 'all requests for one membership go to one actor, in order, in every state',
       when: (step) => step.heard('membership.asked'),
       holds: (step) => {
         const { key, ask } = step.fact;
@@ -91,7 +91,7 @@ export const samples = samplesOf(registryMachine, {
     },
     {
       clause: 'M6',
-      says: 'an actor is ended exactly when it has handled every request',
+      says: 'a membership actor is ended exactly when it has handled every request',
       when: (step) => step.heard('membership.quiet') && knownRow(step, step.fact.key) !== undefined,
       holds: (step) => {
         const { key, asks } = step.fact;
@@ -106,7 +106,7 @@ export const samples = samplesOf(registryMachine, {
     },
     {
       clause: 'M6',
-      says: 'a failed actor is forgotten, and its requests end; others are not affected',
+      says: 'a failed membership actor is forgotten, and its requests end; other memberships are not affected',
       when: (step) => step.from?.startsWith('membership.') === true && step.heard('effect.failed'),
       holds: ({ before, after, from, effects }) => {
         const [key] = Object.keys(before.context.rows).filter((each) => before.context.rows[each]?.id === from);
@@ -122,7 +122,7 @@ export const samples = samplesOf(registryMachine, {
     },
     {
       clause: 'K4',
-      says: 'every answer is passed to its caller',
+      says: 'every answer to a join or leave is passed to its caller',
       when: (step) => step.heard('request.answered'),
       holds: ({ effects, fact }) =>
         effects.some((effect) => effect.kind === 'act' && effect.action === 'answer' && effect.params === fact) ||

@@ -28,7 +28,7 @@ export const samples = samplesOf(timerWriterMachine, {
     },
     {
       clause: 'T4',
-      says: 'it runs once requests are pulled',
+      says: 'it counts as running once it pulls timer requests',
       when: (step) => step.before.is('Working.Dialing') && step.heard('writer.running'),
       holds: (step) =>
         (step.after.is('Working.Running.Fresh') && step.armed('steady') && !step.stopped('writeTimers')) ||
@@ -36,7 +36,7 @@ export const samples = samplesOf(timerWriterMachine, {
     },
     {
       clause: 'T4',
-      says: 'whatever ends it, the reason is logged, and a pause follows',
+      says: 'whatever interrupts it, the reason is logged, and a pause follows',
       when: isLost,
       holds: (step) => {
         const down = told(step, 'tellDown');
@@ -49,27 +49,27 @@ export const samples = samplesOf(timerWriterMachine, {
     },
     {
       clause: 'T4',
-      says: 'the pause ends with another attempt to connect',
+      says: 'after the retry pause, it tries to connect again',
       when: (step) => step.elapsed === 'dialAgain',
       holds: (step) =>
         (step.after.is('Working.Dialing') && step.started('writeTimers') !== undefined) || 'nobody dials',
     },
     {
       clause: 'T4',
-      says: 'every end is counted, so that the pauses get longer',
+      says: 'every interruption is counted, so that the retry pauses get longer',
       when: ({ before, after }) => before.begun && !after.is('Working.Running.Steady'),
       holds: (step) =>
         step.after.context.failures === step.before.context.failures + (isLost(step) ? 1 : 0) || 'the count is wrong',
     },
     {
       clause: 'T4',
-      says: 'after running for some time it is steady, which resets the count',
+      says: 'after running for some time without a failure, its backoff is reset',
       when: (step) => step.elapsed === 'steady',
       holds: ({ after }) => (after.is('Working.Running.Steady') && after.context.failures === 0) || 'it does not',
     },
     {
       clause: 'T4',
-      says: 'running again is logged only after a failure',
+      says: 'it logs that it runs again only after a failure',
       when: (step) => step.heard('writer.running'),
       holds: (step) =>
         (told(step, 'tellAgain') !== undefined) ===

@@ -73,7 +73,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J1',
-      says: 'a post is checked when it is taken and after each rest, and the check knows of earlier runs',
+      says: 'a post is checked when it is taken and before each retry, and the check knows of earlier runs',
       when: (step) => step.heard('post.taken') || (step.elapsed === 'rest' && step.before.is('Resting')),
       holds: (step) =>
         (starts(step, 'checkPost') && step.started('checkPost')?.retries > 0 === step.before.is('Resting')) ||
@@ -90,7 +90,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J2',
-      says: 'a post is released exactly when it is settled or withdrawn, or the worker has to end and nothing is under way',
+      says: 'a post is released exactly when it is done or withdrawn, or the worker must end and nothing runs',
       when: ({ before }) => before.begun && before.status === 'active' && !before.is('Releasing'),
       holds: (step) => {
         const { before } = step;
@@ -118,7 +118,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J2',
-      says: 'each post counts toward the limit, and begins without failures',
+      says: 'each post counts toward the limit of posts to handle, and begins with no failed attempts',
       when: (step) => step.heard('post.taken'),
       holds: ({ before, after: { context } }) =>
         (context.remaining === (before.context.remaining && before.context.remaining - 1) && context.failures === 0) ||
@@ -126,7 +126,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J3',
-      says: 'a failed run or a time-out counts, and nothing else',
+      says: 'only a failed or timed-out run of the command counts as a failed attempt',
       when: ({ before, after }) => before.begun && after.context.failures >= before.context.failures,
       holds: (step) =>
         step.after.context.failures === step.before.context.failures + Number(hasFailed(step)) || 'it miscounts',
@@ -142,7 +142,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J3',
-      says: 'any other run that did not succeed is repeated after a wait that doubles and is told',
+      says: 'a failed run that does not park the post is repeated after a wait that doubles and is reported',
       when: (step) => step.heard('run.deferred') || (hasFailed(step) && !isSpent(step)),
       holds: (step) => {
         const { streak, retries } = step.before.context;
@@ -153,7 +153,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J4',
-      says: 'posts that used up their attempts or may not be answered are counted until one is confirmed',
+      says: 'posts that fail for good are counted as consecutive failures until one is confirmed',
       when: ({ before }) => before.begun,
       holds: (step) => {
         const isConfirmed = step.from === 'confirmPost' && step.heard('post.settled');
@@ -163,7 +163,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J4',
-      says: 'from the third of them on it pauses, and says so',
+      says: 'after three posts in a row have failed, it pauses before each post and reports that',
       when: (step) => step.heard('post.released') && step.after.status === 'active' && step.after.context.streak >= 3,
       holds: (step) =>
         (restOf(step) >= times.pauseMs && told(step, 'tellPause')?.waitMs === restOf(step)) || 'it parks the inbox',
@@ -180,13 +180,13 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J5',
-      says: 'every run has a time-out',
+      says: 'every run of the command has a time-out',
       when: (step) => starts(step, 'runCommand'),
       holds: (step) => step.armed('timeout') || 'it may hang for ever',
     },
     {
       clause: 'J5',
-      says: 'KILL follows exactly if TERM did not end the group',
+      says: "KILL is sent exactly if TERM did not end the command's process group",
       when: () => true,
       holds: (step) =>
         starts(step, 'killGroup') ===
@@ -195,7 +195,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J6',
-      says: 'a stop or a fault is remembered',
+      says: 'a stop request or a fault is remembered, so that the worker ends after the current step',
       when: (step) => step.before.begun && step.after.status === 'active',
       holds: (step) =>
         step.after.context.isStopping === (step.before.context.isStopping || isStop(step) || isFault(step)) ||
@@ -215,7 +215,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J7',
-      says: 'what stalls is asked again after a wait',
+      says: 'a request that the mesh does not answer is repeated after a wait',
       when: (step) => (step.heard('mesh.stalled') && !step.before.context.isStopping) || step.elapsed === 'askAgain',
       holds: (step) => {
         const [state, effect] = Object.entries(ASKED).find(([name]) => step.before.is(name)) ?? [];

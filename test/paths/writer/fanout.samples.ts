@@ -60,7 +60,7 @@ export const samples = samplesOf(fanoutMachine, {
   promises: [
     {
       clause: 'F1',
-      says: 'a round that is deferred is routed after a moment, and the writer serves meanwhile',
+      says: 'a deferred round of posts is routed after a short delay, and the writer serves meanwhile',
       when: (step) => step.heard('round.deferred') || step.elapsed === 'gatherFor',
       holds: (step) =>
         (step.heard('round.deferred')
@@ -69,7 +69,7 @@ export const samples = samplesOf(fanoutMachine, {
     },
     {
       clause: 'F1',
-      says: 'a round is settled only after all of its entries were stored, or if it has none',
+      says: "a round's posts are acknowledged only after all of its entries were stored, or if it has none",
       when: (step) => step.started('settleRound') !== undefined,
       holds: (step) =>
         ((step.from === 'storeRound' || step.from === 'storeEach') && step.heard('entries.stored')) ||
@@ -78,7 +78,7 @@ export const samples = samplesOf(fanoutMachine, {
     },
     {
       clause: 'F1',
-      says: 'a round with entries is stored as one batch, and settled after that',
+      says: "a round's entries are stored as one batch, and its posts are acknowledged after that",
       when: (step) => step.heard('round.routed', 'entries.stored'),
       holds: (step) => {
         const next = step.heard('round.routed') && step.fact.entries > 0 ? 'storeRound' : 'settleRound';
@@ -106,13 +106,13 @@ export const samples = samplesOf(fanoutMachine, {
     },
     {
       clause: 'F1',
-      says: 'after a pause, and after a settled round, the next round starts with everything that waits',
+      says: 'after a pause or a finished round, the next round starts with all waiting posts',
       when: (step) => step.heard('posts.settled') || (step.before.is('Pulling.Holding') && step.elapsed === 'backOff'),
       holds: (step) => step.started('routeRound')?.waiting === step.before.context.waiting || 'nothing is routed',
     },
     {
       clause: 'F1',
-      says: 'the reader is told which members have new entries after the round was settled, if there are any',
+      says: 'once a round is acknowledged, the reader is told which members have new entries, if any',
       when: (step) => step.heard('posts.settled') || step.reported('members.owed') !== undefined,
       holds: (step) => {
         const members: string[] = step.fact.type === 'posts.settled' ? step.fact.members : [];
@@ -122,7 +122,7 @@ export const samples = samplesOf(fanoutMachine, {
     },
     {
       clause: 'F1',
-      says: 'a settled round is counted and resets the pauses',
+      says: 'a finished round is counted and resets the backoff',
       when: (step) => step.heard('posts.settled'),
       holds: ({ before, after, fact }) =>
         (after.context.failures === 0 && after.context.posts === before.context.posts + fact.posts) ||
@@ -136,14 +136,14 @@ export const samples = samplesOf(fanoutMachine, {
     },
     {
       clause: 'F1',
-      says: 'announced posts are counted in every state',
+      says: 'posts that arrive are counted as waiting in every state',
       when: (step) => step.before.is('Pulling') && step.heard('posts.waiting'),
       holds: ({ before, after, fact }) =>
         after.context.waiting === before.context.waiting + fact.count || 'they are forgotten',
     },
     {
       clause: 'F1',
-      says: 'an empty round subtracts exactly what it has handled; posts that arrived meanwhile remain',
+      says: 'an empty round lowers the count of waiting posts only by those it handled, not by later arrivals',
       when: (step) => step.heard('round.empty'),
       holds: ({ before, after, fact }) => {
         const left = Math.max(0, before.context.waiting - fact.met);
@@ -171,7 +171,7 @@ export const samples = samplesOf(fanoutMachine, {
     },
     {
       clause: 'F1',
-      says: 'if the pull is lost or fails, the reason is logged, and it is opened again after a pause',
+      says: 'if the pull of posts is lost or fails, the reason is logged, and it is opened again after a pause',
       when: (step) =>
         step.before.is('Pulling') &&
         (step.heard('posts.lost') || (step.from === 'hearPosts' && step.heard('effect.failed'))),
@@ -194,7 +194,7 @@ export const samples = samplesOf(fanoutMachine, {
     },
     {
       clause: 'F1',
-      says: 'it starts by opening the posts, also after that pause, and reports the position',
+      says: 'at its start and at every retry it opens the stream of posts, and reports its position',
       when: (step) =>
         !step.before.begun || step.heard('posts.opened') || (step.before.is('Reopening') && step.elapsed === 'backOff'),
       holds: (step) =>

@@ -145,7 +145,7 @@ function unbounded(spots: readonly Spot[], bounded: Readonly<Record<string, stri
   return [...waiting].map((state) => `${state} waits with no effect and no timer: say in \`bounded\` who bounds it`);
 }
 
-/** Nothing ends a machine but its own final states, and every failure of a child that runs is answered (PTH-09). */
+/** Nothing ends a machine but its own final states, and every failure of a child that runs is answered. */
 export function deaths({ beginnings, edges }: Exploration): string[] {
   const died = edges.filter(({ to }) => to.snapshot.status === 'error');
   const unanswered = edges.filter(

@@ -3,7 +3,7 @@ import { placeOf } from './checks.ts';
 import type { Exploration, Spot } from './explore.ts';
 import { emptyStage, puppetLogic } from './puppet.ts';
 
-/** PTH-10: a snapshot is plain JSON, and is the same after it was saved and restored, twice, with its children. */
+/** A snapshot is plain JSON, and is the same after it was saved and restored, twice, with its children. */
 export function unsaveable(exploration: Exploration): string[] {
   return exploration.spots
     .filter(({ snapshot }) => snapshot.status === 'active')
@@ -41,7 +41,7 @@ export function notJson({ spots }: Exploration): string[] {
 }
 
 /**
- * PTH-01, PTH-02: a restored actor has no timer armed and takes no eventless transition. So a machine that may be restored
+ * A restored actor has no timer armed and takes no eventless transition. So a machine that may be restored
  * has neither; every other one is refused, which a test holds the sources to.
  */
 export const unrestorable = ({ anatomy }: Exploration): string[] => [
