@@ -1,0 +1,25 @@
+/** What a daemon reports to the metrics, the health checks and the overview. */
+import { expiriesOf } from '../services/daemon/expiries.ts';
+import type { DaemonParts } from '../services/daemon/system-services.ts';
+import { readOwed } from '../services/nats/streams/entries.ts';
+import { readStoreSize } from '../services/storage/store-size.ts';
+import type { Exhibit } from './metrics.ts';
+
+export function daemonExhibit(parts: DaemonParts, alive: () => boolean): Exhibit {
+  const { space, clock, tally, start, periods, readiness, stalls } = parts;
+  return {
+    counts: () => tally.all(),
+    ready: readiness.isReady,
+    why: readiness.why,
+    alive,
+    stalledMs: () => stalls.totalMs,
+    owed: async () => periods.current && readOwed({ broker: periods.broker(), space, wallMs: clock.now().wallMs }),
+    store: () => periods.current && readStoreSize(periods.broker(), space),
+    ranking: (search) => periods.current?.ranking(search),
+    expiries: () => expiriesOf(start),
+    credentialExpiresAt: () => {
+      const exp = periods.current && start.keeper.current.claims.exp;
+      return exp && exp * 1_000;
+    },
+  };
+}

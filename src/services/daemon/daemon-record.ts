@@ -1,0 +1,24 @@
+/** The daemon's process record, by which `cotal down` finds it. A daemon without a workspace has none. */
+import type { Fence } from '../fence.ts';
+import { processRecord } from '../local/process-record.ts';
+import type { ProcessRecord } from '../ports.ts';
+import type { Start } from './start.ts';
+
+export interface DaemonRecord extends Omit<ProcessRecord, 'write'> {
+  /**
+   * Writes only while the lease is held: a daemon that was frozen past its lease must not overwrite the record of its
+   * successor.
+   */
+  write(): void;
+}
+
+export function daemonRecord({ space, start, fence }: { space: string; start: Start; fence: Fence }): DaemonRecord {
+  const record = (): ProcessRecord | undefined =>
+    start.root === undefined ? undefined : processRecord({ root: start.root, what: 'delivery', space });
+  return {
+    begin: () => record()?.begin(),
+    write: () => record()?.write(() => fence.holds()),
+    leave: () => record()?.leave(),
+    remove: () => record()?.remove(),
+  };
+}

@@ -1,0 +1,35 @@
+/** Runs the daemon's root actor to its end, and determines the exit code. */
+import type { Actor } from 'xstate';
+import type { DaemonEnd } from '../../machines/daemon/daemon.machine.ts';
+import type { systemMachine } from '../../machines/daemon/system.machine.ts';
+import type { DaemonParts } from './system-services.ts';
+
+export interface Ended {
+  readonly end: DaemonEnd;
+  readonly message: string;
+  /** 0 if it was asked to stop, otherwise 1. */
+  readonly code: 0 | 1;
+}
+
+/** Ends whose reason was not logged yet. */
+const REFUSALS: ReadonlySet<DaemonEnd> = new Set(['refused', 'lease-refused', 'lease-denied', 'lease-taken']);
+
+export function runDaemon(
+  actor: Actor<typeof systemMachine>,
+  { signals, record, journal }: Pick<DaemonParts, 'signals' | 'record' | 'journal'>,
+): Promise<Ended> {
+  return new Promise((resolve, reject) => {
+    actor.subscribe({
+      error: reject,
+      complete: () => {
+        signals?.disarm();
+        record.remove();
+        const { end, message } = actor.getSnapshot().output ?? { end: 'faulted' as const, message: 'no output' };
+        if (REFUSALS.has(end)) journal.tell('daemon.refused', { message });
+        journal.tell('daemon.ended', { end, message });
+        resolve({ end, message, code: end === 'stopped' ? 0 : 1 });
+      },
+    });
+    actor.start();
+  });
+}

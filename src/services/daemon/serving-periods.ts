@@ -1,0 +1,87 @@
+/** Opens and closes a daemon's serving periods, one at a time, and keeps what one of them leaves to the next. */
+import { type Fence, PeriodGate } from '../fence.ts';
+import { GatedBroker } from '../nats/connection/gated-broker.ts';
+import { natsDeliveryPorts } from '../nats/delivery-ports.ts';
+import type { KnownFormat } from '../nats/rows/lease-rows.ts';
+import type { Silent } from '../ports.ts';
+import { readerShare } from '../storage/reader-share.ts';
+import { readStoreSize } from '../storage/store-size.ts';
+import type { Unsettled } from '../writer/fanout-work.ts';
+import { HOLDER } from './bind-daemon.ts';
+import type { DaemonRecord } from './daemon-record.ts';
+import { type PeriodNews, ServingPeriod } from './period.ts';
+import type { Handlers } from './rail-work.ts';
+import type { DaemonSetting } from './setting.ts';
+import type { Start } from './start.ts';
+
+interface PeriodParts extends DaemonSetting {
+  readonly start: Start;
+  readonly fence: Fence;
+  readonly record: DaemonRecord;
+  tell(news: PeriodNews): void;
+}
+
+export class ServingPeriods {
+  /** The format of the store, which is read together with the lease. */
+  readonly known: KnownFormat = {};
+  readonly #of: PeriodParts;
+  #open: { serving: ServingPeriod; gate: PeriodGate } | undefined;
+  #unsettled: Unsettled | undefined;
+
+  constructor(of: PeriodParts) {
+    this.#of = of;
+  }
+
+  get current(): ServingPeriod | undefined {
+    return this.#open?.serving;
+  }
+
+  /** Why the daemon may have no effects now; undefined if it may. */
+  readonly gate = (): string | undefined =>
+    this.#open === undefined ? 'no serving period is open' : this.#open.gate.why();
+
+  /** The broker on the current connection. Its requests pass `gate`. */
+  broker(gate = this.gate): GatedBroker {
+    const { connection, inboxPrefix } = this.#of.start.connections.current;
+    return new GatedBroker({ connection, inboxPrefix, gate, timeoutMs: this.#of.numbers.effectTimeoutMs });
+  }
+
+  /** `handlers`: the operations on the rails that other parts of the daemon handle. */
+  async open(handlers: Handlers): Promise<{ kind: 'open' } | Silent> {
+    const { space, incarnation, numbers, quota, clock, journal, tally, start, fence, record, tell } = this.#of;
+    this.close();
+    record.write();
+    if (!fence.holds()) return { kind: 'silent', why: 'the lease is not certain' };
+    const resident = start.connections.current;
+    const gate = new PeriodGate({ fence, isConnected: () => resident.isUp() });
+    const timeoutMs = numbers.effectTimeoutMs;
+    const serving = new ServingPeriod({
+      ports: natsDeliveryPorts({ resident, gate: gate.why, space, incarnation, timeoutMs, journal, tally }),
+      setting: {
+        space,
+        writerIdentity: `${HOLDER}/${incarnation}`,
+        window: numbers.windowSize,
+        readerBytes: readerShare(() => readStoreSize(this.broker(gate.why), space), clock),
+        batchSize: numbers.batchSize,
+        inventoryFrom: numbers.inventoryFrom,
+        quota,
+        format: () => this.known.format ?? 1,
+        clock,
+        journal,
+        tally,
+        handlers,
+      },
+      tell,
+      ...(this.#unsettled === undefined ? {} : { unsettled: this.#unsettled }),
+    });
+    this.#open = { serving, gate };
+    return serving.open();
+  }
+
+  close(): void {
+    if (this.#open === undefined) return;
+    this.#open.gate.close('this serving period has ended');
+    this.#unsettled = this.#open.serving.close();
+    this.#open = undefined;
+  }
+}

@@ -1,0 +1,43 @@
+/** What every part of a daemon is given: its checked options, with their defaults. */
+import { randomBytes } from 'node:crypto';
+import { readNumbers, variableOf } from '../../domain/config.ts';
+import type { Numbers } from '../../domain/daemon/numbers.ts';
+import { parseSpace } from '../../domain/names.ts';
+import { systemClock } from '../local/clock.ts';
+import { guardedJournal } from '../log/guarded-journal.ts';
+import type { Clock, Journal } from '../ports.ts';
+import { Tally } from '../tally.ts';
+
+export interface DaemonSetting {
+  readonly space: string;
+  readonly incarnation: string;
+  readonly numbers: Numbers;
+  /** In place of the stored one. */
+  readonly quota: number | undefined;
+  readonly clock: Clock;
+  readonly journal: Journal;
+  readonly tally: Tally;
+}
+
+/** @throws Plane3Error if the space or a setting in the environment is invalid. */
+export function readSetting(options: {
+  readonly space: string;
+  readonly journal: Journal;
+  readonly incarnation?: string;
+  readonly quota?: number;
+  readonly env?: Readonly<Record<string, string | undefined>>;
+  readonly clock?: Clock;
+}): DaemonSetting {
+  const env = options.env ?? process.env;
+  const space = parseSpace(options.space);
+  const numbers = readNumbers(env);
+  return {
+    space,
+    incarnation: options.incarnation ?? randomBytes(12).toString('hex'),
+    numbers,
+    quota: options.quota ?? (env[variableOf('quota')] === undefined ? undefined : numbers.quota),
+    clock: options.clock ?? systemClock,
+    journal: guardedJournal(options.journal),
+    tally: new Tally(),
+  };
+}
