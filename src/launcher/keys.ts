@@ -20,7 +20,7 @@ import { brokerFolder } from '../services/local/workspace.ts';
 import type { Journal } from '../services/ports.ts';
 import { findCredential } from './credentials.ts';
 
-interface Place {
+interface Workspace {
   readonly root: string;
   readonly space: string;
   readonly journal: Journal;
@@ -31,7 +31,7 @@ interface Place {
  * the workspace get a new signing key, and all others are dropped. The next call completes an interrupted one.
  * @throws Plane3Error `keys.one-account`
  */
-const signFitting = ({ root, space, journal }: Place, held: readonly string[]): Promise<SpaceKeys> =>
+const signFitting = ({ root, space, journal }: Workspace, held: readonly string[]): Promise<SpaceKeys> =>
   withSpace({ root, space, held }, async (now, { sign, save }) => {
     const signed = sign(now);
     if (roomIn(signed) >= 0) return save(signed);
@@ -46,7 +46,7 @@ const signFitting = ({ root, space, journal }: Place, held: readonly string[]): 
   });
 
 /** For the workspace's own broker, before it starts. Its folder has the JWTs that it ran with last. */
-export async function keysForBroker({ root, journal }: Omit<Place, 'space'>, keys: SpaceKeys): Promise<SpaceKeys> {
+export async function keysForBroker({ root, journal }: Omit<Workspace, 'space'>, keys: SpaceKeys): Promise<SpaceKeys> {
   const stored = (account: string) => readIfThere(join(brokerFolder(root), 'accounts', `${account}.jwt`)) ?? [];
   const held = eachAccount(accountsOf(keys)).flatMap(stored);
   // A space that could not be moved to two accounts is in use, and stays as it is.
@@ -55,14 +55,14 @@ export async function keysForBroker({ root, journal }: Omit<Place, 'space'>, key
 }
 
 /** For servers that run: they and the workspace get the revocations and signing keys of both. */
-export async function shareKeys(place: Place & KeyringOptions): Promise<SpaceKeys> {
-  const ring = keyring(place);
+export async function shareKeys(workspace: Workspace & KeyringOptions): Promise<SpaceKeys> {
+  const ring = keyring(workspace);
   try {
     return await ring.sync();
   } catch (error) {
     if (!(error instanceof Plane3Error && error.is('keys.full'))) throw error;
     await signFitting(
-      place,
+      workspace,
       (await ring.held()).map(({ jwt }) => jwt),
     );
     return ring.sync();
@@ -73,7 +73,7 @@ export async function shareKeys(place: Place & KeyringOptions): Promise<SpaceKey
 const AHEAD_S = 300;
 
 /** Says so if this workspace has issued or revoked something at a time that has not come yet. */
-export async function checkClock({ root, space, journal }: Place): Promise<void> {
+export async function checkClock({ root, space, journal }: Workspace): Promise<void> {
   if (!spacesOf(root).includes(space)) return;
   const keys = await spaceKeys({ root, space, create: false });
   const { found } = findCredential(credsPath(root, keys.space, 'delivery'));

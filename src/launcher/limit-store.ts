@@ -6,9 +6,9 @@ import { limitOnce } from '../services/storage/store-limit.ts';
 
 /** Puts the saved limits into effect. A store without room is no reason not to start: it can only be freed then. */
 export async function limitStore(access: StorageAccess & { root: string }, journal: Journal): Promise<void> {
-  const place = { root: access.root, space: access.keys.space.space };
+  const workspace = { root: access.root, space: access.keys.space.space };
   try {
-    const { room } = await withStorage(access, (broker) => limitOnce(place, broker));
+    const { room } = await withStorage(access, (broker) => limitOnce(workspace, broker));
     if (room !== undefined && room.level !== 'ok') journal.tell('up.no-room', { message: wordsOfRoom(room) });
   } catch (error) {
     journal.tell('up.no-room', { message: `the limit of the store was not set: ${messageOf(error)}` });

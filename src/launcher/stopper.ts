@@ -40,9 +40,9 @@ export function stopper({ root, space, numbers, journal }: StopperOptions): Stop
   const held = new Map<RecordedProcess, Extract<Reservation, { kind: 'taken' }>>();
   const name = (what: RecordedProcess): ProcessName => ({ root, what, space });
   /** Targets that were found running. Their records become stale because we stop them, so that is not logged. */
-  const met = new Set<RecordedProcess>();
+  const seen = new Set<RecordedProcess>();
   const found = (target: RecordedProcess, process: RecordedIdentity) => {
-    met.add(target);
+    seen.add(target);
     return { type: 'process.found', ...process } as const;
   };
   return {
@@ -74,7 +74,7 @@ export function stopper({ root, space, numbers, journal }: StopperOptions): Stop
       const unrecorded = target === 'broker' ? brokerOfRoot(root) : unrecordedProcesses(name(target))[0];
       if (unrecorded !== undefined) return found(target, unrecorded);
       if (record.kind === 'none') return { type: 'process.none', record: 'absent' };
-      if (!met.has(target)) journal.tell('stop.cleared', { target, reason: record.reason });
+      if (!seen.has(target)) journal.tell('stop.cleared', { target, reason: record.reason });
       return { type: 'process.none', record: record.dead ? 'dead' : 'unreadable' };
     },
     signal: (process, signal) => sendSignal(process, signal),

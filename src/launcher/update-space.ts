@@ -50,7 +50,7 @@ export async function updateSpace(
 /** @throws Plane3Error `up.history-uncopied` if a history of this length might not hold all posts that are not copied yet. */
 const refuseLoss = (access: StoreAccess, history: number): Promise<void> =>
   withStore(access, async ({ posts }) => {
-    const count = must(await posts.frontier(), 'frontier').seq - must(await posts.place(), 'place').floor;
+    const count = must(await posts.frontier(), 'frontier').seq - must(await posts.consumerInfo(), 'info').floor;
     if (count > history) throw new Plane3Error('up.history-uncopied', { count, history });
   });
 

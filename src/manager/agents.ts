@@ -52,9 +52,9 @@ export async function addAgent(
     read: asked.read ?? [],
     post: asked.post ?? [],
   });
-  const place = { root, space: ports.space };
-  by ??= { managerInstance: (await managerIdentity(place)).instance, processEpoch: 0 };
-  const credsPath = writable(agentCredsPath(place, `${owner}.${request.name}`));
+  const workspace = { root, space: ports.space };
+  by ??= { managerInstance: (await managerIdentity(workspace)).instance, processEpoch: 0 };
+  const credsPath = writable(agentCredsPath(workspace, `${owner}.${request.name}`));
   const keys = await currentKeys(station);
   const { principal, member, credential } = await beginLifecycle({ ...request, owner, connection, keys, by });
   try {

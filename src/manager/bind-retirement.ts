@@ -200,8 +200,8 @@ async function removeRows(
   if (listed.type !== 'listed') return listed;
   const own = memberKey(member);
   const keys = listed.keys.filter((key) => {
-    const place = readMemberRowKey(key);
-    return place !== undefined && memberKey(place.member) === own;
+    const address = readMemberRowKey(key);
+    return address !== undefined && memberKey(address.member) === own;
   });
   let memberships = 0;
   const remove = async (bucket: 'members' | 'lanes', key: string): Promise<boolean | Trouble> => {

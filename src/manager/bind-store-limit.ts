@@ -21,15 +21,15 @@ const TIGHT_BYTES = 64 * MIB;
 export function bindStoreLimit(of: { station: Workstation; journal: Journal; gate?: Gate }) {
   const { station, journal, gate } = of;
   const { space, numbers, clock } = station.ports;
-  const place = { root: station.root, space };
-  const limit = new StoreLimit(place);
+  const workspace = { root: station.root, space };
+  const limit = new StoreLimit(workspace);
   let link: Promise<GatedBroker | undefined> = Promise.resolve(undefined);
   let measured: Measurement;
 
   const open = async (): Promise<GatedBroker> =>
     openStorage(
       {
-        keys: await meshKeys({ ...place, create: false }),
+        keys: await meshKeys({ ...workspace, create: false }),
         timeoutMs: numbers.effectTimeoutMs,
         dial: (credential) =>
           connectOnce(

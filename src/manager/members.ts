@@ -42,10 +42,10 @@ export async function durableMembers(of: {
       .map(async (key): Promise<DurableMember[]> => {
         const read = await readRow({ connection, bucket, key });
         if (read.kind === 'failed') return fail(key, read.failure);
-        const place = readMemberRowKey(key);
+        const address = readMemberRowKey(key);
         const row = read.kind === 'found' ? shaped(memberRowSchema, readJson(read.data)) : undefined;
-        if (row === undefined || place === undefined || row.state === 'left') return [];
-        return [{ principal: principalOf(place.member), state: row.state, generation: row.generation }];
+        if (row === undefined || address === undefined || row.state === 'left') return [];
+        return [{ principal: principalOf(address.member), state: row.state, generation: row.generation }];
       }),
   );
   return members.flat().sort((a, b) => (a.principal < b.principal ? -1 : 1));

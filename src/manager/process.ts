@@ -220,15 +220,15 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
     },
     delays: { drain: numbers.drainMs },
   });
-  const place = { ...family, ...clearingBounds(ports) };
+  const repair = { ...family, ...clearingBounds(ports) };
   const actor = createActor(machine, {
     ...(options.inspect === undefined ? {} : { inspect: options.inspect }),
     input: {
       lease: { holder: ports.principal, incarnation, standby: options.standby === true },
       proof: { ...railBounds(ports), challenge: randomBytes(24).toString('hex') },
-      repair: place,
+      repair,
       registration: {
-        ...place,
+        ...repair,
         opId: randomBytes(12).toString('hex'),
         by: ports.principal,
         incarnation,

@@ -13,8 +13,8 @@ const ON_THE_WAY = 'Posts are pending, but still on their way.';
 const HELD = 'If that reader has crashed, they come within a minute.';
 const BLOCKED = 'Further posts wait until you confirm some.';
 /** How many pending posts are looked at, to know how many fit into an answer. */
-const LOOKED_AT = 3 * MOST_POSTS;
-const LONGEST_LOOK = 200;
+const PEEK_POSTS = 3 * MOST_POSTS;
+const MAX_PEEK = 200;
 
 export const answerSchema = z.object({
   you: z.string(),
@@ -87,7 +87,7 @@ async function lookAhead(
   { pageOf }: Asked,
 ): Promise<{ someOf: Shown[]; next: Shown[] } | undefined> {
   const held = new Set(keeper.held);
-  const page = await agent.peek({ limit: Math.min(LOOKED_AT + held.size, LONGEST_LOOK) }).catch(() => undefined);
+  const page = await agent.peek({ limit: Math.min(PEEK_POSTS + held.size, MAX_PEEK) }).catch(() => undefined);
   if (page === undefined) return undefined;
   const others = page.items.filter(({ msg, seq }) => !held.delete(receiptOf(msg, seq)));
   if (!page.more) keeper.withdraw([...held]);

@@ -77,7 +77,7 @@ export interface DeliveredPost extends StoredPost {
   readonly receipt: string;
 }
 
-export interface Place {
+export interface ConsumerInfo {
   /** Highest sequence that was delivered. */
   readonly position: number;
   /** Every post up to this sequence is acknowledged. */
@@ -85,7 +85,7 @@ export interface Place {
   /** Number of posts above `floor` that were delivered but not acknowledged. */
   readonly unsettled: number;
 }
-export interface OpenedPosts extends Place {
+export interface OpenedPosts extends ConsumerInfo {
   readonly kind: 'opened';
   readonly made: boolean;
 }
@@ -95,7 +95,7 @@ export interface Posts {
   /** Highest sequence that CHAT has assigned. */
   frontier(): Promise<{ kind: 'frontier'; seq: number } | Silent>;
   /** The writer's position, as its durable consumer reports it. */
-  place(): Promise<({ kind: 'place' } & Place) | Silent>;
+  consumerInfo(): Promise<({ kind: 'info' } & ConsumerInfo) | Silent>;
   /** Opens the writer's durable consumer. If it is missing, it is recreated from `floor`, and `made` is true. */
   open(from: { floor: number }): Promise<OpenedPosts | Silent>;
   /**
@@ -268,7 +268,7 @@ export interface CopyToStore {
 }
 
 /** The state of a member's durable consumer on DLV. */
-export interface DurablePlace {
+export interface MemberConsumerInfo {
   /** The consumer is done with everything up to this sequence and will not deliver it (again). */
   readonly floor: number;
   /** Copies that it has not delivered yet. */
@@ -289,7 +289,7 @@ export interface Copies extends MemberMessages {
   held(of: { member: Member }): Promise<{ kind: 'read'; copies: HeldCopy[]; damaged?: true } | Silent>;
   pageOfAll(of: { after: number; limit: number }): Promise<PageOfAll<HeldCopy> | Silent>;
   /** The state of the member's durable consumer; `absent`: it has none. */
-  place(of: { member: Member }): Promise<({ kind: 'read' } & DurablePlace) | { kind: 'absent' } | Silent>;
+  consumerInfo(of: { member: Member }): Promise<({ kind: 'read' } & MemberConsumerInfo) | { kind: 'absent' } | Silent>;
   /** Reports each copy that its member confirmed or terminated, by DLV sequence. */
   hearSettled(listener: {
     bound(): void;

@@ -4,8 +4,8 @@
 import { join } from 'node:path';
 import type { Member } from '../domain/names.ts';
 import { Child, ownFile } from './child.ts';
-import type { Ground } from './ground.ts';
 import type { HistoryFile } from './history-file.ts';
+import type { TortureMesh } from './mesh.ts';
 import { TcpProxy } from './proxy.ts';
 
 /** An order to an agent process; one JSON object per line. */
@@ -32,7 +32,7 @@ export interface AgentSetting {
 const AGAIN_AFTER_MS = 500;
 
 export interface AgentsOptions {
-  readonly ground: Ground;
+  readonly mesh: TortureMesh;
   readonly folder: string;
   readonly histories: string;
   readonly file: HistoryFile;
@@ -78,11 +78,11 @@ export class TortureAgent {
     options: AgentsOptions,
     of: { name: string; limit: number; read: string[]; post: string[] },
   ): Promise<TortureAgent> {
-    const { ground, file } = options;
+    const { mesh, file } = options;
     const { name, limit, read, post } = of;
-    const { member, principal, creds } = await ground.addAgent(name, { read, post });
+    const { member, principal, creds } = await mesh.addAgent(name, { read, post });
     file.write({ kind: 'added', at: Date.now(), agent: name, uid: member.uid, principal, read, post });
-    const proxy = await TcpProxy.to(() => ground.brokers.url());
+    const proxy = await TcpProxy.to(() => mesh.brokers.url());
     const agent = new TortureAgent({ name, member, proxy, creds, limit, options });
     agent.start();
     return agent;

@@ -22,7 +22,7 @@ import { TcpProxy } from './proxy.ts';
 export interface BrokersOptions {
   readonly folder: string;
   /** The workspace that has the keys. */
-  readonly place: { readonly root: string; readonly space: string };
+  readonly workspace: { readonly root: string; readonly space: string };
   readonly servers: number;
   readonly durability: Durability;
   readonly binary: NatsServer;
@@ -206,9 +206,9 @@ export class Brokers {
       }
       nodes.push({ name: from.replace('.', '-'), host: '127.0.0.1', port: ports[n] ?? 0, via });
     }
-    const { place, folder, durability, clientsMove = false } = options;
+    const { workspace, folder, durability, clientsMove = false } = options;
     const written = await initCluster({
-      ...place,
+      ...workspace,
       out: join(folder, 'nodes'),
       nodes,
       durability,

@@ -7,13 +7,13 @@ import { variableOf } from '../domain/config.ts';
 import type { Numbers } from '../domain/daemon/numbers.ts';
 import { readJson } from '../domain/wire/message.ts';
 import { Child, ownFile } from './child.ts';
-import { type Ground, SPACE } from './ground.ts';
 import type { HistoryFile } from './history-file.ts';
+import { SPACE, type TortureMesh } from './mesh.ts';
 import { TcpProxy } from './proxy.ts';
 import type { StepOf } from './schedule.ts';
 
 export interface DaemonsOptions {
-  readonly ground: Ground;
+  readonly mesh: TortureMesh;
   readonly folder: string;
   readonly file: HistoryFile;
   readonly numbers: Partial<Numbers>;
@@ -49,7 +49,7 @@ export class Daemon {
   }
 
   static async make(name: string, options: DaemonsOptions): Promise<Daemon> {
-    const daemon = new Daemon(name, await TcpProxy.to(() => options.ground.brokers.url()), options);
+    const daemon = new Daemon(name, await TcpProxy.to(() => options.mesh.brokers.url()), options);
     await daemon.start();
     return daemon;
   }
@@ -73,15 +73,15 @@ export class Daemon {
 
   async #start(): Promise<void> {
     if (this.isRunning) return;
-    const { ground, folder, file, numbers, preload } = this.#options;
+    const { mesh, folder, file, numbers, preload } = this.#options;
     const { skew, ...creds } = this.#manner;
-    const path = await ground.deliveryCreds({ daemon: this.name, ...creds });
+    const path = await mesh.deliveryCreds({ daemon: this.name, ...creds });
     const incarnation = randomBytes(12).toString('hex');
     this.incarnation = incarnation;
     const child = new Child({
       file: ownFile('../cli/cotal'),
       words: [
-        ...['deliver', '--space', SPACE, '--root', ground.root, '--server', this.proxy.url],
+        ...['deliver', '--space', SPACE, '--root', mesh.root, '--server', this.proxy.url],
         ...['--creds', path, '--standby', '--launched', incarnation],
       ],
       log: join(folder, `${this.name}.log`),
@@ -135,7 +135,7 @@ export class Daemon {
   /** Replaces its credential file with one that has all rights and a normal life. */
   async renew(): Promise<void> {
     this.#manner = {};
-    await this.#options.ground.deliveryCreds({ daemon: this.name });
+    await this.#options.mesh.deliveryCreds({ daemon: this.name });
   }
 
   signal(signal: NodeJS.Signals): void {

@@ -7,8 +7,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { type Agent, connectAgent } from '../client/client.ts';
 import { credsText } from '../services/credential.ts';
 import { Daemon } from './daemons.ts';
-import { Ground, SPACE } from './ground.ts';
 import { HistoryFile } from './history-file.ts';
+import { SPACE, TortureMesh } from './mesh.ts';
 import { Recorder } from './recorder.ts';
 
 const CHANNEL = 'ops';
@@ -38,9 +38,9 @@ export interface Failovers {
 
 export async function failovers({ folder, times, leaseTtlMs, say }: FailoverOptions): Promise<Failovers> {
   mkdirSync(folder, { recursive: true });
-  const ground = await Ground.make({ folder, servers: 1, durability: 'strict', leaseTtlMs, ackWaitMs: ACK_WAIT_MS });
+  const mesh = await TortureMesh.make({ folder, servers: 1, durability: 'strict', leaseTtlMs, ackWaitMs: ACK_WAIT_MS });
   const file = new HistoryFile(folder, 'failover');
-  const recorder = new Recorder({ connection: await ground.connect('everything'), space: SPACE, file });
+  const recorder = new Recorder({ connection: await mesh.connect('everything'), space: SPACE, file });
   const daemons: Daemon[] = [];
   const agents: Agent[] = [];
   try {
@@ -52,10 +52,10 @@ export async function failovers({ folder, times, leaseTtlMs, say }: FailoverOpti
       standbyProbeMs: Math.min(1_000, Math.round(leaseTtlMs / 10)),
     };
     for (const name of ['daemon.1', 'daemon.2']) {
-      daemons.push(await Daemon.make(name, { ground, folder, file, numbers, preload: [] }));
+      daemons.push(await Daemon.make(name, { mesh, folder, file, numbers, preload: [] }));
     }
     await until(() => recorder.isServed, 'a daemon serves');
-    const [alice, bob] = [await connected(ground, 'alice'), await connected(ground, 'bob')];
+    const [alice, bob] = [await connected(mesh, 'alice'), await connected(mesh, 'bob')];
     agents.push(alice, bob);
     await until(async () => (await bob.join(CHANNEL)).state === 'durable', 'bob is a durable member');
     const seen = new Map<string, number>();
@@ -96,15 +96,15 @@ export async function failovers({ folder, times, leaseTtlMs, say }: FailoverOpti
   } finally {
     await Promise.all(agents.map((agent) => agent.close()));
     await Promise.all(daemons.map((daemon) => daemon.dispose()));
-    await ground.dispose();
+    await mesh.dispose();
     file.close();
   }
 }
 
-async function connected(ground: Ground, name: string): Promise<Agent> {
-  const { credential } = await ground.addAgent(name, { read: ['>'], post: ['>'] });
+async function connected(mesh: TortureMesh, name: string): Promise<Agent> {
+  const { credential } = await mesh.addAgent(name, { read: ['>'], post: ['>'] });
   // Prefer durable copies over live posts, so that only what the daemons delivered counts.
-  return connectAgent({ url: ground.brokers.url(), creds: credsText(credential), preferDurableMs: PATIENCE_MS });
+  return connectAgent({ url: mesh.brokers.url(), creds: credsText(credential), preferDurableMs: PATIENCE_MS });
 }
 
 async function postOn(agent: Agent, posted: string[], signal: AbortSignal): Promise<void> {

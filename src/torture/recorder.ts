@@ -22,9 +22,9 @@ import {
 import { GatedBroker } from '../services/nats/connection/gated-broker.ts';
 import { StreamStore } from '../services/nats/streams/stream-store.ts';
 import { type Backlog, readBacklog } from './backlog.ts';
-import { AUDIT, audited } from './ground.ts';
 import type { HistoryRecord } from './history.ts';
 import type { HistoryFile } from './history-file.ts';
+import { AUDIT, audited } from './mesh.ts';
 
 const PAGE = 256;
 const TIMEOUT_MS = 5_000;
@@ -223,19 +223,19 @@ export class Recorder {
         const read = readEnvelope(space, subject, header, data);
         if (read.kind !== 'copy') return undefined;
         const { channel, seq: post, generation } = read.envelope;
-        const place = { member: memberKey(read.member), channel, post, generation };
-        return { kind: 'copy', ...base, ...place, writer: header(WRITER_HEADER), entry: read.entrySeq };
+        const address = { member: memberKey(read.member), channel, post, generation };
+        return { kind: 'copy', ...base, ...address, writer: header(WRITER_HEADER), entry: read.entrySeq };
       }
       case bucketStream(names.members): {
-        const place = readMemberRowKey(key(names.members));
+        const address = readMemberRowKey(key(names.members));
         const row = isMarker(header) ? undefined : shaped(memberRowSchema, readJson(data));
-        if (place === undefined || row === undefined) return undefined;
+        if (address === undefined || row === undefined) return undefined;
         const { generation, state, joinCursor, leaveCursor, writerIdentity } = row;
         return {
           kind: 'membership',
           ...base,
-          member: memberKey(place.member),
-          channel: place.channel,
+          member: memberKey(address.member),
+          channel: address.channel,
           generation,
           state,
           joinCursor,

@@ -14,14 +14,14 @@ import { TortureAgent } from './agents.ts';
 import { type Backlog, isEmpty } from './backlog.ts';
 import { judge, type Verdict } from './checker/verdict.ts';
 import { Daemon } from './daemons.ts';
-import { Deeds } from './deeds.ts';
 import { Faults } from './faults.ts';
-import { Ground, SPACE, untilTaken } from './ground.ts';
 import type { HistoryRecord } from './history.ts';
 import { HistoryFile, readHistories } from './history-file.ts';
+import { SPACE, TortureMesh, untilTaken } from './mesh.ts';
 import { Random } from './random.ts';
 import { Recorder } from './recorder.ts';
 import { agentName, isFault, LIVE_CHANNEL, needsDisk, type Script, type Step } from './schedule.ts';
+import { UserActions } from './user-actions.ts';
 
 export const LEASE_TTL_MS = 6_000;
 /** The daemons of a run use short timeouts and small windows, so that much happens in a minute. */
@@ -77,7 +77,7 @@ export async function run(options: RunOptions): Promise<RunResult> {
   const { script, folder, durability = 'strict' } = options;
   const histories = join(folder, 'histories');
   mkdirSync(histories, { recursive: true });
-  const ground = await Ground.make({
+  const mesh = await TortureMesh.make({
     folder,
     servers: script.servers,
     durability,
@@ -86,49 +86,49 @@ export async function run(options: RunOptions): Promise<RunResult> {
     ...(script.steps.some(needsDisk) ? { diskMiB: DISK_MIB } : {}),
   });
   const file = new HistoryFile(histories, 'director');
-  const stage = new Stage({ options, ground, file, histories });
+  const stage = new Stage({ options, mesh, file, histories });
   try {
     file.write({
       kind: 'run',
       at: Date.now(),
       seed: script.seed,
       space: SPACE,
-      replicas: ground.replicas,
-      server: ground.version,
+      replicas: mesh.replicas,
+      server: mesh.version,
       effectMs: NUMBERS.effectTimeoutMs,
       leaseTtlMs: LEASE_TTL_MS,
       brokerGoneMs: NUMBERS.brokerGoneMs,
     });
     await stage.set();
     // Otherwise a power cut could lose the streams that were just created.
-    if (durability === 'relaxed') for (const { disk } of ground.brokers.servers) disk?.sync();
+    if (durability === 'relaxed') for (const { disk } of mesh.brokers.servers) disk?.sync();
     await stage.play();
     await stage.calm();
   } finally {
     await stage.clear();
-    await ground.dispose();
+    await mesh.dispose();
     file.close();
   }
   const history = readHistories(histories);
-  return { verdict: judge(history), history, server: ground.version };
+  return { verdict: judge(history), history, server: mesh.version };
 }
 
 class Stage {
   readonly #options: RunOptions;
-  readonly #ground: Ground;
+  readonly #mesh: TortureMesh;
   readonly #file: HistoryFile;
   readonly #histories: string;
   readonly #agents = new Map<string, TortureAgent>();
   readonly #daemons: Daemon[] = [];
   #recorder: Recorder | undefined;
   #faults: Faults | undefined;
-  #deeds: Deeds | undefined;
+  #userActions: UserActions | undefined;
   /** The first step that could not be made or undone. */
   #failure: Error | undefined;
 
-  constructor(of: { options: RunOptions; ground: Ground; file: HistoryFile; histories: string }) {
+  constructor(of: { options: RunOptions; mesh: TortureMesh; file: HistoryFile; histories: string }) {
     this.#options = of.options;
-    this.#ground = of.ground;
+    this.#mesh = of.mesh;
     this.#file = of.file;
     this.#histories = of.histories;
   }
@@ -136,9 +136,9 @@ class Stage {
   /** Starts everybody, and waits until a daemon serves and all agents are connected. */
   async set(): Promise<void> {
     const { script, folder, planted = [] } = this.#options;
-    const ground = this.#ground;
+    const mesh = this.#mesh;
     const file = this.#file;
-    const connection = await ground.connect('everything');
+    const connection = await mesh.connect('everything');
     const recorder = new Recorder({ connection, space: SPACE, file: new HistoryFile(this.#histories, 'broker') });
     this.#recorder = recorder;
     await recorder.start();
@@ -148,13 +148,13 @@ class Stage {
       if (written.kind !== 'stored') throw new Error(JSON.stringify(written));
     });
     for (const name of DAEMONS) {
-      this.#daemons.push(await Daemon.make(name, { ground, folder, file, numbers: NUMBERS, preload: planted }));
+      this.#daemons.push(await Daemon.make(name, { mesh, folder, file, numbers: NUMBERS, preload: planted }));
     }
     const random = new Random(script.seed);
     for (let n = 0; n < script.agents; n++) {
       const of = { name: agentName(n), limit: random.pick([1, 3, 8, 1_000]), read: ['>'], post: ['>'] };
       const options = {
-        ground,
+        mesh,
         folder,
         histories: this.#histories,
         file,
@@ -168,10 +168,10 @@ class Stage {
     const failed = (step: Step, error: unknown): void => {
       this.#failure ??= new Error(`${describe(step)}: ${messageOf(error)}`, { cause: error });
     };
-    this.#deeds = new Deeds({ ground, file, agents, failed });
+    this.#userActions = new UserActions({ mesh, file, agents, failed });
     this.#faults = new Faults({
       file,
-      brokers: ground.brokers,
+      brokers: mesh.brokers,
       daemons,
       agents,
       holder: () => recorder.holder,
@@ -190,7 +190,7 @@ class Stage {
       if (this.#failure !== undefined) return;
       say?.(`${Math.round(step.at / 1000)} s: ${describe(step)}`);
       if (isFault(step)) this.#faults?.begin(step);
-      else this.#deeds?.do(step);
+      else this.#userActions?.do(step);
     }
   }
 
@@ -199,7 +199,7 @@ class Stage {
     const file = this.#file;
     this.#options.say?.('calm: what is owed surfaces now');
     await this.#faults?.over();
-    await this.#deeds?.done();
+    await this.#userActions?.done();
     if (this.#failure !== undefined) throw this.#failure;
     file.write({ kind: 'calm', at: Date.now() });
     for (const daemon of this.#daemons) await daemon.start();

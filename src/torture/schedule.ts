@@ -64,12 +64,12 @@ export const stepSchema = z.discriminatedUnion('do', [
 ]);
 export type Step = z.infer<typeof stepSchema>;
 export type StepOf<D extends Step['do']> = Extract<Step, { do: D }>;
-export type DeedStep = StepOf<(typeof DEEDS)[number]>;
-export type FaultStep = Exclude<Step, DeedStep>;
+export type UserActionStep = StepOf<(typeof USER_ACTIONS)[number]>;
+export type FaultStep = Exclude<Step, UserActionStep>;
 
-const DEEDS = ['post', 'join', 'leave', 'grant', 'retire', 'careless', 'busy', 'throwing', 'reopen'] as const;
+const USER_ACTIONS = ['post', 'join', 'leave', 'grant', 'retire', 'careless', 'busy', 'throwing', 'reopen'] as const;
 export const needsDisk = (step: Step): boolean => step.do === 'fill' || step.do === 'power-cut';
-export const isFault = (step: Step): step is FaultStep => !(DEEDS as readonly string[]).includes(step.do);
+export const isFault = (step: Step): step is FaultStep => !(USER_ACTIONS as readonly string[]).includes(step.do);
 
 export interface ScheduleOptions {
   readonly seed: number;
@@ -100,7 +100,7 @@ export function scheduleOf(options: ScheduleOptions): Step[] {
   );
   const living = new Set(names);
   for (let at = 1_000, n = 0; at < durationMs; at += random.below(2 * STEP_GAP_MS)) {
-    steps.push(deed(random, at, [...living], n++));
+    steps.push(userAction(random, at, [...living], n++));
     const last = steps.at(-1);
     if (last?.do === 'retire') living.delete(last.agent);
   }
@@ -122,7 +122,7 @@ function handling(random: Random, at: number, agent: string): Step[] {
   return random.chance(0.4) ? [step, { at: at + forMs, do: 'reopen', agent }] : [step];
 }
 
-function deed(random: Random, at: number, living: readonly string[], n: number): Step {
+function userAction(random: Random, at: number, living: readonly string[], n: number): Step {
   const who = random.pick(living);
   const channel = random.pick(DURABLE_CHANNELS);
   const what = random.weighted([

@@ -43,10 +43,10 @@ const invoke = z.strictObject({
   agent_name: name.optional(),
 });
 const frame = z.union([deliver, invoke]);
-const place = { workspace: name, node: name, provider: name };
+const location = { workspace: name, node: name, provider: name };
 const sendBody = z.union([
-  z.strictObject({ ...place, frame }),
-  z.strictObject({ ...place, frames: z.array(frame).max(10_000) }),
+  z.strictObject({ ...location, frame }),
+  z.strictObject({ ...location, frames: z.array(frame).max(10_000) }),
 ]);
 
 export class NodeDO extends DurableObject<Env> {

@@ -37,10 +37,10 @@ export function copiesContract(on: () => Ground): void {
     const placeWith = (member: Member, pending: number) =>
       until(
         async () => {
-          const place = await copies.place({ member });
+          const place = await copies.consumerInfo({ member });
           return place.kind === 'read' && place.pending === pending && place;
         },
-        () => copies.place({ member }),
+        () => copies.consumerInfo({ member }),
       );
 
     it('copies are stored together and held until they are confirmed, each with its entry and its post', async () => {
@@ -110,11 +110,11 @@ export function copiesContract(on: () => Ground): void {
 
     it('a member’s consumer reports its floor and its pending and unconfirmed copies, also after skipping one', async () => {
       const ann = await ground.member();
-      expect(await copies.place({ member: ann })).toMatchObject({ kind: 'read', pending: 0, unconfirmed: 0 });
+      expect(await copies.consumerInfo({ member: ann })).toMatchObject({ kind: 'read', pending: 0, unconfirmed: 0 });
       const last = await store(ann, copyOf(1), copyOf(2));
       expect(await placeWith(ann, 2)).toMatchObject({ unconfirmed: 0 });
       await ground.take(ann, 2);
-      const place = await copies.place({ member: ann });
+      const place = await copies.consumerInfo({ member: ann });
       expect(place).toMatchObject({ kind: 'read', pending: 0, unconfirmed: 2 });
       expect(place.kind === 'read' && place.floor < last - 1).toBe(true);
       await ground.confirm(ann, last - 1);
@@ -122,7 +122,9 @@ export function copiesContract(on: () => Ground): void {
       const next = await store(ann, copyOf(3));
       expect(await placeWith(ann, 1)).toEqual({ kind: 'read', floor: last, pending: 1, unconfirmed: 0 });
       expect((await held(ann)).map(({ seq }) => seq)).toEqual([last, next]);
-      expect(await copies.place({ member: { ...ann, uid: 'nobody'.padEnd(26, 'u') } })).toEqual({ kind: 'absent' });
+      expect(await copies.consumerInfo({ member: { ...ann, uid: 'nobody'.padEnd(26, 'u') } })).toEqual({
+        kind: 'absent',
+      });
     });
 
     it('forged copies are listed without an entry, so that they can be withdrawn', async () => {

@@ -38,7 +38,7 @@ const read = (verb: string, call: Call['call']): Call => ({ verb, call, denied: 
 
 const calls: readonly Call[] = [
   read('posts.frontier', ({ posts }) => posts.frontier()),
-  read('posts.place', ({ posts }) => posts.place()),
+  read('posts.consumerInfo', ({ posts }) => posts.consumerInfo()),
   read('posts.open', ({ posts }) => posts.open({ floor: 0 })),
   read('posts.range', ({ posts }) => posts.range({ channel, after: 0, upTo: 9 }, async () => true)),
   read('posts.between', ({ posts }) => posts.between({ after: 0, upTo: 9 })),
@@ -88,7 +88,7 @@ const calls: readonly Call[] = [
   { verb: 'copies.barrier', call: ({ copies }) => copies.barrier(), denied: 'denied', missing: 'silent' },
   read('copies.pageOfAll', ({ copies }) => copies.pageOfAll({ after: 0, limit: 3 })),
   read('copies.held', ({ copies }) => copies.held({ member })),
-  read('copies.place', ({ copies }) => copies.place({ member })),
+  read('copies.consumerInfo', ({ copies }) => copies.consumerInfo({ member })),
   { verb: 'copies.remove', call: ({ copies }) => copies.remove({ seqs: [1] }), denied: 'denied', missing: 'refused' },
   {
     verb: 'copies.purge',

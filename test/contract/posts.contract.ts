@@ -67,8 +67,8 @@ export function postsContract(on: () => Ground): void {
       expect(Buffer.from(one?.data ?? []).toString()).toBe('{"not":"a post"}');
       expect(one?.subject).toBe(chatSubject(ground.space, 'local.ann', channel));
       const floor = async () => {
-        const read = await posts.place();
-        return read.kind === 'place' ? read.floor : -1;
+        const read = await posts.consumerInfo();
+        return read.kind === 'info' ? read.floor : -1;
       };
       expect(await floor()).toBeLessThan(first);
       if (two !== undefined) posts.settle({ posts: [two] });
@@ -95,10 +95,10 @@ export function postsContract(on: () => Ground): void {
       posts.settle({ posts: [...(held.kind === 'read' ? held.posts.slice(0, 1) : []), ...again.got] });
       await until(
         async () => {
-          const place = await posts.place();
-          return place.kind === 'place' && place.floor === next;
+          const place = await posts.consumerInfo();
+          return place.kind === 'info' && place.floor === next;
         },
-        () => posts.place(),
+        () => posts.consumerInfo(),
       );
       await again.stop();
     });

@@ -52,7 +52,7 @@ export async function startCluster(): Promise<Cluster> {
   };
   const brokers = await Brokers.start({
     folder: root,
-    place: { root, space: SPACE },
+    workspace: { root, space: SPACE },
     servers: SERVERS.length,
     durability: 'relaxed',
     binary,

@@ -21,12 +21,12 @@ export const define: Define = (command, frame) => {
     .option('--post <patterns>', 'channels it may post to, as patterns separated by commas', patterns)
     .action(
       frame.action<[name: string, options: Options]>(async (call, name, { read = [], post = [] }) => {
-        const place = call.place();
+        const workspace = call.workspace();
         const principal = principalNamed(name);
-        const path = agentCredsPath(place, principal);
+        const path = agentCredsPath(workspace, principal);
         // Create the directory first: if that fails, nothing was changed on the mesh.
         mkdirSync(dirname(path), { recursive: true, mode: SECRET_FOLDER });
-        const { lifecycleUid } = await askManager(place, 'provision', { name, read: [...read], post: [...post] });
+        const { lifecycleUid } = await askManager(workspace, 'provision', { name, read: [...read], post: [...post] });
         call.out.answer(
           { name, principal, lifecycleUid, read, post, creds: path },
           `${call.out.paint('green', '✓')} ${call.out.paint('bold', principal)} may read ${said(read)} and post to ${said(post)}\n  credential: ${path}${read.length + post.length === 0 ? NO_RIGHTS : ''}`,

@@ -17,9 +17,9 @@ export const define: Define = (command, frame) => {
     .option('--server <urls>', 'the servers as the agent reaches them (default: those of the mesh)', urls)
     .action(
       frame.action(async (call, name: string, flags: { out?: string; server?: string }) => {
-        const place = call.place();
-        const broker = brokerFromOutside({ ...flags, ...place });
-        const creds = agentCreds(place, name, brokerOf(place, broker.url));
+        const workspace = call.workspace();
+        const broker = brokerFromOutside({ ...flags, ...workspace });
+        const creds = agentCreds(workspace, name, brokerOf(workspace, broker.url));
         const file = resolve(flags.out ?? `${actorNamed(name)}.creds`);
         const before = readIfThere(file);
         if (before && brokerIn(before) === undefined) throw new Plane3Error('cluster.occupied', { out: file });
@@ -30,7 +30,7 @@ export const define: Define = (command, frame) => {
           call.out.remark('! Only this machine reaches that address. For others: "cotal up --tls --host ADDRESS".');
         }
         call.out.answer(
-          { name, principal: principalNamed(name, place), file, servers: broker.url },
+          { name, principal: principalNamed(name, workspace), file, servers: broker.url },
           `✓ wrote ${file} for ${broker.url}\n  Keep it private. Use it anywhere:  cotal inbox --as ${file}`,
         );
         return 0;

@@ -26,9 +26,9 @@ export const define: Define = (command, frame) => {
         if (read === undefined && post === undefined) {
           throw new Plane3Error('cli.usage', { reason: 'use --read, --post or both', command: 'cotal agent grant' });
         }
-        const place = call.place();
-        const principal = principalNamed(name, place);
-        const granted = await askManager(place, 'grant', {
+        const workspace = call.workspace();
+        const principal = principalNamed(name, workspace);
+        const granted = await askManager(workspace, 'grant', {
           principal,
           ...(read === undefined ? {} : { read: [...read] }),
           ...(post === undefined ? {} : { post: [...post] }),
@@ -38,7 +38,7 @@ export const define: Define = (command, frame) => {
           now.effect === 'withdrawn'
             ? ''
             : `\n  Posts that are already pending are checked once a delivery daemon is running (${now.reason}).`;
-        const creds = agentCredsPath(place, principal);
+        const creds = agentCredsPath(workspace, principal);
         call.out.answer(
           { name, creds, ...granted },
           `${call.out.paint('green', '✓')} ${call.out.paint('bold', principal)} may read ${said(now.read)} and post to ${said(now.post)}${words}\n  credential: ${creds}`,

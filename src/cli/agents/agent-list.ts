@@ -13,12 +13,12 @@ export const define: Define = (command, frame) => {
   command.action(
     frame.action(async (call) => {
       const { out } = call;
-      const place = call.place();
-      const agents = await withRights(place, 'manager', ({ connection }) =>
-        listAgents({ connection, space: place.space }),
+      const workspace = call.workspace();
+      const agents = await withRights(workspace, 'manager', ({ connection }) =>
+        listAgents({ connection, space: workspace.space }),
       );
       const rows = agents.map(({ principal, ...agent }) => {
-        const path = agentCredsPath(place, principal);
+        const path = agentCredsPath(workspace, principal);
         const creds = existsSync(path) ? path : null;
         const isActive = agent.state === 'active';
         const record = { name: principal.slice(principal.indexOf('.') + 1), principal, ...agent, creds };

@@ -7,7 +7,7 @@ import { counted } from '../shared/table.ts';
 export const define: Define = (command, frame) => {
   command.option('--all', 'begin with a new signing key: every credential that was issued before is refused').action(
     frame.action(async (call, flags: { all?: boolean }) => {
-      const work = withWorkstation(call.place(), (station) => resignAgents(station, flags));
+      const work = withWorkstation(call.workspace(), (station) => resignAgents(station, flags));
       const resigned = await call.out.waiting('signing the agents again', work);
       const { signed, withoutFile, revocations } = resigned;
       const list = (head: string, lines: readonly string[]) => (lines.length === 0 ? [] : [head, ...lines]);

@@ -11,9 +11,12 @@ import { counted } from '../shared/table.ts';
 export const define: Define = (command, frame) => {
   command.argument('<name>', 'name of the agent, or owner.name').action(
     frame.action<[name: string]>(async (call, name) => {
-      const place = call.place();
+      const workspace = call.workspace();
       const principal = principalNamed(name);
-      const outcome = (await call.out.waiting(`retiring ${principal}`, askManager(place, 'retire', { principal }))) as {
+      const outcome = (await call.out.waiting(
+        `retiring ${principal}`,
+        askManager(workspace, 'retire', { principal }),
+      )) as {
         end: string;
         reason: string;
         durables: number;
@@ -25,7 +28,7 @@ export const define: Define = (command, frame) => {
       const { end, reason, durables, memberships, marks, uid, shutOut = 0 } = outcome;
       if (end === 'unknown') {
         // Another spelling is only offered, because a retirement cannot be undone.
-        const meant = principalNamed(name, place);
+        const meant = principalNamed(name, workspace);
         const state = meant === principal ? 'never added' : `did you mean ${meant}?`;
         throw new Plane3Error('agent.unknown', { principal, state });
       }

@@ -11,9 +11,9 @@ export const define: Define = (command, frame) => {
     .option('--post <patterns>', 'all channels it may post to from now on (default: as before)', patterns)
     .action(
       frame.action(async (call, name: string, { post }: { post?: readonly string[] }) => {
-        const place = call.place();
-        const principal = principalNamed(name, place);
-        const rotated = await withWorkstation(place, (station) => rotateAgent(station, { principal, post }));
+        const workspace = call.workspace();
+        const principal = principalNamed(name, workspace);
+        const rotated = await withWorkstation(workspace, (station) => rotateAgent(station, { principal, post }));
         const { lifecycleUid, credsPath } = rotated;
         call.out.answer(
           { name, principal, lifecycleUid, read: rotated.read, post: rotated.post, creds: credsPath },

@@ -14,11 +14,11 @@ export const define: Define = (command, frame) => {
   command.action(
     frame.action(async (call) => {
       const { out } = call;
-      const place = call.place();
-      const { space } = place;
+      const workspace = call.workspace();
+      const { space } = workspace;
       const [rows, posts] = await Promise.all([
-        withRights(place, 'provisioner', (opened) => rowsOf(opened, space)),
-        withRights(place, 'manager', (opened) => postsOf(opened, space)),
+        withRights(workspace, 'provisioner', (opened) => rowsOf(opened, space)),
+        withRights(workspace, 'manager', (opened) => postsOf(opened, space)),
       ]);
       const defaults = rows.get(CHANNEL_DEFAULTS);
       const names = [...new Set([...rows.keys(), ...posts.keys()])].filter((name) => name !== CHANNEL_DEFAULTS).sort();
@@ -72,8 +72,8 @@ async function postsOf({ connection }: Opened, space: string): Promise<Map<strin
   if (listed.kind === 'failed') return fail('the posts', listed.failure);
   const posts = new Map<string, number>();
   for (const [subject, count] of listed.subjects) {
-    const place = readChatSubject(space, subject);
-    if (place !== undefined) posts.set(place.channel, (posts.get(place.channel) ?? 0) + count);
+    const workspace = readChatSubject(space, subject);
+    if (workspace !== undefined) posts.set(workspace.channel, (posts.get(workspace.channel) ?? 0) + count);
   }
   return posts;
 }

@@ -37,10 +37,10 @@ export const define: Define = (command, frame) => {
     .action(
       frame.action<[channel: string, options: Options]>(async (call, channel, options) => {
         const { out } = call;
-        const place = call.place();
-        const { space } = place;
-        const { revision, answer } = await withRights(place, 'manager', async (manager) => {
-          const revision = await withRights(place, 'provisioner', (provisioner) =>
+        const workspace = call.workspace();
+        const { space } = workspace;
+        const { revision, answer } = await withRights(workspace, 'manager', async (manager) => {
+          const revision = await withRights(workspace, 'provisioner', (provisioner) =>
             setRow({ manager, provisioner }, space, channel, options),
           );
           const asked = askAdmin({ ...manager, space }, 'channelSeen', { channel, revision });

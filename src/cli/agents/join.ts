@@ -14,9 +14,9 @@ export const define: Define = (command, frame) => {
     .requiredOption('--as <name>', 'the agent that joins')
     .action(
       frame.action<[channel: string, options: { as: string }]>(async (call, channel, { as }) => {
-        const { standing, member, open } = await asAgent(call, as, async (agent, place) => {
+        const { standing, member, open } = await asAgent(call, as, async (agent, workspace) => {
           const standing = await call.out.waiting(`joining ${channel}`, agent.join(channel));
-          await new JoinedChannels(place, agent.member).add(channel, { generation: standing.generation });
+          await new JoinedChannels(workspace, agent.member).add(channel, { generation: standing.generation });
           return { standing, member: agent.principal, open: agent.open };
         });
         const { channel: _channel, ...rest } = standing;

@@ -12,8 +12,8 @@ export const define: Define = (command, frame) => {
     .action(
       frame.action<[channel: string, options: { as: string }]>(async (call, channel, { as }) => {
         const { out } = call;
-        const { left, member, wasLive } = await asAgent(call, as, async (agent, place) => {
-          const joined = new JoinedChannels(place, agent.member);
+        const { left, member, wasLive } = await asAgent(call, as, async (agent, workspace) => {
+          const joined = new JoinedChannels(workspace, agent.member);
           const wasLive = joined.read().has(channel);
           await joined.remove(channel);
           const left = await out.waiting(`leaving ${channel}`, agent.leave(channel));

@@ -14,16 +14,16 @@ export const define: Define = (command, frame) => {
   command.argument('<channel>', 'the channel', typedChannel).action(
     frame.action<[channel: string]>(async (call, channel) => {
       const { out } = call;
-      const place = call.place();
-      const { space } = place;
-      const subscribers = await withRights(place, 'observer', ({ connection, keys, credential }) =>
+      const workspace = call.workspace();
+      const { space } = workspace;
+      const subscribers = await withRights(workspace, 'observer', ({ connection, keys, credential }) =>
         readSubscribers({
           connection,
           inboxPrefix: inboxPrefix(credential.publicKey),
           account: keys.space.account.publicKey,
         }),
       );
-      const { members, present } = await withRights(place, 'manager', async ({ connection }) => ({
+      const { members, present } = await withRights(workspace, 'manager', async ({ connection }) => ({
         members: await durableMembers({ connection, space, channel }),
         present:
           subscribers.kind === 'read'

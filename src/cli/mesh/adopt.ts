@@ -20,10 +20,10 @@ export const define: Define = (command, frame) => {
     )
     .action(
       frame.action(async (call, file: string, { server, tlsCa }: { server: string; tlsCa?: string }) => {
-        const [{ root }, servers] = [call.placeToMake(), parseServers(server)];
+        const [{ root }, servers] = [call.workspaceToCreate(), parseServers(server)];
         let agents: AdoptedAgent[] = [];
         const { space, startedAt } = await withBackup(call, file, async ({ manifest, progress }) => {
-          const place = { root, space: manifest.space };
+          const workspace = { root, space: manifest.space };
           await adopt({
             ...{ root, manifest, servers, progress },
             tls: tlsCa !== undefined || /tls:\/\//i.test(server),
@@ -31,7 +31,7 @@ export const define: Define = (command, frame) => {
             warn: (line) => call.out.remark(line),
             updateAgents: async (dial) => {
               const saved = { at: Date.parse(manifest.startedAt), creds: (name: string) => savedCreds(manifest, name) };
-              const station = await openWorkstation({ ...place, ...dial });
+              const station = await openWorkstation({ ...workspace, ...dial });
               agents = await adoptAgents(station, saved).finally(station.close);
             },
           });

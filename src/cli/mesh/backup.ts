@@ -62,13 +62,13 @@ function toStdout(call: Call): Promise<ExitCode> {
 }
 
 async function save(call: Call, path: string): Promise<Manifest> {
-  const [place, bar, stopped] = [call.place(), new Progress(), call.stopped()];
-  const address = brokerOf(place);
-  if (isOpen(address)) throw new Plane3Error('mesh.open', { space: place.space });
+  const [workspace, bar, stopped] = [call.workspace(), new Progress(), call.stopped()];
+  const address = brokerOf(workspace);
+  if (isOpen(address)) throw new Plane3Error('mesh.open', { space: workspace.space });
   return backUp({
     path,
-    root: place.root,
-    keys: await meshKeys({ ...place, create: false }),
+    root: workspace.root,
+    keys: await meshKeys({ ...workspace, create: false }),
     timeoutMs: 30_000,
     dial: (credential) =>
       connectOnce({ ...address, name: 'backup', credential }).catch((error: unknown) => {

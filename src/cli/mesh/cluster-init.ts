@@ -30,14 +30,14 @@ export const define: Define = (command, frame) => {
     );
   command.action(
     frame.action(async (call, flags: InitFlags) => {
-      const place = call.placeToMake();
+      const workspace = call.workspaceToCreate();
       // Writing the folders of a cluster again must not silently end its TLS.
-      const saved = readSettings(place.root);
+      const saved = readSettings(workspace.root);
       const kept = saved?.servers === undefined ? undefined : saved;
       const { node = kept?.servers?.map(parseAddress), out, tls = kept?.tls ?? false } = flags;
       if (node === undefined) return command.error("error: required option '--node <host:port>' not specified");
       const durability = flags.durability ?? kept?.durability ?? 'strict';
-      const nodes = await initCluster({ ...place, nodes: node, out: resolve(out), tls, durability });
+      const nodes = await initCluster({ ...workspace, nodes: node, out: resolve(out), tls, durability });
       const servers = nodes.map(({ url }) => url).join();
       if (nodes.length < 3) call.out.remark('! It takes three nodes to outlast the loss of one.');
       call.out.answer(

@@ -21,7 +21,7 @@ export const define: Define = (command, frame) => {
       frame.action<[lost: string, fresh: string, flags: { wait?: number }]>(
         async (call, from, to, { wait = WAIT_S }) => {
           const [lost, fresh, progress] = [parseAddress(from), parseAddress(to), new Progress()];
-          const asked = { ...call.place(), lost, fresh, waitMs: wait * 1000, progress: progress.say };
+          const asked = { ...call.workspace(), lost, fresh, waitMs: wait * 1000, progress: progress.say };
           const replaced = await replaceNode(asked).finally(() => progress.stop());
           const servers = replaced.servers.join();
           call.out.answer(

@@ -13,14 +13,14 @@ export const define: Define = (command, frame) => {
     .option('--server <urls>', 'the servers as the standby reaches them (default: those of the mesh)', urls)
     .action(
       frame.action(async (call, flags: { out: string; valid?: number; server?: string }) => {
-        const [place, out, lifeS] = [call.place(), resolve(flags.out), flags.valid ?? 7 * DAY_S];
+        const [workspace, out, lifeS] = [call.workspace(), resolve(flags.out), flags.valid ?? 7 * DAY_S];
         const expiresAt = new Date(Date.now() + lifeS * 1000).toISOString();
-        const { url } = await writeStandby({ ...flags, ...place, out, lifeS });
+        const { url } = await writeStandby({ ...flags, ...workspace, out, lifeS });
         call.out.answer(
           { folder: out, servers: url, expiresAt },
           [
             `✓ wrote ${out} for ${url}`,
-            `  Copy it to its machine, and run in it:  cotal deliver --standby --space ${place.space}`,
+            `  Copy it to its machine, and run in it:  cotal deliver --standby --space ${workspace.space}`,
             `  Write and copy it again before ${expiresAt}; the daemon needs no restart.`,
           ].join('\n'),
         );

@@ -50,7 +50,7 @@ export const define: Define = (command, frame) => {
     .addOption(new Option('--launched <incarnation>').hideHelp());
   command.action(
     frame.action(async (call, options: DeliverOptions): Promise<ExitCode> => {
-      const { root, space } = call.place();
+      const { root, space } = call.workspace();
       const name = { root, what: 'delivery', space } as const;
       const { launched, server, creds, tls, standby } = options;
       const inspect = inspectPort(options.inspect);

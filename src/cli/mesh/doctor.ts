@@ -15,9 +15,9 @@ export const define: Define = (command, frame) => {
   );
   command.action(
     frame.action(async (call, { fix }: { fix?: boolean }) => {
-      const place = call.place();
-      if (fix === true) for (const done of await repair(place)) call.out.remark(`• ${done}`);
-      const asked = askedOf(place);
+      const workspace = call.workspace();
+      if (fix === true) for (const done of await repair(workspace)) call.out.remark(`• ${done}`);
+      const asked = askedOf(workspace);
       const facts = await factsOf(asked);
       tellFacts(call.out, facts);
       for (const advice of adviceFor(facts, asked)) call.out.remark(`→ ${advice}`);

@@ -18,7 +18,7 @@ export const define: Define = (command, frame) => {
   command.addArgument(new Argument('[part]', 'the part to stop (default: all of them)').choices(PARTS));
   command.action(
     frame.action(async (call, part: RecordedProcess | undefined): Promise<ExitCode> => {
-      const { root, space } = call.place();
+      const { root, space } = call.workspace();
       const journal = journalOf('down', logPath({ root, what: 'delivery', space }));
       const numbers = readNumbers(process.env);
       const progress = new Progress();

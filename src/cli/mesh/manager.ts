@@ -41,8 +41,8 @@ export const define: Define = (command, frame) => {
     .addOption(new Option('--launched <incarnation>').hideHelp());
   command.action(
     frame.action(async (call, flags: ManagerFlags): Promise<ExitCode> => {
-      const place = call.place();
-      const { root, space } = place;
+      const workspace = call.workspace();
+      const { root, space } = workspace;
       const name = { root, what: 'manager', space } as const;
       const journal = journalOf('manager', logPath(name));
       const { launched, server } = flags;
@@ -52,7 +52,7 @@ export const define: Define = (command, frame) => {
       const { http, record } = flags;
       const watch = await watched({ ...name, journal, inspect: inspectPort(flags.inspect), http, record });
       try {
-        const address = brokerOf(place, server);
+        const address = brokerOf(workspace, server);
         if (isOpen(address)) throw new Plane3Error('mesh.open', { space });
         if (server !== undefined && !areAmong(server, address.url)) {
           throw new Plane3Error('start.server', { input: server, space, recorded: address.url });

@@ -11,7 +11,7 @@ import { askAdmin, gated, whyNot } from '../shared/admin-rail.ts';
 import { filled, whole } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { type Opened, principalNamed, withRights } from '../shared/open-mesh.ts';
-import type { Place } from '../shared/workspace.ts';
+import type { Workspace } from '../shared/workspace.ts';
 import { usageText } from './usage-text.ts';
 
 const MAY_HOLD_IT = [
@@ -34,13 +34,13 @@ export const define: Define = (command, frame) => {
         if ((sender ?? channel ?? post) === undefined) {
           throw new Plane3Error('cli.usage', { reason: 'give --sender, --channel or --post', command: 'cotal purge' });
         }
-        const place = call.place();
+        const workspace = call.workspace();
         const selection: Selection = {
-          ...(sender === undefined ? {} : { sender: principalNamed(sender, place) }),
+          ...(sender === undefined ? {} : { sender: principalNamed(sender, workspace) }),
           ...(channel === undefined ? {} : { channel }),
           ...(post === undefined ? {} : { post }),
         };
-        const work = yes ? remove(place, selection) : look(place, selection);
+        const work = yes ? remove(workspace, selection) : look(workspace, selection);
         const { total, rows } = await out.waiting(yes ? 'removing posts' : 'reading the store', work);
         const isErased = yes && post !== undefined;
         const record = { removed: yes, ...total, rows, ...(isErased && { mayStillHold: MAY_HOLD_IT }) };
@@ -70,24 +70,29 @@ const postNumber = (text: string): number => whole('--post', 1, Number.MAX_SAFE_
 const listed = (lines: readonly string[]): string => lines.map((line) => `\n  - ${line}`).join('');
 
 /** Reading a large store, and removing millions of entries, takes longer than other commands. */
-const withDay = <T>(place: Place, profile: 'storage' | 'manager', work: (opened: Opened) => Promise<T>): Promise<T> =>
-  withRights(place, profile, work, LIFE_S.storage);
+const withDay = <T>(
+  workspace: Workspace,
+  profile: 'storage' | 'manager',
+  work: (opened: Opened) => Promise<T>,
+): Promise<T> => withRights(workspace, profile, work, LIFE_S.storage);
 
-async function look(place: Place, selection: Selection): Promise<UsageTable> {
-  const plan = await withDay(place, 'storage', (opened) => planPurge({ ...place, broker: gated(opened) }, selection));
+async function look(workspace: Workspace, selection: Selection): Promise<UsageTable> {
+  const plan = await withDay(workspace, 'storage', (opened) =>
+    planPurge({ ...workspace, broker: gated(opened) }, selection),
+  );
   return plan.usage;
 }
 
-const remove = (place: Place, selection: Selection): Promise<UsageTable> =>
-  withDay(place, 'storage', (storage) =>
-    withDay(place, 'manager', async (manager) => {
+const remove = (workspace: Workspace, selection: Selection): Promise<UsageTable> =>
+  withDay(workspace, 'storage', (storage) =>
+    withDay(workspace, 'manager', async (manager) => {
       const broker = gated(storage);
       const ask: PurgePorts['ask'] = async (args) => {
-        const answer = await askAdmin({ ...manager, ...place }, 'dropEntries', args);
+        const answer = await askAdmin({ ...manager, ...workspace }, 'dropEntries', args);
         return answer.kind === 'answered' ? undefined : whyNot(answer);
       };
-      const removed = await purge({ ...place, broker, ask }, selection);
-      await limitOnce(place, broker);
+      const removed = await purge({ ...workspace, broker, ask }, selection);
+      await limitOnce(workspace, broker);
       return removed;
     }),
   );

@@ -18,7 +18,7 @@ export const define: Define = (command, frame) => {
   command.action(
     frame.action(async (call): Promise<ExitCode> => {
       const { out } = call;
-      const outcome = (await out.waiting('checking the gate', askManager(call.place(), 'reconcileGate', {}))) as {
+      const outcome = (await out.waiting('checking the gate', askManager(call.workspace(), 'reconcileGate', {}))) as {
         end: string;
         reason: string;
         holders: number;

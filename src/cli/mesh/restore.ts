@@ -15,7 +15,7 @@ const RIGHTS_RETURN = [
 export const define: Define = (command, frame) => {
   command.argument('<file>', 'file that "cotal backup" wrote, or - for stdin', filled('the file')).action(
     frame.action(async (call, file: string): Promise<ExitCode> => {
-      const { root } = call.placeToMake();
+      const { root } = call.workspaceToCreate();
       const { space, startedAt } = await withBackup(call, file, async ({ path, manifest }) => {
         await unpack(root, path, manifest);
         return manifest;

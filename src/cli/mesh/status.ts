@@ -21,8 +21,8 @@ export function tellFacts(out: Output, facts: readonly Fact[]): void {
   );
 }
 
-export const askedOf = (place: { root: string; space: string }): FactOptions => ({
-  ...place,
+export const askedOf = (workspace: { root: string; space: string }): FactOptions => ({
+  ...workspace,
   numbers: readNumbers(process.env),
 });
 
@@ -34,15 +34,15 @@ export const define: Define = (command: Command, frame) => {
   );
   command.action(
     frame.action(async (call, { watch }: { watch?: number | true }) => {
-      const place = call.place();
+      const workspace = call.workspace();
       if (watch === undefined) {
-        tellFacts(call.out, await factsOf(askedOf(place)));
+        tellFacts(call.out, await factsOf(askedOf(workspace)));
         return 0;
       }
       const everyMs = 1000 * (watch === true ? WATCH_S : watch);
       const stopped = call.stopped();
       while (!stopped.aborted) {
-        const facts = await factsOf(askedOf(place));
+        const facts = await factsOf(askedOf(workspace));
         if (stopped.aborted) break;
         call.out.clear();
         call.out.text(call.out.paint('dim', `${new Date().toISOString()}  every ${everyMs / 1000} s, Ctrl-C to stop`));

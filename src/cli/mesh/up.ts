@@ -78,7 +78,7 @@ export const define: Define = (command, frame) => {
     );
   addStoreFlags(command).action(
     frame.action(async (call, flags: UpFlags): Promise<ExitCode> => {
-      const { root, space } = call.placeToMake();
+      const { root, space } = call.workspaceToCreate();
       const asked = askedOf(space, flags);
       const port = inspectPort(flags.inspect);
       const progress = new Progress();

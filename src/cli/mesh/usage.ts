@@ -22,15 +22,15 @@ export const define: Define = (command, frame) => {
     .action(
       frame.action(async (call, { by, limit }: Options) => {
         const { out } = call;
-        const place = call.place();
+        const workspace = call.workspace();
         const table = new UsageTable(by);
         const read = async (opened: Opened) => {
           const broker = gated(opened);
-          const scan = scanStore({ broker, space: place.space }, (holding) => table.add(holding));
+          const scan = scanStore({ broker, space: workspace.space }, (holding) => table.add(holding));
           await out.waiting('reading the store', scan);
-          return new StoreLimit(place).measure(broker);
+          return new StoreLimit(workspace).measure(broker);
         };
-        const measured = await withRights(place, 'storage', read, LIFE_S.storage);
+        const measured = await withRights(workspace, 'storage', read, LIFE_S.storage);
         const { rows } = table;
         if (out.json) for (const row of rows.slice(0, limit)) out.answer(row, '');
         out.text(rows.length === 0 ? 'no posts are stored' : usageText(out, rows, limit));

@@ -60,8 +60,8 @@ export const define: Define = (command, frame) => {
         return asAgent(
           call,
           options.as,
-          async (agent, place) => {
-            const joined = new JoinedChannels(place, agent.member);
+          async (agent, workspace) => {
+            const joined = new JoinedChannels(workspace, agent.member);
             const tell = (refusal: string) => call.out.remark(`! ${refusal}`);
             const { refusals, recorded } = await establish(agent, joined, follow);
             for (const refusal of refusals) tell(refusal);

@@ -27,10 +27,10 @@ export const define: Define = (command, frame) => {
           asAgent(
             call,
             as,
-            async (agent, place) => {
+            async (agent, workspace) => {
               // This completes joins that were made without a daemon. A connection that has joined also gets posts live,
               // whose copies a later call would repeat.
-              await establish(agent, new JoinedChannels(place, agent.member), false);
+              await establish(agent, new JoinedChannels(workspace, agent.member), false);
               return agent.standings().length === 0 ? work(agent) : asAgent(call, as, work, more);
             },
             more,

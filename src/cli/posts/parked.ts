@@ -64,8 +64,8 @@ async function list(call: Call, as: string | undefined): Promise<0> {
 }
 
 async function whoHasParked(call: Call): Promise<string[]> {
-  const place = call.place();
-  const read = await withRights(place, 'manager', (opened) => readOwed(opened, place.space));
+  const workspace = call.workspace();
+  const read = await withRights(workspace, 'manager', (opened) => readOwed(opened, workspace.space));
   if (read.kind === 'unknown') throw new Plane3Error('park.unknown', { reason: read.reason });
   return read.members.flatMap(({ member, parked }) => (parked ? [member.slice(0, member.lastIndexOf('.'))] : []));
 }

@@ -15,9 +15,9 @@ export const define: Define = (command, frame) => {
   command.argument('[name]', 'only this agent (default: all that have pending posts)').action(
     frame.action<[name: string | undefined]>(async (call, name) => {
       const { out } = call;
-      const place = call.place();
-      const principal = name === undefined ? undefined : principalNamed(name, place);
-      const read = await withRights(place, 'manager', (opened) => readOwed(opened, place.space, principal));
+      const workspace = call.workspace();
+      const principal = name === undefined ? undefined : principalNamed(name, workspace);
+      const read = await withRights(workspace, 'manager', (opened) => readOwed(opened, workspace.space, principal));
       if (read.kind === 'unknown') {
         const { reason } = read;
         const unknown = { pending: null, handedOff: null, oldestAgeMs: null, givenUp: null, reason };

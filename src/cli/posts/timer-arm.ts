@@ -72,12 +72,12 @@ export const define: Define = (command, frame) => {
         const deadline = options.at ?? Date.now() + (options.in ?? 0);
         const name: TimerName = { endpoint, instance, epoch, timerId };
         const timer: Timer = { v: 1, timerId, generation, deadline };
-        const place = call.place();
-        const state = await withRights(place, 'scheduler', async ({ connection, credential }) => {
+        const workspace = call.workspace();
+        const state = await withRights(workspace, 'scheduler', async ({ connection, credential }) => {
           const timers = new Timers({
             connection,
             inboxPrefix: inboxPrefix(credential.publicKey),
-            space: place.space,
+            space: workspace.space,
           });
           const asked = await timers.ask(name, timer);
           if (asked.kind !== 'asked') throw new Plane3Error('timer.ask', { timerId, reason: wordsOfFailure(asked) });

@@ -12,9 +12,9 @@ export const define: Define = (command, frame) => {
   command.action(
     frame.action(async (call) => {
       const { out } = call;
-      const place = call.place();
-      const listed = await withRights(place, 'scheduler', ({ connection, credential }) =>
-        new Timers({ connection, inboxPrefix: inboxPrefix(credential.publicKey), space: place.space }).list(),
+      const workspace = call.workspace();
+      const listed = await withRights(workspace, 'scheduler', ({ connection, credential }) =>
+        new Timers({ connection, inboxPrefix: inboxPrefix(credential.publicKey), space: workspace.space }).list(),
       );
       if (listed.kind !== 'read') throw new Plane3Error('timer.list', { reason: wordsOfFailure(listed) });
       const rows = listed.timers.map(({ name, state, timer }) => {

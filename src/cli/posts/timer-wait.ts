@@ -47,7 +47,7 @@ export const define: Define = (command, frame) => {
 
 /** Once the broker has answered, the wait outlasts its restarts. */
 async function untilFired(call: Call, name: TimerName, { generation, wait = CENTURY_MS }: Options): Promise<Timer> {
-  const [place, end] = [call.place(), performance.now() + wait];
+  const [workspace, end] = [call.workspace(), performance.now() + wait];
   let state: string | undefined;
   const say = (now: string): void => {
     if (now !== state && wait > 0) call.out.remark(`• ${name.timerId} ${now}`);
@@ -65,8 +65,8 @@ async function untilFired(call: Call, name: TimerName, { generation, wait = CENT
   };
   do {
     try {
-      const fired = await withRights(place, 'scheduler', ({ connection, credential }) =>
-        watch(new Timers({ connection, inboxPrefix: inboxPrefix(credential.publicKey), space: place.space })),
+      const fired = await withRights(workspace, 'scheduler', ({ connection, credential }) =>
+        watch(new Timers({ connection, inboxPrefix: inboxPrefix(credential.publicKey), space: workspace.space })),
       );
       if (fired !== undefined) return fired;
     } catch (error) {

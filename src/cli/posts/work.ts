@@ -62,9 +62,9 @@ export const define: Define = (command, frame) => {
         const more = { journal: warningsOf(call.out), presence: { kind: 'agent' } };
         // This completes joins that were made without a daemon. A connection that has joined also gets posts live,
         // which nothing keeps if their run fails.
-        await asAgent(call, options.as, async (agent, place) => {
+        await asAgent(call, options.as, async (agent, workspace) => {
           if (agent.open) throw new Plane3Error('mesh.open', { space: agent.space });
-          const { refusals } = await establish(agent, new JoinedChannels(place, agent.member), false);
+          const { refusals } = await establish(agent, new JoinedChannels(workspace, agent.member), false);
           for (const refusal of refusals) call.out.remark(`! ${refusal}`);
           await checkRights(call.out, agent, options);
         });

@@ -29,7 +29,7 @@ export const define: Define = (command, frame) => {
         const stopped = call.stopped();
         const journal = journalOf('hosted');
         const inspect = inspectPort(asked);
-        const place = inspect === undefined ? undefined : call.place();
+        const workspace = inspect === undefined ? undefined : call.workspace();
         let watch: Watch | undefined;
         const server = await serveHosted({
           db,
@@ -41,7 +41,7 @@ export const define: Define = (command, frame) => {
         });
         // Start the inspector only now, so that a server that fails to start opens no port and does not replace the
         // address of a running one.
-        if (place !== undefined) watch = await watched({ ...place, what: 'hosted', journal, inspect });
+        if (workspace !== undefined) watch = await watched({ ...workspace, what: 'hosted', journal, inspect });
         call.out.answer({ url: server.url, db }, `  Nodes connect to ${server.url}/v1/node/ws. Press Ctrl-C to stop.`);
         await new Promise<void>((resolve) => {
           stopped.addEventListener('abort', () => resolve());

@@ -33,7 +33,7 @@ import { journalOf } from '../shared/journal.ts';
 import { type Opened, withRights } from '../shared/open-mesh.ts';
 import { version } from '../shared/version.ts';
 import { inspectFlag, inspectPort, watched } from '../shared/watching.ts';
-import { brokerOf, type Place } from '../shared/workspace.ts';
+import { brokerOf, type Workspace } from '../shared/workspace.ts';
 
 interface Flags {
   readonly url: string;
@@ -102,7 +102,7 @@ async function provide(call: Call, flags: Flags): Promise<ExitCode> {
   };
   const inspect = inspectPort(flags.inspect);
   const watch =
-    inspect === undefined ? undefined : await watched({ ...call.place(), what: 'provider', journal, inspect });
+    inspect === undefined ? undefined : await watched({ ...call.workspace(), what: 'provider', journal, inspect });
   const link = startHostedLink({
     base,
     tokens,
@@ -198,8 +198,8 @@ interface BridgeSetting {
 }
 
 async function bridgeOf(call: Call, { base, nodeId, map, journal, pollMs }: BridgeSetting) {
-  const place = call.place();
-  const members = await onceResolved(() => membersOf(place, { map, nodeId }), {
+  const workspace = call.workspace();
+  const members = await onceResolved(() => membersOf(workspace, { map, nodeId }), {
     clock: systemClock,
     numbers: readNumbers(process.env),
     unresolved: unresolvedName,
@@ -207,21 +207,21 @@ async function bridgeOf(call: Call, { base, nodeId, map, journal, pollMs }: Brid
     signal: call.stopped(),
   });
   const inbox = new HostedEntries({
-    space: place.space,
+    space: workspace.space,
     writer: 'provider-link',
     timeoutMs: 5_000,
     renewAfterMs: HALF_A_DAY_MS,
-    dial: () => dialSpace(place),
+    dial: () => dialSpace(workspace),
   });
   const bridge = new Bridge({
     inbox,
     members,
-    space: place.space,
+    space: workspace.space,
     node: nodeId,
-    marks: bridgeMarks({ ...place, origin: base.origin, nodeId }),
+    marks: bridgeMarks({ ...workspace, origin: base.origin, nodeId }),
     journal,
     tally: new Tally(),
-    handOff: (principals) => void handOff(place, principals),
+    handOff: (principals) => void handOff(workspace, principals),
     pollMs,
   });
   return {
@@ -234,19 +234,19 @@ async function bridgeOf(call: Call, { base, nodeId, map, journal, pollMs }: Brid
 }
 
 /** Errors are ignored: a daemon that does not answer now finds the entries later by itself. */
-async function handOff(place: Place, principals: readonly string[]): Promise<void> {
-  const { space } = place;
+async function handOff(workspace: Workspace, principals: readonly string[]): Promise<void> {
+  const { space } = workspace;
   const ask = (opened: Opened) =>
     Promise.all(principals.map((principal) => askAdmin({ ...opened, space }, 'handOff', { principal })));
-  await withRights(place, 'manager', ask).catch(() => {});
+  await withRights(workspace, 'manager', ask).catch(() => {});
 }
 
 /** Connects with the permissions of the delivery daemon. The credential is created here and kept only in memory. */
-async function dialSpace(place: Place) {
-  const { url, tls } = brokerOf(place);
-  const keys = await meshKeys({ ...place, create: false });
+async function dialSpace(workspace: Workspace) {
+  const { url, tls } = brokerOf(workspace);
+  const keys = await meshKeys({ ...workspace, create: false });
   const credential = await mint(keys, {
-    profile: { profile: 'delivery', space: place.space },
+    profile: { profile: 'delivery', space: workspace.space },
     name: 'local.provider',
     lifeS: DAY_S,
   });
@@ -264,10 +264,12 @@ async function dialSpace(place: Place) {
  * @throws Plane3Error `link.no-agent`; `link.no-grant` if an agent may read nothing of what arrives for it.
  */
 async function membersOf(
-  place: Place,
+  workspace: Workspace,
   { map, nodeId }: Pick<BridgeSetting, 'map' | 'nodeId'>,
 ): Promise<Map<string, Member>> {
-  const listed = await withRights(place, 'manager', ({ connection }) => listAgents({ connection, space: place.space }));
+  const listed = await withRights(workspace, 'manager', ({ connection }) =>
+    listAgents({ connection, space: workspace.space }),
+  );
   const members = new Map<string, Member>();
   for (const [hosted, principal] of map) {
     const found = listed.find((each) => each.principal === parsePrincipal(principal) && each.state === 'active');

@@ -12,7 +12,7 @@ import type { Journal } from '../../services/ports.ts';
 import type { Call } from './frame.ts';
 import { actorNamed, agentCreds, isOpen } from './open-mesh.ts';
 import type { Output } from './output.ts';
-import { brokerOf, type Place } from './workspace.ts';
+import { brokerOf, type Workspace } from './workspace.ts';
 
 /** Generous, so that a short-lived process on a busy machine does not mistake its own slowness for a missing answer. */
 const TIMEOUT_MS = 10_000;
@@ -21,12 +21,12 @@ const TIMEOUT_MS = 10_000;
 export async function asAgent<T>(
   call: Call,
   name: string,
-  work: (agent: Agent, place: Place) => Promise<T>,
+  work: (agent: Agent, workspace: Workspace) => Promise<T>,
   more: Partial<AgentOptions> = {},
 ): Promise<T> {
-  const { agent, place } = await connectAs(call, name, more);
+  const { agent, workspace } = await connectAs(call, name, more);
   try {
-    return await work(agent, place);
+    return await work(agent, workspace);
   } finally {
     await agent.close();
   }
@@ -37,23 +37,23 @@ async function connectAs(
   call: Call,
   name: string,
   more: Partial<AgentOptions> = {},
-): Promise<{ agent: Agent; place: Place }> {
+): Promise<{ agent: Agent; workspace: Workspace }> {
   const usual = { journal: warningsOf(call.out), timeoutMs: TIMEOUT_MS, ...more };
   if (name.includes('/') || (name.includes('.') && existsSync(name))) {
     const agent = await connectAgent({ creds: () => exported(name), ...usual });
-    return { agent, place: { root: join(cotalHome(), 'exported'), space: agent.space } };
+    return { agent, workspace: { root: join(cotalHome(), 'exported'), space: agent.space } };
   }
-  const place = call.place();
-  const address = brokerOf(place);
+  const workspace = call.workspace();
+  const address = brokerOf(workspace);
   const agent = await connectAgent({
     url: address.url,
     ...(isOpen(address)
-      ? { open: { space: place.space, name: actorNamed(name) } }
-      : { creds: () => agentCreds(place, name, address) }),
+      ? { open: { space: workspace.space, name: actorNamed(name) } }
+      : { creds: () => agentCreds(workspace, name, address) }),
     ...(address.tls === undefined ? {} : { tls: address.tls }),
     ...usual,
   });
-  return { agent, place };
+  return { agent, workspace };
 }
 
 function exported(path: string): string {

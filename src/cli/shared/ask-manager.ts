@@ -18,7 +18,7 @@ import { requestOnRail } from '../../services/nats/rails/rail-client.ts';
 import { readRow } from '../../services/nats/rows/rows.ts';
 import type { Journal } from '../../services/ports.ts';
 import { CLI_PRINCIPAL, isOpen, withRights } from './open-mesh.ts';
-import { brokerOf, type Place } from './workspace.ts';
+import { brokerOf, type Workspace } from './workspace.ts';
 
 /** Longer than the longest operation: a retirement that waits for the daemon. */
 const TIMEOUT_MS = 90_000;
@@ -36,21 +36,21 @@ const silentJournal: Journal = { tell: () => {} };
  *   operation itself.
  */
 export async function askManager<O extends ManagerOp>(
-  place: Place,
+  workspace: Workspace,
   op: O,
   args: ManagerArgs<O>,
 ): Promise<Record<string, unknown>> {
-  const settings = isCluster(brokerOf(place).url) ? readSettings(place.root) : undefined;
+  const settings = isCluster(brokerOf(workspace).url) ? readSettings(workspace.root) : undefined;
   if (settings !== undefined && OF_AGENTS.includes(op)) {
-    await awaitLeaders({ ...place, settings });
-    return workHere(place, op, args);
+    await awaitLeaders({ ...workspace, settings });
+    return workHere(workspace, op, args);
   }
-  const answered = await withRights(place, 'operator', async ({ connection }) => {
-    const lease = await readRow({ connection, bucket: buckets(place.space).manager, key: LEASE_KEY });
+  const answered = await withRights(workspace, 'operator', async ({ connection }) => {
+    const lease = await readRow({ connection, bucket: buckets(workspace.space).manager, key: LEASE_KEY });
     // If the row cannot be read, a manager may be serving, and we must not do its work at the same time.
     if (lease.kind === 'failed') throw new Plane3Error('manager.unknown', { reason: wordsOfFailure(lease.failure) });
     if (lease.kind === 'absent') return undefined;
-    const to = { subject: managerSubject(place.space, CLI_PRINCIPAL), principal: CLI_PRINCIPAL };
+    const to = { subject: managerSubject(workspace.space, CLI_PRINCIPAL), principal: CLI_PRINCIPAL };
     try {
       const message = await requestOnRail({ connection, ...to, op, args, timeoutMs: TIMEOUT_MS });
       const reply = shaped(replySchema, readJson(message.data));
@@ -65,7 +65,7 @@ export async function askManager<O extends ManagerOp>(
       throw new Plane3Error('manager.silent', { reason: failure.kind }, { cause: error });
     }
   });
-  return answered ?? workHere(place, op, args);
+  return answered ?? workHere(workspace, op, args);
 }
 
 /**
@@ -79,9 +79,9 @@ function relayed({ code, message, facts }: { code: string; message: string; fact
 }
 
 /** Runs `work` with the keys and the permissions of a manager. */
-async function atWorkstation<T>(place: Place, work: (station: Workstation) => Promise<T>): Promise<T> {
-  const { root, space } = place;
-  const address = brokerOf(place);
+async function atWorkstation<T>(workspace: Workspace, work: (station: Workstation) => Promise<T>): Promise<T> {
+  const { root, space } = workspace;
+  const address = brokerOf(workspace);
   if (isOpen(address)) throw new Plane3Error('mesh.open', { space });
   const { url, tls } = address;
   const numbers = readManagerNumbers(process.env);
@@ -94,15 +94,19 @@ async function atWorkstation<T>(place: Place, work: (station: Workstation) => Pr
 }
 
 /** For work that needs no manager, because each of its steps is a compare-and-set. */
-export async function withWorkstation<T>(place: Place, work: (station: Workstation) => Promise<T>): Promise<T> {
-  const settings = isCluster(brokerOf(place).url) ? readSettings(place.root) : undefined;
-  if (settings !== undefined) await awaitLeaders({ ...place, settings });
-  return atWorkstation(place, work);
+export async function withWorkstation<T>(workspace: Workspace, work: (station: Workstation) => Promise<T>): Promise<T> {
+  const settings = isCluster(brokerOf(workspace).url) ? readSettings(workspace.root) : undefined;
+  if (settings !== undefined) await awaitLeaders({ ...workspace, settings });
+  return atWorkstation(workspace, work);
 }
 
-function workHere<O extends ManagerOp>(place: Place, op: O, args: ManagerArgs<O>): Promise<Record<string, unknown>> {
-  const { root, space } = place;
-  return atWorkstation(place, async (station) => {
+function workHere<O extends ManagerOp>(
+  workspace: Workspace,
+  op: O,
+  args: ManagerArgs<O>,
+): Promise<Record<string, unknown>> {
+  const { root, space } = workspace;
+  return atWorkstation(workspace, async (station) => {
     const identity = await managerIdentity({ root, space });
     const handlers = managerHandlers({
       root,

@@ -5,14 +5,14 @@
 import type { Command } from 'commander';
 import type { ExitCode } from './failure.ts';
 import type { Output } from './output.ts';
-import { type Place, placeOf, placeToMake, type SharedOptions } from './workspace.ts';
+import { type SharedOptions, type Workspace, workspaceOf, workspaceToCreate } from './workspace.ts';
 
 export interface Call {
   readonly out: Output;
   /** The workspace and space of this call. Throws if there is no workspace. */
-  place(): Place;
+  workspace(): Workspace;
   /** The same, for a command that may create the workspace. */
-  placeToMake(): Place;
+  workspaceToCreate(): Workspace;
   readonly shared: SharedOptions;
   /**
    * Aborted on SIGINT, SIGTERM or SIGHUP, with the signal's name as `reason`, and when nobody reads stdout any more.
@@ -64,8 +64,8 @@ export class Frame {
       const call: Call = {
         out: this.#out,
         shared,
-        place: () => placeOf(shared),
-        placeToMake: () => placeToMake(shared),
+        workspace: () => workspaceOf(shared),
+        workspaceToCreate: () => workspaceToCreate(shared),
         stopped: () => this.#stopped(),
       };
       try {

@@ -21,9 +21,9 @@ export const lineOf = ({ message, channel, seq, durable, redelivered }: ShownPos
 });
 
 export function textOf(out: Output, { message, channel, seq, durable }: ShownPost): string {
-  const place = `${channel}${seq === null ? '' : ` #${seq}`}${durable ? '' : ' (live)'}`;
+  const workspace = `${channel}${seq === null ? '' : ` #${seq}`}${durable ? '' : ' (live)'}`;
   const mentions = message.mentions?.length ? ` → ${terminalText(message.mentions.join(', '))}` : '';
-  const head = `${out.paint('dim', place)} ${out.paint('bold', terminalText(message.from.id))}${mentions}${threadOf(message)}`;
+  const head = `${out.paint('dim', workspace)} ${out.paint('bold', terminalText(message.from.id))}${mentions}${threadOf(message)}`;
   // Further lines are set off, so that none can pass for a post of somebody else.
   return `${head}: ${message.parts.map(partText).join(' ')}`.replaceAll('\n', '\n  │ ');
 }

@@ -17,7 +17,7 @@ import { namesIn, readIfThere } from '../../services/local/files.ts';
 import { agentCredsPath, mint } from '../../services/local/mint.ts';
 import { connectOnce } from '../../services/nats/connection/connect.ts';
 import { dialError } from '../../services/nats/connection/dial-error.ts';
-import { type BrokerAddress, brokerOf, type Place } from './workspace.ts';
+import { type BrokerAddress, brokerOf, type Workspace } from './workspace.ts';
 
 /** The principal of the command line in its requests to daemon and manager. */
 export const CLI_PRINCIPAL = 'local.cli';
@@ -39,16 +39,16 @@ export interface Opened {
  *   and the reason.
  */
 export async function withRights<T>(
-  place: Place,
+  workspace: Workspace,
   profile: MintedProfile,
   work: (opened: Opened) => Promise<T>,
   lifeS: number = COMMAND_LIFE_S,
 ): Promise<T> {
-  const address = brokerOf(place);
-  if (isOpen(address)) throw new Plane3Error('mesh.open', { space: place.space });
-  const keys = await meshKeys({ ...place, create: false });
+  const address = brokerOf(workspace);
+  if (isOpen(address)) throw new Plane3Error('mesh.open', { space: workspace.space });
+  const keys = await meshKeys({ ...workspace, create: false });
   const credential = await mint(keys, {
-    profile: profileOf(profile, place, keys),
+    profile: profileOf(profile, workspace, keys),
     name: CLI_PRINCIPAL,
     lifeS,
   });
@@ -60,7 +60,7 @@ export async function withRights<T>(
   }
 }
 
-function profileOf(profile: MintedProfile, { space }: Place, keys: MeshKeys): Profile {
+function profileOf(profile: MintedProfile, { space }: Workspace, keys: MeshKeys): Profile {
   switch (profile) {
     case 'manager':
     case 'operator':
@@ -90,12 +90,12 @@ export const actorNamed = (name: string): string => principalNamed(name).split('
 
 /**
  * Turns `NAME` or `@NAME` into `local.NAME`. A principal stays as it is.
- * @param place If it has an agent whose name differs only in case, that one is meant: there cannot be both.
+ * @param workspace If it has an agent whose name differs only in case, that one is meant: there cannot be both.
  */
-export function principalNamed(typed: string, place?: Place): string {
+export function principalNamed(typed: string, workspace?: Workspace): string {
   const name = typed.trim().replace(/^@/, '');
   const principal = name.includes('.') ? parsePrincipal(name) : `local.${parseToken(name)}`;
-  const files = place === undefined ? [] : namesIn(dirname(agentCredsPath(place, principal)));
+  const files = workspace === undefined ? [] : namesIn(dirname(agentCredsPath(workspace, principal)));
   const [only, ...others] = files.filter((file) => file.toLowerCase() === `${principal}.creds`.toLowerCase());
   return only === undefined || others.length > 0 ? principal : basename(only, '.creds');
 }
@@ -105,14 +105,14 @@ export function principalNamed(typed: string, place?: Place): string {
  * @throws Plane3Error `agent.no-credential`, `credential.unreadable`, `place.other-account` if it belongs to another
  *   mesh.
  */
-export function agentCreds(place: Place, name: string, address: BrokerAddress): string {
-  const path = agentCredsPath(place, principalNamed(name, place));
+export function agentCreds(workspace: Workspace, name: string, address: BrokerAddress): string {
+  const path = agentCredsPath(workspace, principalNamed(name, workspace));
   const text = readIfThere(path);
   if (text === undefined) throw new Plane3Error('agent.no-credential', { name, path });
   const account = accountOf(readCreds(text, path).claims);
   const recorded = address.record?.accountKey;
   if (recorded !== undefined && recorded !== account) {
-    throw new Plane3Error('place.other-account', { path, account, space: place.space, recorded });
+    throw new Plane3Error('place.other-account', { path, account, space: workspace.space, recorded });
   }
   return text;
 }

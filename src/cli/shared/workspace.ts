@@ -21,7 +21,7 @@ export interface SharedOptions {
   readonly space?: string;
 }
 
-export interface Place {
+export interface Workspace {
   readonly root: string;
   readonly space: string;
 }
@@ -29,7 +29,7 @@ export interface Place {
 /**
  * @throws Plane3Error `place.root` or `start.root` if there is no workspace, `name.space` if the space name is invalid.
  */
-export function placeOf(options: SharedOptions): Place {
+export function workspaceOf(options: SharedOptions): Workspace {
   const root = workspaceRoot(options.root);
   hideFromGit(root);
   return { root, space: spaceOf(options, root) };
@@ -39,7 +39,7 @@ export function placeOf(options: SharedOptions): Place {
  * The same for a command that may create the workspace: without an existing one, it is `--root` or the working
  * directory.
  */
-export function placeToMake(options: SharedOptions): Place {
+export function workspaceToCreate(options: SharedOptions): Workspace {
   const root = options.root === undefined ? (nearestRoot(process.cwd()) ?? process.cwd()) : resolve(options.root);
   return { root, space: spaceOf(options, root) };
 }
@@ -60,7 +60,7 @@ export interface BrokerAddress {
  * @throws Plane3Error `place.other-root` if the mesh registry has this space only in another workspace,
  *   `place.no-broker` if no address is known, `auth.missing` if the workspace has only other spaces.
  */
-export function brokerOf({ root, space }: Place, server?: string): BrokerAddress {
+export function brokerOf({ root, space }: Workspace, server?: string): BrokerAddress {
   const record = findMesh({ space, root });
   if (record === undefined) {
     if (server !== undefined) return { url: server, record };

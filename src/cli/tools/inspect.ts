@@ -10,7 +10,7 @@ import { cotalFolder } from '../../services/local/workspace.ts';
 import type { ExitCode } from '../shared/failure.ts';
 import { oneOf } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
-import type { Place } from '../shared/workspace.ts';
+import type { Workspace } from '../shared/workspace.ts';
 
 interface InspectFlags {
   readonly stately?: boolean;
@@ -30,11 +30,11 @@ export const define: Define = (command, frame) => {
     .option('--stately', 'use the inspector of stately.ai, which needs the internet');
   command.action(
     frame.action(async (call, wanted: Inspected | undefined, flags: InspectFlags): Promise<ExitCode> => {
-      const place = call.place();
-      const running = await answering(place);
-      const [what, address] = choose(place, running, wanted);
+      const workspace = call.workspace();
+      const running = await answering(workspace);
+      const [what, address] = choose(workspace, running, wanted);
       const url = `${urlOf(address)}${flags.stately === true ? 'stately' : ''}`;
-      const opened = flags.open && !call.out.json && openPage(place, url);
+      const opened = flags.open && !call.out.json && openPage(workspace, url);
       const others = [...running.keys()].filter((name) => name !== what);
       call.out.answer(
         { process: what, pid: address.pid, url, opened, others },
@@ -59,7 +59,7 @@ export const define: Define = (command, frame) => {
 };
 
 /** The processes of this space whose inspector answers. */
-async function answering({ root, space }: Place): Promise<Map<Inspected, Address>> {
+async function answering({ root, space }: Workspace): Promise<Map<Inspected, Address>> {
   const found = new Map<Inspected, Address>();
   for (const what of inspected) {
     const address = readAddress({ root, what, space });
@@ -77,7 +77,7 @@ async function answers(address: Address): Promise<boolean> {
 }
 
 function choose(
-  { root, space }: Place,
+  { root, space }: Workspace,
   running: ReadonlyMap<Inspected, Address>,
   wanted: Inspected | undefined,
 ): readonly [Inspected, Address] {
@@ -94,7 +94,7 @@ function choose(
  * see the arguments of a process. So the browser gets the path of a file that only its owner can read, and the file
  * redirects to the URL.
  */
-function openPage({ root }: Place, url: string): boolean {
+function openPage({ root }: Workspace, url: string): boolean {
   const isMac = process.platform === 'darwin';
   const hasDesktop = isMac || process.env.DISPLAY !== undefined || process.env.WAYLAND_DISPLAY !== undefined;
   if (process.stdout.isTTY !== true || !hasDesktop) return false;

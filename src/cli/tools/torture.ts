@@ -96,10 +96,17 @@ async function torture(call: Call, options: Options): Promise<0 | 1> {
   const progress = new Progress();
   const say = (line: string) => (process.stderr.isTTY === true ? progress.say(line) : undefined);
   const play = (next: Script, name: string) => {
-    const place = join(folder, name);
-    mkdirSync(place, { recursive: true, mode: 0o700 });
+    const workspace = join(folder, name);
+    mkdirSync(workspace, { recursive: true, mode: 0o700 });
     const planted = options.plant === undefined || !isPlant(options.plant) ? [] : [plantFile(options.plant)];
-    return run({ script: next, folder: place, planted, drainMs: options.drain * 1_000, say, signal: call.stopped() });
+    return run({
+      script: next,
+      folder: workspace,
+      planted,
+      drainMs: options.drain * 1_000,
+      say,
+      signal: call.stopped(),
+    });
   };
   const began = Date.now();
   let told: { verdict: Verdict; server: string };

@@ -38,18 +38,19 @@ export const isWithheld = (withheld: Withheld, { seq, channel }: Pick<PlannedEnt
   withheld.some(([of, from]) => of === channel && seq >= from);
 
 /**
- * Updates the withheld channels after the entries above `after` and up to `last` were checked. `met`: for each channel
+ * Updates the withheld channels after the entries above `after` and up to `last` were checked. `firstWithheld`: for each channel
  * that must still wait for its membership row, the first entry there.
  */
 export function withheldNow(
   before: Withheld,
-  met: ReadonlyMap<string, number>,
+  firstWithheld: ReadonlyMap<string, number>,
   { after, last, handedTo }: { after: number; last: number; handedTo: number },
 ): Withheld {
-  const now = new Map(met);
+  const now = new Map(firstWithheld);
   for (const [channel, from] of before) {
     if (from <= after) now.set(channel, from);
-    else if (!met.has(channel) && Math.max(from, last + 1) <= handedTo) now.set(channel, Math.max(from, last + 1));
+    else if (!firstWithheld.has(channel) && Math.max(from, last + 1) <= handedTo)
+      now.set(channel, Math.max(from, last + 1));
   }
   return [...now];
 }

@@ -56,8 +56,8 @@ export function inDelivery(space: string, family: 'dinbox' | 'dlv', message: Sto
   if (carrier === undefined || sender === undefined) return undefined;
   const held = { seq, subject, bytes, sender, channel: carrier.channel, post: carrier.seq };
   if (subject.startsWith(`cotal.${space}.dinbox.=parked.`)) return { kind: 'parked', ...held };
-  const place = readMemberSubject(space, family, subject);
-  return place && { kind: family === 'dlv' ? 'copy' : 'entry', ...held, member: memberKey(place.member) };
+  const address = readMemberSubject(space, family, subject);
+  return address && { kind: family === 'dlv' ? 'copy' : 'entry', ...held, member: memberKey(address.member) };
 }
 
 /** Bytes, and the number of messages of each kind. `pendingBytes`: entries, bodies and parked posts. */

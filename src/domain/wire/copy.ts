@@ -65,37 +65,37 @@ function addressed(
   subject: string,
   header: HeaderLookup,
 ): { kind: 'ours'; member: Member; channel: string; entrySeq: number } | Foreign {
-  const place = readMemberSubject(space, 'dlv', subject);
-  if (place === undefined) return foreign('foreign-subject');
+  const address = readMemberSubject(space, 'dlv', subject);
+  if (address === undefined) return foreign('foreign-subject');
   const entrySeq = Number(header(COPY_ENTRY_HEADER));
   if (header(COPY_FRAME_HEADER) !== COPY_FRAME || !Number.isSafeInteger(entrySeq) || entrySeq < 1) {
     return foreign('no-writer');
   }
-  if (header(MEMBER_HEADER) !== memberKey(place.member)) return foreign('foreign-member');
-  return { kind: 'ours', ...place, entrySeq };
+  if (header(MEMBER_HEADER) !== memberKey(address.member)) return foreign('foreign-member');
+  return { kind: 'ours', ...address, entrySeq };
 }
 
 /** Reads a copy with its post, to surface it. */
 export function readCopy(space: string, subject: string, header: HeaderLookup, data: Uint8Array): ReadCopy {
-  const place = addressed(space, subject, header);
-  if (place.kind === 'foreign') return place;
+  const address = addressed(space, subject, header);
+  if (address.kind === 'foreign') return address;
   const body = readJson(data);
   if (body === undefined) return foreign('not-json');
   const copy = shaped(copySchema, body);
   if (copy === undefined) return foreign('not-a-copy');
-  if (copy.channel !== place.channel || copy.msg.channel !== place.channel) return foreign('foreign-channel');
-  return { kind: 'copy', member: place.member, copy, entrySeq: place.entrySeq };
+  if (copy.channel !== address.channel || copy.msg.channel !== address.channel) return foreign('foreign-channel');
+  return { kind: 'copy', member: address.member, copy, entrySeq: address.entrySeq };
 }
 
 /** Reads only the envelope of a copy, as the lane encodes it. */
 export function readEnvelope(space: string, subject: string, header: HeaderLookup, data: Uint8Array): ReadEnvelope {
-  const place = addressed(space, subject, header);
-  if (place.kind === 'foreign') return place;
-  const head = headOf(place.channel);
+  const address = addressed(space, subject, header);
+  if (address.kind === 'foreign') return address;
+  const head = headOf(address.channel);
   const tail = TAIL.exec(decoder.decode(data.subarray(Math.max(0, data.length - TAIL_BYTES))));
   if (tail === null || decoder.decode(data.subarray(0, head.length)) !== head) return foreign('not-a-copy');
-  const envelope = { channel: place.channel, seq: Number(tail[1]), generation: Number(tail[2]) };
-  return { kind: 'copy', member: place.member, envelope, entrySeq: place.entrySeq };
+  const envelope = { channel: address.channel, seq: Number(tail[1]), generation: Number(tail[2]) };
+  return { kind: 'copy', member: address.member, envelope, entrySeq: address.entrySeq };
 }
 
 const foreign = (why: ForeignKind): Foreign => ({ kind: 'foreign', why });

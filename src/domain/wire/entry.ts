@@ -72,10 +72,10 @@ export const encodeReference = ({ back, bytes, sender, sha256 }: Reference, entr
 /** Reads an entry as the writer encodes it. Anything else on the subject is foreign. */
 export function readEntry(space: string, subject: string, header: HeaderLookup, data: Uint8Array): ReadEntry {
   const foreign = (why: ForeignKind): Foreign => ({ kind: 'foreign', why });
-  const place = readMemberSubject(space, 'dinbox', subject);
-  if (place === undefined) return foreign('foreign-subject');
+  const address = readMemberSubject(space, 'dinbox', subject);
+  if (address === undefined) return foreign('foreign-subject');
   if (header(WRITER_HEADER) === '') return foreign('no-writer');
-  if (header(MEMBER_HEADER) !== memberKey(place.member)) return foreign('foreign-member');
+  if (header(MEMBER_HEADER) !== memberKey(address.member)) return foreign('foreign-member');
   const tail = TAIL.exec(decoder.decode(data.subarray(Math.max(0, data.length - TAIL_BYTES))));
   if (tail === null) return foreign('not-an-entry');
   const [text, channel = '', seq, reason, generation] = tail;
@@ -83,18 +83,18 @@ export function readEntry(space: string, subject: string, header: HeaderLookup, 
   if (startsWith(data, REFERENCE_HEAD)) {
     const found = REFERENCE.exec(decoder.decode(data.subarray(REFERENCE_HEAD.length, data.length - text.length)));
     if (found === null) return foreign('not-an-entry');
-    if (channel !== place.channel) return foreign('foreign-channel');
+    if (channel !== address.channel) return foreign('foreign-channel');
     const [, back, bytes, sender = '', sha256 = ''] = found;
     const body = { back: Number(back), bytes: Number(bytes), sender, sha256 };
-    return { kind: 'entry', member: place.member, entry, post: new Uint8Array(), body };
+    return { kind: 'entry', member: address.member, entry, post: new Uint8Array(), body };
   }
   if (!startsWith(data, HEAD)) return foreign('not-an-entry');
   const post = data.subarray(HEAD.length, data.length - text.length);
   const message = readJson(post);
   if (message === undefined) return foreign('not-json');
-  if (!isChannel(channel) || channel !== place.channel || channelOf(message) !== channel)
+  if (!isChannel(channel) || channel !== address.channel || channelOf(message) !== channel)
     return foreign('foreign-channel');
-  return { kind: 'entry', member: place.member, entry, post };
+  return { kind: 'entry', member: address.member, entry, post };
 }
 
 const channelOf = (message: unknown): unknown =>

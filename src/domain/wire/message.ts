@@ -153,8 +153,8 @@ export function shaped<T>(schema: z.ZodType<T>, value: unknown): T | undefined {
 export function firstIssue(error: z.ZodError): string {
   const issue = error.issues[0];
   if (issue === undefined) return 'not valid';
-  const place = issue.path.join('.');
-  return place === '' ? issue.message : `${place}: ${issue.message}`;
+  const path = issue.path.join('.');
+  return path === '' ? issue.message : `${path}: ${issue.message}`;
 }
 
 /**
@@ -165,17 +165,17 @@ export function readPost(space: string, subject: string, sent: Uint8Array): Read
   const poison = (why: PoisonKind, reason: string): Poison => {
     return { kind: 'poison', why, sender: subject.split('.').slice(3, 5).join('.'), reason };
   };
-  const place = readChatSubject(space, subject);
-  if (place === undefined) return poison('foreign-subject', 'subject: it does not end in the name of a channel');
+  const address = readChatSubject(space, subject);
+  if (address === undefined) return poison('foreign-subject', 'subject: it does not end in the name of a channel');
   const given = readJson(sent);
   if (given === undefined) return poison('not-json', 'body: it is not JSON in UTF-8');
   const data = normalized(sent, given) ?? sent;
   const { data: message, error } = messageSchema.safeParse(data === sent ? given : readJson(data));
   if (message === undefined) return poison('not-a-message', firstIssue(error));
-  if (message.from.id !== place.principal) return poison('foreign-sender', 'from.id: it is not that of the subject');
-  if (message.channel !== place.channel) return poison('foreign-channel', 'channel: it is not that of the subject');
+  if (message.from.id !== address.principal) return poison('foreign-sender', 'from.id: it is not that of the subject');
+  if (message.channel !== address.channel) return poison('foreign-channel', 'channel: it is not that of the subject');
   if (message.space !== space) return poison('foreign-space', 'space: it is not that of the subject');
-  return { kind: 'post', ...place, message, data };
+  return { kind: 'post', ...address, message, data };
 }
 
 /** Key for deduplication by receivers; undefined for the empty id, which is never a duplicate. */

@@ -63,9 +63,9 @@ export class RoutingIndex {
   /** `row` undefined: the row was removed. */
   applyMember(channel: string, member: Member, row: MemberRow | undefined, revision: number): void {
     const key = memberKey(member);
-    const place = `${channel}/${key}`;
-    if (revision < (this.#memberRevisions.get(place) ?? 0)) return;
-    this.#memberRevisions.set(place, revision);
+    const rowKey = `${channel}/${key}`;
+    if (revision < (this.#memberRevisions.get(rowKey) ?? 0)) return;
+    this.#memberRevisions.set(rowKey, revision);
     if (row !== undefined) return this.#keep(channel, member, row);
     const ofChannel = this.#members.get(channel);
     ofChannel?.delete(key);

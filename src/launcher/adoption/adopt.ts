@@ -35,12 +35,12 @@ const NO_RETENTION =
 
 export async function adopt(options: AdoptOptions): Promise<void> {
   const { root, manifest, servers, progress } = options;
-  const place = { root, space: parseSpace(manifest.space) };
+  const workspace = { root, space: parseSpace(manifest.space) };
   const kept = readSettings(root);
   const { caFile = kept?.caFile } = options;
   const tls = options.tls || manifest.settings.tls;
   let settings: MeshSettings = { ...manifest.settings, version: 2, servers, tls, ...(caFile && { caFile }) };
-  const living = (): Servers => ({ ...place, settings });
+  const living = (): Servers => ({ ...workspace, settings });
   const steps = new Steps();
   const writing = (step: string, work: () => unknown) =>
     steps.do<undefined>(async () => {
@@ -58,10 +58,10 @@ export async function adopt(options: AdoptOptions): Promise<void> {
         askServers: steps.do(async () => {
           progress('asking the servers');
           const found = await livingSettings(manifest, settings);
-          const { retainMs, ...limits } = { ...manifest.settings.spaces, ...kept?.spaces }[place.space] ?? {};
+          const { retainMs, ...limits } = { ...manifest.settings.spaces, ...kept?.spaces }[workspace.space] ?? {};
           if (retainMs) options.warn(NO_RETENTION);
-          const layout = { ...limits, ...found.spaces[place.space] };
-          settings = { ...kept, ...found, spaces: { ...kept?.spaces, [place.space]: layout } };
+          const layout = { ...limits, ...found.spaces[workspace.space] };
+          settings = { ...kept, ...found, spaces: { ...kept?.spaces, [workspace.space]: layout } };
         }),
         abandonRestore: writing('abandoning the restore', () => abandonRestore(root, manifest, settings)),
         unpackKeys: writing('writing the keys', () => {
@@ -71,14 +71,14 @@ export async function adopt(options: AdoptOptions): Promise<void> {
         }),
         saveSettings: writing('saving the settings', () => saveSettings(root, settings)),
         mergeRevocations: writing('merging the revocations', () =>
-          keyring({ ...place, dial: dialOf(living()) }).sync(),
+          keyring({ ...workspace, dial: dialOf(living()) }).sync(),
         ),
         updateAgents: writing('updating the credentials of agents', () => options.updateAgents(dialOf(living()))),
         recordMesh: writing('recording the mesh', async () => {
-          const accountKey = (await spaceKeys({ ...place, create: false })).account.publicKey;
+          const accountKey = (await spaceKeys({ ...workspace, create: false })).account.publicKey;
           const { durability } = settings;
           await recordMeshLocked({
-            record: { ...place, ...dialOf(living()), durability, accountKey, updatedAt: Date.now() },
+            record: { ...workspace, ...dialOf(living()), durability, accountKey, updatedAt: Date.now() },
           });
         }),
       },
@@ -88,14 +88,14 @@ export async function adopt(options: AdoptOptions): Promise<void> {
 
 /** @throws Plane3Error `adopt.occupied` */
 function stateOf({ root, manifest, servers }: AdoptOptions, kept: MeshSettings | undefined): WorkspaceState {
-  const place = { root, space: manifest.space };
-  const occupied = (what: string) => new Plane3Error('adopt.occupied', { ...place, what });
+  const workspace = { root, space: manifest.space };
+  const occupied = (what: string) => new Plane3Error('adopt.occupied', { ...workspace, what });
   if (hasOtherKeys(root, manifest)) throw occupied('keys that are not those of this backup');
-  const restoring = readRestoring(place);
+  const restoring = readRestoring(workspace);
   const inUse = Object.keys(kept?.spaces ?? {}).filter((space) => readRestoring({ root, space }) === undefined);
   if (restoring?.loaded.length) throw occupied('a restore that has loaded streams');
   if (brokerOfRoot(root) || (inUse.length > 0 && kept?.servers === undefined)) throw occupied('a broker of its own');
-  if (inUse.some((space) => space !== place.space) && !kept?.servers?.some((url) => servers.includes(url)))
+  if (inUse.some((space) => space !== workspace.space) && !kept?.servers?.some((url) => servers.includes(url)))
     throw occupied('spaces on other servers');
-  return restoring ? 'restoring' : hasSpace(place) ? 'keyed' : 'empty';
+  return restoring ? 'restoring' : hasSpace(workspace) ? 'keyed' : 'empty';
 }

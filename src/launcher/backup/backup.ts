@@ -39,17 +39,17 @@ const UNREPEATABLE_HEADER = /^Nats-(Expected-|Batch-|Msg-Id|Scheduler|Schedule-N
 
 export async function backUp(options: BackupOptions): Promise<Manifest> {
   const { path, root } = options;
-  const place = { root, space: options.keys.space.space };
+  const workspace = { root, space: options.keys.space.space };
   try {
     return await writeArchive(path, async (writer) => {
       const head = {
         version: 2,
-        space: place.space,
+        space: workspace.space,
         startedAt: new Date().toISOString(),
-        settings: settingsOf(place),
+        settings: settingsOf(workspace),
       } as const;
       const floor = await withStore(options, async (store) => {
-        if (readLosses(place).rebuilding || readRestoring(place) || (await emptiedStreams(store)).length > 0) {
+        if (readLosses(workspace).rebuilding || readRestoring(workspace) || (await emptiedStreams(store)).length > 0) {
           throw new Error('the store is incomplete; "cotal up" completes it');
         }
         return awaitWriter(store, options.progress);
@@ -68,7 +68,7 @@ async function awaitWriter({ posts, rows }: Store, progress: ShowProgress): Prom
   const { row } = must(await rows.floor(), 'read');
   let [floor, movedAt] = [row?.floor ?? 0, performance.now()];
   for (; ; await pause(LOOK_AGAIN_MS)) {
-    const now = must(await posts.place(), 'place').floor;
+    const now = must(await posts.consumerInfo(), 'info').floor;
     if (now > floor) [floor, movedAt] = [now, performance.now()];
     if (floor >= seq || performance.now() - movedAt > STALLED_MS) return { ...row, floor };
     progress('waiting for the writer', 0);

@@ -32,24 +32,27 @@ const RESTORE_METADATA = 'plane3-restore';
 const UNLIMITED = { max_bytes: -1, max_msg_size: -1 };
 const CATCH_UP_MS = 30 * 60_000;
 const LOOK_AGAIN_MS = 100;
-const placeOf = ({ root, keys }: StoreAccess): { root: string; space: string } => ({ root, space: keys.space.space });
+const workspaceOf = ({ root, keys }: StoreAccess): { root: string; space: string } => ({
+  root,
+  space: keys.space.space,
+});
 
 export async function loadBackup(options: LoadOptions): Promise<void> {
-  const place = placeOf(options);
-  const restoring = readRestoring(place);
+  const workspace = workspaceOf(options);
+  const restoring = readRestoring(workspace);
   if (restoring === undefined) return;
-  const manifest = readArchive(restorePath(place, 'backup'), options.progress);
+  const manifest = readArchive(restorePath(workspace, 'backup'), options.progress);
   await withBackupLink(options, (link) => restore(options, link, manifest, restoring));
 }
 
 function restore(options: LoadOptions, link: BackupLink, manifest: Manifest, restoring: Restoring): Promise<void> {
-  const place = placeOf(options);
-  const path = restorePath(place, 'backup');
+  const workspace = workspaceOf(options);
+  const path = restorePath(workspace, 'backup');
   const total = manifest.streams.at(-1)?.to ?? 1;
   let loaded: string[] = [];
   const note = (whole: string[]): void => {
     loaded = whole;
-    keepRestoring(place, { ...restoring, loaded });
+    keepRestoring(workspace, { ...restoring, loaded });
   };
   const steps = new Steps();
   const onStream = (work: (name: string) => unknown) =>
@@ -65,7 +68,7 @@ function restore(options: LoadOptions, link: BackupLink, manifest: Manifest, res
     restoreMachine.provide({
       actors: {
         survey: steps.ask(async () => {
-          const begun = await begunStreams(link, place.space, restoring);
+          const begun = await begunStreams(link, workspace.space, restoring);
           // An earlier run may have used other servers.
           note(restoring.loaded.filter((name) => begun.includes(name)));
           return {
@@ -88,7 +91,7 @@ function restore(options: LoadOptions, link: BackupLink, manifest: Manifest, res
             chunksOf(path, from, to, (at) => options.progress(`loading ${name}`, at / total)),
           );
           // A snapshot may reach beyond the end that it named. A row can be stored twice, but a post would be repeated.
-          const isInbox = name === savedStreams(place.space).inbox;
+          const isInbox = name === savedStreams(workspace.space).inbox;
           const end = isInbox && later.length > 0 ? (await link.api.streams.info(name)).state.last_seq : 0;
           await storeLater(
             link,
@@ -107,8 +110,8 @@ function restore(options: LoadOptions, link: BackupLink, manifest: Manifest, res
         ),
         finish: steps.do(() => {
           options.save();
-          forgetRestoring(place);
-          options.journal.tell('up.restored', { space: place.space, at: manifest.startedAt });
+          forgetRestoring(workspace);
+          options.journal.tell('up.restored', { space: workspace.space, at: manifest.startedAt });
         }),
       },
     }),
@@ -117,11 +120,11 @@ function restore(options: LoadOptions, link: BackupLink, manifest: Manifest, res
 
 /** Call it before servers get the accounts of the backup, which lack the later revocations of a space that lives there. */
 export async function refuseOccupied(access: StoreAccess): Promise<void> {
-  const place = placeOf(access);
-  const restoring = readRestoring(place);
+  const workspace = workspaceOf(access);
+  const restoring = readRestoring(workspace);
   if (restoring === undefined) return;
   await refuseOtherAccounts(access);
-  await withBackupLink(access, (link) => begunStreams(link, place.space, restoring)).catch((error: unknown) => {
+  await withBackupLink(access, (link) => begunStreams(link, workspace.space, restoring)).catch((error: unknown) => {
     if (parseDriverError(error).kind !== 'unauthorized') throw error;
   });
 }
@@ -130,11 +133,11 @@ export async function refuseOccupied(access: StoreAccess): Promise<void> {
 async function refuseOtherAccounts({ keys, dial }: StoreAccess): Promise<void> {
   const { space } = keys.space;
   const connection = await dial(await mint(keys, { profile: { profile: 'health' }, name: 'local.health' }));
-  const place = connection.getServer();
+  const server = connection.getServer();
   const found = (await streamOwners(connection).finally(() => connection.close())).find(
     ({ account, stream }) => account !== accountsOf(keys.space).plane && savedStreams(space).all.includes(stream),
   );
-  if (found) throw new Plane3Error('restore.occupied', { space, place, what: `stream ${found.stream}` });
+  if (found) throw new Plane3Error('restore.occupied', { space, place: server, what: `stream ${found.stream}` });
 }
 
 /** A node that has just started may not answer, or say that the account has no JetStream. */

@@ -20,7 +20,7 @@ import { readSettings, saveSettings } from '../../services/local/saved-settings.
 import { cotalFolder, hideFromGit } from '../../services/local/workspace.ts';
 import type { Manifest } from './archive.ts';
 
-type Place = { root: string; space: string };
+type Workspace = { root: string; space: string };
 
 const OPERATOR = 'auth/operator.json';
 const AGENT_FILE = /^[\w.-]+\.(creds|json)$/;
@@ -40,13 +40,13 @@ const namesOf = (space: string, agentFiles: readonly string[]): string[] => [
   keysOf(space),
 ];
 
-export function filesOf({ root, space }: Place): Manifest['files'] {
+export function filesOf({ root, space }: Workspace): Manifest['files'] {
   const names = namesOf(space, namesIn(pathOf(root, `${folderOf(space)}/agents`)));
   return Object.fromEntries(names.map((name) => [name, readIfThere(pathOf(root, name))]).filter(([, text]) => text));
 }
 
 /** Without servers, replicas and paths: the `up` after a restore says where the space lives now. */
-export function settingsOf({ root, space }: Place): MeshSettings {
+export function settingsOf({ root, space }: Workspace): MeshSettings {
   const saved = readSettings(root);
   if (saved === undefined) throw new Plane3Error('place.no-broker', { root, space });
   const { mode, host, port, durability, tls } = saved;
@@ -64,16 +64,16 @@ const restoringSchema = z.object({
 });
 export type Restoring = z.infer<typeof restoringSchema>;
 
-export const restorePath = ({ root, space }: Place, part: 'json' | 'backup'): string =>
+export const restorePath = ({ root, space }: Workspace, part: 'json' | 'backup'): string =>
   pathOf(root, `${folderOf(space)}/restore.${part}`);
-export const readRestoring = (place: Place): Restoring | undefined =>
-  readJsonFile(restorePath(place, 'json'), restoringSchema);
-export const keepRestoring = (place: Place, restoring: Restoring): void =>
-  keep(restorePath(place, 'json'), JSON.stringify(restoring));
+export const readRestoring = (workspace: Workspace): Restoring | undefined =>
+  readJsonFile(restorePath(workspace, 'json'), restoringSchema);
+export const keepRestoring = (workspace: Workspace, restoring: Restoring): void =>
+  keep(restorePath(workspace, 'json'), JSON.stringify(restoring));
 
-export function forgetRestoring(place: Place): void {
-  for (const part of ['json', 'backup'] as const) rmSync(restorePath(place, part), { force: true });
-  const folder = dirname(restorePath(place, 'json'));
+export function forgetRestoring(workspace: Workspace): void {
+  for (const part of ['json', 'backup'] as const) rmSync(restorePath(workspace, part), { force: true });
+  const folder = dirname(restorePath(workspace, 'json'));
   syncFolders(folder, folder);
 }
 
@@ -83,24 +83,24 @@ export function forgetRestoring(place: Place): void {
  * @throws Plane3Error `restore.occupied`; other spaces of the same mesh are no obstacle.
  */
 export async function unpack(root: string, path: string, manifest: Manifest): Promise<void> {
-  const place = { root, space: parseSpace(manifest.space) };
-  const begun = readRestoring(place);
-  if (hasOtherMesh(root, manifest)) throw occupied(place, hasSpace(place) ? 'this space' : 'another mesh');
-  if (!hasSpace(place)) {
-    const copy = restorePath(place, 'backup');
+  const workspace = { root, space: parseSpace(manifest.space) };
+  const begun = readRestoring(workspace);
+  if (hasOtherMesh(root, manifest)) throw occupied(workspace, hasSpace(workspace) ? 'this space' : 'another mesh');
+  if (!hasSpace(workspace)) {
+    const copy = restorePath(workspace, 'backup');
     mkdirSync(dirname(copy), { recursive: true, mode: SECRET_FOLDER });
     hideFromGit(root);
     copyFileSync(path, copy, constants.COPYFILE_FICLONE);
     chmodSync(copy, SECRET_FILE);
     syncFolders(copy, root);
-    keepRestoring(place, { version: 1, id: randomUUID(), loaded: [], startedAt: manifest.startedAt });
+    keepRestoring(workspace, { version: 1, id: randomUUID(), loaded: [], startedAt: manifest.startedAt });
     writeFiles(root, manifest, readSettings(root) ?? manifest.settings);
-  } else if (begun?.startedAt !== manifest.startedAt) throw occupied(place, 'this space');
-  if ((await spaceKeys({ ...place, create: false })).plane === undefined) await addPlaneAccount(place);
+  } else if (begun?.startedAt !== manifest.startedAt) throw occupied(workspace, 'this space');
+  if ((await spaceKeys({ ...workspace, create: false })).plane === undefined) await addPlaneAccount(workspace);
 }
 
-export const hasSpace = ({ root, space }: Place): boolean => existsSync(pathOf(root, keysOf(space)));
-const occupied = ({ root, space }: Place, what: string): Plane3Error =>
+export const hasSpace = ({ root, space }: Workspace): boolean => existsSync(pathOf(root, keysOf(space)));
+const occupied = ({ root, space }: Workspace, what: string): Plane3Error =>
   new Plane3Error('restore.occupied', { space, place: root, what });
 
 function hasOtherMesh(root: string, { files }: Manifest): boolean {

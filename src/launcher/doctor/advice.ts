@@ -144,11 +144,11 @@ const adviceAt = ({ root, space }: FactOptions): readonly Advice[] => {
  * If any check failed, only failed checks get advice, because they usually explain the unknown ones. Otherwise the
  * unknown ones do.
  */
-export function adviceFor(facts: readonly Fact[], place: FactOptions): string[] {
+export function adviceFor(facts: readonly Fact[], workspace: FactOptions): string[] {
   const isFalse = facts.some(({ ok }) => ok === false);
   const wrong = facts.filter(({ ok }) => (isFalse ? ok === false : ok === null));
   const concerns = (about: RegExp | undefined) => about !== undefined && wrong.some(({ name }) => about.test(name));
-  return (isStandby(place.root) ? FOR_STANDBY : adviceAt(place))
+  return (isStandby(workspace.root) ? FOR_STANDBY : adviceAt(workspace))
     .filter(({ about, after }) => concerns(about) && !concerns(after))
     .map(({ say }) => say)
     .filter((say, nth, all) => all.indexOf(say) === nth);

@@ -9,13 +9,15 @@ import { type Fact, type FactOptions, fact } from './fact.ts';
 const NAME = 'store.space';
 
 /** @param access Undefined if the broker does not answer. */
-export async function roomFact(place: FactOptions, access: StorageAccess | undefined): Promise<Fact> {
+export async function roomFact(workspace: FactOptions, access: StorageAccess | undefined): Promise<Fact> {
   if (access === undefined) return fact(NAME, null, null, 'unknown: the broker does not answer');
   try {
-    const { ok, value, words } = judgeRoom(await withStorage(access, (link) => new StoreLimit(place).measure(link)));
+    const { ok, value, words } = judgeRoom(
+      await withStorage(access, (link) => new StoreLimit(workspace).measure(link)),
+    );
     return fact(NAME, ok, value, words);
   } catch (error) {
-    const disk = diskOf(place.root);
+    const disk = diskOf(workspace.root);
     const value = disk === undefined ? null : { freeBytes: disk.free };
     return fact(NAME, null, value, `unknown: ${describeError(error).message}`);
   }

@@ -107,7 +107,7 @@ export async function restoreGrants(store: Store): Promise<string[]> {
 /** Those of the members that are active and have no consumer on DLV. */
 export async function withoutConsumer(store: Store, members: readonly Member[]): Promise<Member[]> {
   const places = await Promise.all(
-    members.map(async (member) => must(await store.copies.place({ member }), 'read', 'absent')),
+    members.map(async (member) => must(await store.copies.consumerInfo({ member }), 'read', 'absent')),
   );
   const found: Member[] = [];
   for (const member of members.filter((_, nth) => places[nth]?.kind === 'absent')) {

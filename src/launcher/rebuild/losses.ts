@@ -17,25 +17,25 @@ const lossesSchema = z.object({
   lost: z.array(z.object({ part: z.string(), what: z.string(), at: z.number() })),
 });
 type Losses = z.infer<typeof lossesSchema>;
-type Place = { root: string; space: string };
+type Workspace = { root: string; space: string };
 
-export const lossesPath = ({ root, space }: Place): string =>
+export const lossesPath = ({ root, space }: Workspace): string =>
   join(cotalFolder(root), `space.${spaceKey(space)}`, 'losses.json');
-export const readLosses = (place: Place): Losses =>
-  readJsonFile(lossesPath(place), lossesSchema) ?? { version: 1, lost: [] };
-export const keepLosses = (place: Place, losses: Losses): void =>
-  writeAtomic(lossesPath(place), `${JSON.stringify(losses, undefined, 2)}\n`, SECRET_FILE, SECRET_FOLDER);
+export const readLosses = (workspace: Workspace): Losses =>
+  readJsonFile(lossesPath(workspace), lossesSchema) ?? { version: 1, lost: [] };
+export const keepLosses = (workspace: Workspace, losses: Losses): void =>
+  writeAtomic(lossesPath(workspace), `${JSON.stringify(losses, undefined, 2)}\n`, SECRET_FILE, SECRET_FOLDER);
 
 /** How long the check fails after a loss. */
 const NEWS_MS = 24 * 3_600_000;
 
 /** `store.content`: whether something has to be rebuilt. `store.lost`: what a rebuild could not bring back. */
-export async function lossFacts(place: Place, access: StoreAccess | undefined): Promise<Fact[]> {
+export async function lossFacts(workspace: Workspace, access: StoreAccess | undefined): Promise<Fact[]> {
   return [
     await check('store.content', 'no stream has lost its content, and no agent its consumer', async () => {
       if (access === undefined) throw new Error('the broker does not answer');
       const parts =
-        readLosses(place).rebuilding?.parts ??
+        readLosses(workspace).rebuilding?.parts ??
         (await withStore(access, async (store) => {
           const emptied = await emptiedStreams(store);
           return emptied.length > 0 ? emptied : lostConsumers(store);
@@ -43,7 +43,7 @@ export async function lossFacts(place: Place, access: StoreAccess | undefined): 
       return parts.map((part) => `${part} has to be rebuilt`);
     }),
     await check('store.lost', 'no loss was recorded in the last 24 hours', async () =>
-      readLosses(place)
+      readLosses(workspace)
         .lost.filter(({ at }) => Date.now() - at <= NEWS_MS)
         .map(({ part, what, at }) => `with ${part} (${new Date(at).toISOString()}): ${what}`),
     ),

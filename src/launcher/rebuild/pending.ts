@@ -34,14 +34,14 @@ export async function lowerCursors(store: Store, noticedAt: number): Promise<voi
   const { last_seq } = await store.state(chat);
   const first = await store.messages(chat).next();
   const end = first.done !== true && first.value.storedAt >= noticedAt ? first.value.seq - 1 : last_seq;
-  for (const { row, ...place } of await store.memberships()) {
+  for (const { row, ...address } of await store.memberships()) {
     if (Math.max(row.joinCursor, row.leaveCursor ?? 0) <= end) continue;
     const lowered = {
       ...row,
       joinCursor: Math.min(row.joinCursor, end),
       ...(row.leaveCursor === undefined ? {} : { leaveCursor: end }),
     };
-    must(await store.rows.writeMembership({ ...place, row: lowered }), 'stored');
+    must(await store.rows.writeMembership({ ...address, row: lowered }), 'stored');
   }
   const [bucket, provisioner] = [buckets(store.space), await store.provisioner()];
   for (const { key, row, revision: expect } of await store.channels()) {
@@ -104,7 +104,7 @@ export async function* provenMemberships(store: Store): AsyncGenerator<Joined> {
 
 /** Restores the memberships that have pending posts, and those that `cotal join` has recorded in the workspace. */
 export async function restoreMemberships(store: Store): Promise<void> {
-  const { floor } = must(await store.posts.place(), 'place');
+  const { floor } = must(await store.posts.consumerInfo(), 'info');
   const found = new Map<string, Joined>();
   const note = (joined: Joined): void => {
     const key = memberRowKey(joined.channel, joined.member);
@@ -194,7 +194,7 @@ async function* entriesOfPosts(store: Store): AsyncGenerator<EntryToStore> {
   for (const { member, acl } of await store.acls()) index.applyAcl(member, acl, 0);
   for (const { channel, member, row } of await store.memberships())
     if (row.state !== 'left') index.applyMember(channel, member, row, 0);
-  const { position } = must(await store.posts.place(), 'place');
+  const { position } = must(await store.posts.consumerInfo(), 'info');
   // A mark beyond the writer's position is of a CHAT that was lost.
   const handed = new Map(
     (await store.marks()).map(({ member, mark: { post = 0 } }) => [memberKey(member), post > position ? 0 : post]),

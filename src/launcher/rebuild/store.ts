@@ -143,8 +143,8 @@ export class Store {
 
   memberships(): Promise<{ channel: string; member: Member; row: MemberRow; revision: number }[]> {
     return this.read('members', (key, message) => {
-      const [place, read] = [readMemberRowKey(key), membershipIn(message)];
-      return place && read.kind === 'row' ? { ...place, row: read.row, revision: message.seq } : undefined;
+      const [address, read] = [readMemberRowKey(key), membershipIn(message)];
+      return address && read.kind === 'row' ? { ...address, row: read.row, revision: message.seq } : undefined;
     });
   }
 

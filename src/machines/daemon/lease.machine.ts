@@ -145,7 +145,7 @@ const standsBy = [
   },
   { guard: 'isStandby', target: '#lease.Waiting' },
 ] as const;
-const doubt = (why: string) =>
+const toDoubtful = (why: string) =>
   ({ target: '#lease.Doubtful', actions: { type: 'report', params: { type: 'lease.doubted', why } } }) as const;
 /** During an election reads are answered and writes fail at once, which would make a busy loop. */
 const miss = <const Actions extends readonly unknown[]>(...actions: Actions) =>
@@ -257,18 +257,18 @@ export const leaseMachine = lease.createMachine({
                 'watch.bound': { actions: ['forgetMisses', { type: 'report', params: { type: 'lease.watched' } }] },
                 'row.foreign': {
                   guard: { type: 'isNews', params: fact },
-                  ...doubt('another writer was seen on the row'),
+                  ...toDoubtful('another writer was seen on the row'),
                 },
-                'row.gone': { guard: { type: 'isNews', params: fact }, ...doubt('the row is gone') },
-                'watch.lost': miss(doubt('the watch of the row was lost').actions),
+                'row.gone': { guard: { type: 'isNews', params: fact }, ...toDoubtful('the row is gone') },
+                'watch.lost': miss(toDoubtful('the watch of the row was lost').actions),
               },
             },
           },
         },
       },
       on: {
-        'write.conflicted': doubt('a renewal met another revision'),
-        'write.unanswered': miss(doubt('a renewal was not answered').actions),
+        'write.conflicted': toDoubtful('a renewal met another revision'),
+        'write.unanswered': miss(toDoubtful('a renewal was not answered').actions),
         'write.denied': { target: 'Denied', actions: passedAs('lease.denied') },
         'effect.failed': {
           target: 'Doubtful.Resting',

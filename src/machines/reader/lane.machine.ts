@@ -30,7 +30,7 @@ import {
  * `waiting`: entries to hand off (beyond the first page perhaps more). `refused`: copies no longer allowed. `prepared`:
  * the waiting entries are in memory.
  */
-export type RecoverFact = ({ type: 'place.recovered'; prepared?: true } & Place) | VerdictFact;
+export type RecoverFact = ({ type: 'place.recovered'; prepared?: true } & LaneCounts) | VerdictFact;
 /** An earlier run gave up because there was no ACL row, and there is still none. */
 export type VerdictFact = { type: 'verdict.stands' };
 /** `met`: how many of the waiting nudges this batch handled; 0 while the store has more than was read. */
@@ -109,7 +109,7 @@ export interface LaneContext extends LaneInput {
   readonly failures: number;
 }
 
-type Place = { waiting: number; outstanding: number; settled: number; refused: number };
+type LaneCounts = { waiting: number; outstanding: number; settled: number; refused: number };
 export type Who = { member: string };
 
 const hasFilled = ({ outstanding, settled, window }: LaneContext, more = 0): boolean =>
@@ -134,11 +134,11 @@ const lane = setup({
     faulted: raise(toEffectFailed),
     forgetPlace: assign({ waiting: 0, outstanding: 0, settled: 0, refused: 0 }),
     forgetReviews: assign({ reviews: 0 }),
-    keepPlace: assign(({ context }, place: Place) => ({
-      waiting: context.waiting + place.waiting,
-      outstanding: place.outstanding,
-      settled: context.settled + place.settled,
-      refused: place.refused,
+    keepPlace: assign(({ context }, counts: LaneCounts) => ({
+      waiting: context.waiting + counts.waiting,
+      outstanding: counts.outstanding,
+      settled: context.settled + counts.settled,
+      refused: counts.refused,
       unknowns: 0,
       failures: 0,
     })),
@@ -196,7 +196,7 @@ const lane = setup({
     mustReview: ({ context }) => context.refused > 0 || context.reviews > 0,
     /** A row that keeps changing would otherwise keep other members' lanes from starting. */
     mustReviewAgain: ({ context }, { met }: { met: number }) => context.reviews > met,
-    isPrepared: (_, { prepared }: Place & { prepared?: true }) => prepared === true,
+    isPrepared: (_, { prepared }: LaneCounts & { prepared?: true }) => prepared === true,
     hasNews: ({ context }) => context.waiting > 0 || context.reviews > 0,
     hasOutstanding: ({ context }) => context.outstanding > 0,
     hasSettled: ({ context }) => context.settled > 0,

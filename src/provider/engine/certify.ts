@@ -22,7 +22,7 @@ const settledSeq = `coalesce(${lowestActive} - 1, delivery_seq)`;
 export function certifying(engine: Engine, at: ProviderAt, ids: string): readonly Statement[] {
   const members = `id IN (SELECT value FROM json_each(?)) AND +workspace_id = ? AND +location_node_id = ?
     AND +provider_name = ? AND released_at IS NULL`;
-  const place = [ids, at.workspace, at.node, at.provider];
+  const location = [ids, at.workspace, at.node, at.provider];
   return [
     sql(
       `UPDATE deliveries SET status = 'dead_lettered', dead_lettered_at = ?, last_dispatch_error = 'expired'
@@ -35,11 +35,14 @@ export function certifying(engine: Engine, at: ProviderAt, ids: string): readonl
       seconds(engine),
       Number.MAX_SAFE_INTEGER,
     ),
-    sql(`SELECT id, delivery_ack_seq, delivery_seq, ${lowestActive} AS lowest FROM agents WHERE ${members}`, ...place),
+    sql(
+      `SELECT id, delivery_ack_seq, delivery_seq, ${lowestActive} AS lowest FROM agents WHERE ${members}`,
+      ...location,
+    ),
     sql(
       `UPDATE agents SET skipped_seqs = skipped_seqs + ${settledSeq} - delivery_ack_seq, delivery_ack_seq = ${settledSeq}
        WHERE ${members} AND ${settledSeq} > delivery_ack_seq`,
-      ...place,
+      ...location,
     ),
   ];
 }

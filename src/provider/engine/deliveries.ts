@@ -23,7 +23,7 @@ export interface Wanted {
 }
 
 // Unary plus keeps SQLite from using the provider's index, so that it starts with the wanted agents.
-const place = `+a.workspace_id = ? AND +a.location_node_id = ? AND +a.provider_name = ? AND a.released_at IS NULL`;
+const AT_LOCATION = `+a.workspace_id = ? AND +a.location_node_id = ? AND +a.provider_name = ? AND a.released_at IS NULL`;
 
 /** The due rows of one agent. Undefined if it has some, but the page had no room for them. */
 export type Page = readonly DueRow[] | undefined;
@@ -69,7 +69,7 @@ const DUE = `SELECT id, seq, status, mode, message_id, agent_id, agent_name, typ
         AND d.seq > max(a.delivery_ack_seq, j.value ->> 'after') AND d.status IN ('queued', 'delivered')
         AND (j.value ->> 'again' = 1 OR d.status = 'queued') ORDER BY d.seq LIMIT ?)
       CROSS JOIN messages m ON m.id = d.message_id
-    WHERE ${place}))
+    WHERE ${AT_LOCATION}))
   ORDER BY turn, seq`;
 
 const dueRow = (row: Row): DueRow => {
@@ -152,7 +152,7 @@ export async function standingOf(
       `SELECT a.id, a.delivery_ack_seq AS cursor, a.delivery_seq > a.delivery_ack_seq AS waiting,
          a.delivery_seq > a.delivery_ack_seq AND EXISTS (SELECT 1 FROM deliveries d WHERE d.agent_id = a.id
            AND d.seq > a.delivery_ack_seq AND d.status IN ('queued', 'delivered') AND d.status = 'queued') AS queued
-       FROM json_each(?) j JOIN agents a ON a.id = j.value WHERE ${place}`,
+       FROM json_each(?) j JOIN agents a ON a.id = j.value WHERE ${AT_LOCATION}`,
       listed(agents),
       at.workspace,
       at.node,

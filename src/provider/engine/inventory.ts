@@ -104,13 +104,13 @@ function statements(
   const here = 'workspace_id = ? AND location_node_id = ? AND provider_name = ? AND released_at IS NULL';
   // Unary plus keeps SQLite from using the provider's index, so that it starts with the listed agents.
   const listedHere = '+workspace_id = ? AND +location_node_id = ? AND +provider_name = ? AND released_at IS NULL';
-  const place = [at.workspace, at.node, at.provider];
+  const location = [at.workspace, at.node, at.provider];
   const ids = listed(members.map((member) => member.agent_id));
   return [
     sql(
       `UPDATE agents SET status = 'offline' WHERE ${here} AND status <> 'offline'
          AND id NOT IN (SELECT value FROM json_each(?))`,
-      ...place,
+      ...location,
       ids,
     ),
     sql(
@@ -119,20 +119,20 @@ function statements(
        FROM json_each(?) j WHERE agents.id = j.value ->> 'agent_id' AND ${listedHere}`,
       seconds(engine),
       listed(changed),
-      ...place,
+      ...location,
     ),
     sql(
       `UPDATE action_invocations SET status = 'completed', completed_at = ?
        WHERE workspace_id = ? AND node_id = ? AND dispatched_provider = ? AND status = 'dispatched'
          AND id IN (SELECT value ->> 'invocation_id' FROM json_each(?)) RETURNING id`,
       seconds(engine),
-      ...place,
+      ...location,
       listed(members.filter((member) => member.invocation_id !== undefined)),
     ),
     sql(
       `SELECT count(*) AS n FROM action_invocations
        WHERE workspace_id = ? AND node_id = ? AND dispatched_provider = ? AND ${OPEN} AND status = 'dispatched'`,
-      ...place,
+      ...location,
     ),
   ];
 }

@@ -74,7 +74,7 @@ export class Bridge implements Deliveries {
   readonly #members: Map<string, Member>;
   readonly #agents = new Map<string, BridgedAgent>();
   /** Principals with new entries that the daemon was not told about yet. */
-  readonly #untold = new Set<string>();
+  readonly #unreported = new Set<string>();
   readonly #stopped = new AbortController();
   #looking: Promise<void> = Promise.resolve();
   #timer: NodeJS.Timeout | undefined;
@@ -87,7 +87,7 @@ export class Bridge implements Deliveries {
   take(delivery: Delivery): void {
     if (!this.#members.has(delivery.agent)) return;
     const agent = this.#agentOf(delivery);
-    this.#placeLater(agent, delivery);
+    this.#storeLater(agent, delivery);
   }
 
   /** Number of entries that are not settled yet, over all agents. */
@@ -110,18 +110,18 @@ export class Bridge implements Deliveries {
     return made;
   }
 
-  #placeLater(agent: BridgedAgent, delivery: Delivery): void {
+  #storeLater(agent: BridgedAgent, delivery: Delivery): void {
     agent.due.set(delivery.msgId, delivery);
-    agent.turn = agent.turn.then(() => this.#placeNext(agent));
+    agent.turn = agent.turn.then(() => this.#storeNext(agent));
   }
 
   /** Stores the first delivery that is due, however long that takes. Only later ones of the same agent wait for it. */
-  async #placeNext(agent: BridgedAgent): Promise<void> {
+  async #storeNext(agent: BridgedAgent): Promise<void> {
     for (;;) {
       const delivery = agent.next();
       if (delivery === undefined || this.#stopped.signal.aborted) return;
       try {
-        if (await this.#place(agent, delivery)) {
+        if (await this.#store(agent, delivery)) {
           if (agent.due.get(delivery.msgId) === delivery) agent.due.delete(delivery.msgId);
           agent.heldUp = undefined;
           return;
@@ -136,7 +136,7 @@ export class Bridge implements Deliveries {
   /**
    * Stores one delivery in the space, unless it was stored or settled before. Returns false if it must be tried again.
    */
-  async #place(agent: BridgedAgent, delivery: Delivery): Promise<boolean> {
+  async #store(agent: BridgedAgent, delivery: Delivery): Promise<boolean> {
     const { inbox, space, node, journal, tally } = this.#options;
     const { agentId, seq, msgId, payload } = delivery;
     if (agent.isSettled(msgId)) {
@@ -180,7 +180,7 @@ export class Bridge implements Deliveries {
     agent.keep();
     agent.waiting.set(msgId, delivery);
     const member = this.#members.get(delivery.agent);
-    if (member !== undefined) this.#untold.add(principalOf(member));
+    if (member !== undefined) this.#unreported.add(principalOf(member));
     this.#lookLater();
     return true;
   }
@@ -211,8 +211,8 @@ export class Bridge implements Deliveries {
   }
 
   async #look(): Promise<void> {
-    if (this.#untold.size > 0) this.#options.handOff([...this.#untold]);
-    this.#untold.clear();
+    if (this.#unreported.size > 0) this.#options.handOff([...this.#unreported]);
+    this.#unreported.clear();
     for (const agent of this.#agents.values()) {
       try {
         await this.#lookFor(agent);
@@ -269,7 +269,7 @@ export class Bridge implements Deliveries {
       tally.add('bridge.settled', '', settled.length);
       tally.add('bridge.orphaned', '', orphaned.length);
       agent.settle(settled);
-      for (const delivery of agent.release(orphaned)) this.#placeLater(agent, delivery);
+      for (const delivery of agent.release(orphaned)) this.#storeLater(agent, delivery);
     }
   }
 

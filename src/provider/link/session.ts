@@ -89,12 +89,12 @@ export class Session {
   }
 
   /**
-   * Sends a request. `met` is called synchronously when the answer arrives, so that its effects apply before the next
-   * frame is handled. Resolves with the result of `met`, or with the reason why the request could not be written.
+   * Sends a request. `onAnswer` is called synchronously when the answer arrives, so that its effects apply before the next
+   * frame is handled. Resolves with the result of `onAnswer`, or with the reason why the request could not be written.
    */
-  ask<T>(frame: object, met: (answer: Answered) => T): Promise<T | WriteFailed> {
+  ask<T>(frame: object, onAnswer: (answer: Answered) => T): Promise<T | WriteFailed> {
     return new Promise((resolve, reject) => {
-      void this.#request(frame, (answer) => resolve(met(answer))).then((failed) => {
+      void this.#request(frame, (answer) => resolve(onAnswer(answer))).then((failed) => {
         if (failed !== undefined) resolve(failed);
       }, reject);
     });
@@ -112,9 +112,9 @@ export class Session {
     });
   }
 
-  #request(frame: object, met: Pending): Promise<WriteFailed | undefined> {
+  #request(frame: object, onAnswer: Pending): Promise<WriteFailed | undefined> {
     const id = crypto.randomUUID();
-    this.#pending.set(id, met);
+    this.#pending.set(id, onAnswer);
     return this.#write({ ...frame, id });
   }
 
@@ -142,13 +142,13 @@ export class Session {
   }
 
   #answer(id: string, answer: Answered): void {
-    const met = this.#pending.get(id);
+    const onAnswer = this.#pending.get(id);
     this.#pending.delete(id);
-    if (met === undefined) {
+    if (onAnswer === undefined) {
       const why = answer.ok ? 'reply' : answer.code;
       return this.#count('frames.unasked', why, () => this.#setting.journal.tell('link.unasked', { why }));
     }
-    met(answer);
+    onAnswer(answer);
     this.#tell({ type: 'reply.came' });
   }
 

@@ -17,8 +17,8 @@ export function wsDialer({ base }: { base: URL }): Dialer {
         maxPayload: FRAME_BYTES,
       });
       let error: NodeJS.ErrnoException | undefined;
-      const notDialled = (met: NodeJS.ErrnoException) =>
-        listener.failed({ code: met.code ?? 'dial_failed', message: met.message });
+      const notDialled = (cause: NodeJS.ErrnoException) =>
+        listener.failed({ code: cause.code ?? 'dial_failed', message: cause.message });
       socket.on('error', notDialled);
       socket.on('open', () => {
         socket.off('error', notDialled);
@@ -29,8 +29,8 @@ export function wsDialer({ base }: { base: URL }): Dialer {
         request.destroy();
         listener.turnedAway(response.statusCode ?? 0);
       });
-      socket.on('error', (met: NodeJS.ErrnoException) => {
-        error = met;
+      socket.on('error', (cause: NodeJS.ErrnoException) => {
+        error = cause;
       });
       socket.on('close', (code, reason) => listener.closed({ code, reason: String(reason) || (error?.code ?? '') }));
       return wireOf(socket);

@@ -109,11 +109,21 @@ export class ServingPeriod {
     this.#tell = tell;
     const owed = new OwedCounts();
     const shortfalls = new Shortfalls({ rows: ports.rows, clock: setting.clock });
-    const doubt = (member: string) => this.laneStates.doubt(member);
+    const invalidate = (member: string) => this.laneStates.invalidate(member);
     const owe = (member: string) => tell({ type: 'members.owed', members: [member] });
     this.attendance = new Attendance({ ...ports, ...setting });
     const { index, attendance } = this;
-    const shared = { ...ports, ...setting, index, attendance, owed, reviews: this.#reviews, shortfalls, doubt, owe };
+    const shared = {
+      ...ports,
+      ...setting,
+      index,
+      attendance,
+      owed,
+      reviews: this.#reviews,
+      shortfalls,
+      invalidate,
+      owe,
+    };
     const isLiving = (member: string) => this.laneStates.isLiving(member);
     this.inventory = new Inventory({ ...shared, isLiving });
     this.lanes = new LaneWork({ ...shared, inventory: this.inventory }, this.laneStates);
@@ -177,7 +187,7 @@ export class ServingPeriod {
         this.index.applyAcl(member, acl, revision);
         if (this.#watch === undefined) return;
         const key = memberKey(member);
-        this.laneStates.doubt(key);
+        this.laneStates.invalidate(key);
         // A review without a row to judge by is not complete, and the lane that made it may have ended since.
         const isReviewOpen = this.#reviews.of(key).length > 0;
         this.#tell(isReviewOpen ? { type: 'review.asked', member: key } : { type: 'rows.changed', members: [key] });
@@ -260,7 +270,7 @@ export class ServingPeriod {
 
   #review(member: string, of: ReviewOf) {
     const answer = this.#reviews.ask(member, of);
-    this.laneStates.doubt(member);
+    this.laneStates.invalidate(member);
     this.#tell({ type: 'review.asked', member });
     return answer;
   }

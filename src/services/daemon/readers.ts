@@ -36,7 +36,7 @@ export async function attend(
   const client = rail === 'delivery' ? clientOf(body) : undefined;
   if (client === undefined) return answer(request);
   const isOpening = client === 'other' && attendance.isBounded(principal);
-  const isChanged = attendance.met(principal, client === 'announcing');
+  const isChanged = attendance.noteClient(principal, client === 'announcing');
   if (isOpening) {
     const keys = [...new Set(attendance.membersOf(principal).map(memberKey))];
     const replies: Parameters<RailRequest['reply']>[] = [];

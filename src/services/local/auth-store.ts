@@ -173,8 +173,8 @@ function makeSpace(path: string, space: string, operator: SigningPair): SpaceKey
 }
 
 /** Gives a space with one account its second one. Its streams have to follow before a broker starts. */
-export const addPlaneAccount = (place: { root: string; space: string }): Promise<SpaceKeys> =>
-  withSpace(place, async (now, { sign, save }) => save(sign({ plane: planeFor(now.account), ...now })));
+export const addPlaneAccount = (workspace: { root: string; space: string }): Promise<SpaceKeys> =>
+  withSpace(workspace, async (now, { sign, save }) => save(sign({ plane: planeFor(now.account), ...now })));
 
 /** @throws ZodError if the file could not be read back: nobody could get at the keys of the space any more. */
 function keepSpace(path: string, keys: SpaceKeys): SpaceKeys {

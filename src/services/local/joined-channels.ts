@@ -26,8 +26,8 @@ const joinedSchema = z.object({
 export class JoinedChannels {
   readonly #path: string;
 
-  constructor(place: { root: string; space: string }, member: Member) {
-    this.#path = agentCredsPath(place, memberKey(member)).replace(/creds$/, 'channels.json');
+  constructor(workspace: { root: string; space: string }, member: Member) {
+    this.#path = agentCredsPath(workspace, memberKey(member)).replace(/creds$/, 'channels.json');
   }
 
   read(): Map<string, Join> {

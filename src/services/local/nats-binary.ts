@@ -1,5 +1,5 @@
 /**
- * Finds a nats-server for this machine, or downloads one. It looks in these places, in this order:
+ * Finds a nats-server for this machine, or downloads one. It looks in these sources, in this order:
  *
  *   env      COTAL_NATS_SERVER; if that one cannot be used, the search fails
  *   path     `nats-server` on PATH
@@ -8,7 +8,7 @@
  *   release  the official release for this platform, checked against its SHA256SUMS
  *
  * The first binary of the recommended version or later wins. An older supported one is used if the user names it, or if
- * no place has a better one. If nothing is found, the error lists everything that was tried.
+ * no source has a better one. If nothing is found, the error lists everything that was tried.
  */
 import { execFile } from 'node:child_process';
 import { accessSync, constants } from 'node:fs';
@@ -36,7 +36,7 @@ export interface NatsServer {
 }
 
 export interface SearchOptions {
-  /** Look only in these places. */
+  /** Look only in these sources. */
   readonly sources?: readonly BinarySource[];
   /** Called with a short line for each step that takes time. The caller prints it on stderr. */
   readonly progress?: (line: string) => void;
@@ -52,11 +52,11 @@ const run = promisify(execFile);
 export const cotalHome = (env: SearchOptions['env'] = process.env): string =>
   env?.COTAL_HOME === undefined || env.COTAL_HOME === '' ? join(homedir(), '.cotal') : env.COTAL_HOME;
 
-type Place = { candidates: string[] } | { fetch: (into: string) => Promise<void>; into: string };
+type Source = { candidates: string[] } | { fetch: (into: string) => Promise<void>; into: string };
 
 /**
  * @throws Plane3Error `broker.binary-unusable` or `broker.binary-too-old` for the binary in COTAL_NATS_SERVER,
- *   `broker.no-binary` with everything that was tried if no place has a suitable one.
+ *   `broker.no-binary` with everything that was tried if no source has a suitable one.
  */
 export async function findNatsServer(options: SearchOptions = {}): Promise<NatsServer> {
   const need = NATS_SERVER_NEED;
@@ -64,7 +64,7 @@ export async function findNatsServer(options: SearchOptions = {}): Promise<NatsS
   const progress = options.progress ?? (() => {});
   const bin = join(cotalHome(env), 'bin');
   const release = options.releases;
-  const places: Record<BinarySource, () => Place> = {
+  const finders: Record<BinarySource, () => Source> = {
     env: () => ({ candidates: env.COTAL_NATS_SERVER ? [env.COTAL_NATS_SERVER] : [] }),
     path: () => ({ candidates: onPath(env.PATH ?? '') }),
     home: () => ({
@@ -93,18 +93,18 @@ export async function findNatsServer(options: SearchOptions = {}): Promise<NatsS
   };
 
   for (const source of options.sources ?? SOURCES) {
-    const place = places[source]();
-    if ('candidates' in place) {
-      if (place.candidates.length === 0) tried.push(`${source} (nothing there)`);
-      for (const path of place.candidates) {
+    const found = finders[source]();
+    if ('candidates' in found) {
+      if (found.candidates.length === 0) tried.push(`${source} (nothing there)`);
+      for (const path of found.candidates) {
         const found = await consider(path, source);
         if (found !== undefined) return found;
       }
       continue;
     }
     try {
-      await place.fetch(place.into);
-      const fetched = await consider(place.into, source);
+      await found.fetch(found.into);
+      const fetched = await consider(found.into, source);
       if (fetched !== undefined) return fetched;
     } catch (error) {
       tried.push(`${source} (${messageOf(error)})`);

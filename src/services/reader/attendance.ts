@@ -95,7 +95,7 @@ export class Attendance {
   }
 
   /** Notes the kind of the agent's last client. Returns whether its rows say otherwise. */
-  met(principal: string, isBounded: boolean): boolean {
+  noteClient(principal: string, isBounded: boolean): boolean {
     const agent = this.#of(principal);
     agent.isBounded = isBounded;
     return [...agent.rows.values()].some((row) => row.isBounded !== isBounded);

@@ -59,13 +59,13 @@ export async function readBacklog(
     const limit = lookedTo < upTo ? ports.window : 1;
     const page = await ports.entries.page({ member, after: lookedTo, limit });
     if (page.kind === 'silent') return undefined;
-    const met = page.entries.filter(({ seq }) => seq <= upTo);
-    for (const held of met) {
+    const inRange = page.entries.filter(({ seq }) => seq <= upTo);
+    for (const held of inRange) {
       entries.push({ seq: held.seq, storedAt: held.storedAt, post: held.entry?.seq, channel: held.entry?.channel });
       if (held.entry === undefined) foreign.push(held);
     }
-    lookedTo = met.at(-1)?.seq ?? lookedTo;
-    const more = met.length < page.entries.length;
+    lookedTo = inRange.at(-1)?.seq ?? lookedTo;
+    const more = inRange.length < page.entries.length;
     if (more || !page.more)
       return { copies: held.copies, mark, markedAt: marked.storedAt, entries, foreign, lookedTo, more };
   }

@@ -19,12 +19,12 @@ const streakOf = ({ told }: LaneState): number => (performance.now() - told.at <
 const mayWait = (lane: LaneState | undefined, batch: number): boolean =>
   lane !== undefined && lane.settled.length < batch && (lane.awaiting.size > 0 || streakOf(lane) >= BUSY);
 
-function takeUntold(lane: LaneState | undefined): number {
+function takeUnreported(lane: LaneState | undefined): number {
   if (lane === undefined) return 0;
-  const { untold } = lane;
-  lane.untold = 0;
+  const { unreported } = lane;
+  lane.unreported = 0;
   lane.told = { at: performance.now(), times: streakOf(lane) + 1 };
-  return untold;
+  return unreported;
 }
 
 export function hearConfirmations(
@@ -45,7 +45,7 @@ export function hearConfirmations(
     const told = [...keys].filter((key) => keys !== later || !isCollecting(key));
     for (const key of told) keys.delete(key);
     if (keys.size > 0) timer = setTimeout(report, GATHER_MS, later);
-    const counts = new Map(told.map((key) => [key, takeUntold(servedState(key))]));
+    const counts = new Map(told.map((key) => [key, takeUnreported(servedState(key))]));
     const members = sharedLane
       .take('copies.confirmed', told)
       .map((member) => ({ member, count: counts.get(member) ?? 0 }));

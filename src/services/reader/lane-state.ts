@@ -33,7 +33,7 @@ export class LaneState {
   /** INBOX sequences of settled entries, which have to be removed. */
   settled: number[] = [];
   /** Confirmations that the lane's machine has not counted yet. */
-  untold = 0;
+  unreported = 0;
   /** When the machine was last told of some, and how often in a row without a pause. */
   told = { at: 0, times: 0 };
   /** The broker refused the shared lane's removal. That counts as the first attempt of the member's own lane. */

@@ -96,7 +96,7 @@ export class LaneStates {
     for (const wake of loan.waiting) wake();
     const { lane } = loan;
     if (this.resting(key) !== lane) return;
-    this.doubt(key);
+    this.invalidate(key);
     if (this.hasRoomFor(lane)) this.#keep(key, lane);
   }
 
@@ -174,7 +174,7 @@ export class LaneStates {
     lane.upcoming.leavePosts();
     if (this.#restingEntries + lane.upcoming.size > this.#limit.entries) lane.forgetUpcoming();
     lane.early.clear();
-    lane.untold = 0;
+    lane.unreported = 0;
     this.#keep(key, lane);
   }
 
@@ -189,7 +189,7 @@ export class LaneStates {
   /** The state that the member's last lane left, if it was kept. From now on it belongs to the new lane. */
   resume(key: string): LaneState | undefined {
     const lane = this.#resting.get(key)?.lane;
-    this.doubt(key);
+    this.invalidate(key);
     if (lane !== undefined) this.#laneStates.set(key, lane);
     return lane;
   }
@@ -199,9 +199,9 @@ export class LaneStates {
     const living = this.#laneStates.get(key);
     const lane = living ?? this.resting(key);
     const isKnown = lane?.settle(copySeq, how) ?? false;
-    if (isKnown && living !== undefined) living.untold++;
+    if (isKnown && living !== undefined) living.unreported++;
     // A confirmation may overtake the answer to its hand-off.
-    if (!isKnown && (lane?.batch.release.length ?? 0) === 0) this.doubt(key);
+    if (!isKnown && (lane?.batch.release.length ?? 0) === 0) this.invalidate(key);
     return isKnown;
   }
 
@@ -220,12 +220,12 @@ export class LaneStates {
     const working = living ?? this.#loans.get(key)?.lane;
     if (working !== undefined) working.isRowTold = true;
     const isWaiting = this.#resting.get(key)?.lane.mark.withheld !== undefined;
-    if (isWaiting) this.doubt(key);
+    if (isWaiting) this.invalidate(key);
     return living !== undefined || isWaiting;
   }
 
   /** Discards the state of a resting lane, because it may be out of date. The next lane reads the store. */
-  doubt(key: string): void {
+  invalidate(key: string): void {
     const resting = this.#resting.get(key);
     if (resting === undefined) return;
     this.#restingCopies -= resting.copies;
@@ -235,7 +235,7 @@ export class LaneStates {
 
   drop(key: string): void {
     this.#laneStates.delete(key);
-    this.doubt(key);
+    this.invalidate(key);
   }
 
   clear(): void {

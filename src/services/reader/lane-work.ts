@@ -220,7 +220,7 @@ export class LaneWork {
       ({ seq, entry }) => !copied.has(seq) && !isWithheld(withheld, { seq, channel: entry?.channel }),
     );
     if (anew !== undefined && anew.seq <= lane.mark.handedTo) lane.mark = { ...lane.mark, handedTo: anew.seq - 1 };
-    const met = page.more ? 0 : waiting;
+    const handled = page.more ? 0 : waiting;
     const judge = await openJudge(
       rows,
       member,
@@ -243,10 +243,10 @@ export class LaneWork {
     const first = new Map(kept.reverse().map(({ seq, entry }) => [entry?.channel ?? '', seq]));
     for (const channel of first.keys())
       if (!withheld.some(([of]) => of === channel)) this.#ports.journal.tell('lane.withheld', { member: key, channel });
-    const place = { after: lane.after, last, handedTo: lane.mark.handedTo };
-    lane.batch = { release, last, withheld: withheldNow(withheld, first, place) };
+    const range = { after: lane.after, last, handedTo: lane.mark.handedTo };
+    lane.batch = { release, last, withheld: withheldNow(withheld, first, range) };
     lane.settled.push(...refused);
-    return { type: 'batch.authorized', release: release.length, refuse: refused.length, met } as const;
+    return { type: 'batch.authorized', release: release.length, refuse: refused.length, met: handled } as const;
   }
 
   /** The next entries: known ones if there are certainly no others before them, otherwise a page from the store. */

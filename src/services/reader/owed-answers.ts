@@ -125,9 +125,9 @@ async function owedOf(
   const oldest = first.entries.find(({ seq }) => !settled.has(seq)) ?? first.entries.at(-1);
   const handedOff = held.counts.get(key) ?? 0;
   // A member that is away has a full window too, but has not read it.
-  const place = handedOff >= ports.window ? await ports.copies.place({ member }) : undefined;
-  if (place?.kind === 'silent') return 'silent';
-  const isBlocked = place?.kind === 'read' && place.unconfirmed >= ports.window;
+  const consumer = handedOff >= ports.window ? await ports.copies.consumerInfo({ member }) : undefined;
+  if (consumer?.kind === 'silent') return 'silent';
+  const isBlocked = consumer?.kind === 'read' && consumer.unconfirmed >= ports.window;
   const isBehind = shortfall !== undefined && (oldest?.entry?.seq ?? shortfall.lastSeq) < shortfall.lastSeq;
   return {
     pending: Math.max(0, (owed.counts.get(key) ?? 0) - (givenUp?.count ?? 0) - settled.size),

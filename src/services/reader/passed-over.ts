@@ -7,7 +7,7 @@
  * two copies of one post, which the receiver treats as one.
  */
 import type { Member } from '../../domain/names.ts';
-import type { Copies, DurablePlace, Entries, HeldCopy, Journal, Silent, StoreOutcome } from '../ports.ts';
+import type { Copies, Entries, HeldCopy, Journal, MemberConsumerInfo, Silent, StoreOutcome } from '../ports.ts';
 import type { Tally } from '../tally.ts';
 import { memberOf } from './authorize.ts';
 import { toCopy } from './backlog.ts';
@@ -17,7 +17,7 @@ import type { LaneState } from './lane-state.ts';
 /** Consumers that one survey checks. The next surveys check the others. */
 const LOOKS = 64;
 
-const passedOver = (held: readonly HeldCopy[], { floor }: DurablePlace): HeldCopy[] =>
+const passedOver = (held: readonly HeldCopy[], { floor }: MemberConsumerInfo): HeldCopy[] =>
   held.filter(({ seq, entrySeq }) => entrySeq > 0 && seq <= floor);
 
 /**
@@ -38,8 +38,8 @@ export class Suspicions {
     const suspected = new Set<string>();
     const sure: string[] = [];
     const look = async (key: string) => {
-      const place = await this.#copies.place({ member: memberOf(key) });
-      if (place.kind !== 'read' || place.pending + place.unconfirmed >= (held.get(key) ?? 0)) return;
+      const consumer = await this.#copies.consumerInfo({ member: memberOf(key) });
+      if (consumer.kind !== 'read' || consumer.pending + consumer.unconfirmed >= (held.get(key) ?? 0)) return;
       if (this.#suspected.has(key)) sure.push(key);
       else suspected.add(key);
     };
@@ -70,11 +70,11 @@ export async function handOffAgain(
   { key, member, lane }: { key: string; member: Member; lane: LaneState },
 ): Promise<HandOffAgain | Silent> {
   const { entries, copies, journal, tally } = ports;
-  const place = await copies.place({ member });
-  if (place.kind === 'silent') return place;
+  const consumer = await copies.consumerInfo({ member });
+  if (consumer.kind === 'silent') return consumer;
   const held = await copies.held({ member });
   if (held.kind === 'silent') return held;
-  const passed = place.kind === 'read' ? passedOver(held.copies, place) : [];
+  const passed = consumer.kind === 'read' ? passedOver(held.copies, consumer) : [];
   if (passed.length === 0) return { kind: 'done', fewer: 0, settled: 0 };
   const old = new Set(passed.map(({ seq }) => seq));
   const wanted = new Set(passed.map(({ entrySeq }) => entrySeq));

@@ -82,15 +82,18 @@ async function stillPending(
 ): Promise<Map<number, boolean> | 'silent'> {
   // The mark first: an entry at or below it had its copy by then.
   const marked = await rows.mark({ member });
-  const [held, place] = await Promise.all([copiesOf({ copies, laneStates }, member), copies.place({ member })]);
-  if (marked.kind === 'silent' || held.kind === 'silent' || place.kind === 'silent') return 'silent';
+  const [held, consumer] = await Promise.all([
+    copiesOf({ copies, laneStates }, member),
+    copies.consumerInfo({ member }),
+  ]);
+  if (marked.kind === 'silent' || held.kind === 'silent' || consumer.kind === 'silent') return 'silent';
   const { awaiting, waiting } = planLane(
     entries.map(({ seq, storedAt, entry }) => ({ seq, storedAt, channel: entry?.channel })),
     new Set(held.copies.map(({ entrySeq }) => entrySeq)),
     { ...marked.mark, storedAt: marked.storedAt, ...(held.damaged && { handedTo: 0 }) },
   );
   // The consumer delivers copies in order, so those that it has out are the first.
-  const out = held.copies.slice(0, place.kind === 'read' ? place.unconfirmed : 0);
+  const out = held.copies.slice(0, consumer.kind === 'read' ? consumer.unconfirmed : 0);
   const delivered = new Set(out.map(({ entrySeq }) => entrySeq));
   const settled = laneStates.settledOf(memberKey(member));
   return new Map([...awaiting, ...waiting].filter((seq) => !settled.has(seq)).map((seq) => [seq, delivered.has(seq)]));

@@ -13,7 +13,7 @@ import { memberOf } from './authorize.ts';
 import type { LaneState } from './lane-state.ts';
 
 /** Messages that a purge scans in the time that a single removal takes (docs/decisions/settled-entries.md). */
-const LOOKED_AT = 500;
+const PURGE_SCAN_RATIO = 500;
 
 export interface SettledPorts {
   readonly entries: Entries;
@@ -33,7 +33,7 @@ export async function removeSettled(
   const { entries, owed, tally } = ports;
   const upTo = lane.settledUpTo(kept);
   const low = lane.settled.filter((seq) => seq <= upTo);
-  const isPurge = low.length > 1 && owed.total <= LOOKED_AT * (low.length - 1);
+  const isPurge = low.length > 1 && owed.total <= PURGE_SCAN_RATIO * (low.length - 1);
   const steps = isPurge
     ? [
         { seqs: low, remove: () => entries.purge({ member: memberOf(key), upTo: Math.max(...low), seqs: low }) },

@@ -77,7 +77,7 @@ export class SharedWork {
       if (upcoming === undefined || !this.#borrow(key)) behind.push(key);
       else this.#step.push({ key, hasCopies: false, hasMore: false, hasSettled: false });
     }
-    const met = due.size > 0 ? 0 : waiting;
+    const handled = due.size > 0 ? 0 : waiting;
     await this.#each(behind, async (taken) => {
       const fact = await lanes.authorize(taken.key, 1);
       if (fact.type === 'batch.empty') return 'done';
@@ -85,7 +85,7 @@ export class SharedWork {
       Object.assign(taken, { hasCopies: fact.release > 0, hasMore: fact.met === 0, hasSettled: fact.refuse > 0 });
       return 'next';
     });
-    return { type: 'batches.authorized', count: this.#step.length, met, behind } as const;
+    return { type: 'batches.authorized', count: this.#step.length, met: handled, behind } as const;
   }
 
   async handOff() {
@@ -111,7 +111,7 @@ export class SharedWork {
     return { type: 'marks.stored', behind: behind.concat(this.take('copies.confirmed', settled)) } as const;
   }
 
-  async remove(met: number) {
+  async remove(handled: number) {
     const { laneStates, withdrawals } = this.#ports;
     const keys = [...this.#due['copies.confirmed']];
     this.#due['copies.confirmed'].clear();
@@ -120,7 +120,7 @@ export class SharedWork {
     const removals = keys.map(async (key) => {
       if (!this.serves(key) || !this.#borrow(key)) return void behind.push(key);
       const { type } = await withdrawals.removeSettled(key, 0);
-      if (type === 'broker.silent') laneStates.doubt(key);
+      if (type === 'broker.silent') laneStates.invalidate(key);
       if (type === 'removal.failed') laneStates.of(key).isRemovalRefused = true;
       laneStates.giveBack(key);
       if (type !== 'entries.removed') behind.push(key);
@@ -128,7 +128,11 @@ export class SharedWork {
       else if (laneStates.resting(key)?.upcoming.size !== 0) owed.push(key);
     });
     await Promise.all(removals);
-    return { type: 'entries.removed', met, behind: behind.concat(this.take('entries.arrived', owed)) } as const;
+    return {
+      type: 'entries.removed',
+      met: handled,
+      behind: behind.concat(this.take('entries.arrived', owed)),
+    } as const;
   }
 
   /** As a lane does, it takes the member's slice of an inventory first, because it is about to change the stores. */
@@ -145,7 +149,7 @@ export class SharedWork {
     this.#step = this.#step.filter(({ key }, i) => {
       if (outcomes[i] === 'next') return true;
       if (outcomes[i] === 'failed') {
-        laneStates.doubt(key);
+        laneStates.invalidate(key);
         behind.push(key);
       }
       laneStates.giveBack(key);

@@ -14,7 +14,7 @@ export interface SurveyPorts {
   readonly tally: Tally;
   readonly window: number;
   /** Discards what the member's resting lane remembers, because the store says otherwise. */
-  readonly doubt: (member: string) => void;
+  readonly invalidate: (member: string) => void;
   /** With fewer members than this, every lane reads for itself. */
   readonly inventoryFrom: number;
   /** Whether the member has a lane. */
@@ -54,7 +54,7 @@ export class Survey {
    * with a full window is left out, because only its own confirmations can help.
    */
   async make({ all }: { all: boolean }) {
-    const { entries, copies, window, doubt } = this.#ports;
+    const { entries, copies, window, invalidate } = this.#ports;
     const [owed, held] = await Promise.all([entries.counts({}), copies.counts({})]);
     if (owed.kind === 'silent' || held.kind === 'silent') return { type: 'broker.silent' } as const;
     await this.#removeForeign('INBOX', entries, owed);
@@ -78,7 +78,7 @@ export class Survey {
       if (isNamed || isKnown) sent.set(key, figure);
     }
     named.sort((a, b) => a.owed - b.owed);
-    for (const { key } of named) doubt(key);
+    for (const { key } of named) invalidate(key);
     this.#behind = behind;
     this.#sent = sent;
     if (all) return this.#forAll(named);

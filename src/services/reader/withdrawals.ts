@@ -82,7 +82,7 @@ export class Withdrawals {
    * Copies that are no longer allowed are withdrawn before their entries are removed. A withdrawal must never look like
    * a confirmation.
    */
-  async review(key: string, met: number) {
+  async review(key: string, handled: number) {
     const { copies, rows, reviews, tally } = this.#ports;
     const member = memberOf(key);
     const lane = this.#laneStates.of(key);
@@ -148,7 +148,7 @@ export class Withdrawals {
       type: 'copies.withdrawn',
       copies: withdrawn + missed.length + again.fewer,
       settled: (removed === 'removed' ? 0 : left.length) + again.settled,
-      met,
+      met: handled,
     } as const;
   }
 

@@ -52,7 +52,7 @@ export class MembershipWork {
   }
 
   async read(key: string) {
-    const { channel, member } = place(key);
+    const { channel, member } = parseKey(key);
     const [row, acl] = await Promise.all([
       this.#ports.rows.membership({ channel, member }),
       this.#ports.rows.acl({ member }),
@@ -73,7 +73,7 @@ export class MembershipWork {
     if (frontier.kind === 'silent') return SILENT;
     return this.#write(key, (before) => {
       if (before !== undefined && before.generation >= generation) return undefined;
-      const { channel, member } = place(key);
+      const { channel, member } = parseKey(key);
       return {
         ...withoutEnd(before),
         channel,
@@ -109,7 +109,7 @@ export class MembershipWork {
    * get the same ids as the writer's, so an entry that already exists is not stored twice.
    */
   async catchUp(key: string, joinCursor: number) {
-    const { channel, member } = place(key);
+    const { channel, member } = parseKey(key);
     const { posts, fanout, copier } = this.#ports;
     const upTo = fanout.position;
     if (upTo <= joinCursor) return { type: 'copies.complete', copies: 0 } as const;
@@ -144,7 +144,7 @@ export class MembershipWork {
    * later, their entries belong to a closed generation, and the reader removes them.
    */
   async withdraw(key: string, generation: number) {
-    const { channel, member } = place(key);
+    const { channel, member } = parseKey(key);
     const row = this.#ports.index.membership(channel, member);
     if (row?.leaveCursor !== undefined && row.leaveCursor <= this.#ports.fanout.position) {
       await this.#ports.fanout.settledTo(row.leaveCursor);
@@ -155,7 +155,7 @@ export class MembershipWork {
 
   /** Changes the row by compare-and-set, and updates the routing index at once. */
   async #write(key: string, change: (before: MemberRow | undefined) => MemberRow | undefined) {
-    const { channel, member } = place(key);
+    const { channel, member } = parseKey(key);
     const { rows, index } = this.#ports;
     const read = await rows.membership({ channel, member });
     if (read.kind === 'silent') return SILENT;
@@ -182,7 +182,7 @@ function withoutEnd(before: MemberRow | undefined): Partial<MemberRow> {
   return kept;
 }
 
-function place(key: string): { channel: string; member: Member } {
+function parseKey(key: string): { channel: string; member: Member } {
   const read = readMemberRowKey(key);
   if (read === undefined) throw new Error(`"${key}" is not the key of a member row`);
   return read;

@@ -12,7 +12,7 @@ import type { GatedBroker } from '../nats/connection/gated-broker.ts';
 import { StreamStore } from '../nats/streams/stream-store.ts';
 import { must } from './must.ts';
 import { frontierOf, scanStore } from './scan.ts';
-import { writerPlace } from './store-limit.ts';
+import { writerBacklog } from './store-limit.ts';
 
 export interface PurgePorts {
   /** With the permissions of the profile `storage`. */
@@ -64,7 +64,7 @@ export async function purge(ports: PurgePorts, selection: Selection): Promise<Us
 /** The writer may have a post in memory, and reports one that CHAT loses before it as discarded. */
 async function untilCopied({ broker, space }: PurgePorts, seq: number): Promise<void> {
   for (let last = { floor: -1, at: 0 }; ; await pause(ASK_AGAIN_MS)) {
-    const { floor, posts } = await writerPlace(broker, space);
+    const { floor, posts } = await writerBacklog(broker, space);
     if (floor >= seq || posts === 0) return;
     if (floor > last.floor) last = { floor, at: performance.now() };
     if (performance.now() - last.at > 3 * broker.timeoutMs) {
@@ -92,11 +92,11 @@ async function remove(ports: PurgePorts, plan: PurgePlan, erase: boolean): Promi
  * The lane fills the member's window again after each request. So the newest entries go first, and the oldest, which
  * have the copies, last.
  */
-async function dropOne(ports: PurgePorts, { entries, upTo, copies, ...place }: MemberDrop, erase: boolean) {
+async function dropOne(ports: PurgePorts, { entries, upTo, copies, ...target }: MemberDrop, erase: boolean) {
   while (entries.length > DROP_MAX) {
-    await drop(ports, { ...place, entries: entries.splice(-DROP_MAX), upTo: 0, copies: [], erase });
+    await drop(ports, { ...target, entries: entries.splice(-DROP_MAX), upTo: 0, copies: [], erase });
   }
-  await drop(ports, { ...place, entries, upTo, copies: copies.slice(0, DROP_MAX), erase });
+  await drop(ports, { ...target, entries, upTo, copies: copies.slice(0, DROP_MAX), erase });
 }
 
 async function drop(ports: PurgePorts, args: ArgsOf<'dropEntries'>): Promise<void> {

@@ -69,7 +69,7 @@ export class StoreLimit {
     const settings = readSettings(this.#root);
     const limits = settings?.spaces[this.#space] ?? {};
     const name = streams(this.#space);
-    const { floor, posts } = await writerPlace(broker, this.#space);
+    const { floor, posts } = await writerBacklog(broker, this.#space);
     const [chat, inbox, dlv] = await Promise.all([
       this.#info(broker, name.chat),
       this.#info(broker, name.inbox),
@@ -148,7 +148,7 @@ export class StoreLimit {
 }
 
 /** `floor`: every post up to this sequence is copied. `posts`: how many are not. */
-export async function writerPlace(broker: GatedBroker, space: string): Promise<{ floor: number; posts: number }> {
+export async function writerBacklog(broker: GatedBroker, space: string): Promise<{ floor: number; posts: number }> {
   const asked = await broker.api(`CONSUMER.INFO.${streams(space).chat}.${FANOUT_CONSUMER}`, {}, writerSchema);
   const { ack_floor, num_pending, num_ack_pending } = must(asked, 'reply').value;
   return { floor: ack_floor.stream_seq, posts: num_pending + num_ack_pending };
@@ -166,8 +166,8 @@ export function diskOf(root: string): Disk | undefined {
 }
 
 /** Sets the limit once, for a command that has changed the settings or the store. A manager keeps it from then on. */
-export async function limitOnce(place: { root: string; space: string }, broker: GatedBroker): Promise<Measurement> {
-  const limit = new StoreLimit(place);
+export async function limitOnce(workspace: { root: string; space: string }, broker: GatedBroker): Promise<Measurement> {
+  const limit = new StoreLimit(workspace);
   const measured = await limit.measure(broker);
   await limit.set(broker, measured);
   return measured;

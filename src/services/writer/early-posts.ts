@@ -6,7 +6,7 @@
  * They are also acknowledged here. Otherwise a later daemon could not tell them from posts that were delivered to this
  * one. If the broker's own delivery still arrives, the post is not copied again.
  */
-import type { DeliveredPost, Place, Posts, Silent } from '../ports.ts';
+import type { ConsumerInfo, DeliveredPost, Posts, Silent } from '../ports.ts';
 
 /** Posts that one `look` reads at most. */
 const LOOK = 1_000;
@@ -22,23 +22,23 @@ export class EarlyPosts {
   #ours = 0;
 
   /** Called when the writer opens. Returns the posts that were delivered but not acknowledged, if identifiable. */
-  async open(posts: Posts, place: Place): Promise<{ kind: 'read'; posts: DeliveredPost[] } | Silent> {
-    this.#ours = place.position;
-    if (place.unsettled === 0) return { kind: 'read', posts: [] };
-    const read = await posts.between({ after: place.floor, upTo: place.position });
+  async open(posts: Posts, consumer: ConsumerInfo): Promise<{ kind: 'read'; posts: DeliveredPost[] } | Silent> {
+    this.#ours = consumer.position;
+    if (consumer.unsettled === 0) return { kind: 'read', posts: [] };
+    const read = await posts.between({ after: consumer.floor, upTo: consumer.position });
     if (read.kind === 'silent') return read;
     // If some posts in this range were acknowledged, the broker does not say which. Then wait for its redeliveries.
-    return { kind: 'read', posts: read.posts.length === place.unsettled ? read.posts : [] };
+    return { kind: 'read', posts: read.posts.length === consumer.unsettled ? read.posts : [] };
   }
 
   /** Called regularly. Returns posts that may have been lost on the way since. `buffer`: the posts that did arrive. */
-  async look(posts: Posts, place: Place, buffer: readonly DeliveredPost[]): Promise<DeliveredPost[]> {
+  async look(posts: Posts, consumer: ConsumerInfo, buffer: readonly DeliveredPost[]): Promise<DeliveredPost[]> {
     for (const settled of [this.#acknowledged, this.#copied]) {
-      for (const seq of settled) if (seq <= place.floor) settled.delete(seq);
+      for (const seq of settled) if (seq <= consumer.floor) settled.delete(seq);
     }
-    const after = Math.max(place.floor, this.#ours);
-    if (place.unsettled === 0 || place.position <= after || this.#knows(after + 1, buffer)) return [];
-    const read = await posts.between({ after, upTo: Math.min(place.position, after + LOOK) });
+    const after = Math.max(consumer.floor, this.#ours);
+    if (consumer.unsettled === 0 || consumer.position <= after || this.#knows(after + 1, buffer)) return [];
+    const read = await posts.between({ after, upTo: Math.min(consumer.position, after + LOOK) });
     return read.kind === 'silent' ? [] : read.posts;
   }
 

@@ -347,9 +347,9 @@ export class FanoutWork {
     const { posts, clock } = this.#ports;
     this.#lookedAt = clock.now().monotonicMs;
     await this.#ports.shortfalls.flush();
-    const place = await posts.place();
-    if (place.kind === 'silent') return place;
-    const read = await this.#early.look(posts, place, this.#buffer);
+    const consumer = await posts.consumerInfo();
+    if (consumer.kind === 'silent') return consumer;
+    const read = await this.#early.look(posts, consumer, this.#buffer);
     const joined = this.#early.join(this.#buffer, read);
     const strays = joined.length - this.#buffer.length;
     if (strays > 0) {
@@ -359,7 +359,7 @@ export class FanoutWork {
       this.#ports.tally.add('posts.strayed', '', strays);
       this.#listener?.waiting(strays);
     }
-    await this.#losses.report(place.floor);
+    await this.#losses.report(consumer.floor);
     return { kind: 'looked' };
   }
 

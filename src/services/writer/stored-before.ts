@@ -27,10 +27,10 @@ export class StoredBefore {
 
   /** Adds the entries of the posts that the writer has not acknowledged. They are the end of INBOX. */
   async readRounds({ entries, posts, rows }: { entries: Entries; posts: Posts; rows: Rows }): Promise<Read> {
-    const [place, frontier] = await Promise.all([posts.place(), posts.frontier()]);
+    const [consumer, frontier] = await Promise.all([posts.consumerInfo(), posts.frontier()]);
     if (frontier.kind === 'silent') return frontier;
     // A consumer that is missing starts again at the stored floor.
-    const known = place.kind === 'place' ? { row: place } : await rows.floor();
+    const known = consumer.kind === 'info' ? { row: consumer } : await rows.floor();
     if (!('row' in known)) return known;
     const floor = known.row?.floor ?? 0;
     for (const [print, post] of this.#posts) if (post <= floor) this.#posts.delete(print);

@@ -43,8 +43,8 @@ export class AclTimes {
   /** Whether the channel was certainly covered during the whole time. */
   coveredThroughout(uid: string, channel: string, from: number, to: number): boolean {
     const turns = this.#turns.get(uid) ?? [];
-    const met = [...this.#possible(uid, from), ...turns.filter(({ writing }) => writing > from && writing <= to)];
-    return met.length > 0 && met.every((turn) => coversChannel(turn, channel));
+    const possible = [...this.#possible(uid, from), ...turns.filter(({ writing }) => writing > from && writing <= to)];
+    return possible.length > 0 && possible.every((turn) => coversChannel(turn, channel));
   }
 
   /** Whether the channel may have been uncovered at some moment. */

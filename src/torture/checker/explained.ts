@@ -76,11 +76,11 @@ function ends(history: readonly HistoryRecord[], troubles: TroubleTimes): Findin
   const ended = recordsOf(history, 'daemon-ended').filter(({ at }) => at <= over);
   return ended.flatMap(({ at, daemon, code, signal, said }) => {
     const around = troubles.between(at - SLACK_MS, at, RECOVERY_MS);
-    const met = (...verbs: string[]) => around.some(({ verb }) => verbs.includes(verb));
+    const hadFault = (...verbs: string[]) => around.some(({ verb }) => verbs.includes(verb));
     const fine =
-      (signal === 'SIGKILL' && met('kill')) ||
+      (signal === 'SIGKILL' && hadFault('kill')) ||
       // A process that was just started has no signal handler yet.
-      ((code === 0 || signal === 'SIGTERM') && met('stop', 'restart', 'deny', 'expire', 'skew')) ||
+      ((code === 0 || signal === 'SIGTERM') && hadFault('stop', 'restart', 'deny', 'expire', 'skew')) ||
       // The contract lets a daemon end if the broker is gone, another daemon has the lease, its credential expired, or
       // its start was refused.
       (code === 1 && around.length > 0 && END_WORDS.some((words) => said.includes(words)));

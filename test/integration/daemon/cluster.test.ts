@@ -6,7 +6,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { type Agent, connectAgent } from '../../../src/client/client.ts';
 import { createDaemon } from '../../../src/main.ts';
 import { credsText } from '../../../src/services/credential.ts';
-import { Ground, SPACE } from '../../../src/torture/ground.ts';
+import { SPACE, TortureMesh } from '../../../src/torture/mesh.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import { passed } from '../../support/delivery/outage.ts';
 import { until } from '../../support/until.ts';
@@ -24,7 +24,7 @@ it('daemon and agents move to another server when one of three enters lame duck 
 }, async () => {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-lame-'));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  const ground = await Ground.make({
+  const ground = await TortureMesh.make({
     folder,
     servers: 3,
     durability: 'relaxed',

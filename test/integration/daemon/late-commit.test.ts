@@ -11,7 +11,7 @@ import { credsText } from '../../../src/services/credential.ts';
 import { connectOnce } from '../../../src/services/nats/connection/connect.ts';
 import { GatedBroker } from '../../../src/services/nats/connection/gated-broker.ts';
 import { isEmpty, readBacklog } from '../../../src/torture/backlog.ts';
-import { Ground, SPACE } from '../../../src/torture/ground.ts';
+import { SPACE, TortureMesh } from '../../../src/torture/mesh.ts';
 import { json, message } from '../../contract/ground.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import { until } from '../../support/until.ts';
@@ -24,7 +24,13 @@ it('the daemon delivers posts that a new cluster leader commits although their s
 }, async () => {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-late-'));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  const ground = await Ground.make({ folder, servers: 3, durability: 'strict', leaseTtlMs: 30_000, ackWaitMs: 4_000 });
+  const ground = await TortureMesh.make({
+    folder,
+    servers: 3,
+    durability: 'strict',
+    leaseTtlMs: 30_000,
+    ackWaitMs: 4_000,
+  });
   onTestFinished(() => ground.dispose());
   const [alice, bob] = [
     await ground.addAgent('alice', { read: [], post: ['>'] }),

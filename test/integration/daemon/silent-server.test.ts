@@ -9,7 +9,7 @@ import { readCreds } from '../../../src/services/credential.ts';
 import { credsPath } from '../../../src/services/local/mint.ts';
 import { connectOnce } from '../../../src/services/nats/connection/connect.ts';
 import { readSubscribers, type SubscribersRead } from '../../../src/services/nats/system/subscribers.ts';
-import { Ground, SPACE } from '../../../src/torture/ground.ts';
+import { SPACE, TortureMesh } from '../../../src/torture/mesh.ts';
 import { until } from '../../support/until.ts';
 
 /** A cluster elects its leaders for as long as a busy machine lets it. */
@@ -20,7 +20,7 @@ it('a subscriber scan is incomplete while a cluster server is frozen, and comple
 }, async () => {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-silent-'));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  const ground = await Ground.make({
+  const ground = await TortureMesh.make({
     ...{ folder, servers: 3, durability: 'relaxed', leaseTtlMs: 10_000, ackWaitMs: 10_000 },
     clientsMove: true,
   });

@@ -125,8 +125,8 @@ it('with v2 ack subjects, posts are confirmed by a stock client, and by ours wit
   const broker = await brokerOf(mesh);
   await until(async () => (await countIn(broker.connection, inbox)) === 0, running.state);
   await until(async () => {
-    const place = await natsPosts({ broker, space: 'main' }).place();
-    return place.kind === 'place' && place.floor === 2;
+    const place = await natsPosts({ broker, space: 'main' }).consumerInfo();
+    return place.kind === 'info' && place.floor === 2;
   }, running.state);
 });
 

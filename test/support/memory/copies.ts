@@ -27,7 +27,7 @@ export function memoryCopies({ wire, incarnation }: { wire: Wire; incarnation: s
         const { kept } = dlv.page({ filter: copiesOf(space, member), after: 0, limit: Number.POSITIVE_INFINITY });
         return { kind: 'read', copies: kept.map((each) => heldCopy(space, member, each)) };
       }),
-    place: ({ member }) => wire.look('copies.place', () => deliveries.place(member)),
+    consumerInfo: ({ member }) => wire.look('copies.consumerInfo', () => deliveries.info(member)),
     pageOfAll: (of) => pageOfAll(store, of, (member, each) => heldCopy(space, member, each)),
     remove: ({ seqs }) => removeSeqs(store, seqs),
     purge: (of) => purge(store, of),

@@ -1,7 +1,7 @@
 /** The members' side of DLV: their durable consumers, and the events that a copy was confirmed or terminated. */
 import { type Member, memberKey, readMember } from '../../../src/domain/names.ts';
 import { copiesOf } from '../../../src/domain/wire/subjects.ts';
-import type { Clock, DurablePlace } from '../../../src/services/ports.ts';
+import type { Clock, MemberConsumerInfo } from '../../../src/services/ports.ts';
 import type { Kept, MemoryStream } from './stream.ts';
 
 export interface Settlement {
@@ -54,7 +54,7 @@ export class MemoryDeliveries {
     return next;
   }
 
-  place(member: Member): { kind: 'absent' } | ({ kind: 'read' } & DurablePlace) {
+  info(member: Member): { kind: 'absent' } | ({ kind: 'read' } & MemberConsumerInfo) {
     const taken = this.#durables.get(memberKey(member));
     if (taken === undefined) return { kind: 'absent' };
     const delivered = this.#delivered.get(memberKey(member)) ?? 0;

@@ -21,7 +21,7 @@ export class FanoutConsumer {
     this.#floor = after;
   }
 
-  place(): { position: number; floor: number; unsettled: number } {
+  info(): { position: number; floor: number; unsettled: number } {
     return { position: this.#delivered, floor: this.#floor, unsettled: this.#pending.size };
   }
 

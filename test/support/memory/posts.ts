@@ -14,17 +14,17 @@ export function memoryPosts(wire: Wire): Posts {
   return {
     frontier: () => wire.look('posts.frontier', () => ({ kind: 'frontier', seq: chat.lastSeq })),
 
-    async place() {
-      const place = await wire.look('posts.place', () => broker.fanout?.place());
-      if (place === undefined) return { kind: 'silent', why: 'refused' };
-      return 'kind' in place ? place : { kind: 'place', ...place };
+    async consumerInfo() {
+      const info = await wire.look('posts.consumerInfo', () => broker.fanout?.info());
+      if (info === undefined) return { kind: 'silent', why: 'refused' };
+      return 'kind' in info ? info : { kind: 'info', ...info };
     },
 
     open: ({ floor }) =>
       wire.look('posts.open', () => {
         const made = broker.fanout === undefined;
         broker.fanout ??= new FanoutConsumer({ clock, stream: chat, after: floor });
-        return { kind: 'opened' as const, ...broker.fanout.place(), made };
+        return { kind: 'opened' as const, ...broker.fanout.info(), made };
       }),
 
     settle({ posts }) {

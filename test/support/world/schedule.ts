@@ -6,12 +6,12 @@ const PATTERNS = [['>'], ['ops'], ['ops', 'ops.night'], ['dev'], []] as const;
 /** Faults are drawn among these: the calls of the delivery plane. */
 const PORTS = ['posts.*', 'entries.*', 'copies.*', 'rows.*', 'rowWatch.*', 'leaseRows.*', '*'] as const;
 
-type Deed = (world: World) => void | Promise<void>;
+type Action = (world: World) => void | Promise<void>;
 
 const anyone = (world: World): Person => world.random.pick(world.people);
 const channelOf = (world: World): string => world.random.pick(DURABLE);
 
-const first: readonly (readonly [weight: number, deed: Deed])[] = [
+const first: readonly (readonly [weight: number, deed: Action])[] = [
   [
     30,
     (world) => {
@@ -151,9 +151,9 @@ async function mentionAtOnce(world: World): Promise<void> {
   world.post(from, LIVE, { id: `p${world.posts.length}`, mentions: [person.name] });
 }
 
-function withLiving(world: World, deed: (person: Person) => void): void {
+function withLiving(world: World, action: (person: Person) => void): void {
   const person = anyone(world);
-  if (!person.retired) deed(person);
+  if (!person.retired) action(person);
 }
 
 /** Lives through a seed; answers everything that went wrong. */
@@ -164,11 +164,11 @@ export async function live(
   const world = new World(seed);
   const { random, network } = world;
   const steps = of.steps ?? 80 + random.below(100);
-  const deeds = schedules[of.schedule ?? 'all'];
+  const actions = schedules[of.schedule ?? 'all'];
   world.startDaemon();
   for (let i = 0; i < steps && world.wrong.length === 0; i++) {
     if (world.alive.length === 0 && random.chance(0.3)) world.startDaemon();
-    await random.weighted(deeds)(world);
+    await random.weighted(actions)(world);
     world.look();
     for (let legs = random.below(20); legs > 0; legs--) await network.step();
     if (random.chance(0.1)) await network.quiesce();

@@ -94,7 +94,7 @@ it('a review removes a skipped copy whose entry is gone, and does not replace it
 
 it('the survey asks for no review if the member has no consumer or the broker does not answer', async () => {
   const { serving, broker, survey, faults } = await passedOver(2);
-  faults.silent('copies.place', 2);
+  faults.silent('copies.consumerInfo', 2);
   expect([await survey(), await survey()]).toEqual([0, 0]);
   broker.deliveries.remove(ann);
   expect([await survey(), await survey()]).toEqual([0, 0]);

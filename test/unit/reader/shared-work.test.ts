@@ -82,7 +82,7 @@ it('a lane that starts during a step of the shared lane waits for it and hands n
   const { post, finish, counted, sharedLane, laneStates, lanes } = await upToDate();
   await post();
   await sharedLane.authorize(1);
-  laneStates.doubt(ann);
+  laneStates.invalidate(ann);
   const recovered = lanes.recover(ann);
   await counted('copies');
   await finish();

@@ -85,7 +85,7 @@ it('the writer still copies an earlier post that it discovers while it stores a 
   const { fanout, faults, post, received, copied } = await strayed();
   post('p2');
   await received(2);
-  faults.silent('posts.place', 1);
+  faults.silent('posts.consumerInfo', 1);
   expect(await fanout.route()).toMatchObject({ posts: 1 });
   const lift = faults.hold('entries.storeAll');
   const storing = fanout.storeRound();
@@ -127,7 +127,7 @@ it('the writer reports members with new entries at once, even while its consumer
   await fanout.route();
   await fanout.storeRound();
   clock.advance(10_000);
-  faults.hold('posts.place');
+  faults.hold('posts.consumerInfo');
   const settled = fanout.settle();
   await new Promise(setImmediate);
   expect(await Promise.race([settled, 'nobody yet'])).toMatchObject({ members: [memberKey(ann)] });
@@ -164,7 +164,7 @@ it('the writer pulls large posts ahead up to a byte limit, and more once some ar
   hear();
   const most = (2 * BATCH_BYTES) / data.length;
   await received(most);
-  expect(broker.fanout?.place().position).toBe(most);
+  expect(broker.fanout?.info().position).toBe(most);
   await fanout.route();
   await fanout.storeRound();
   await fanout.settle();

@@ -43,7 +43,7 @@ export class DaemonConnection {
   #presented: Credential | undefined;
   #listener: ((news: ConnectionNews) => void) | undefined;
   /** Events from the time when nobody listened. */
-  #untold: ConnectionNews[] = [];
+  #unreported: ConnectionNews[] = [];
 
   private constructor(dial: Dial, { clock, presenter }: ConnectionSetting, number: number) {
     this.number = number;
@@ -91,14 +91,14 @@ export class DaemonConnection {
   /** Reports all events from now on, after those that nobody has heard yet. */
   hear(listener: (news: ConnectionNews) => void): () => void {
     this.#listener = listener;
-    for (const news of this.#untold.splice(0)) listener(news);
+    for (const news of this.#unreported.splice(0)) listener(news);
     return () => {
       if (this.#listener === listener) this.#listener = undefined;
     };
   }
 
   #tell(news: ConnectionNews): void {
-    if (this.#listener === undefined) this.#untold.push(news);
+    if (this.#listener === undefined) this.#unreported.push(news);
     else this.#listener(news);
   }
 

@@ -65,12 +65,17 @@ export function watchBucket(
       return last === '' || Number(last) === expected - 1 ? undefined : lose('messages were missed');
     }
     if (code !== 0) return lose(`status ${code} ${message.headers?.description ?? ''}`);
-    const place = placeOf(message.reply ?? '');
-    if (place === undefined || !message.subject.startsWith(head)) return lose('a foreign message on the watch');
-    if (place.consumerSeq !== expected) return lose('messages were missed');
+    const sequences = sequencesOf(message.reply ?? '');
+    if (sequences === undefined || !message.subject.startsWith(head)) return lose('a foreign message on the watch');
+    if (sequences.consumerSeq !== expected) return lose('messages were missed');
     expected++;
     const header = (name: string) => message.headers?.get(name) ?? '';
-    listener.row({ key: message.subject.slice(head.length), revision: place.streamSeq, data: message.data, header });
+    listener.row({
+      key: message.subject.slice(head.length),
+      revision: sequences.streamSeq,
+      data: message.data,
+      header,
+    });
   }
   function silent(): void {
     lose('no heartbeat');
@@ -119,9 +124,9 @@ export function watchBucket(
 }
 
 /** Reads the stream sequence and the consumer sequence from a delivery's reply subject. */
-function placeOf(reply: string): { streamSeq: number; consumerSeq: number } | undefined {
+function sequencesOf(reply: string): { streamSeq: number; consumerSeq: number } | undefined {
   if (!reply.startsWith('$JS.ACK.')) return undefined;
   const tokens = ackSubjectV1(reply).split('.');
-  const place = { streamSeq: Number(tokens[5]), consumerSeq: Number(tokens[6]) };
-  return Object.values(place).every(Number.isSafeInteger) ? place : undefined;
+  const sequences = { streamSeq: Number(tokens[5]), consumerSeq: Number(tokens[6]) };
+  return Object.values(sequences).every(Number.isSafeInteger) ? sequences : undefined;
 }

@@ -50,11 +50,11 @@ function tellsOf(news: RowNews) {
       news.channel(seen.key, row, seen.revision);
     },
     member: (seen: SeenRow) => {
-      const place = readMemberRowKey(seen.key);
-      if (place === undefined) return;
+      const address = readMemberRowKey(seen.key);
+      if (address === undefined) return;
       const read = membershipIn(seen);
-      if (read.kind === 'unreadable') news.unreadable(place.channel, place.member);
-      else news.member(place.channel, place.member, read.kind === 'row' ? read.row : undefined, seen.revision);
+      if (read.kind === 'unreadable') news.unreadable(address.channel, address.member);
+      else news.member(address.channel, address.member, read.kind === 'row' ? read.row : undefined, seen.revision);
     },
     acl: (seen: SeenRow) => {
       const member = readMember(seen.key);

@@ -23,7 +23,7 @@ import { WriteFence } from './write-fence.ts';
 
 /** Copies in one page. A member has at most a window of them, unless somebody forged more. */
 const PAGE = 256;
-const placeSchema = z.looseObject({
+const consumerSchema = z.looseObject({
   ack_floor: z.looseObject({ stream_seq: z.int() }),
   delivered: z.looseObject({ stream_seq: z.int() }),
   num_pending: z.int(),
@@ -78,9 +78,9 @@ export function natsCopies({
         filter: channel === undefined ? copiesOf(space, member) : copySubject(space, member, channel),
         upTo,
       }),
-    async place({ member }) {
+    async consumerInfo({ member }) {
       const durable = deliveryConsumer(member);
-      const info = await broker.api(`CONSUMER.INFO.${stream}.${durable}`, {}, placeSchema);
+      const info = await broker.api(`CONSUMER.INFO.${stream}.${durable}`, {}, consumerSchema);
       if (info.kind === 'refused' && info.code === String(CONSUMER_NOT_FOUND)) return { kind: 'absent' };
       if (info.kind !== 'reply') return silence(info);
       const { ack_floor, delivered, num_pending, num_ack_pending } = info.value;

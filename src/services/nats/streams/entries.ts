@@ -199,12 +199,12 @@ export async function countsOf(
   const counts = new Map<string, number>();
   const foreign: string[] = [];
   for (const [subject, count] of read.subjects) {
-    const place = readMemberSubject(space, family, subject);
-    if (place === undefined) {
+    const address = readMemberSubject(space, family, subject);
+    if (address === undefined) {
       if (!isKeptApart(subject)) foreign.push(subject);
       continue;
     }
-    const key = memberKey(place.member);
+    const key = memberKey(address.member);
     counts.set(key, (counts.get(key) ?? 0) + count);
   }
   return {

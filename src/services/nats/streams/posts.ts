@@ -4,7 +4,7 @@ import type { Msg } from '@nats-io/nats-core';
 import { z } from 'zod';
 import type { StoredMessage } from '../../../domain/wire/stored.ts';
 import { chatOfChannel, FANOUT_CONSUMER, streams } from '../../../domain/wire/subjects.ts';
-import type { DeliveredPost, Place, Posts, Silent, StoredPost } from '../../ports.ts';
+import type { ConsumerInfo, DeliveredPost, Posts, Silent, StoredPost } from '../../ports.ts';
 import { CONSUMER_NOT_FOUND } from '../connection/driver-errors.ts';
 import { type GatedBroker, silence } from '../connection/gated-broker.ts';
 import { ackDenial } from './acks.ts';
@@ -24,8 +24,12 @@ const NAK = '-NAK';
 /** The broker answers a pull with an invalid heartbeat by a refusal, and delivers nothing. */
 const INVALID_PULL = { expires: 1, idle_heartbeat: 1 };
 
-const placeSchema = z.looseObject({ stream_seq: z.number() });
-const consumerSchema = z.looseObject({ delivered: placeSchema, ack_floor: placeSchema, num_ack_pending: z.number() });
+const sequenceSchema = z.looseObject({ stream_seq: z.number() });
+const consumerSchema = z.looseObject({
+  delivered: sequenceSchema,
+  ack_floor: sequenceSchema,
+  num_ack_pending: z.number(),
+});
 
 export function natsPosts({ broker, space }: { broker: GatedBroker; space: string }): Posts {
   const stream = streams(space).chat;
@@ -38,9 +42,9 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
       return info.kind === 'reply' ? { kind: 'frontier', seq: info.value.state.last_seq } : silence(info);
     },
 
-    async place() {
+    async consumerInfo() {
       const info = await broker.api(`CONSUMER.INFO.${consumer}`, {}, consumerSchema);
-      return info.kind === 'reply' ? { kind: 'place', ...placeIn(info.value) } : silence(info);
+      return info.kind === 'reply' ? { kind: 'info', ...consumerInfoOf(info.value) } : silence(info);
     },
 
     async open({ floor }) {
@@ -50,7 +54,9 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
         if (denied !== undefined) return silence(denied);
         // INFO does not need the permission to pull. Without it, no post would ever arrive.
         const answered = await broker.request(`$JS.API.CONSUMER.MSG.NEXT.${consumer}`, INVALID_PULL);
-        return answered.kind === 'reply' ? { kind: 'opened', ...placeIn(info.value), made: false } : silence(answered);
+        return answered.kind === 'reply'
+          ? { kind: 'opened', ...consumerInfoOf(info.value), made: false }
+          : silence(answered);
       }
       if (info.kind !== 'refused' || info.code !== String(CONSUMER_NOT_FOUND)) return silence(info);
       const made = await broker.api(
@@ -151,7 +157,7 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
   };
 }
 
-const placeIn = ({ delivered, ack_floor, num_ack_pending }: z.infer<typeof consumerSchema>): Place => ({
+const consumerInfoOf = ({ delivered, ack_floor, num_ack_pending }: z.infer<typeof consumerSchema>): ConsumerInfo => ({
   position: delivered.stream_seq,
   floor: ack_floor.stream_seq,
   unsettled: num_ack_pending,

@@ -40,7 +40,7 @@ const PATIENCE_MS = 60_000;
 /** Time limit for a request. Requests sent during a leader election are never answered and must be sent again. */
 const ANSWER_MS = 10_000;
 
-export interface GroundOptions {
+export interface TortureMeshOptions {
   readonly folder: string;
   readonly servers: number;
   readonly durability: Durability;
@@ -52,7 +52,7 @@ export interface GroundOptions {
   readonly clientsMove?: boolean;
 }
 
-export class Ground {
+export class TortureMesh {
   readonly root: string;
   readonly replicas: number;
   readonly version: string;
@@ -68,7 +68,7 @@ export class Ground {
     brokers: Brokers;
     version: string;
     keys: { operator: OperatorKeys; space: SpaceKeys };
-    options: GroundOptions;
+    options: TortureMeshOptions;
   }) {
     this.root = of.root;
     this.brokers = of.brokers;
@@ -78,7 +78,7 @@ export class Ground {
     this.#ackWaitMs = of.options.ackWaitMs;
   }
 
-  static async make(options: GroundOptions): Promise<Ground> {
+  static async make(options: TortureMeshOptions): Promise<TortureMesh> {
     const { folder, servers, durability, leaseTtlMs, diskMiB, clientsMove } = options;
     const root = join(folder, 'root');
     mkdirSync(root, { recursive: true, mode: 0o700 });
@@ -92,7 +92,7 @@ export class Ground {
     });
     const brokers = await Brokers.start({
       folder,
-      place: { root, space: SPACE },
+      workspace: { root, space: SPACE },
       servers,
       durability,
       binary,
@@ -101,22 +101,22 @@ export class Ground {
       ...(diskMiB === undefined ? {} : { diskMiB }),
       ...(clientsMove === undefined ? {} : { clientsMove }),
     });
-    const ground = new Ground({ root, brokers, version: binary.version, keys, options });
+    const mesh = new TortureMesh({ root, brokers, version: binary.version, keys, options });
     try {
       const connection = await dial(brokers.url(), provisioner);
-      await provisioned(connection, { leaseTtlMs, replicas: ground.replicas });
+      await provisioned(connection, { leaseTtlMs, replicas: mesh.replicas });
       await connection.close();
-      await ground.#audit();
+      await mesh.#audit();
       for (const name of ['observer', 'evictor'] as const) {
         const profile: Profile =
           name === 'observer' ? { profile: name, accounts: accountsOf(space) } : { profile: name };
         keepCreds(credsPath(root, SPACE, name), await mint(keys, { profile, name: `local.${name}` }));
       }
     } catch (error) {
-      await ground.dispose();
+      await mesh.dispose();
       throw error;
     }
-    return ground;
+    return mesh;
   }
 
   /** Makes the broker republish everything that it stores of the daemon's work. */

@@ -11,9 +11,9 @@ import { GatedBroker } from '../services/nats/connection/gated-broker.ts';
 import { askRail } from '../services/nats/rails/rail-client.ts';
 import { writeRow } from '../services/nats/rows/rows.ts';
 import type { TortureAgent } from './agents.ts';
-import { type Ground, MANAGER, SPACE } from './ground.ts';
 import type { HistoryFile } from './history-file.ts';
-import type { DeedStep } from './schedule.ts';
+import { MANAGER, SPACE, type TortureMesh } from './mesh.ts';
+import type { UserActionStep } from './schedule.ts';
 
 const AGAIN_MS = 500;
 /** How long to try to write a row, and how often to ask for the withdrawal of copies, before giving up. */
@@ -21,27 +21,27 @@ const WRITING_MS = 30_000;
 const REVIEWS = 6;
 const ANSWER_MS = 5_000;
 
-export class Deeds {
-  readonly #ground: Ground;
+export class UserActions {
+  readonly #mesh: TortureMesh;
   readonly #file: HistoryFile;
   readonly #agents: ReadonlyMap<string, TortureAgent>;
   readonly #turns = new Map<string, Promise<void>>();
-  readonly #failed: (step: DeedStep, error: unknown) => void;
+  readonly #failed: (step: UserActionStep, error: unknown) => void;
   #revision = 1;
 
   constructor(of: {
-    ground: Ground;
+    mesh: TortureMesh;
     file: HistoryFile;
     agents: ReadonlyMap<string, TortureAgent>;
-    failed: (step: DeedStep, error: unknown) => void;
+    failed: (step: UserActionStep, error: unknown) => void;
   }) {
-    this.#ground = of.ground;
+    this.#mesh = of.mesh;
     this.#file = of.file;
     this.#agents = of.agents;
     this.#failed = of.failed;
   }
 
-  do(step: DeedStep): void {
+  do(step: UserActionStep): void {
     const agent = this.#agents.get(step.agent);
     if (agent === undefined) throw new Error(`there is no agent "${step.agent}"`);
     switch (step.do) {
@@ -67,7 +67,7 @@ export class Deeds {
     await Promise.all(this.#turns.values());
   }
 
-  #inTurn(step: DeedStep, agent: TortureAgent, work: () => Promise<void>): void {
+  #inTurn(step: UserActionStep, agent: TortureAgent, work: () => Promise<void>): void {
     const before = this.#turns.get(agent.name) ?? Promise.resolve();
     this.#turns.set(
       agent.name,
@@ -90,10 +90,10 @@ export class Deeds {
   }
 
   async #reauthorize(agent: TortureAgent): Promise<number | undefined> {
-    const connection = await this.#ground.connect('manager');
+    const connection = await this.#mesh.connect('manager');
     const broker = new GatedBroker({
       connection,
-      inboxPrefix: inboxPrefix(this.#ground.managerKey),
+      inboxPrefix: inboxPrefix(this.#mesh.managerKey),
       timeoutMs: ANSWER_MS,
       gate: () => (connection.isClosed() ? 'the connection is closed' : undefined),
     });
@@ -110,14 +110,14 @@ export class Deeds {
     agent.isRetired = true;
     await agent.kill();
     if (!(await this.#write(agent, { retired: true, retiredAt: Date.now(), revision: ++this.#revision }))) return;
-    const connection = await this.#ground.connect('everything');
+    const connection = await this.#mesh.connect('everything');
     const manager = await jetstreamManager(connection, { checkAPI: false });
     await manager.consumers.delete(streams(SPACE).dlv, deliveryConsumer(agent.member)).catch(() => undefined);
     this.#file.write({ kind: 'retired', ...who() });
   }
 
   async #write(agent: TortureAgent, value: object): Promise<boolean> {
-    const connection = await this.#ground.connect('manager');
+    const connection = await this.#mesh.connect('manager');
     const deadline = Date.now() + WRITING_MS;
     while (Date.now() < deadline) {
       const bucket = buckets(SPACE).acl;
