@@ -7,6 +7,16 @@ import { storageContract } from './storage.ts';
 
 storageContract('node:sqlite', async () => sqliteStorage(openSqlite(':memory:')));
 
+it('opening a database names the Node.js that it needs, also where process.getBuiltinModule is missing', () => {
+  const { getBuiltinModule } = process;
+  Object.assign(process, { getBuiltinModule: undefined });
+  try {
+    expect(() => openSqlite(':memory:')).toThrow('it needs Node.js 22.13 or later');
+  } finally {
+    Object.assign(process, { getBuiltinModule });
+  }
+});
+
 describe('migrations', () => {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-migrations-'));
   afterAll(() => rmSync(folder, { recursive: true, force: true }));

@@ -26,7 +26,8 @@ export function openSqlite(file: string, folder: string = MIGRATIONS): DatabaseS
  * @throws Plane3Error `storage.open` if there is none, naming the file that it was for.
  */
 export function sqliteFor(file: string): typeof import('node:sqlite') {
-  const sqlite = process.getBuiltinModule('node:sqlite');
+  // Before 20.16 there is no getBuiltinModule either.
+  const sqlite = process.getBuiltinModule?.('node:sqlite');
   if (sqlite !== undefined) return sqlite;
   throw new Plane3Error('storage.open', { file, reason: `it needs Node.js 22.13 or later, not ${process.version}` });
 }
