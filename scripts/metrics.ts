@@ -22,7 +22,7 @@ export function metricsTable(): string {
 
 - \`/metrics\`: the metrics below, in the Prometheus format, and those of Node.js (\`process_*\`, \`nodejs_*\`)
 - \`/healthz\`: 200 while the process is running normally
-- \`/readyz\`: 200 while it is serving, certain of its lease, and able to copy posts
+- \`/readyz\`: 200 while it is serving, certain of its lease, and able to fan out posts
 
 \`deploy/grafana.json\` is a Grafana dashboard for all of them. Members and channels are never labels, so the number of
 time series does not grow with use.

@@ -118,7 +118,7 @@ async function publish(setting: PostingSetting, message: Message): Promise<Poste
   const envelope = carriedSize(data, channel) - data.length;
   // Subscribers alone can get a post that leaves no room for the envelope of a copy.
   if (data.length + envelope > broker.maxPayload && (message.mentions || (await reading.tier) !== 'live')) {
-    const reason = `it has ${data.length} bytes, and max_payload leaves ${broker.maxPayload - envelope} for a post that is copied`;
+    const reason = `it has ${data.length} bytes, and max_payload leaves ${broker.maxPayload - envelope} for a durable post`;
     throw new Plane3Error('post.refused', { channel, reason });
   }
   const [outcome, delivery] = await Promise.all([

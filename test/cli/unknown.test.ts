@@ -96,7 +96,7 @@ it('cotal pending and inbox exit 1 instead of reporting no posts while posts can
     const done = await pending();
     return done.code === 1 && done;
   }, 'bob is told that nothing is owed');
-  const reason = 'posts wait that could not be copied: 1';
+  const reason = 'posts wait that could not be fanned out: 1';
   expect(told.last()).toMatchObject({ member: 'local.bob', pending: null, reason });
   const inbox = await cotal.run('inbox', '--as', 'bob');
   expect([inbox.code, inbox.stdout]).toEqual([1, '']);

@@ -131,7 +131,7 @@ describe('cotal up', () => {
     const log = ws.file('delivery.KEY.log');
     await ws.said(
       up,
-      `! delivery daemon (pid ${replacement}) is running, but its responder is not bound: until it is, posts are not copied and joins are not durable; log: ${log}\n`,
+      `! delivery daemon (pid ${replacement}) is running, but its responder is not bound: until it is, posts are not fanned out and joins are not durable; log: ${log}\n`,
     );
     expect(up.stderr().slice(length)).toContain(restarting('SIGKILL'));
     expect(up.stderr().slice(length)).not.toContain(AGAIN);

@@ -16,7 +16,7 @@ export const define: Define = (command, frame) => {
         [
           `${call.out.paint('green', '✓')} signed ${counted(signed.length, 'agent')} again; ${revocations.after} of ${counted(revocations.before, 'revocation')} left`,
           ...list(
-            '  Exported copies of these files are refused from now on. Write those that you need again:',
+            '  Earlier exports of these files are refused from now on. Write those that you need again:',
             signed.map(({ principal, credsPath }) => `    cotal agent export ${principal}  # ${credsPath}`),
           ),
           ...list(

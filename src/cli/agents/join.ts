@@ -46,6 +46,6 @@ export function textOf(out: Output, member: string, standing: Standing, open: bo
     return `${out.paint('yellow', '!')} ${who} live, durable backstop unestablished: ${reason}${HINT}`;
   }
   const short =
-    shortfall === undefined ? '' : `; ${counted(shortfall.count, 'post')} not copied, because its quota was reached`;
+    shortfall === undefined ? '' : `; ${counted(shortfall.count, 'post')} missed, because its quota was reached`;
   return `${out.paint('green', '✓')} ${who} (durable)${short}`;
 }

@@ -56,7 +56,7 @@ export const define: Define = (command, frame) => {
     .option('--no-manager', 'do not start a manager; nothing renews the daily credential of the daemon then')
     .option(
       '--replicas <n>',
-      'copies of each stored message (first start: 3 on three or more nodes, otherwise 1)',
+      'nodes that store each message (first start: 3 on three or more nodes, otherwise 1)',
       whole('--replicas', 1, 5),
     )
     .option(

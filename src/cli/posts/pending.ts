@@ -75,7 +75,7 @@ function textOf({
   const waiting = pending === handedOff ? '' : `, ${pending - handedOff} of them not handed off yet`;
   const age = oldestAgeMs === null ? '' : `, the oldest for ${Math.round(oldestAgeMs / 1000)} s`;
   const given = givenUp === 0 ? '' : `; ${givenUp} kept until its permissions can be found`;
-  const short = shortfall === undefined ? '' : `; ${shortfall.count} not copied, because its quota was reached`;
+  const short = shortfall === undefined ? '' : `; ${shortfall.count} missed, because its quota was reached`;
   const stuck = blocked ? `; blocked: it has read ${handedOff} without confirming them, and gets no later post` : '';
   return `${pending === 0 ? 'nothing' : pending} pending${waiting}${age}${given}${short}${stuck}${parked ? `; ${parked} parked` : ''}`;
 }

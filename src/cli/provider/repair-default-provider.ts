@@ -39,7 +39,7 @@ const LAST_SECOND = 2 ** 31 - 1;
 export const define: Define = (command, frame) => {
   command
     .option('--step <step>', `what to do: ${REPAIR_STEPS.join(', ')}`, oneOf('--step', REPAIR_STEPS))
-    .option('--db <file>', 'database file of "cotal hosted serve", or a copy of it')
+    .option('--db <file>', 'database file of "cotal hosted serve", or a backup of it')
     .option('--emit <dir>', 'for D1: write the SQL to this directory, and print the command that runs it')
     .option('--results <file>', 'with --emit: read the output of that command from this file')
     .option('--snapshot <id>', 'id of the snapshot, printed by --step snapshot')
@@ -48,7 +48,7 @@ export const define: Define = (command, frame) => {
     .option('--audit <file>', 'log file for all steps (default: next to the database, or in the --emit directory)')
     .option(
       '--now <seconds>',
-      'for a copy of a database: the time at which it was made, in Unix seconds',
+      'for a backup of a database: the time at which it was made, in Unix seconds',
       whole('--now', 0, LAST_SECOND),
     )
     .option('--database <name>', 'with --emit: name of the D1 database', 'plane3-provider')

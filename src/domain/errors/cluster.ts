@@ -42,7 +42,7 @@ export const clusterErrors = defineErrors({
   'cluster.behind': {
     kind: 'retry',
     template: 'the lost node is removed, but {count} streams and consumers still lack a current replica',
-    help: 'The nodes go on copying. Keep all of them running, and repeat the command to wait for that.',
+    help: 'The nodes go on catching up. Keep all of them running, and repeat the command to wait for that.',
   },
   'cluster.elsewhere': {
     kind: 'refuse',

@@ -44,8 +44,8 @@ export const deliveryErrors = defineErrors({
   },
   'rail.uncopied': {
     kind: 'retry',
-    template: 'posts wait that could not be copied: {posts}',
-    help: 'They stay owed, and to whom is not known yet. Why they cannot be copied is in the log of the daemon, and "cotal doctor" says whether the broker has stopped a store.',
+    template: 'posts wait that could not be fanned out: {posts}',
+    help: 'They stay owed, and to whom is not known yet. Why they cannot be fanned out is in the log of the daemon, and "cotal doctor" says whether the broker has stopped a store.',
   },
   'rail.not-readable': {
     kind: 'refuse',

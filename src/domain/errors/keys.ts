@@ -10,7 +10,7 @@ export const keyErrors = defineErrors({
   'keys.other-plane': {
     kind: 'refuse',
     template: 'on the servers, the streams of space {space} are in an account that this workspace has no key for',
-    help: 'Nothing was changed. These keys are from before the space got its second account: use a later copy or backup.',
+    help: 'Nothing was changed. These keys are from before the space got its second account: use later keys or a later backup.',
   },
   'keys.one-account': {
     kind: 'refuse',

@@ -9,7 +9,7 @@ export const launcherErrors = defineErrors({
   },
   'up.history-uncopied': {
     kind: 'retry',
-    template: '--history {history} could remove posts that no daemon has copied yet; there are up to {count}',
+    template: '--history {history} could remove posts that no daemon has fanned out yet; there are up to {count}',
     help: 'No limit was changed. Run "cotal up" without --history first, and lower it once the daemon has caught up.',
   },
   'up.broker-too-old': {

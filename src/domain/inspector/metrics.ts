@@ -23,7 +23,7 @@ const defineMetrics = <const T extends Record<string, MetricEntry>>(entries: T):
 export const metrics = defineMetrics({
   plane3_ready: {
     kind: 'gauge',
-    help: '1 while the process is serving, certain of its lease, and able to copy posts.',
+    help: '1 while the process is serving, certain of its lease, and able to fan out posts.',
     panel: 'Serving',
   },
   plane3_lease_held: { kind: 'gauge', help: '1 while this process holds the lease of the space.', panel: 'Serving' },
@@ -89,7 +89,7 @@ export const metrics = defineMetrics({
   },
   plane3_posts_total: {
     kind: 'counter',
-    help: 'Posts that were copied for all their members.',
+    help: 'Posts that were fanned out to all their members.',
     tally: 'posts.settled',
     panel: 'Flow',
   },
@@ -157,13 +157,13 @@ export const metrics = defineMetrics({
   },
   plane3_copies_over_quota_total: {
     kind: 'counter',
-    help: 'Posts not copied for a member because it had reached its quota.',
+    help: 'Posts that a member missed because it had reached its quota.',
     tally: 'copies.over-quota',
     panel: 'Withdrawn and refused',
   },
   plane3_posts_oversize_total: {
     kind: 'counter',
-    help: 'Posts too large to be copied.',
+    help: 'Posts too large to be fanned out.',
     tally: 'posts.oversize',
     panel: 'Withdrawn and refused',
   },
@@ -175,7 +175,7 @@ export const metrics = defineMetrics({
   },
   plane3_posts_lost_total: {
     kind: 'counter',
-    help: 'Posts that retention removed before they were copied.',
+    help: 'Posts that retention removed before they were fanned out.',
     tally: 'posts.skipped',
     panel: 'Lost and foreign',
   },

@@ -49,14 +49,14 @@ export const deliveryEvents = defineEvents({
   },
   'stores.unopened': {
     level: 'warn',
-    line: '! delivery: cannot open its stores ({why}); until it can, no post is copied',
+    line: '! delivery: cannot open its stores ({why}); until it can, no post is fanned out',
     meaning:
       'The store does not answer, or denies something. The daemon keeps trying. If a permission is missing, run "cotal down delivery" and "cotal up": this issues the credential again.',
   },
   'fanout.remade': {
     level: 'warn',
     line: '! delivery: the consumer "fanout" was missing; it was created again, starting at post {position}',
-    meaning: 'Somebody deleted the consumer of the writer. Posts may be copied again; members get them only once.',
+    meaning: 'Somebody deleted the consumer of the writer. Posts may be fanned out again; members get them only once.',
   },
   'fanout.holding': {
     level: 'warn',
@@ -66,9 +66,9 @@ export const deliveryEvents = defineEvents({
   'fanout.reopening': { level: 'info', meaning: 'The pull of posts ended and is opened again.' },
   'posts.skipped': {
     level: 'error',
-    line: '✗ delivery: {count} posts from {from} to {to} were discarded by retention before they were copied; subjects at their limit: {subjects}',
+    line: '✗ delivery: {count} posts from {from} to {to} were discarded by retention before they were fanned out; subjects at their limit: {subjects}',
     meaning:
-      'The channel reached its limit (--history) while no daemon was running. "cotal status" and "cotal doctor" keep reporting the loss. Not counted are posts that a daemon had received but not copied when it ended, at most 1,000: the broker does not say whether they were copied.',
+      'The channel reached its limit (--history) while no daemon was running. "cotal status" and "cotal doctor" keep reporting the loss. Not counted are posts that a daemon had received but not fanned out when it ended, at most 1,000: the broker does not say whether they were copied.',
   },
   'post.poison': {
     level: 'warn',
@@ -78,7 +78,7 @@ export const deliveryEvents = defineEvents({
   },
   'post.oversize': {
     level: 'warn',
-    line: '! delivery: post {seq} of {sender} on {channel} was not copied: with its envelope it has {bytes} bytes, more than max_payload ({limit})',
+    line: '! delivery: post {seq} of {sender} on {channel} was not fanned out: with its envelope it has {bytes} bytes, more than max_payload ({limit})',
     meaning: 'Only agents that were subscribed at the time received the post.',
   },
   'copy.refused': {
@@ -150,7 +150,7 @@ export const deliveryEvents = defineEvents({
   'copies.terminated': { level: 'info', meaning: 'A member terminated a copy. This counts as confirmed.' },
   'membership.lost-to-retention': {
     level: 'warn',
-    line: '! delivery: {key} is not durable: posts after {joinCursor} were discarded before they were copied (oldest left: {first})',
+    line: '! delivery: {key} is not durable: posts after {joinCursor} were discarded before they were fanned out (oldest left: {first})',
     meaning:
       'The limit of the channel (--history) is too low for the time between the join and its catch-up. Join again.',
   },

@@ -30,7 +30,7 @@ export const launcherEvents = defineEvents({
   },
   'up.delivery-unbound': {
     level: 'warn',
-    line: '! delivery daemon (pid {pid}) is running, but its responder is not bound: until it is, posts are not copied and joins are not durable; log: {log}',
+    line: '! delivery daemon (pid {pid}) is running, but its responder is not bound: until it is, posts are not fanned out and joins are not durable; log: {log}',
     meaning: 'The daemon is running but does not serve yet. Another line follows when it does.',
   },
   'up.manager-unbound': {

@@ -10,7 +10,7 @@ function rowOf({ member, channels, pending, oldestAgeMs, blocked, givenUp, short
   const notes = [
     blocked ? 'blocked: reads without confirming' : [],
     givenUp > 0 ? `${number(givenUp)} kept until its permissions are found` : [],
-    shortfall ? `${number(shortfall.count)} not copied: quota reached` : [],
+    shortfall ? `${number(shortfall.count)} missed: quota reached` : [],
     parked ? `${number(parked)} parked` : [],
   ].flat();
   return make(

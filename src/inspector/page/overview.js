@@ -39,12 +39,12 @@ function verdictOf(overview, end) {
       ? ['bad', 'The daemon has ended', `${end}. ${again}`]
       : ['bad', 'The daemon is gone, or does not answer', again];
   }
-  if (overview.ready) return ['good', 'Delivering', 'Posts are being copied and handed off.'];
+  if (overview.ready) return ['good', 'Delivering', 'Posts are being fanned out and handed off.'];
   const { states = [], tags = [] } = overview.machines.daemon ?? {};
   return [
     'warn',
     'Not delivering',
-    overview.why ?? (tags.includes('serving') ? 'Posts cannot be copied.' : states.join()),
+    overview.why ?? (tags.includes('serving') ? 'Posts cannot be fanned out.' : states.join()),
   ];
 }
 

@@ -79,7 +79,7 @@ export async function replaceNode(asked: Replacement): Promise<{ servers: string
     asked.waitMs,
     async () => {
       const count = await countBehind(cluster);
-      progress(`copying ${count} streams and consumers`);
+      progress(`replicating ${count} streams and consumers`);
       return count;
     },
     (count) => count > 0,

@@ -129,7 +129,7 @@ export async function shortfallFacts(of: {
       short,
       total === 0
         ? 'no member has reached its quota'
-        : `posts not copied because a quota was reached: ${words}${isBehind ? '' : '; these members have caught up since'}`,
+        : `posts missed because a quota was reached: ${words}${isBehind ? '' : '; these members have caught up since'}`,
     ),
     discardedFact(names[1], discarded),
     fact(
@@ -155,9 +155,9 @@ function invalidFact(name: string, invalid: readonly InvalidPost[]): Fact {
 }
 
 function discardedFact(name: string, discarded: Discarded | undefined): Fact {
-  if (discarded === undefined) return fact(name, true, null, 'no post was discarded before it was copied');
+  if (discarded === undefined) return fact(name, true, null, 'no post was discarded before it was fanned out');
   const { count, firstSeq, lastSeq, last } = discarded;
   const when = new Date(last).toISOString();
-  const words = `${count} posts from ${firstSeq} to ${lastSeq} were discarded before they were copied, the last one at ${when}`;
+  const words = `${count} posts from ${firstSeq} to ${lastSeq} were discarded before they were fanned out, the last one at ${when}`;
   return fact(name, Date.now() - last > DISCARD_NEWS_MS, discarded, words);
 }

@@ -97,7 +97,7 @@ function rebuild(store: Store, options: RebuildOptions): Promise<void> {
           await lowerCursors(store, at);
           lostForGood(
             named.chat,
-            'the history of the channels or its end, and posts that were not yet copied for their members',
+            'the history of the channels or its end, and posts that were not yet fanned out to their members',
           );
         }),
         resumeWriter: steps.do(() => resumeWriter(store)),

@@ -254,7 +254,7 @@ export class ServingPeriod {
 
   /** The members that are furthest behind. As for `cotal pending`, that is unknown while posts are not copied. */
   async ranking(search: string): Promise<RankingAnswer> {
-    if (this.fanout.uncopied !== 0) return { kind: 'unknown', why: 'posts cannot be copied' };
+    if (this.fanout.uncopied !== 0) return { kind: 'unknown', why: 'posts cannot be fanned out' };
     const ranking = await rankMembers(
       { ...this.ports, ...this.#setting, index: this.index, laneStates: this.laneStates },
       search,

@@ -68,7 +68,7 @@ async function untilCopied({ broker, space }: PurgePorts, seq: number): Promise<
     if (floor >= seq || posts === 0) return;
     if (floor > last.floor) last = { floor, at: performance.now() };
     if (performance.now() - last.at > 3 * broker.timeoutMs) {
-      throw new Plane3Error('purge.unfinished', { reason: `the delivery daemon does not copy ${posts} posts` });
+      throw new Plane3Error('purge.unfinished', { reason: `the delivery daemon does not fan out ${posts} posts` });
     }
   }
 }

@@ -65,7 +65,7 @@ export function routePost(
     const say = () => {
       tally.add('posts.oversize');
       ports.invalid.count(
-        { sender, reason: `larger than the ${limit - size + data.length} bytes that can be copied` },
+        { sender, reason: `larger than the ${limit - size + data.length} bytes that can be fanned out` },
         post.seq,
       );
       journal.tell('post.oversize', { seq: post.seq, sender, channel, bytes: size, limit });

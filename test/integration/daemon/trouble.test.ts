@@ -161,7 +161,7 @@ describe('trouble in the store and with members', () => {
     const [line, ...others] = suite.running.journal.lines().filter((each) => each.includes('max_payload'));
     expect(others).toEqual([]);
     expect(line).toMatch(
-      /^! delivery: post 1 of \w+\.alice\w* on team\.general was not copied: with its envelope it has \d+ bytes, more than max_payload \(1048576\)$/,
+      /^! delivery: post 1 of \w+\.alice\w* on team\.general was not fanned out: with its envelope it has \d+ bytes, more than max_payload \(1048576\)$/,
     );
     const [connection, principal] = [await suite.mesh.connect('manager'), 'local.manager'];
     const subject = railSubject(suite.mesh.space, 'delivery-admin', principal);
