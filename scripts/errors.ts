@@ -1,9 +1,7 @@
 /** Generates docs/errors.md from the catalogue of errors: `npm run generate -- errors [--check]`. */
 import { errorCatalogue } from '../src/domain/errors/catalogue.ts';
 import type { ErrorEntry } from '../src/domain/errors/define.ts';
-import { type Generated, generate } from './pages.ts';
-
-const asText = (text: string): string => text.replace(/[\\`*_<[]/g, '\\$&').replace(/\s+/g, ' ');
+import { asText, type Generated, generate } from './pages.ts';
 
 const itemOf = ([code, { kind, exit = 1, template, help }]: [string, ErrorEntry]): string =>
   `- \`${code}\` (${kind}${exit === 1 ? '' : `, exit ${exit}`}): ${asText(template)}\\\n  ${asText(help)}`;

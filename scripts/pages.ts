@@ -4,6 +4,9 @@ import { parseArgs } from 'node:util';
 
 export type Generated = readonly (readonly [file: string, make: () => string])[];
 
+/** Escapes what Markdown would format. */
+export const asText = (text: string): string => text.replace(/[\\`*_<[]/g, '\\$&').replace(/\s+/g, ' ');
+
 /** The first row is the head. */
 export function markdownTable(table: readonly (readonly string[])[]): string {
   const widths = (table[0] ?? []).map((_, column) => Math.max(...table.map((row) => row[column]?.length ?? 0)));

@@ -18,6 +18,7 @@ const TOOLS: Readonly<Record<string, Readonly<Record<string, Tool>>>> = {
     diagrams: { about: 'diagrams/, from the machines (--machine NAME)', always: true },
     commands: { about: 'docs/commands.md, from the help', always: true },
     errors: { about: 'docs/errors.md', always: true },
+    'log-events': { about: 'docs/log-events.md', always: true },
     metrics: { about: 'docs/metrics.md and deploy/grafana.json', always: true },
     plots: { about: 'docs/plots/, from bench/results/', always: true },
     golden: { about: 'test/golden/, after an intended change of a machine; only by name' },

@@ -3,11 +3,12 @@ import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { filesMatching } from '../support/scan.ts';
 
-it('every guarantee of docs/contract.md names a test', () => {
+it('every guarantee of docs/contract.md names tests that exist', () => {
   const guarantees = readFileSync('docs/contract.md', 'utf8').replace(/^## How a post can be lost.*?^## /ms, '');
   const rows = guarantees.match(/^\| (?!guarantee|-).*/gm) ?? [];
   expect(rows.length).toBeGreaterThan(30);
-  expect(rows.filter((row) => !/\(\.\.\/test\/\S+\.test\.ts\)/.test(row))).toEqual([]);
+  const testsOf = (row: string) => row.split('|').at(-2)?.replace(/[` ]/g, '').split(',') ?? [''];
+  expect(rows.flatMap(testsOf).filter((name) => !existsSync(`test/${name}.test.ts`))).toEqual([]);
 });
 
 it.each(filesMatching('*.md', 'docs/**/*.md', 'diagrams/README.md'))(

@@ -1,9 +1,13 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { madeOfErrors } from '../../scripts/errors.ts';
+import { madeOfLogEvents } from '../../scripts/log-events.ts';
 import { numbers } from '../../src/domain/daemon/numbers.ts';
 import { managerNumbers } from '../../src/domain/manager/manager-numbers.ts';
 import { managerOps } from '../../src/domain/manager/manager-rail.ts';
+import { clientFrames } from '../../src/domain/provider/frames.ts';
+import { limitVariables, parseLimits } from '../../src/domain/provider/limits.ts';
+import { linkVariables, readLinkNumbers } from '../../src/domain/provider/link-numbers.ts';
 import { adminOps, deliveryOps } from '../../src/domain/wire/rail.ts';
 
 const page = (path: string) => readFileSync(new URL(`../../docs/${path}`, import.meta.url), 'utf8');
@@ -14,6 +18,12 @@ const rows = (text: string, cells: number) =>
     .filter((line) => line.startsWith('| `'))
     .map((line) => line.split('|').slice(1, cells + 1))
     .map((row) => row.map((cell) => cell.trim().replaceAll('`', '')).join(' '));
+
+/** The keys of an object's schema, with `?` after the optional ones. */
+const keysOf = ({ shape }) =>
+  Object.keys(shape)
+    .map((key) => (shape[key].safeParse(undefined).success ? `${key}?` : key))
+    .join(', ');
 
 describe('the reference pages', () => {
   it.each([
@@ -29,7 +39,24 @@ describe('the reference pages', () => {
     );
   });
 
-  it.each(madeOfErrors)('%s is up to date (npm run generate)', (file, make) => {
+  it.each([
+    ['HOSTED_', limitVariables, parseLimits({})],
+    ['COTAL_PROVIDER_', linkVariables, readLinkNumbers({})],
+  ])(
+    'docs/settings.md lists each setting %s… of the provider plane with its default',
+    (prefix, variables, defaults) => {
+      const listed = rows(page('settings.md'), 2).filter((row) => row.startsWith(prefix));
+      expect(listed).toEqual(Object.values(defaults).map((value, n) => `${variables[n]} ${value || ''}`));
+    },
+  );
+
+  it('docs/provider-plane.md lists the keys of each frame that a provider sends', () => {
+    const frames = Object.entries(clientFrames).map(([type, frame]) => `${type} ${keysOf(frame)}`);
+    const listed = rows(page('provider-plane.md'), 2);
+    expect(frames.filter((frame) => !listed.includes(frame.replace('v, id?, type, ', '')))).toEqual([]);
+  });
+
+  it.each([...madeOfErrors, ...madeOfLogEvents])('%s is up to date (npm run generate)', (file, make) => {
     expect(readFileSync(file, 'utf8')).toBe(make());
   });
 
@@ -39,7 +66,16 @@ describe('the reference pages', () => {
       ...Object.entries(deliveryOps).map(([op, { args }]) => ['ctl.delivery', op, args] as const),
       ...Object.entries(adminOps).map(([op, { args }]) => ['ctl.delivery-admin', op, args] as const),
       ...Object.entries(managerOps).map(([op, args]) => ['ctl.manager', op, args] as const),
-    ].map(([rail, op, args]) => `${rail} ${op} ${Object.keys(args.shape).join(', ')}`);
+    ].map(([rail, op, args]) => `${rail} ${op} ${keysOf(args)}`);
     expect(listed).toEqual(served);
+  });
+
+  it('docs/protocol.md lists the fields of each answer of the daemon', () => {
+    const listed = rows(page('protocol.md'), 4).filter((row) => row.startsWith('ctl.delivery'));
+    expect(listed.map((row) => row.replace(/^\S+ /, ''))).toEqual(
+      Object.entries({ ...deliveryOps, ...adminOps }).map(
+        ([op, { args, data }]) => `${op} ${keysOf(args)} ${keysOf(data)}`,
+      ),
+    );
   });
 });

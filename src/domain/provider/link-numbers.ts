@@ -30,12 +30,13 @@ const settings = {
 } as const;
 export type LinkNumbers = NumbersOf<typeof settings>;
 
-const variables: readonly string[] = Object.values(settings).map(([variable]) => variable);
+/** Names of the environment variables. */
+export const linkVariables: readonly string[] = Object.values(settings).map(([variable]) => variable);
 
 /** @throws Plane3Error `link.number` naming a variable that is out of range, or unknown (`COTAL_PROVIDER_…_MS`) */
 export function readLinkNumbers(env: Readonly<Record<string, string | undefined>>): LinkNumbers {
   for (const variable of Object.keys(env)) {
-    if (variable.startsWith('COTAL_PROVIDER_') && variable.endsWith('_MS') && !variables.includes(variable))
+    if (variable.startsWith('COTAL_PROVIDER_') && variable.endsWith('_MS') && !linkVariables.includes(variable))
       throw new Plane3Error('link.number', { variable, input: String(env[variable]) });
   }
   return readSettings(settings, env, 'link.number');
