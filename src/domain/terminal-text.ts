@@ -15,3 +15,6 @@ export const terminalText = (text: string): string =>
     .replace(SEQUENCES, '')
     .replace(/\r\n?|[\u2028\u2029]/g, '\n')
     .replace(CONTROLS, '�');
+
+/** The text as one word of a POSIX shell. */
+export const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;

@@ -147,8 +147,10 @@ describe('cotal provider', () => {
     const plane = await openPlane();
     const withKey = cotalOf(mesh, { env: { COTAL_WORKSPACE_KEY: plane.key } });
     const to = ['--url', plane.url.replace('http', 'ws'), '--node-id', 'n4', '--map', 'Dan=local.dan'];
-    const link = withKey.start('provider', ...to, '--poll', '100', '--json');
+    const link = withKey.start('provider', ...to, '--node-name', 'laptop', '--poll', '100', '--json');
     await until(() => plane.agent('Dan'), 'the hosted agent is registered');
+    using database = new DatabaseSync(db(), { readOnly: true, timeout: 30_000 });
+    expect(database.prepare("SELECT name FROM nodes WHERE id = 'n4'").get()).toEqual({ name: 'laptop' });
     const owed = (count: number) =>
       until(
         async () =>

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -155,6 +156,14 @@ describe('cotal repair default-provider', () => {
     const found = database.prepare(readFileSync(join(run, 'dry-run.sql'), 'utf8')).all();
     database.close();
     expect(found.map((row) => row.agent_id)).toEqual(POISONED);
+  });
+
+  it('the command of cotal repair --emit passes --database and the SQL on, whatever quotes the names have', async () => {
+    const [run, database] = [join(folder, "bob's run"), 'our $db; 2'];
+    const emitted = await repair('--emit', run, '--step', 'dry-run', '--database', database, '--json');
+    execFileSync('sh', ['-c', `npx() { printf '%s\\n' "$4" "$8"; }; ${emitted.last().command}`]);
+    const sql = readFileSync(join(run, 'dry-run.sql'), 'utf8').trimEnd();
+    expect(readFileSync(join(run, 'dry-run.out.json'), 'utf8')).toBe(`${database}\n${sql}\n`);
   });
 
   it.each([

@@ -98,6 +98,15 @@ it('--retain expires the history, but neither a pending post nor one that is not
   expect((await measure()).use.used).toBeLessThan(MIB);
 });
 
+it('posts are refused while less than --reserve is free on the disk, and accepted once it is off', async () => {
+  const kate = await mesh.member('kate');
+  const { free, size } = (await measure()).use.disk;
+  await up('--reserve', `${Math.ceil((free + size) / 2 / MIB)}M`);
+  await expect(kate.post({ channel: 'team.d', text: 'no' })).rejects.toThrow("the reserve of the broker's disk");
+  await up('--reserve', 'off');
+  expect(await kate.post({ channel: 'team.d', text: 'yes' })).toMatchObject({ seq: expect.any(Number) });
+});
+
 it.each([
   ['--max-store', '500', 'a size of at least 1 MiB'],
   ['--retain', '30', 'a duration with its unit'],

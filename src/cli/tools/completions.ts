@@ -2,6 +2,7 @@
  * Generates the completion scripts. Names of agents and channels are not completed, because that would have to run
  * `cotal`.
  */
+import { quoted } from '../../domain/terminal-text.ts';
 import type { CommandWords, OptionWords } from './words.ts';
 
 export const shells = ['bash', 'zsh', 'fish'] as const;
@@ -19,7 +20,6 @@ export const completionsFor = (shell: Shell, commands: readonly CommandWords[]):
 };
 
 const keyOf = ({ path }: CommandWords): string => path.join(' ');
-const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
 const sharedOf = (commands: readonly CommandWords[]): readonly OptionWords[] =>
   commands.find(({ path }) => path.length === 0)?.options ?? [];
 

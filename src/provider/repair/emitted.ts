@@ -3,10 +3,12 @@
  * it; the output of that command is read back afterwards. The machine decides the order and the approvals. The folder's
  * run.json records how far the repair got according to the output.
  */
+
 import { join } from 'node:path';
 import { createActor, toPromise } from 'xstate';
 import { z } from 'zod';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { quoted } from '../../domain/terminal-text.ts';
 import {
   REPAIR_STEPS,
   type RepairEnd,
@@ -151,8 +153,11 @@ export async function emitStep(of: EmitRun): Promise<Emitted> {
 }
 
 /** The command for a person to run. Its output is then passed to `--results`. */
-export const commandOf = ({ folder, step, database }: { folder: string; step: RepairStep; database: string }): string =>
-  `npx wrangler d1 execute ${database} --remote --json --command "$(cat '${join(folder, `${step}.sql`)}')" > '${join(folder, `${step}.out.json`)}'`;
+export function commandOf({ folder, step, database }: { folder: string; step: RepairStep; database: string }): string {
+  const name = /^[\w-]+$/.test(database) ? database : quoted(database);
+  const [sql, output] = [quoted(join(folder, `${step}.sql`)), quoted(join(folder, `${step}.out.json`))];
+  return `npx wrangler d1 execute ${name} --remote --json --command "$(cat ${sql})" > ${output}`;
+}
 
 const outputSchema = z.array(
   z.looseObject({

@@ -197,11 +197,13 @@ describe.concurrent('re-reading the credential at 75 % of its lifetime', () => {
   it('the daemon logs a credential that was not renewed and re-reads it without opening a connection', async (test) => {
     const ground = await open(test);
     const running = await start(ground, await ground.mesh.credsFor('delivery', { lifeS: 14 }), {
-      COTAL_DELIVERY_CREDENTIAL_RETRY_MS: '100',
+      COTAL_DELIVERY_CREDENTIAL_RETRY_MS: '20',
+      COTAL_DELIVERY_CREDENTIAL_RETRY_LIMIT_MS: '20',
     });
     const { accepted } = ground.proxy;
+    // Without the limit, the credential would expire before the ninth read.
     await until(
-      () => running.journal.count('credential.not-renewed') >= 4,
+      () => running.journal.count('credential.not-renewed') >= 9,
       () => running.state(),
       30_000,
     );
