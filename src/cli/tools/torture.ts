@@ -96,12 +96,12 @@ async function torture(call: Call, options: Options): Promise<0 | 1> {
   const progress = new Progress();
   const say = (line: string) => (process.stderr.isTTY === true ? progress.say(line) : undefined);
   const play = (next: Script, name: string) => {
-    const workspace = join(folder, name);
-    mkdirSync(workspace, { recursive: true, mode: 0o700 });
+    const runFolder = join(folder, name);
+    mkdirSync(runFolder, { recursive: true, mode: 0o700 });
     const planted = options.plant === undefined || !isPlant(options.plant) ? [] : [plantFile(options.plant)];
     return run({
       script: next,
-      folder: workspace,
+      folder: runFolder,
       planted,
       drainMs: options.drain * 1_000,
       say,

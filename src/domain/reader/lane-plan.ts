@@ -38,8 +38,8 @@ export const isWithheld = (withheld: Withheld, { seq, channel }: Pick<PlannedEnt
   withheld.some(([of, from]) => of === channel && seq >= from);
 
 /**
- * Updates the withheld channels after the entries above `after` and up to `last` were checked. `firstWithheld`: for each channel
- * that must still wait for its membership row, the first entry there.
+ * Updates the withheld channels after the entries above `after` and up to `last` were checked. `firstWithheld`: for
+ * each channel that must still wait for its membership row, the first entry there.
  */
 export function withheldNow(
   before: Withheld,

@@ -7,7 +7,7 @@ import { nameWaitMachine } from '../../machines/daemon/name-wait.machine.ts';
 import { ask } from '../bind-effects.ts';
 import type { Clock } from '../ports.ts';
 
-export interface NamePatience {
+export interface NameWaitOptions {
   readonly clock: Clock;
   readonly numbers: Pick<Numbers, 'nameWaitMs' | 'nameRetryMs' | 'nameRetryLimitMs'>;
   /** The host name that could not be resolved; undefined if the error has another cause. */
@@ -21,7 +21,7 @@ export interface NamePatience {
  * @throws Plane3Error `start.nameless` if the name does not resolve in time. Any other error of the work is thrown at
  *   once.
  */
-export function onceResolved<T>(work: () => Promise<T>, of: NamePatience): Promise<T> {
+export function onceResolved<T>(work: () => Promise<T>, of: NameWaitOptions): Promise<T> {
   const { clock, numbers, signal } = of;
   const pauseMs = (nameless: number) => backOff(nameless, numbers.nameRetryMs, numbers.nameRetryLimitMs);
   let done: { value: T } | undefined;

@@ -12,20 +12,20 @@ import { memberKey } from '../../domain/names.ts';
 import type { Ask, JoinAnswer, LeaveAnswer } from '../../domain/registry/membership.ts';
 import { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { Clock, DeliveryPorts, FollowedRows, Journal, Silent, Stoppable } from '../ports.ts';
-import { Attendance } from '../reader/attendance.ts';
+import { BodyCollector } from '../reader/body-collector.ts';
 import { Inventory } from '../reader/inventory.ts';
 import { LaneStates } from '../reader/lane-states.ts';
 import { LaneWork } from '../reader/lane-work.ts';
 import { rankMembers } from '../reader/owed-answers.ts';
 import { PurgedEntries } from '../reader/purged-entries.ts';
-import { type ReviewOf, Reviews } from '../reader/reviews.ts';
+import { ReaderDemand } from '../reader/reader-demand.ts';
+import { type ReviewScope, Reviews } from '../reader/reviews.ts';
 import { SharedWork } from '../reader/shared-work.ts';
-import { SpentBodies } from '../reader/spent-bodies.ts';
 import { Survey } from '../reader/survey.ts';
 import { Withdrawals } from '../reader/withdrawals.ts';
 import { MembershipWork } from '../registry/membership-work.ts';
 import type { Tally } from '../tally.ts';
-import { Copier } from '../writer/copier.ts';
+import { EntryWriter } from '../writer/entry-writer.ts';
 import { FanoutWork, type Unsettled } from '../writer/fanout-work.ts';
 import { InvalidPosts } from '../writer/invalid-posts.ts';
 import { OwedCounts } from '../writer/owed.ts';
@@ -34,7 +34,7 @@ import { RevisionWaiters } from '../writer/revision-waiters.ts';
 import { Shortfalls } from '../writer/shortfalls.ts';
 import { PendingRequests } from './pending-requests.ts';
 import { answerRequest, deliveryHandlers, type Handlers } from './rail-work.ts';
-import { attend, readerHandlers } from './readers.ts';
+import { readerHandlers, trackClient } from './readers.ts';
 import { RequestLimit } from './request-limit.ts';
 
 export interface PeriodSetting {
@@ -71,10 +71,10 @@ const NOT_FOLLOWED: Silent = { kind: 'silent', why: 'no rows are followed' };
 
 export class ServingPeriod {
   readonly index = new RoutingIndex();
-  readonly copier: Copier;
+  readonly entryWriter: EntryWriter;
   readonly fanout: FanoutWork;
   readonly laneStates = new LaneStates();
-  readonly attendance: Attendance;
+  readonly demand: ReaderDemand;
   readonly inventory: Inventory;
   readonly lanes: LaneWork;
   readonly withdrawals: Withdrawals;
@@ -98,7 +98,7 @@ export class ServingPeriod {
     unsettled?: Unsettled;
   }) {
     const { setting } = of;
-    const bodies = new SpentBodies({ entries: of.ports.entries, journal: setting.journal });
+    const bodies = new BodyCollector({ entries: of.ports.entries, journal: setting.journal });
     const ports = { ...of.ports, entries: bodies.entries };
     // Work that outlives the period must not ask anything of the next one.
     const tell = (news: PeriodNews) => {
@@ -110,42 +110,42 @@ export class ServingPeriod {
     const owed = new OwedCounts();
     const shortfalls = new Shortfalls({ rows: ports.rows, clock: setting.clock });
     const invalidate = (member: string) => this.laneStates.invalidate(member);
-    const owe = (member: string) => tell({ type: 'members.owed', members: [member] });
-    this.attendance = new Attendance({ ...ports, ...setting });
-    const { index, attendance } = this;
+    const wakeLane = (member: string) => tell({ type: 'members.owed', members: [member] });
+    this.demand = new ReaderDemand({ ...ports, ...setting });
+    const { index, demand } = this;
     const shared = {
       ...ports,
       ...setting,
       index,
-      attendance,
+      demand,
       owed,
       reviews: this.#reviews,
       shortfalls,
       invalidate,
-      owe,
+      wakeLane,
     };
-    const isLiving = (member: string) => this.laneStates.isLiving(member);
-    this.inventory = new Inventory({ ...shared, isLiving });
+    const isRunning = (member: string) => this.laneStates.isRunning(member);
+    this.inventory = new Inventory({ ...shared, isRunning });
     this.lanes = new LaneWork({ ...shared, inventory: this.inventory }, this.laneStates);
     this.withdrawals = new Withdrawals(shared, this.laneStates);
     const { laneStates, lanes, withdrawals, inventory } = this;
     this.sharedLane = new SharedWork({ laneStates, lanes, withdrawals, inventory, batchSize: setting.batchSize });
-    this.copier = new Copier({ ...shared, lanes: this.lanes });
+    this.entryWriter = new EntryWriter({ ...shared, lanes: this.lanes });
     const needLanes = (members: readonly string[]) =>
       this.sharedLane.take(
         'entries.arrived',
         members.filter((key) => !laneStates.isFull(key, setting.window)),
       );
     const settled = (member: string) => this.laneStates.known(member)?.settled.length ?? 0;
-    const grantsTold = async () => (await this.#watch?.caughtUp()) ?? NOT_FOLLOWED;
+    const grantsIndexed = async () => (await this.#watch?.caughtUp()) ?? NOT_FOLLOWED;
     this.#invalid = new InvalidPosts(setting);
     this.fanout = new FanoutWork(
       {
         ...shared,
         quota: new Quota(shared),
         invalid: this.#invalid,
-        copier: this.copier,
-        grantsTold,
+        entryWriter: this.entryWriter,
+        grantsIndexed,
         needLanes,
         settled,
       },
@@ -155,12 +155,12 @@ export class ServingPeriod {
     const review = (member: string) => void this.#review(member, {}).catch(() => {});
     const boundedAt = (member: string) => {
       const lane = this.laneStates.known(member);
-      return lane?.heldBack === undefined ? undefined : lane.awaiting.size;
+      return lane?.heldBackBytes === undefined ? undefined : lane.awaiting.size;
     };
-    this.survey = new Survey({ ...shared, isLiving, passedOver, review, bodies, boundedAt });
+    this.survey = new Survey({ ...shared, isRunning, passedOver, review, bodies, boundedAt });
     this.memberships = new MembershipWork({
       ...shared,
-      copier: this.copier,
+      entryWriter: this.entryWriter,
       fanout: this.fanout,
       review: ({ member, ...of }) => this.#review(member, of),
     });
@@ -169,7 +169,7 @@ export class ServingPeriod {
   /** Starts to follow the rows that posts are routed by. Resolves once all existing rows are known. */
   async open(): Promise<{ kind: 'open' } | Silent> {
     // Before any lane runs, because lanes remove entries.
-    await this.fanout.recall();
+    await this.fanout.readStoredEntries();
     const followed = await this.ports.rowWatch.follow({
       channel: (key, row, revision) => {
         this.index.applyChannel(key, row, revision);
@@ -177,10 +177,10 @@ export class ServingPeriod {
       },
       member: (channel, member, row, revision) => {
         this.index.applyMember(channel, member, row, revision);
-        this.attendance.applyRow(channel, member, row);
+        this.demand.applyRow(channel, member, row);
         if (this.#watch === undefined) return;
         const key = memberKey(member);
-        if (this.laneStates.tellRow(key)) this.#tell({ type: 'members.owed', members: [key] });
+        if (this.laneStates.noteRowChange(key)) this.#tell({ type: 'members.owed', members: [key] });
       },
       unreadable: (channel, member) => this.index.applyUnreadable(channel, member),
       acl: (member, acl, revision) => {
@@ -226,7 +226,7 @@ export class ServingPeriod {
         review: (member) => this.#review(member, {}),
         format: this.#setting.format,
         enter: async (entry) => {
-          const stored = await this.copier.storeEach([entry]);
+          const stored = await this.entryWriter.storeEach([entry]);
           this.#tell({ type: 'members.owed', members: [entry.key] });
           return stored;
         },
@@ -243,7 +243,9 @@ export class ServingPeriod {
     return this.ports.rails.serve({
       ...listener,
       request: (request) => {
-        const answered = requestLimit.take(request, () => attend(this, request, (each) => answerRequest(all, each)));
+        const answered = requestLimit.take(request, () =>
+          trackClient(this, request, (each) => answerRequest(all, each)),
+        );
         answered.catch((error: unknown) => {
           const message = messageOf(error);
           this.#setting.journal.tell('rail.fault', { rail: request.rail, message });
@@ -268,7 +270,7 @@ export class ServingPeriod {
     return answer;
   }
 
-  #review(member: string, of: ReviewOf) {
+  #review(member: string, of: ReviewScope) {
     const answer = this.#reviews.ask(member, of);
     this.laneStates.invalidate(member);
     this.#tell({ type: 'review.asked', member });

@@ -19,7 +19,7 @@ export class ReadTurns {
   readonly #clock: Clock;
   /** The last read that each principal has asked for, which resolves with its duration. */
   readonly #last = new Map<string, Promise<number>>();
-  readonly #line: (() => void)[] = [];
+  readonly #queue: (() => void)[] = [];
   #free = READERS_AT_ONCE;
   /** The last two principals that sent a request, the latest first. */
   #active: { principal: string; at: number }[] = [];
@@ -29,7 +29,7 @@ export class ReadTurns {
   }
 
   /** Notes a request of any kind. */
-  heard(principal: string): void {
+  noteRequest(principal: string): void {
     const other = this.#active.find((each) => each.principal !== principal);
     this.#active = [{ principal, at: this.#clock.now().monotonicMs }, ...(other === undefined ? [] : [other])];
   }
@@ -54,13 +54,13 @@ export class ReadTurns {
 
   async #inTurn(read: () => Promise<void>): Promise<number> {
     if (this.#free > 0) this.#free--;
-    else await new Promise<void>((start) => this.#line.push(start));
+    else await new Promise<void>((start) => this.#queue.push(start));
     try {
       const began = this.#clock.now().monotonicMs;
       await read();
       return this.#clock.now().monotonicMs - began;
     } finally {
-      const next = this.#line.shift();
+      const next = this.#queue.shift();
       if (next === undefined) this.#free++;
       else next();
     }

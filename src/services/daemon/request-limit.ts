@@ -25,7 +25,7 @@ export class RequestLimit {
 
   /** Does the work for this request, unless its sender has too many in progress. */
   async take({ rail, principal, body, reply }: RailRequest, work: () => Promise<void>): Promise<void> {
-    this.#turns.heard(principal);
+    this.#turns.noteRequest(principal);
     const read = storeReadOf(body);
     const key = `${rail} ${principal} ${read === undefined ? 'other' : 'read'}`;
     const count = this.#counts.get(key) ?? 0;

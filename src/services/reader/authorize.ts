@@ -6,22 +6,22 @@ import { ANY_GENERATION } from '../../domain/wire/entry.ts';
 import type { AclState } from '../../domain/wire/rows.ts';
 import type { HeldCopy, HeldEntry, Rows, Silent } from '../ports.ts';
 
-interface Judged {
+interface PostRef {
   readonly channel: string;
   readonly seq: number;
   readonly generation: number;
 }
 
-export interface Judge {
+export interface Authorizer {
   readonly kind: 'judge';
   readonly acl: AclState;
-  disposition(of: Judged): Disposition;
+  disposition(of: PostRef): Disposition;
   /** The entry with the generation of its membership row, if that could not be read when the entry was stored. */
-  placed(held: HeldEntry): HeldEntry;
+  withGeneration(held: HeldEntry): HeldEntry;
 }
 
 /** Reads the current rows that are needed to judge `of`. */
-export async function openJudge(rows: Rows, member: Member, of: readonly Judged[]): Promise<Judge | Silent> {
+export async function loadAuthorizer(rows: Rows, member: Member, of: readonly PostRef[]): Promise<Authorizer | Silent> {
   const channels = [...new Set(of.filter((each) => !isMention(each)).map((each) => each.channel))];
   const [acl, ...memberships] = await Promise.all([
     rows.acl({ member }),
@@ -37,7 +37,7 @@ export async function openJudge(rows: Rows, member: Member, of: readonly Judged[
     kind: 'judge',
     acl: acl.acl,
     disposition: (each) => disposition(each, acl.acl, states.get(each.channel) ?? { kind: 'absent' }),
-    placed: (held) => {
+    withGeneration: (held) => {
       const { entry } = held;
       const state = entry?.generation === ANY_GENERATION ? states.get(entry.channel) : undefined;
       if (entry === undefined || state?.kind !== 'row') return held;
@@ -47,7 +47,7 @@ export async function openJudge(rows: Rows, member: Member, of: readonly Judged[
 }
 
 /** The facts that a copy is judged by. */
-export const asJudged = (copy: HeldCopy): Judged => ({
+export const postRefOf = (copy: HeldCopy): PostRef => ({
   channel: copy.channel,
   seq: copy.post,
   generation: copy.generation,

@@ -20,7 +20,7 @@ export interface Backlog {
   /** The foreign messages among them. */
   readonly foreign: readonly HeldEntry[];
   /** Everything of the member up to this sequence was read … */
-  readonly lookedTo: number;
+  readonly scannedTo: number;
   /** … and there is something above it. */
   readonly more: boolean;
 }
@@ -51,30 +51,30 @@ export async function readBacklog(
   const entries: PlannedEntry[] = [];
   const foreign: HeldEntry[] = [];
   const [first = 0] = lane.upcoming.seqs;
-  if (first > upTo && held.damaged !== true && (await knowsAll(ports.entries, member, lane))) {
-    return { copies: held.copies, mark, markedAt: marked.storedAt, entries, foreign, lookedTo: first - 1, more: true };
+  if (first > upTo && held.damaged !== true && (await hasCompleteList(ports.entries, member, lane))) {
+    return { copies: held.copies, mark, markedAt: marked.storedAt, entries, foreign, scannedTo: first - 1, more: true };
   }
   lane.forgetUpcoming();
-  for (let lookedTo = 0; ; ) {
-    const limit = lookedTo < upTo ? ports.window : 1;
-    const page = await ports.entries.page({ member, after: lookedTo, limit });
+  for (let scannedTo = 0; ; ) {
+    const limit = scannedTo < upTo ? ports.window : 1;
+    const page = await ports.entries.page({ member, after: scannedTo, limit });
     if (page.kind === 'silent') return undefined;
     const inRange = page.entries.filter(({ seq }) => seq <= upTo);
     for (const held of inRange) {
       entries.push({ seq: held.seq, storedAt: held.storedAt, post: held.entry?.seq, channel: held.entry?.channel });
       if (held.entry === undefined) foreign.push(held);
     }
-    lookedTo = inRange.at(-1)?.seq ?? lookedTo;
+    scannedTo = inRange.at(-1)?.seq ?? scannedTo;
     const more = inRange.length < page.entries.length;
     if (more || !page.more)
-      return { copies: held.copies, mark, markedAt: marked.storedAt, entries, foreign, lookedTo, more };
+      return { copies: held.copies, mark, markedAt: marked.storedAt, entries, foreign, scannedTo, more };
   }
 }
 
 /** The broker counts a member's entries in its index; to find them, it would search those of all members. */
-async function knowsAll(entries: Entries, member: Member, lane: LaneState): Promise<boolean> {
+async function hasCompleteList(entries: Entries, member: Member, lane: LaneState): Promise<boolean> {
   const stored = await entries.counts({ member });
-  if (stored.kind === 'silent' || !lane.upcoming.isAll) return false;
+  if (stored.kind === 'silent' || !lane.upcoming.isComplete) return false;
   const [count] = stored.counts.values();
   return count === lane.upcoming.seqs.filter((seq) => seq <= stored.lastSeq).length;
 }

@@ -9,25 +9,26 @@ import type { Stoppable } from '../ports.ts';
 import type { LaneState } from './lane-state.ts';
 
 /** All other confirmations are reported together after this time. */
-const GATHER_MS = 250;
+const BATCH_DELAY_MS = 250;
 /** After so many reports without a pause, the member's next copy is expected soon. */
-const BUSY = 8;
+const BUSY_STREAK = 8;
 
-const streakOf = ({ told }: LaneState): number => (performance.now() - told.at < 2 * GATHER_MS ? told.times : 0);
+const streakOf = ({ lastReport: reported }: LaneState): number =>
+  performance.now() - reported.at < 2 * BATCH_DELAY_MS ? reported.times : 0;
 
 /** Whether more confirmations are likely to follow, so that one write can remove the entries of all. */
 const mayWait = (lane: LaneState | undefined, batch: number): boolean =>
-  lane !== undefined && lane.settled.length < batch && (lane.awaiting.size > 0 || streakOf(lane) >= BUSY);
+  lane !== undefined && lane.settled.length < batch && (lane.awaiting.size > 0 || streakOf(lane) >= BUSY_STREAK);
 
 function takeUnreported(lane: LaneState | undefined): number {
   if (lane === undefined) return 0;
   const { unreported } = lane;
   lane.unreported = 0;
-  lane.told = { at: performance.now(), times: streakOf(lane) + 1 };
+  lane.lastReport = { at: performance.now(), times: streakOf(lane) + 1 };
   return unreported;
 }
 
-export function hearConfirmations(
+export function watchConfirmations(
   { period, tally, numbers }: DeliveryServices,
   tell: (fact: ConfirmationFact) => void,
 ): Stoppable {
@@ -35,23 +36,23 @@ export function hearConfirmations(
   const [due, later] = [new Set<string>(), new Set<string>()];
   let soon: NodeJS.Immediate | undefined;
   let timer: NodeJS.Timeout | undefined;
-  const servedState = (key: string) => (sharedLane.serves(key) ? laneStates.resting(key) : laneStates.living(key));
+  const servedState = (key: string) => (sharedLane.serves(key) ? laneStates.resting(key) : laneStates.running(key));
   /** A lane has a state for this wait. */
   const isCollecting = (key: string): boolean => {
     const lane = sharedLane.serves(key) ? laneStates.resting(key) : undefined;
     return lane !== undefined && lane.awaiting.size > 0 && performance.now() - lane.settledAt < numbers.removalDelayMs;
   };
   const report = (keys: Set<string>): void => {
-    const told = [...keys].filter((key) => keys !== later || !isCollecting(key));
-    for (const key of told) keys.delete(key);
-    if (keys.size > 0) timer = setTimeout(report, GATHER_MS, later);
-    const counts = new Map(told.map((key) => [key, takeUnreported(servedState(key))]));
+    const reported = [...keys].filter((key) => keys !== later || !isCollecting(key));
+    for (const key of reported) keys.delete(key);
+    if (keys.size > 0) timer = setTimeout(report, BATCH_DELAY_MS, later);
+    const counts = new Map(reported.map((key) => [key, takeUnreported(servedState(key))]));
     const members = sharedLane
-      .take('copies.confirmed', told)
+      .take('copies.confirmed', reported)
       .map((member) => ({ member, count: counts.get(member) ?? 0 }));
     if (members.length > 0) tell({ type: 'confirmations.came', members });
   };
-  const hearing = ports.copies.hearSettled({
+  const subscription = ports.copies.hearSettled({
     bound: () => tell({ type: 'confirmations.bound' }),
     lost: (why) => {
       if (due.size + later.size > 0) report(new Set([...due, ...later]));
@@ -64,7 +65,7 @@ export function hearConfirmations(
       const lane = servedState(key);
       if (lane !== undefined) lane.settledAt = performance.now();
       if (isKnown && mayWait(lane, Math.min(numbers.removalBatch, numbers.windowSize))) {
-        if (later.size === 0) timer = setTimeout(report, GATHER_MS, later);
+        if (later.size === 0) timer = setTimeout(report, BATCH_DELAY_MS, later);
         later.add(key);
         return;
       }
@@ -77,7 +78,7 @@ export function hearConfirmations(
     stop: () => {
       clearImmediate(soon);
       clearTimeout(timer);
-      return hearing.stop();
+      return subscription.stop();
     },
   };
 }

@@ -5,7 +5,7 @@ import { readerMachine } from '../../machines/reader/reader.machine.ts';
 import { sharedLaneMachine } from '../../machines/reader/shared-lane.machine.ts';
 import { askLogged, listen } from '../bind-effects.ts';
 import type { DeliveryServices } from '../daemon/period.ts';
-import { hearConfirmations } from './bind-confirmations.ts';
+import { watchConfirmations } from './bind-confirmations.ts';
 
 function bindLane({ period, journal, numbers }: DeliveryServices) {
   const ask = askLogged(journal);
@@ -39,7 +39,7 @@ export function bindSharedLane({ period, journal }: DeliveryServices) {
   const ask = askLogged(journal);
   return sharedLaneMachine.provide({
     actors: {
-      hearDue: listen((tell) => period().sharedLane.hear((type) => tell({ type }))),
+      hearDue: listen((tell) => period().sharedLane.subscribe((type) => tell({ type }))),
       authorizeAll: ask(({ waiting }) => period().sharedLane.authorize(waiting)),
       handOffAll: ask(() => period().sharedLane.handOff()),
       markAll: ask(() => period().sharedLane.mark()),
@@ -66,7 +66,7 @@ export function bindReader(services: DeliveryServices) {
       lane: bindLane(services),
       inventory: bindInventory(services),
       survey: ask((of) => period().survey.make(of)),
-      hearConfirmations: listen((tell) => hearConfirmations(services, tell)),
+      hearConfirmations: listen((tell) => watchConfirmations(services, tell)),
     },
     actions: {
       forgetLane: (_, { member, end }) => {

@@ -7,11 +7,11 @@ import type { HowSettled } from './lane-state.ts';
 import { Upcoming } from './upcoming.ts';
 
 /** A slice as the lane gets it, with the confirmations that have arrived since. */
-export interface Taken {
+export interface SliceResult {
   readonly backlog: Backlog;
   /** Copies that were settled since reading began: DLV sequence → how. */
   readonly early: ReadonlyMap<number, HowSettled>;
-  /** The entries above `found.lookedTo`, as far as they were read and the window has room for them. */
+  /** The entries above `backlog.scannedTo`, as far as they were read and the window has room for them. */
   readonly upcoming: Upcoming;
 }
 
@@ -30,10 +30,10 @@ export class InventorySlice {
   #markedAt = 0;
   #upTo = 0;
   /** The first entry that was not handed off yet. */
-  #above: number | undefined;
+  #firstUnsent: number | undefined;
   /** The entries from there on that the window has room for. */
   readonly #upcoming: number[] = [];
-  #isCut = false;
+  #isTruncated = false;
   /** The entry at the mark has its copy and is older than the mark. No entry below it can still wait for a hand-off. */
   isMarkProven = false;
 
@@ -43,7 +43,7 @@ export class InventorySlice {
   }
 
   /** Returns false if the member has too many copies for a slice. */
-  takeCopy(copy: HeldCopy): boolean {
+  addCopy(copy: HeldCopy): boolean {
     this.#copies.push({ ...copy, channel: this.#interned(copy.channel) });
     const { entrySeq, post } = copy;
     this.#posts.set(entrySeq, (this.#posts.get(entrySeq) ?? post) === post ? post : Number.NaN);
@@ -58,7 +58,7 @@ export class InventorySlice {
   }
 
   /** Sets the lane's mark. Returns the sequence up to which the member's entries have to be read. */
-  marked(mark: LaneMark, markedAt: number): number {
+  setMark(mark: LaneMark, markedAt: number): number {
     this.#mark = mark;
     this.#markedAt = markedAt;
     this.#upTo = handedUpTo(mark, this.#copies);
@@ -73,12 +73,12 @@ export class InventorySlice {
     return isEven && handedTo === this.#upTo && this.#posts.has(handedTo) ? handedTo : 0;
   }
 
-  takeEntry(held: HeldEntry): boolean {
+  addEntry(held: HeldEntry): boolean {
     const { seq, storedAt, entry } = held;
     if (seq > this.#upTo) {
-      this.#above ??= seq;
+      this.#firstUnsent ??= seq;
       if (this.#upcoming.length < this.#window - this.#copies.length) this.#upcoming.push(seq);
-      else this.#isCut = true;
+      else this.#isTruncated = true;
       return true;
     }
     if (entry === undefined) this.#foreign.push(held);
@@ -95,8 +95,8 @@ export class InventorySlice {
   }
 
   /** INBOX was read above `skipped` and up to `readTo`. */
-  taken(skipped: number, readTo: number): Taken {
-    const lookedTo = this.#above === undefined ? readTo : this.#above - 1;
+  result(skipped: number, readTo: number): SliceResult {
+    const scannedTo = this.#firstUnsent === undefined ? readTo : this.#firstUnsent - 1;
     const backlog: Backlog = {
       copies: this.#copies,
       mark: this.#mark,
@@ -104,10 +104,10 @@ export class InventorySlice {
       entries: this.#entries,
       isMatched: (seq) => seq <= skipped || !this.#posts.has(seq),
       foreign: this.#foreign,
-      lookedTo,
-      more: this.#above !== undefined,
+      scannedTo,
+      more: this.#firstUnsent !== undefined,
     };
-    const knownTo = this.#isCut ? (this.#upcoming.at(-1) ?? lookedTo) : readTo;
+    const knownTo = this.#isTruncated ? (this.#upcoming.at(-1) ?? scannedTo) : readTo;
     return { backlog, early: this.early, upcoming: new Upcoming(this.#upcoming, knownTo) };
   }
 }

@@ -4,21 +4,21 @@
  * the backlog (docs/decisions/inventory.md).
  *
  * A member's slice is still valid when its lane takes it. Since `read` began, only two things can have changed, and
- * both are covered: copies were settled (`early`), and entries were stored above `found.lookedTo`. Everything else is
+ * both are covered: copies were settled (`early`), and entries were stored above `backlog.scannedTo`. Everything else is
  * changed only by the member's own lane, and every lane calls `take` before it does anything. Members therefore never
  * wait for an inventory: if something happens to one of them earlier, its lane reads for itself.
  */
 import type { Copies, Entries, HeldCopy, HeldEntry, PageOfAll, Rows, Silent } from '../ports.ts';
 import { memberOf } from './authorize.ts';
-import { InventorySlice, type Taken } from './inventory-slice.ts';
+import { InventorySlice, type SliceResult } from './inventory-slice.ts';
 import type { HowSettled } from './lane-state.ts';
 
 /** Messages in a page, of all members together. */
 const PAGE = 500;
 /** Reading one message costs the broker as much as searching past this many. */
-const SEARCHED = 24;
-/** Reading ahead stops after this many useless messages. Each useful one makes up for `SEARCHED` of them. */
-const TRIED = 2 * PAGE;
+const SCANS_PER_READ = 24;
+/** Reading ahead stops after this many useless messages. Each useful one makes up for `SCANS_PER_READ` of them. */
+const MAX_WASTED_READS = 2 * PAGE;
 
 export interface InventoryPorts {
   readonly entries: Entries;
@@ -28,10 +28,10 @@ export interface InventoryPorts {
   /** With fewer members than this, every lane reads for itself. */
   readonly inventoryFrom: number;
   /** Whether the member has a lane, which may change what the stores hold. */
-  readonly isLiving: (member: string) => boolean;
+  readonly isRunning: (member: string) => boolean;
 }
 
-type Handed = { type: 'round.taken' } | { type: 'round.void'; members: string[] };
+type HandOutResult = { type: 'round.taken' } | { type: 'round.void'; members: string[] };
 
 export class Inventory {
   readonly #ports: InventoryPorts;
@@ -45,17 +45,17 @@ export class Inventory {
    * Reads for the members that have no lane, and discards the previous round. `signal`: nobody needs the result now.
    */
   async read(members: readonly string[], signal: AbortSignal) {
-    const { isLiving, window } = this.#ports;
+    const { isRunning, window } = this.#ports;
     const round = new Round(
-      members.filter((key) => !isLiving(key)),
+      members.filter((key) => !isRunning(key)),
       window,
     );
     this.#round = round;
     signal.addEventListener('abort', () => this.#drop(round));
     try {
-      const isRead = await this.#lookThrough(round);
+      const isRead = await this.#scan(round);
       const left = [...round.leftOut, ...round.slices.keys()];
-      if (isRead) round.readTo = round.lookedTo;
+      if (isRead) round.readTo = round.scannedTo;
       return { type: isRead ? 'round.read' : 'round.unread', members: left } as const;
     } finally {
       if (round.readTo === undefined) this.#drop(round);
@@ -63,7 +63,7 @@ export class Inventory {
   }
 
   /** Resolves once all lanes have taken their slices, or once the slices have become invalid. */
-  async handOut(signal: AbortSignal): Promise<Handed> {
+  async handOut(signal: AbortSignal): Promise<HandOutResult> {
     const round = this.#round;
     if (round === undefined || round.slices.size === 0) return { type: 'round.taken' };
     signal.addEventListener('abort', () => this.#drop(round));
@@ -74,7 +74,7 @@ export class Inventory {
    * Reads copies, marks and entries, in this order, as a lane does. False: a read failed, or the round is no longer
    * useful.
    */
-  async #lookThrough(round: Round): Promise<boolean> {
+  async #scan(round: Round): Promise<boolean> {
     const { entries, copies, rows, inventoryFrom } = this.#ports;
     // As in `readBacklog`. If the barrier does not stand, every lane has to find out for itself.
     if ((await copies.barrier()).kind !== 'stands') return false;
@@ -84,7 +84,7 @@ export class Inventory {
     for await (const page of pagesOf(copies, 0, Number.POSITIVE_INFINITY)) {
       if (page.kind !== 'read' || !isWorthIt()) return false;
       for (const { key, held } of page.held) {
-        round.takeCopy(key, held);
+        round.addCopy(key, held);
         read.set(key, (read.get(key) ?? 0) + 1);
       }
     }
@@ -98,7 +98,7 @@ export class Inventory {
     for (const [i, [, slice]] of members.entries()) {
       const marked = marks[i];
       if (marked?.kind !== 'read') return false;
-      wanted = Math.max(wanted, slice.marked(marked.mark, marked.storedAt));
+      wanted = Math.max(wanted, slice.setMark(marked.mark, marked.storedAt));
     }
     const owed = await entries.counts({});
     if (owed.kind !== 'read') return false;
@@ -108,18 +108,18 @@ export class Inventory {
     for await (const page of pagesOf(entries, skipped, wanted)) {
       if (page.kind !== 'read' || !isWorthIt()) return false;
       const all = page.held;
-      const isOn = round.lookedTo >= wanted;
-      const next = all.filter(({ key, held }) => round.takeEntry(key, held));
-      if (isOn) wasted = Math.max(0, wasted + all.length - SEARCHED * next.length);
-      round.lookedTo = page.upTo;
-      if (round.lookedTo >= wanted && wasted >= TRIED) break;
+      const isOn = round.scannedTo >= wanted;
+      const next = all.filter(({ key, held }) => round.addEntry(key, held));
+      if (isOn) wasted = Math.max(0, wasted + all.length - SCANS_PER_READ * next.length);
+      round.scannedTo = page.upTo;
+      if (round.scannedTo >= wanted && wasted >= MAX_WASTED_READS) break;
     }
     if (skipped > 0) for (const [key, slice] of round.slices) round.keep(key, slice.isMarkProven);
     return true;
   }
 
   /** The slice of a member whose lane is about to recover its state. Undefined: the lane has to read the stores. */
-  take(key: string): Taken | undefined {
+  take(key: string): SliceResult | undefined {
     const round = this.#round;
     const slice = round?.slices.get(key);
     if (round === undefined || slice === undefined) return undefined;
@@ -129,11 +129,11 @@ export class Inventory {
       this.#drop(round);
       round.end({ type: 'round.taken' });
     }
-    return slice.taken(round.skipped, round.readTo);
+    return slice.result(round.skipped, round.readTo);
   }
 
   /** Remembers a settled copy for the member's lane. */
-  hear(key: string, copySeq: number, how: HowSettled): void {
+  noteSettled(key: string, copySeq: number, how: HowSettled): void {
     this.#round?.slices.get(key)?.early.set(copySeq, how);
   }
 
@@ -141,9 +141,9 @@ export class Inventory {
    * INBOX has just assigned this sequence. If the round had already read it, the store has lost data: the round is
    * invalid.
    */
-  given(seq: number): void {
+  noteAssigned(seq: number): void {
     const round = this.#round;
-    if (round === undefined || seq > round.lookedTo) return;
+    if (round === undefined || seq > round.scannedTo) return;
     this.#drop(round);
     round.end({ type: 'round.void', members: [...round.slices.keys()] });
   }
@@ -181,11 +181,11 @@ class Round {
   /** INBOX is read above this sequence. */
   skipped = 0;
   /** Highest INBOX sequence that was read. */
-  lookedTo = 0;
+  scannedTo = 0;
   /** The same, but only set once everything was read. */
   readTo: number | undefined;
-  end: (fact: Handed) => void = () => {};
-  readonly ended = new Promise<Handed>((end) => (this.end = end));
+  end: (fact: HandOutResult) => void = () => {};
+  readonly ended = new Promise<HandOutResult>((end) => (this.end = end));
 
   constructor(members: readonly string[], window: number) {
     this.slices = new Map(members.map((key) => [key, new InventorySlice(window)]));
@@ -203,21 +203,22 @@ class Round {
       if (wanted === 0) uneven.push(key);
       else first = Math.min(first, wanted);
     }
-    if (first <= PAGE || uneven.length >= SEARCHED || this.slices.size - uneven.length < Math.max(1, fewest)) return;
+    if (first <= PAGE || uneven.length >= SCANS_PER_READ || this.slices.size - uneven.length < Math.max(1, fewest))
+      return;
     for (const key of uneven) this.keep(key, false);
     this.skipped = first - 1;
-    this.lookedTo = this.skipped;
+    this.scannedTo = this.skipped;
   }
 
-  takeCopy(key: string, copy: HeldCopy): void {
-    this.keep(key, this.slices.get(key)?.takeCopy(copy));
+  addCopy(key: string, copy: HeldCopy): void {
+    this.keep(key, this.slices.get(key)?.addCopy(copy));
   }
 
   /** Returns true if the entry is one of those that the member's lane hands off next. */
-  takeEntry(key: string, entry: HeldEntry): boolean {
+  addEntry(key: string, entry: HeldEntry): boolean {
     const slice = this.slices.get(key);
     const known = slice?.ahead;
-    this.keep(key, slice?.takeEntry(entry));
+    this.keep(key, slice?.addEntry(entry));
     return slice?.ahead !== known;
   }
 

@@ -25,7 +25,7 @@ export class LaneState {
   /** The sizes of larger copies, by DLV sequence. Some may no longer be awaited. */
   readonly #sizes = new Map<number, number>();
   /** The size of the next copy, if it was not handed off because the member has as many bytes as it may. */
-  heldBack: number | undefined;
+  heldBackBytes: number | undefined;
   /** The lane is choosing a batch. */
   isChoosing = false;
   /** Copies that are foreign or no longer allowed. */
@@ -35,7 +35,7 @@ export class LaneState {
   /** Confirmations that the lane's machine has not counted yet. */
   unreported = 0;
   /** When the machine was last told of some, and how often in a row without a pause. */
-  told = { at: 0, times: 0 };
+  lastReport = { at: 0, times: 0 };
   /** The broker refused the shared lane's removal. That counts as the first attempt of the member's own lane. */
   isRemovalRefused = false;
   /** When a copy was last settled. */
@@ -49,18 +49,18 @@ export class LaneState {
   /** The entries above `after`, as far as they are known. */
   upcoming = new Upcoming();
   /** Entries that were stored while the lane reads the store. Undefined: it is not reading, or has missed some. */
-  heard: HeldEntry[] | undefined;
+  storedDuringRead: HeldEntry[] | undefined;
   mark: LaneMark = { handedTo: 0 };
   batch = NO_BATCH;
   /** A readable membership row of this member was written, or one was deleted, since the last look. */
-  isRowTold = false;
+  hasRowChanged = false;
 
   /** An entry of this member was stored. At most one window of entries is kept with the posts. */
   offer(entry: HeldEntry, window: number): void {
-    this.upcoming.add(this.upcoming.size < window && this.heldBack === undefined ? entry : entry.seq, window);
-    if (this.heard === undefined) return;
-    if (this.heard.length < window) this.heard.push(entry);
-    else this.heard = undefined;
+    this.upcoming.add(this.upcoming.size < window && this.heldBackBytes === undefined ? entry : entry.seq, window);
+    if (this.storedDuringRead === undefined) return;
+    if (this.storedDuringRead.length < window) this.storedDuringRead.push(entry);
+    else this.storedDuringRead = undefined;
   }
 
   /**
@@ -83,7 +83,7 @@ export class LaneState {
 
   /** Whether the lane has handed off all that it can, of what the writer has stored. */
   get isDrained(): boolean {
-    return this.upcoming.isAll && this.upcoming.size === 0 && !this.isChoosing && this.batch === NO_BATCH;
+    return this.upcoming.isComplete && this.upcoming.size === 0 && !this.isChoosing && this.batch === NO_BATCH;
   }
 
   /** The first sequence at which entries are withheld; `Infinity` if none are. */
@@ -92,17 +92,17 @@ export class LaneState {
   }
 
   /** Goes back to the withheld entries if one of the membership rows that they wait for may have become readable. */
-  lookAgain(): void {
-    if (this.isRowTold && this.withheldFrom <= this.after) {
+  retryWithheld(): void {
+    if (this.hasRowChanged && this.withheldFrom <= this.after) {
       this.after = this.withheldFrom - 1;
       this.forgetUpcoming();
     }
-    this.isRowTold = false;
+    this.hasRowChanged = false;
   }
 
   forgetUpcoming(): void {
     this.upcoming = new Upcoming();
-    this.heard = undefined;
+    this.storedDuringRead = undefined;
   }
 
   /** Handles a settled copy. Returns true if the lane knew it; otherwise it is remembered in `early`. */
@@ -121,7 +121,7 @@ export class LaneState {
    * Adds copies that were stored, and returns those that were already settled. All later copies have higher sequences,
    * so older records in `early` are dropped.
    */
-  await(copies: readonly HeldCopy[]): { seq: number; how: HowSettled }[] {
+  track(copies: readonly HeldCopy[]): { seq: number; how: HowSettled }[] {
     const settled: { seq: number; how: HowSettled }[] = [];
     for (const seq of this.#sizes.keys()) if (!this.awaiting.has(seq)) this.#sizes.delete(seq);
     for (const copy of copies) {

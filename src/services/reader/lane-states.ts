@@ -52,7 +52,7 @@ export class LaneStates {
   }
 
   /** The state of the member's running lane. */
-  living(key: string): LaneState | undefined {
+  running(key: string): LaneState | undefined {
     return this.#laneStates.get(key);
   }
 
@@ -68,7 +68,7 @@ export class LaneStates {
   }
 
   /** Whether a lane works for the member: its own, or the shared one. */
-  isLiving(key: string): boolean {
+  isRunning(key: string): boolean {
     return this.#laneStates.has(key) || this.#loans.has(key);
   }
 
@@ -101,7 +101,7 @@ export class LaneStates {
   }
 
   /** Resolves when the shared lane has ended what it does for the member; undefined if it does nothing. */
-  lent(key: string): Promise<void> | undefined {
+  whenReturned(key: string): Promise<void> | undefined {
     const loan = this.#loans.get(key);
     return loan && new Promise((wake) => loan.waiting.push(wake));
   }
@@ -120,8 +120,8 @@ export class LaneStates {
 
   /** Tells the member's lane, running, resting or still to start, about a stored entry. The lane keeps it, or only its sequence. */
   offer(key: string, entry: HeldEntry, window: number): void {
-    const living = this.#laneStates.get(key);
-    if (living !== undefined) return living.offer(entry, window);
+    const running = this.#laneStates.get(key);
+    if (running !== undefined) return running.offer(entry, window);
     if (!this.#resting.has(key)) {
       Object.assign(this.renew(key), { isNew: true, upcoming: new Upcoming([], Number.POSITIVE_INFINITY) });
       this.rest(key);
@@ -129,13 +129,13 @@ export class LaneStates {
     const resting = this.#resting.get(key);
     if (resting === undefined) return;
     // If the shared lane is reading the store, its page lacks this entry.
-    resting.lane.heard = undefined;
-    if (!resting.lane.upcoming.isAll) return;
-    const { awaiting, upcoming, heldBack } = resting.lane;
+    resting.lane.storedDuringRead = undefined;
+    if (!resting.lane.upcoming.isComplete) return;
+    const { awaiting, upcoming, heldBackBytes } = resting.lane;
     if (this.#restingEntries >= this.#limit.entries) return upcoming.close();
     const bytes = entry.post.length;
     const isFull =
-      heldBack !== undefined ||
+      heldBackBytes !== undefined ||
       awaiting.size + upcoming.size >= window ||
       this.#restingBytes + bytes > this.#limit.bytes;
     upcoming.add(isFull ? entry.seq : entry, window);
@@ -171,7 +171,7 @@ export class LaneStates {
     const lane = this.#laneStates.get(key);
     this.drop(key);
     if (lane === undefined || !this.hasRoomFor(lane)) return;
-    lane.upcoming.leavePosts();
+    lane.upcoming.dropPosts();
     if (this.#restingEntries + lane.upcoming.size > this.#limit.entries) lane.forgetUpcoming();
     lane.early.clear();
     lane.unreported = 0;
@@ -196,10 +196,10 @@ export class LaneStates {
 
   /** Handles a settled copy. Returns true if the member's lane, running or resting, was waiting for it. */
   settle(key: string, copySeq: number, how: HowSettled): boolean {
-    const living = this.#laneStates.get(key);
-    const lane = living ?? this.resting(key);
+    const running = this.#laneStates.get(key);
+    const lane = running ?? this.resting(key);
     const isKnown = lane?.settle(copySeq, how) ?? false;
-    if (isKnown && living !== undefined) living.unreported++;
+    if (isKnown && running !== undefined) running.unreported++;
     // A confirmation may overtake the answer to its hand-off.
     if (!isKnown && (lane?.batch.release.length ?? 0) === 0) this.invalidate(key);
     return isKnown;
@@ -208,20 +208,20 @@ export class LaneStates {
   /** True if the member's lane rests with a full window or at its bound in bytes. New entries then have to wait until a copy is confirmed. */
   isFull(key: string, window: number): boolean {
     const lane = this.#resting.get(key)?.lane;
-    return lane !== undefined && (lane.awaiting.size >= window || lane.heldBack !== undefined);
+    return lane !== undefined && (lane.awaiting.size >= window || lane.heldBackBytes !== undefined);
   }
 
   /**
    * A readable membership row of the member was written, or one was deleted. Returns true if the member's lane may have
    * waited for it.
    */
-  tellRow(key: string): boolean {
-    const living = this.#laneStates.get(key);
-    const working = living ?? this.#loans.get(key)?.lane;
-    if (working !== undefined) working.isRowTold = true;
+  noteRowChange(key: string): boolean {
+    const running = this.#laneStates.get(key);
+    const working = running ?? this.#loans.get(key)?.lane;
+    if (working !== undefined) working.hasRowChanged = true;
     const isWaiting = this.#resting.get(key)?.lane.mark.withheld !== undefined;
     if (isWaiting) this.invalidate(key);
-    return living !== undefined || isWaiting;
+    return running !== undefined || isWaiting;
   }
 
   /** Discards the state of a resting lane, because it may be out of date. The next lane reads the store. */

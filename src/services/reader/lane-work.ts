@@ -11,13 +11,13 @@ import type { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { Clock, Copies, Entries, HeldEntry, Journal, Rows, Silent } from '../ports.ts';
 import type { Tally } from '../tally.ts';
 import type { OwedCounts } from '../writer/owed.ts';
-import type { Attendance } from './attendance.ts';
-import { asJudged, memberOf, openJudge } from './authorize.ts';
+import { loadAuthorizer, memberOf, postRefOf } from './authorize.ts';
 import { readBacklog, toCopy } from './backlog.ts';
 import { type BodyPorts, postBytes, withPosts } from './bodies.ts';
 import type { Inventory } from './inventory.ts';
 import { type HowSettled, type LaneState, NO_BATCH } from './lane-state.ts';
 import type { LaneStates } from './lane-states.ts';
+import type { ReaderDemand } from './reader-demand.ts';
 import { Upcoming } from './upcoming.ts';
 
 export interface LanePorts extends BodyPorts {
@@ -29,11 +29,11 @@ export interface LanePorts extends BodyPorts {
   readonly clock: Clock;
   readonly inventory: Inventory;
   readonly window: number;
-  readonly attendance: Attendance;
+  readonly demand: ReaderDemand;
   readonly owed: OwedCounts;
   readonly index: Pick<RoutingIndex, 'acl'>;
   /** Has the member's lane look for entries to hand off. */
-  readonly owe: (member: string) => void;
+  readonly wakeLane: (member: string) => void;
   maxPayload(): number;
 }
 
@@ -68,46 +68,46 @@ export class LaneWork {
   /** Somebody else stored entries below this sequence, for unknown members: every lane has to read the store. */
   forgetAllUpcoming(seq: number): void {
     this.#laneStates.forgetAllUpcoming();
-    this.#ports.inventory.given(seq);
+    this.#ports.inventory.noteAssigned(seq);
   }
 
   /** Handles a settled copy. Returns true if the member's lane knew it. */
   settled({ key, copySeq, how }: { key: string; copySeq: number; how: HowSettled }): boolean {
     const isKnown = this.#laneStates.settle(key, copySeq, how);
-    this.#ports.inventory.hear(key, copySeq, how);
-    if (isKnown) this.#tellSettled(key, [{ seq: copySeq, how }]);
-    if (how === 'confirmed') this.#ports.attendance.confirmed(key);
-    if (this.#laneStates.known(key)?.heldBack !== undefined) this.#ports.owe(key);
+    this.#ports.inventory.noteSettled(key, copySeq, how);
+    if (isKnown) this.#logTerminated(key, [{ seq: copySeq, how }]);
+    if (how === 'confirmed') this.#ports.demand.confirmed(key);
+    if (this.#laneStates.known(key)?.heldBackBytes !== undefined) this.#ports.wakeLane(key);
     return isKnown;
   }
 
   /** Has the member's lane hand off what it may now. Returns false if no copy is to come. */
-  urge(key: string): boolean {
-    const { owed, index, window, owe } = this.#ports;
+  requestHandOff(key: string): boolean {
+    const { owed, index, window, wakeLane } = this.#ports;
     const lane = this.#laneStates.known(key);
     if (this.#refused.has(key) || index.acl(memberOf(key))?.kind !== 'grant') return false;
     if (lane !== undefined && (lane.awaiting.size >= window || lane.isDrained || this.#isAtBound(key, lane)))
       return false;
     const handed = lane === undefined ? 0 : lane.awaiting.size + lane.settled.length;
-    if (lane?.heldBack === undefined && owed.of(key) <= handed) return false;
-    owe(key);
+    if (lane?.heldBackBytes === undefined && owed.of(key) <= handed) return false;
+    wakeLane(key);
     return true;
   }
 
   #isAtBound(key: string, lane: LaneState): boolean {
-    if (lane.heldBack === undefined || lane.awaiting.size === 0) return false;
-    return !this.#ports.attendance.allows(key, lane.copyBytes + lane.heldBack, 1);
+    if (lane.heldBackBytes === undefined || lane.awaiting.size === 0) return false;
+    return !this.#ports.demand.allows(key, lane.copyBytes + lane.heldBackBytes, 1);
   }
 
   /** Whether all that the member is owed is in memory, fits into its window, and waits for nothing. */
   isUpToDate(key: string, lane: LaneState | undefined): boolean {
-    if (lane === undefined || lane.isNew || lane.heldBack !== undefined || this.#refused.has(key)) return false;
+    if (lane === undefined || lane.isNew || lane.heldBackBytes !== undefined || this.#refused.has(key)) return false;
     const { upcoming, awaiting, mark, refused } = lane;
     if (mark.withheld !== undefined || mark.givenUp !== undefined || refused.length > 0) return false;
-    return awaiting.size + upcoming.size <= this.#ports.window && upcoming.isAtHand;
+    return awaiting.size + upcoming.size <= this.#ports.window && upcoming.isInMemory;
   }
 
-  #tellSettled(member: string, settled: readonly { seq: number; how: HowSettled }[]): void {
+  #logTerminated(member: string, settled: readonly { seq: number; how: HowSettled }[]): void {
     for (const { seq, how } of settled)
       if (how === 'terminated') this.#ports.journal.tell('copies.terminated', { member, seq });
   }
@@ -119,19 +119,20 @@ export class LaneWork {
   async recover(key: string) {
     const { rows, tally, inventory } = this.#ports;
     const member = memberOf(key);
-    for (let lent = this.#laneStates.lent(key); lent !== undefined; lent = this.#laneStates.lent(key)) await lent;
-    const counted = inventory.take(key);
+    for (let loan = this.#laneStates.whenReturned(key); loan !== undefined; loan = this.#laneStates.whenReturned(key))
+      await loan;
+    const slice = inventory.take(key);
     const kept = this.#laneStates.resume(key);
     if (kept?.isNew === false) {
       tally.add('lanes.placed', 'kept');
       return resumed(kept);
     }
-    tally.add('lanes.placed', counted === undefined ? 'read' : 'counted');
+    tally.add('lanes.placed', slice === undefined ? 'read' : 'counted');
     const lane = this.#laneStates.renew(key);
     // Set before anything is awaited, so that it can be invalidated while the state is being recovered.
-    lane.upcoming = (counted ?? kept ?? lane).upcoming;
-    for (const [seq, how] of counted?.early ?? []) lane.settle(seq, how);
-    const backlog = counted?.backlog ?? (await readBacklog(this.#ports, member, lane));
+    lane.upcoming = (slice ?? kept ?? lane).upcoming;
+    for (const [seq, how] of slice?.early ?? []) lane.settle(seq, how);
+    const backlog = slice?.backlog ?? (await readBacklog(this.#ports, member, lane));
     if (backlog === undefined) return SILENT;
     const { mark, markedAt, entries, more } = backlog;
     for (const held of backlog.foreign) this.#tally('foreign', held);
@@ -147,24 +148,24 @@ export class LaneWork {
     lane.mark = { ...mark, handedTo: plan.handedTo, orphans: ours.length < all.length || undefined };
     if (plan.handedTo < mark.handedTo)
       this.#ports.journal.tell('lane.mark-ahead', { member: key, seq: plan.handedTo + 1 });
-    const judge = await openJudge(rows, member, all.map(asJudged));
-    if (judge.kind === 'silent') return SILENT;
-    if (judge.acl.kind === 'retired') return RETIRED;
+    const authorizer = await loadAuthorizer(rows, member, all.map(postRefOf));
+    if (authorizer.kind === 'silent') return SILENT;
+    if (authorizer.acl.kind === 'retired') return RETIRED;
     const firstWaiting = plan.waiting[0] ?? Number.POSITIVE_INFINITY;
-    lane.after = Math.min(backlog.lookedTo, firstWaiting - 1, lane.withheldFrom - 1);
+    lane.after = Math.min(backlog.scannedTo, firstWaiting - 1, lane.withheldFrom - 1);
     // The list starts above the waiting entries, so it cannot be used.
     if (plan.waiting.length > 0) lane.forgetUpcoming();
     lane.settled.push(...plan.settled);
-    const early = lane.await(ours);
-    this.#tellSettled(key, early);
+    const early = lane.track(ours);
+    this.#logTerminated(key, early);
     const confirmed = early.length;
-    lane.refused = [...foreign, ...all.filter((copy) => judge.disposition(asJudged(copy)).kind === 'refuse')];
+    lane.refused = [...foreign, ...all.filter((copy) => authorizer.disposition(postRefOf(copy)).kind === 'refuse')];
     const isWaiting = more || plan.waiting.length > 0;
-    if (judge.acl.kind === 'unknown' && isWaiting) return this.#verdict(member, lane);
+    if (authorizer.acl.kind === 'unknown' && isWaiting) return this.#extendGivenUp(member, lane);
     return {
       type: 'place.recovered',
       // Further entries may have been stored since the inventory was read.
-      waiting: isWaiting || counted !== undefined ? 1 : 0,
+      waiting: isWaiting || slice !== undefined ? 1 : 0,
       outstanding: ours.length - confirmed,
       settled: plan.settled.length + confirmed,
       refused: lane.refused.length,
@@ -176,7 +177,7 @@ export class LaneWork {
    * There is no ACL row. If an earlier lane gave up for that reason, its verdict still holds and now covers newer
    * entries.
    */
-  async #verdict(member: Member, lane: LaneState) {
+  async #extendGivenUp(member: Member, lane: LaneState) {
     const { entries, rows } = this.#ports;
     const { givenUp } = lane.mark;
     if (givenUp === undefined) return UNKNOWN;
@@ -190,19 +191,19 @@ export class LaneWork {
 
   async authorize(key: string, waiting: number) {
     const lane = this.#laneStates.of(key);
-    lane.lookAgain();
+    lane.retryWithheld();
     // A confirmation, a review or an announced read brings the lane back.
     if (this.#isAtBound(key, lane)) return { type: 'batch.empty', met: waiting } as const;
-    lane.heldBack = undefined;
+    lane.heldBackBytes = undefined;
     lane.isChoosing = true;
     try {
-      return await this.#choose(key, lane, waiting);
+      return await this.#chooseBatch(key, lane, waiting);
     } finally {
       lane.isChoosing = false;
     }
   }
 
-  async #choose(key: string, lane: LaneState, waiting: number) {
+  async #chooseBatch(key: string, lane: LaneState, waiting: number) {
     const { rows } = this.#ports;
     const member = memberOf(key);
     const next = await this.#next(member, lane);
@@ -216,25 +217,26 @@ export class LaneWork {
     const { withheld = [] } = lane.mark;
     // An entry at or below the mark that was neither copied nor withheld is newer than the mark: the store has assigned
     // its sequence again.
-    const anew = page.entries.find(
+    const reused = page.entries.find(
       ({ seq, entry }) => !copied.has(seq) && !isWithheld(withheld, { seq, channel: entry?.channel }),
     );
-    if (anew !== undefined && anew.seq <= lane.mark.handedTo) lane.mark = { ...lane.mark, handedTo: anew.seq - 1 };
+    if (reused !== undefined && reused.seq <= lane.mark.handedTo)
+      lane.mark = { ...lane.mark, handedTo: reused.seq - 1 };
     const handled = page.more ? 0 : waiting;
-    const judge = await openJudge(
+    const authorizer = await loadAuthorizer(
       rows,
       member,
       page.entries.flatMap(({ entry }) => entry ?? []),
     );
-    if (judge.kind === 'silent') return SILENT;
-    if (judge.acl.kind === 'retired') return RETIRED;
-    if (judge.acl.kind === 'unknown') return this.#verdict(member, lane);
+    if (authorizer.kind === 'silent') return SILENT;
+    if (authorizer.acl.kind === 'retired') return RETIRED;
+    if (authorizer.acl.kind === 'unknown') return this.#extendGivenUp(member, lane);
     const release: HeldEntry[] = [];
     const refused: number[] = [];
     const kept: HeldEntry[] = [];
-    for (const held of page.entries.map(judge.placed)) {
+    for (const held of page.entries.map(authorizer.withGeneration)) {
       if (copied.has(held.seq)) continue;
-      const verdict = held.entry === undefined ? 'foreign' : judge.disposition(held.entry).kind;
+      const verdict = held.entry === undefined ? 'foreign' : authorizer.disposition(held.entry).kind;
       if (verdict === 'withhold') kept.push(held);
       else if (verdict === 'release' && this.#fits(key, held)) release.push(held);
       else refused.push(held.seq);
@@ -255,7 +257,7 @@ export class LaneWork {
     const limit = Math.max(1, window - lane.awaiting.size);
     const { upcoming } = lane;
     while (upcoming.size > 0) {
-      const read = await this.#known(member, upcoming.first(limit));
+      const read = await this.#readKnown(member, upcoming.first(limit));
       if (read.kind === 'silent') return read;
       // The store has assigned sequences again, or the list was discarded meanwhile: it is no longer valid.
       if (read.kind === 'given-anew' || lane.upcoming !== upcoming) {
@@ -265,23 +267,23 @@ export class LaneWork {
       const fitting = this.#fitting(member, lane, read.entries);
       const beyond = read.entries[fitting.length];
       upcoming.dropTo(beyond === undefined ? read.readTo : beyond.seq - 1);
-      const more = upcoming.size > 0 || !upcoming.isAll;
+      const more = upcoming.size > 0 || !upcoming.isComplete;
       if (read.entries.length > 0) return { kind: 'read', entries: fitting, more };
     }
-    if (lane.upcoming.isAll) return { kind: 'read', entries: [], more: false };
-    lane.heard = [];
+    if (lane.upcoming.isComplete) return { kind: 'read', entries: [], more: false };
+    lane.storedDuringRead = [];
     const after = Math.max(lane.after, lane.upcoming.knownTo);
     let page: Next | Silent = await entries.page({ member, after, limit });
     if (page.kind === 'read') {
       const fitting = this.#fitting(member, lane, page.entries);
       page = { kind: 'read', entries: fitting, more: page.more || fitting.length < page.entries.length };
     }
-    if (page.kind === 'read' && !page.more && lane.heard !== undefined) {
+    if (page.kind === 'read' && !page.more && lane.storedDuringRead !== undefined) {
       const last = page.entries.at(-1)?.seq ?? after;
-      lane.upcoming = new Upcoming(lane.heard, Number.POSITIVE_INFINITY);
+      lane.upcoming = new Upcoming(lane.storedDuringRead, Number.POSITIVE_INFINITY);
       lane.upcoming.dropTo(last);
     }
-    lane.heard = undefined;
+    lane.storedDuringRead = undefined;
     return page;
   }
 
@@ -294,16 +296,16 @@ export class LaneWork {
       if (held.body !== undefined) loaded += postBytes(held);
       const size = copySize(postBytes(held), held.entry?.channel ?? '');
       bytes += size;
-      if (lane.awaiting.size + i === 0 || this.#ports.attendance.allows(key, bytes, i + 1)) continue;
-      lane.heldBack = size;
-      lane.upcoming.leavePosts();
+      if (lane.awaiting.size + i === 0 || this.#ports.demand.allows(key, bytes, i + 1)) continue;
+      lane.heldBackBytes = size;
+      lane.upcoming.dropPosts();
       return entries.slice(0, i);
     }
     return entries;
   }
 
   /** Reads entries that are known by sequence. Those that were removed in the meantime are left out. */
-  async #known(member: Member, known: { posts: HeldEntry[] } | { seqs: number[] }) {
+  async #readKnown(member: Member, known: { posts: HeldEntry[] } | { seqs: number[] }) {
     if ('seqs' in known) return this.#ports.entries.at({ member, seqs: known.seqs });
     const { posts } = known;
     return { kind: 'read', entries: posts, readTo: posts.at(-1)?.seq ?? 0 } as const;
@@ -339,10 +341,10 @@ export class LaneWork {
       return { type: 'store.refused', code: outcome.kind === 'refused' ? outcome.code : outcome.kind } as const;
     }
     this.#refused.delete(key);
-    this.#ports.attendance.handedOff(key, batch.length);
+    this.#ports.demand.handedOff(key, batch.length);
     const first = outcome.lastSeq - batch.length + 1;
-    const early = lane.await(batch.map(({ held }, i) => ({ ...held, seq: first + i })));
-    this.#tellSettled(key, early);
+    const early = lane.track(batch.map(({ held }, i) => ({ ...held, seq: first + i })));
+    this.#logTerminated(key, early);
     this.#ports.tally.add('copies.handed-off', '', batch.length);
     return { type: 'copies.stored', count: batch.length, confirmed: early.length } as const;
   }
@@ -397,4 +399,4 @@ const resumed = (lane: LaneState) =>
     ...preparedness(lane),
   }) as const;
 
-const preparedness = ({ upcoming }: LaneState): { prepared?: true } => (upcoming.isAtHand ? { prepared: true } : {});
+const preparedness = ({ upcoming }: LaneState): { prepared?: true } => (upcoming.isInMemory ? { prepared: true } : {});

@@ -9,7 +9,7 @@ import type { DataOf } from '../../domain/wire/rail.ts';
 import type { Shortfall } from '../../domain/wire/rows.ts';
 import type { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { Clock, Copies, Counts, Entries, Rows } from '../ports.ts';
-import { together } from '../writer/shortfalls.ts';
+import { mergeShortfalls } from '../writer/shortfalls.ts';
 import type { LaneStates } from './lane-states.ts';
 
 export interface OwedPorts {
@@ -54,7 +54,7 @@ export async function owedToAll(
 }
 
 /** Each listed member costs up to three requests to the broker. */
-const MOST_RANKED = 50;
+const MAX_RANKED = 50;
 
 /** The members with the most entries, among those with `search` in their principal or in one of their channels. */
 export async function rankMembers(ports: OwedPorts, search: string): Promise<Ranking | 'silent'> {
@@ -73,7 +73,7 @@ export async function rankMembers(ports: OwedPorts, search: string): Promise<Ran
   const fits = (text: string) => text.toLowerCase().includes(search.toLowerCase());
   const matching = all.filter(({ member, channels }) => fits(`${member.owner}.${member.actor}`) || channels.some(fits));
   const parkedOf = ({ key }: { key: string }) => owed.parked?.get(key) ?? 0;
-  const listed = matching.sort((a, b) => b.count + parkedOf(b) - a.count - parkedOf(a)).slice(0, MOST_RANKED);
+  const listed = matching.sort((a, b) => b.count + parkedOf(b) - a.count - parkedOf(a)).slice(0, MAX_RANKED);
   const members = await Promise.all(
     listed.map(async ({ key, member, channels }): Promise<MemberBacklog | 'silent'> => {
       const answer = await owedOf(ports, { member, owed, held, shortfall: short.get(key) });
@@ -106,7 +106,7 @@ function shortfalls({ index }: OwedPorts): Map<string, Shortfall> {
   for (const { member, row } of index.memberships()) {
     if (row.shortfall === undefined || !isOpen(row)) continue;
     const key = memberKey(member);
-    all.set(key, together(all.get(key), row.shortfall));
+    all.set(key, mergeShortfalls(all.get(key), row.shortfall));
   }
   return all;
 }

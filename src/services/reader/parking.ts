@@ -12,7 +12,7 @@ import { messageSchema, readJson, shaped } from '../../domain/wire/message.ts';
 import { type Note, PARKED_MAX, RETRIED, totalOf } from '../../domain/wire/parked.ts';
 import { type ArgsOf, type DataOf, HISTORY_DEFAULT, REPLY_FRAME } from '../../domain/wire/rail.ts';
 import type { Denied, EntryToStore, Parked, Refused, Rows, Silent } from '../ports.ts';
-import { openJudge } from './authorize.ts';
+import { loadAuthorizer } from './authorize.ts';
 import { withdrawParked } from './withdraw-parked.ts';
 
 export interface ParkingPorts {
@@ -77,16 +77,16 @@ export async function listParked(
 ): Promise<DataOf<'listParked'> | 'silent'> {
   const read = await ports.parked.page({ member, after, limit });
   if (read.kind === 'silent') return 'silent';
-  const judge = await openJudge(
+  const authorizer = await loadAuthorizer(
     ports.rows,
     member,
     read.posts.map(({ entry }) => entry),
   );
-  if (judge.kind === 'silent') return 'silent';
+  if (authorizer.kind === 'silent') return 'silent';
   const items: DataOf<'listParked'>['items'] = [];
   let room = ports.maxPayload() - REPLY_FRAME;
   for (const { key, parkedAt, entry, post, note } of read.posts) {
-    if (judge.disposition(entry).kind !== 'release') continue;
+    if (authorizer.disposition(entry).kind !== 'release') continue;
     const item = { key, seq: entry.seq, channel: entry.channel, parkedAt, ...note };
     const whole = { ...item, msg: shaped(messageSchema, readJson(post)) };
     room -= Buffer.byteLength(JSON.stringify(whole)) + 1;

@@ -15,7 +15,7 @@ import { type BodyPorts, withPosts } from './bodies.ts';
 import type { LaneState } from './lane-state.ts';
 
 /** Consumers that one survey checks. The next surveys check the others. */
-const LOOKS = 64;
+const CONSUMERS_PER_SURVEY = 64;
 
 const passedOver = (held: readonly HeldCopy[], { floor }: MemberConsumerInfo): HeldCopy[] =>
   held.filter(({ seq, entrySeq }) => entrySeq > 0 && seq <= floor);
@@ -24,7 +24,7 @@ const passedOver = (held: readonly HeldCopy[], { floor }: MemberConsumerInfo): H
  * Finds members whose consumers have passed over copies. A consumer settles a confirmed copy shortly before the stream
  * removes it. A member is therefore reported only if two checks in a row find too many copies.
  */
-export class Suspicions {
+export class PassedOverDetector {
   readonly #copies: Copies;
   #suspected: ReadonlySet<string> = new Set();
   #turn = 0;
@@ -36,24 +36,24 @@ export class Suspicions {
   /** `held`: number of copies by member. */
   async confirm(held: ReadonlyMap<string, number>): Promise<string[]> {
     const suspected = new Set<string>();
-    const sure: string[] = [];
-    const look = async (key: string) => {
+    const confirmed: string[] = [];
+    const check = async (key: string) => {
       const consumer = await this.#copies.consumerInfo({ member: memberOf(key) });
       if (consumer.kind !== 'read' || consumer.pending + consumer.unconfirmed >= (held.get(key) ?? 0)) return;
-      if (this.#suspected.has(key)) sure.push(key);
+      if (this.#suspected.has(key)) confirmed.push(key);
       else suspected.add(key);
     };
-    await Promise.all([...this.#due([...held.keys()])].map(look));
+    await Promise.all([...this.#due([...held.keys()])].map(check));
     this.#suspected = suspected;
-    return sure;
+    return confirmed;
   }
 
   #due(members: readonly string[]): Set<string> {
     const sorted = [...members].sort();
-    const from = sorted.length > LOOKS ? this.#turn % sorted.length : 0;
-    this.#turn = from + LOOKS;
+    const from = sorted.length > CONSUMERS_PER_SURVEY ? this.#turn % sorted.length : 0;
+    this.#turn = from + CONSUMERS_PER_SURVEY;
     const again = sorted.filter((key) => this.#suspected.has(key));
-    return new Set([...again, ...[...sorted.slice(from), ...sorted.slice(0, from)].slice(0, LOOKS)]);
+    return new Set([...again, ...[...sorted.slice(from), ...sorted.slice(0, from)].slice(0, CONSUMERS_PER_SURVEY)]);
   }
 }
 
@@ -97,7 +97,7 @@ export async function handOffAgain(
   if (stored.kind !== 'stored') return { kind: 'silent', why: `copies that were passed over: ${stored.kind}` };
   const first = stored.lastSeq - again.length + 1;
   const awaited = passed.filter(({ seq }) => lane.awaiting.delete(seq)).length;
-  const early = lane.await(again.map((each, i) => ({ ...each.held, seq: first + i })));
+  const early = lane.track(again.map((each, i) => ({ ...each.held, seq: first + i })));
   if ((await copies.remove({ seqs: [...old] })).kind !== 'removed')
     return { kind: 'silent', why: 'copies that were passed over are not removed' };
   tally.add('copies.passed-over', '', passed.length);

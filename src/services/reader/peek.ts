@@ -7,7 +7,7 @@ import { planLane } from '../../domain/reader/lane-plan.ts';
 import { messageSchema, readJson, shaped } from '../../domain/wire/message.ts';
 import { type DataOf, REPLY_FRAME } from '../../domain/wire/rail.ts';
 import type { HeldEntry, Silent } from '../ports.ts';
-import { openJudge } from './authorize.ts';
+import { loadAuthorizer } from './authorize.ts';
 import { type BodyPorts, postBytes, withPosts } from './bodies.ts';
 import type { OwedPorts } from './owed-answers.ts';
 
@@ -38,15 +38,15 @@ export async function peekPending(
     fitting.map(({ body, ...held }) => (body && pending.has(held.seq) ? { ...held, body } : held)),
   );
   if (whole.kind === 'silent') return 'silent';
-  const judge = await openJudge(
+  const authorizer = await loadAuthorizer(
     ports.rows,
     member,
     read.entries.flatMap(({ entry }) => entry ?? []),
   );
-  if (judge.kind === 'silent') return 'silent';
+  if (authorizer.kind === 'silent') return 'silent';
   let room = maxPayload - REPLY_FRAME;
-  for (const { seq, entry, post } of whole.entries.map(judge.placed)) {
-    const isShown = entry !== undefined && pending.has(seq) && judge.disposition(entry).kind === 'release';
+  for (const { seq, entry, post } of whole.entries.map(authorizer.withGeneration)) {
+    const isShown = entry !== undefined && pending.has(seq) && authorizer.disposition(entry).kind === 'release';
     const msg = isShown ? shaped(messageSchema, readJson(post)) : undefined;
     if (entry !== undefined && msg !== undefined) {
       const item = { seq: entry.seq, msg, delivered: pending.get(seq) === true };

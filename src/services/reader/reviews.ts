@@ -10,7 +10,7 @@ export interface ReviewAnswer {
   readonly removed: number;
 }
 
-export interface ReviewOf {
+export interface ReviewScope {
   readonly channel?: string;
   readonly generation?: number;
   readonly again?: boolean;
@@ -31,7 +31,7 @@ export class ReviewRequest {
   readonly settle: (answer: ReviewAnswer) => void;
   readonly refuse: (error: Error) => void;
 
-  constructor(of: ReviewOf & { settle: (answer: ReviewAnswer) => void; refuse: (error: Error) => void }) {
+  constructor(of: ReviewScope & { settle: (answer: ReviewAnswer) => void; refuse: (error: Error) => void }) {
     this.channel = of.channel;
     this.again = of.again ?? false;
     this.purged = of.purged;
@@ -50,7 +50,7 @@ export class Reviews {
   readonly #requests = new Map<string, ReviewRequest[]>();
 
   /** Resolves when the member's lane has made the review; rejects if the review is refused. */
-  ask(key: string, of: ReviewOf): Promise<ReviewAnswer> {
+  ask(key: string, of: ReviewScope): Promise<ReviewAnswer> {
     return new Promise((settle, refuse) => {
       const request = new ReviewRequest({ ...of, settle, refuse });
       this.#requests.set(key, [...this.of(key), request]);

@@ -20,7 +20,7 @@ export interface SharedPorts {
 type Due = 'entries.arrived' | 'copies.confirmed';
 
 /** A member of the present step. `hasSettled`: the step has refused entries, or met early confirmations. */
-interface Taken {
+interface StepMember {
   readonly key: string;
   hasCopies: boolean;
   hasMore: boolean;
@@ -30,14 +30,14 @@ interface Taken {
 export class SharedWork {
   readonly #ports: SharedPorts;
   readonly #due = { 'entries.arrived': new Set<string>(), 'copies.confirmed': new Set<string>() };
-  #step: Taken[] = [];
+  #step: StepMember[] = [];
   #listener: ((due: Due) => void) | undefined;
 
   constructor(ports: SharedPorts) {
     this.#ports = ports;
   }
 
-  hear(listener: (due: Due) => void): Stoppable {
+  subscribe(listener: (due: Due) => void): Stoppable {
     this.#listener = listener;
     return {
       stop: async () => {
@@ -78,11 +78,11 @@ export class SharedWork {
       else this.#step.push({ key, hasCopies: false, hasMore: false, hasSettled: false });
     }
     const handled = due.size > 0 ? 0 : waiting;
-    await this.#each(behind, async (taken) => {
-      const fact = await lanes.authorize(taken.key, 1);
+    await this.#each(behind, async (member) => {
+      const fact = await lanes.authorize(member.key, 1);
       if (fact.type === 'batch.empty') return 'done';
       if (fact.type !== 'batch.authorized') return 'failed';
-      Object.assign(taken, { hasCopies: fact.release > 0, hasMore: fact.met === 0, hasSettled: fact.refuse > 0 });
+      Object.assign(member, { hasCopies: fact.release > 0, hasMore: fact.met === 0, hasSettled: fact.refuse > 0 });
       return 'next';
     });
     return { type: 'batches.authorized', count: this.#step.length, met: handled, behind } as const;
@@ -90,11 +90,11 @@ export class SharedWork {
 
   async handOff() {
     const behind: string[] = [];
-    await this.#each(behind, async (taken) => {
-      if (!taken.hasCopies) return 'next';
-      const fact = await this.#ports.lanes.handOff(taken.key);
+    await this.#each(behind, async (member) => {
+      if (!member.hasCopies) return 'next';
+      const fact = await this.#ports.lanes.handOff(member.key);
       if (fact.type !== 'copies.stored') return 'failed';
-      taken.hasSettled ||= fact.confirmed > 0;
+      member.hasSettled ||= fact.confirmed > 0;
       return 'next';
     });
     return { type: 'copies.stored', behind } as const;
@@ -143,7 +143,7 @@ export class SharedWork {
   }
 
   /** Does the work for every member of the step. After a failure it is unknown what is stored: a lane has to find out. */
-  async #each(behind: string[], work: (taken: Taken) => Promise<'next' | 'done' | 'failed'>): Promise<void> {
+  async #each(behind: string[], work: (member: StepMember) => Promise<'next' | 'done' | 'failed'>): Promise<void> {
     const { laneStates } = this.#ports;
     const outcomes = await Promise.all(this.#step.map(work));
     this.#step = this.#step.filter(({ key }, i) => {

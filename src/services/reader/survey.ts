@@ -4,8 +4,8 @@
  */
 import type { Copies, Entries, Journal } from '../ports.ts';
 import type { Tally } from '../tally.ts';
-import { Suspicions } from './passed-over.ts';
-import type { SpentBodies } from './spent-bodies.ts';
+import type { BodyCollector } from './body-collector.ts';
+import { PassedOverDetector } from './passed-over.ts';
 
 export interface SurveyPorts {
   readonly entries: Entries;
@@ -18,10 +18,10 @@ export interface SurveyPorts {
   /** With fewer members than this, every lane reads for itself. */
   readonly inventoryFrom: number;
   /** Whether the member has a lane. */
-  readonly isLiving: (member: string) => boolean;
+  readonly isRunning: (member: string) => boolean;
   /** How many copies the member has, if its lane holds further ones back for their size. */
   readonly boundedAt: (member: string) => number | undefined;
-  readonly bodies: Pick<SpentBodies, 'survey'>;
+  readonly bodies: Pick<BodyCollector, 'survey'>;
   /** The member's consumer has passed over copies: the member's lane has to check them. */
   readonly passedOver: (member: string) => void;
   /** Has the member's lane check what the member may still get. */
@@ -30,15 +30,15 @@ export interface SurveyPorts {
 
 export class Survey {
   readonly #ports: SurveyPorts;
-  readonly #suspicions: Suspicions;
+  readonly #passedOver: PassedOverDetector;
   /** Members for whom the last survey found something to do. */
   #behind: ReadonlySet<string> = new Set();
   /** The numbers of entries and copies that a member had when it was last reported. */
-  #sent = new Map<string, string>();
+  #reportedCounts = new Map<string, string>();
 
   constructor(ports: SurveyPorts) {
     this.#ports = ports;
-    this.#suspicions = new Suspicions(ports.copies);
+    this.#passedOver = new PassedOverDetector(ports.copies);
   }
 
   /**
@@ -62,41 +62,42 @@ export class Survey {
     this.#ports.bodies.survey({ all, isAny: owed.hasBodies === true });
     // Their grants may have changed while no daemon ran.
     if (all) for (const key of owed.parked?.keys() ?? []) this.#ports.review(key);
-    const named: { key: string; owed: number; messages: number }[] = [];
+    const selected: { key: string; owed: number; messages: number }[] = [];
     const behind = new Set<string>();
-    const sent = new Map<string, string>();
+    const reportedCounts = new Map<string, string>();
     for (const key of new Set([...owed.counts.keys(), ...held.counts.keys()])) {
       const [entriesNow, copiesNow] = [owed.counts.get(key) ?? 0, held.counts.get(key) ?? 0];
-      const figure = `${entriesNow}/${copiesNow}`;
+      const counts = `${entriesNow}/${copiesNow}`;
       const isFull = (copiesNow >= window || copiesNow === this.#ports.boundedAt(key)) && entriesNow > copiesNow;
       const isBehind = entriesNow !== copiesNow && !isFull;
       if (isBehind) behind.add(key);
-      const isKnown = this.#sent.get(key) === figure;
-      const isNamed = all || (isBehind && this.#behind.has(key) && !isKnown);
-      if (isNamed)
-        named.push({ key, owed: entriesNow, messages: Math.min(Math.max(entriesNow, copiesNow), 2 * window) });
-      if (isNamed || isKnown) sent.set(key, figure);
+      const isKnown = this.#reportedCounts.get(key) === counts;
+      const isSelected = all || (isBehind && this.#behind.has(key) && !isKnown);
+      if (isSelected)
+        selected.push({ key, owed: entriesNow, messages: Math.min(Math.max(entriesNow, copiesNow), 2 * window) });
+      if (isSelected || isKnown) reportedCounts.set(key, counts);
     }
-    named.sort((a, b) => a.owed - b.owed);
-    for (const { key } of named) invalidate(key);
+    selected.sort((a, b) => a.owed - b.owed);
+    for (const { key } of selected) invalidate(key);
     this.#behind = behind;
-    this.#sent = sent;
-    if (all) return this.#forAll(named);
-    for (const key of await this.#suspicions.confirm(held.counts)) this.#ports.passedOver(key);
-    return { type: 'survey.made', members: named.map(({ key }) => key) } as const;
+    this.#reportedCounts = reportedCounts;
+    if (all) return this.#forAll(selected);
+    for (const key of await this.#passedOver.confirm(held.counts)) this.#ports.passedOver(key);
+    return { type: 'survey.made', members: selected.map(({ key }) => key) } as const;
   }
 
   /** Many members without a lane are only counted, because the stores are then read once for all of them. */
-  #forAll(named: readonly { key: string; messages: number }[]) {
-    const { inventoryFrom, isLiving } = this.#ports;
-    const counted = named.filter(({ key }) => !isLiving(key)).map(({ key, messages }) => ({ key, messages }));
-    if (counted.length < inventoryFrom) return { type: 'survey.made', members: named.map(({ key }) => key) } as const;
-    return { type: 'survey.counted', members: named.map(({ key }) => key).filter(isLiving), counted } as const;
+  #forAll(selected: readonly { key: string; messages: number }[]) {
+    const { inventoryFrom, isRunning } = this.#ports;
+    const counted = selected.filter(({ key }) => !isRunning(key)).map(({ key, messages }) => ({ key, messages }));
+    if (counted.length < inventoryFrom)
+      return { type: 'survey.made', members: selected.map(({ key }) => key) } as const;
+    return { type: 'survey.counted', members: selected.map(({ key }) => key).filter(isRunning), counted } as const;
   }
 
   /** The member's lane has ended. The next survey reports the member again if necessary, even with the same numbers. */
   forget(member: string): void {
-    this.#sent.delete(member);
+    this.#reportedCounts.delete(member);
   }
 
   /** Removes messages on subjects that name no member. The daemon never writes there, so they are forged. */

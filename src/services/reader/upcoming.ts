@@ -7,14 +7,14 @@ import { inBatches } from '../../domain/wire/batches.ts';
 import type { HeldEntry } from '../ports.ts';
 
 /** Entries that are remembered for a lane, in windows. */
-const WINDOWS = 16;
+const MAX_WINDOWS = 16;
 
 export class Upcoming {
   /** Ascending. Either the entry with its post, or only its sequence; it is then read when it is needed. */
   #entries: (HeldEntry | number)[];
   #knownTo: number;
   /** The lane has looked at everything up to this sequence. */
-  #lookedTo = 0;
+  #scannedTo = 0;
 
   /** @param knownTo The list is complete up to this sequence. `Infinity`: it is complete, and new entries are added. */
   constructor(entries: readonly (HeldEntry | number)[] = [], knownTo = 0) {
@@ -36,13 +36,13 @@ export class Upcoming {
     return this.#knownTo;
   }
   /** Whether the list has every entry of the member that the lane has not looked at. */
-  get isAll(): boolean {
+  get isComplete(): boolean {
     return this.#knownTo === Number.POSITIVE_INFINITY;
   }
 
   /** Whether the lane can hand off all of them without reading the store. */
-  get isAtHand(): boolean {
-    return this.isAll && this.#entries.every((entry) => typeof entry !== 'number');
+  get isInMemory(): boolean {
+    return this.isComplete && this.#entries.every((entry) => typeof entry !== 'number');
   }
 
   /**
@@ -50,8 +50,8 @@ export class Upcoming {
    * this and all later entries from the store.
    */
   add(entry: HeldEntry | number, window: number): void {
-    if (!this.isAll || seqOf(entry) <= this.#lookedTo) return;
-    if (this.size < WINDOWS * window) this.#entries.push(entry);
+    if (!this.isComplete || seqOf(entry) <= this.#scannedTo) return;
+    if (this.size < MAX_WINDOWS * window) this.#entries.push(entry);
     else this.close();
   }
 
@@ -77,13 +77,13 @@ export class Upcoming {
 
   /** The lane has looked at everything up to this sequence. */
   dropTo(seq: number): void {
-    this.#lookedTo = Math.max(this.#lookedTo, seq);
+    this.#scannedTo = Math.max(this.#scannedTo, seq);
     const beyond = this.#entries.findIndex((entry) => seqOf(entry) > seq);
     this.#entries.splice(0, beyond < 0 ? this.size : beyond);
   }
 
   /** Keeps the sequences, but not the posts. */
-  leavePosts(): void {
+  dropPosts(): void {
     this.#entries = this.seqs;
   }
 }

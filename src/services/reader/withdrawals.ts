@@ -6,7 +6,7 @@ import type { Member } from '../../domain/names.ts';
 import type { Copies, Entries, HeldCopy, Journal, Parked, Rows } from '../ports.ts';
 import type { Tally } from '../tally.ts';
 import type { OwedCounts } from '../writer/owed.ts';
-import { asJudged, memberOf, openJudge } from './authorize.ts';
+import { loadAuthorizer, memberOf, postRefOf } from './authorize.ts';
 import type { BodyPorts } from './bodies.ts';
 import type { LaneStates } from './lane-states.ts';
 import { handOffAgain } from './passed-over.ts';
@@ -24,7 +24,7 @@ export interface WithdrawalPorts extends BodyPorts {
   readonly tally: Tally;
   readonly journal: Journal;
   /** Has the member's lane look for entries to hand off. */
-  readonly owe: (member: string) => void;
+  readonly wakeLane: (member: string) => void;
 }
 
 const NOTHING_AGAIN = { kind: 'done', fewer: 0, settled: 0 } as const;
@@ -92,13 +92,13 @@ export class Withdrawals {
     const there = new Set(held.copies.map((copy) => copy.seq));
     const missed = held.damaged ? [] : [...lane.awaiting.keys()].filter((seq) => !there.has(seq));
     for (const seq of missed) lane.settle(seq, 'confirmed');
-    const judge = await openJudge(rows, member, held.copies.map(asJudged));
-    if (judge.kind === 'silent') return SILENT;
-    if (judge.acl.kind === 'retired') return RETIRED;
+    const authorizer = await loadAuthorizer(rows, member, held.copies.map(postRefOf));
+    if (authorizer.kind === 'silent') return SILENT;
+    if (authorizer.acl.kind === 'retired') return RETIRED;
     const refused = held.copies.filter(
       (copy) =>
         copy.entrySeq === 0 ||
-        judge.disposition(asJudged(copy)).kind === 'refuse' ||
+        authorizer.disposition(postRefOf(copy)).kind === 'refuse' ||
         requests.some((request) => request.closes(copy) || request.purged?.hasCopy(copy)),
     );
     // This has to happen before the copies are removed: the broker reports purged copies as terminated, which must not
@@ -113,8 +113,8 @@ export class Withdrawals {
     if (!(await this.#takeBack(member, held.copies, refused))) return SILENT;
     lane.refused = [];
     // There may be room now, or another entry may be the next.
-    if (lane.heldBack !== undefined) this.#ports.owe(key);
-    lane.heldBack = undefined;
+    if (lane.heldBackBytes !== undefined) this.#ports.wakeLane(key);
+    lane.heldBackBytes = undefined;
     tally.add('copies.withdrawn', '', refused.length);
     // Includes what an earlier attempt has withdrawn.
     const taken = new Map(requests.flatMap((request) => [...request.taken]));
@@ -138,7 +138,8 @@ export class Withdrawals {
     if (again.kind === 'silent') return SILENT;
     for (const request of requests) {
       // Without an ACL row nobody can say what a changed grant still covers. The answer waits until there is one.
-      if (request.channel === undefined && !request.again && !request.purged && judge.acl.kind === 'unknown') continue;
+      if (request.channel === undefined && !request.again && !request.purged && authorizer.acl.kind === 'unknown')
+        continue;
       const ofChannel = [...taken.values()].filter((channel) => channel === request.channel).length;
       const counted = request.channel === undefined ? taken.size : Math.max(ofChannel, request.removed);
       const ofParked = parked.filter((channel) => channel === (request.channel ?? channel)).length;

@@ -9,9 +9,9 @@ import { type AclState, type MemberRow, mayRead } from '../../domain/wire/rows.t
 import { readMemberRowKey } from '../../domain/wire/subjects.ts';
 import type { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { Clock, Entries, EntryToStore, Posts, Rows } from '../ports.ts';
-import type { Attendance } from '../reader/attendance.ts';
+import type { ReaderDemand } from '../reader/reader-demand.ts';
 import type { ReviewAnswer } from '../reader/reviews.ts';
-import type { Copier } from '../writer/copier.ts';
+import type { EntryWriter } from '../writer/entry-writer.ts';
 import type { FanoutWork } from '../writer/fanout-work.ts';
 import { StoredBefore } from '../writer/stored-before.ts';
 
@@ -21,15 +21,15 @@ export interface MembershipPorts {
   readonly entries: Entries;
   readonly index: RoutingIndex;
   readonly fanout: Pick<FanoutWork, 'position' | 'entriesFor' | 'settledTo'>;
-  readonly copier: Copier;
-  readonly attendance: Pick<Attendance, 'isBounded'>;
+  readonly entryWriter: EntryWriter;
+  readonly demand: Pick<ReaderDemand, 'isBounded'>;
   readonly clock: Clock;
   /** Identifies this daemon in the rows that it writes. */
   readonly writerIdentity: string;
   /** Has the member's lane review its copies, and waits for the result. */
   review(of: { member: string; channel: string; generation: number }): Promise<ReviewAnswer>;
   /** Reports that the member has new entries. */
-  owe(member: string): void;
+  wakeLane(member: string): void;
 }
 
 const SILENT = { type: 'broker.silent' } as const;
@@ -82,7 +82,7 @@ export class MembershipWork {
         state: 'pending',
         joinCursor: frontier.seq,
         generation,
-        bounded: this.#ports.attendance.isBounded(principalOf(member)) || undefined,
+        bounded: this.#ports.demand.isBounded(principalOf(member)) || undefined,
         writerIdentity: this.#ports.writerIdentity,
         updatedAt: this.#ports.clock.now().wallMs,
       };
@@ -110,7 +110,7 @@ export class MembershipWork {
    */
   async catchUp(key: string, joinCursor: number) {
     const { channel, member } = parseKey(key);
-    const { posts, fanout, copier } = this.#ports;
+    const { posts, fanout, entryWriter } = this.#ports;
     const upTo = fanout.position;
     if (upTo <= joinCursor) return { type: 'copies.complete', copies: 0 } as const;
     const only = memberKey(member);
@@ -121,7 +121,8 @@ export class MembershipWork {
     const read = await posts.range({ channel, after: joinCursor, upTo }, async (page) => {
       const entries: EntryToStore[] = page.flatMap((post) => fanout.entriesFor(post, only));
       recalled ??= await before.readMember(this.#ports.entries, member, joinCursor);
-      const stored = recalled.kind === 'silent' ? recalled : await copier.store(copier.missing(entries, before));
+      const stored =
+        recalled.kind === 'silent' ? recalled : await entryWriter.store(entryWriter.missing(entries, before));
       if (stored.kind !== 'stored') {
         refusedBy = stored.kind;
         return false;
@@ -130,7 +131,7 @@ export class MembershipWork {
       return true;
     });
     if (read.kind === 'silent' || refusedBy !== undefined) return SILENT;
-    if (copies > 0) this.#ports.owe(only);
+    if (copies > 0) this.#ports.wakeLane(only);
     if (read.first > joinCursor + 1) return { type: 'retention.ate', first: read.first } as const;
     return { type: 'copies.complete', copies } as const;
   }

@@ -13,13 +13,13 @@ export function bindFanout({ period, journal }: DeliveryServices) {
           : { type: 'posts.unopened', message: opened.why };
       }),
       hearPosts: listen((tell) =>
-        period().fanout.hear({
+        period().fanout.subscribe({
           waiting: (count) => tell({ type: 'posts.waiting', count }),
           lost: (why) => tell({ type: 'posts.lost', why }),
         }),
       ),
       auditPosts: ask(async () =>
-        (await period().fanout.look()).kind === 'looked' ? { type: 'posts.audited' } : { type: 'broker.silent' },
+        (await period().fanout.audit()).kind === 'looked' ? { type: 'posts.audited' } : { type: 'broker.silent' },
       ),
       routeRound: ask(async ({ waiting }) => {
         if (period().fanout.defers()) return { type: 'round.deferred' };

@@ -8,22 +8,22 @@
  */
 import type { ConsumerInfo, DeliveredPost, Posts, Silent } from '../ports.ts';
 
-/** Posts that one `look` reads at most. */
-const LOOK = 1_000;
+/** Posts that one `findMissing` reads at most. */
+const AUDIT_LIMIT = 1_000;
 
 export class EarlyPosts {
   /** Read early and not stored yet; with the broker's delivery, if it has arrived in the meantime. */
   readonly #waiting = new Map<number, DeliveredPost | undefined>();
   /** Read early, stored and acknowledged. The broker's delivery may still arrive. */
-  readonly #copied = new Set<number>();
+  readonly #stored = new Set<number>();
   /** Acknowledged, and no delivery is expected. Kept until the consumer's floor has passed them. */
   readonly #acknowledged = new Set<number>();
   /** Above this sequence only this daemon acknowledges posts, so it knows exactly which ones are missing. */
-  #ours = 0;
+  #ownAbove = 0;
 
   /** Called when the writer opens. Returns the posts that were delivered but not acknowledged, if identifiable. */
   async open(posts: Posts, consumer: ConsumerInfo): Promise<{ kind: 'read'; posts: DeliveredPost[] } | Silent> {
-    this.#ours = consumer.position;
+    this.#ownAbove = consumer.position;
     if (consumer.unsettled === 0) return { kind: 'read', posts: [] };
     const read = await posts.between({ after: consumer.floor, upTo: consumer.position });
     if (read.kind === 'silent') return read;
@@ -32,21 +32,21 @@ export class EarlyPosts {
   }
 
   /** Called regularly. Returns posts that may have been lost on the way since. `buffer`: the posts that did arrive. */
-  async look(posts: Posts, consumer: ConsumerInfo, buffer: readonly DeliveredPost[]): Promise<DeliveredPost[]> {
-    for (const settled of [this.#acknowledged, this.#copied]) {
+  async findMissing(posts: Posts, consumer: ConsumerInfo, buffer: readonly DeliveredPost[]): Promise<DeliveredPost[]> {
+    for (const settled of [this.#acknowledged, this.#stored]) {
       for (const seq of settled) if (seq <= consumer.floor) settled.delete(seq);
     }
-    const after = Math.max(consumer.floor, this.#ours);
+    const after = Math.max(consumer.floor, this.#ownAbove);
     if (consumer.unsettled === 0 || consumer.position <= after || this.#knows(after + 1, buffer)) return [];
-    const read = await posts.between({ after, upTo: Math.min(consumer.position, after + LOOK) });
+    const read = await posts.between({ after, upTo: Math.min(consumer.position, after + AUDIT_LIMIT) });
     return read.kind === 'silent' ? [] : read.posts;
   }
 
   /** Adds the posts that are not known here to the buffer, and returns it in ascending order. */
-  join(buffer: readonly DeliveredPost[], read: readonly DeliveredPost[]): DeliveredPost[] {
+  merge(buffer: readonly DeliveredPost[], read: readonly DeliveredPost[]): DeliveredPost[] {
     const inFlight = new Set(buffer.map((post) => post.seq));
     const missing = read.filter(
-      ({ seq }) => !inFlight.has(seq) && !this.#copied.has(seq) && !this.#acknowledged.has(seq),
+      ({ seq }) => !inFlight.has(seq) && !this.#stored.has(seq) && !this.#acknowledged.has(seq),
     );
     for (const { seq } of missing) this.#waiting.set(seq, undefined);
     return [...buffer, ...missing].sort((a, b) => a.seq - b.seq);
@@ -58,12 +58,12 @@ export class EarlyPosts {
   }
 
   #knows(seq: number, buffer: readonly DeliveredPost[]): boolean {
-    return this.#acknowledged.has(seq) || this.#copied.has(seq) || buffer.some((post) => post.seq === seq);
+    return this.#acknowledged.has(seq) || this.#stored.has(seq) || buffer.some((post) => post.seq === seq);
   }
 
   /** Handles a delivery. Returns true if its post was read early; it is then acknowledged here, or with its round. */
-  meets(posts: Posts, post: DeliveredPost): boolean {
-    if (this.#copied.delete(post.seq)) {
+  absorb(posts: Posts, post: DeliveredPost): boolean {
+    if (this.#stored.delete(post.seq)) {
       this.#acknowledged.add(post.seq);
       posts.settle({ posts: [post] });
       return true;
@@ -79,7 +79,7 @@ export class EarlyPosts {
       const delivered = this.#waiting.get(post.seq);
       const isStillToCome = this.#waiting.has(post.seq) && delivered === undefined;
       this.#waiting.delete(post.seq);
-      (isStillToCome ? this.#copied : this.#acknowledged).add(post.seq);
+      (isStillToCome ? this.#stored : this.#acknowledged).add(post.seq);
       return delivered ?? post;
     });
   }

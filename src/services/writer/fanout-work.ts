@@ -10,12 +10,12 @@ import type {
   Stoppable,
   StoredPost,
 } from '../ports.ts';
-import type { Copier } from './copier.ts';
 import { EarlyPosts } from './early-posts.ts';
+import type { EntryWriter } from './entry-writer.ts';
 import type { OwedCounts } from './owed.ts';
 import type { Quota } from './quota.ts';
 import { type Gap, RetentionLosses } from './retention-losses.ts';
-import { type Remark, type Routed, type RoutingPorts, routePost } from './route-post.ts';
+import { type DeferredReport, type Routed, type RoutingPorts, routePost } from './route-post.ts';
 import { StoredBefore } from './stored-before.ts';
 
 export interface FanoutPorts extends RoutingPorts {
@@ -24,25 +24,25 @@ export interface FanoutPorts extends RoutingPorts {
   readonly rows: Rows;
   readonly clock: Clock;
   readonly batchSize: number;
-  readonly copier: Copier;
+  readonly entryWriter: EntryWriter;
   readonly owed: OwedCounts;
   readonly quota: Quota;
   /** How many of the member's entries only wait for their removal. */
   readonly settled: (member: string) => number;
   /** Resolves once every ACL row that existed at the call is in the index. */
-  readonly grantsTold: () => Promise<{ kind: 'told' } | Silent>;
+  readonly grantsIndexed: () => Promise<{ kind: 'told' } | Silent>;
   /** These members got entries. Returns those that have room for a copy, and that the shared lane does not serve. */
   readonly needLanes: (members: readonly string[]) => string[];
 }
 
-const LOOK_EVERY_MS = 5_000;
+const AUDIT_EVERY_MS = 5_000;
 /** Bytes of posts that are pulled ahead: the round that is being stored, and the next one. */
 const BUFFER_BYTES = 2 * BATCH_BYTES;
 
 interface Round extends Routed {
   readonly posts: readonly DeliveredPost[];
 }
-const NOTHING: Round = { posts: [], entries: [], remarks: [] };
+const EMPTY_ROUND: Round = { posts: [], entries: [], reports: [] };
 
 /** Posts that were delivered but not acknowledged, the highest sequence that was delivered, and the gaps below it. */
 export interface Unsettled {
@@ -60,22 +60,22 @@ export interface FanoutListener {
 export class FanoutWork {
   readonly #ports: FanoutPorts;
   #buffer: DeliveredPost[] = [];
-  #round: Round = NOTHING;
+  #round: Round = EMPTY_ROUND;
   /** Calls of `route` so far. */
-  #routes = 0;
+  #routeCalls = 0;
   #next: Round | undefined;
   /** The last round had company, and what waits behind it does not fill a batch. */
-  #isWorthGathering = false;
+  #shouldLinger = false;
   /** Highest sequence that was delivered to the writer's durable consumer, by this daemon or an earlier one. */
   #position = 0;
   /** Mentions in posts up to here can be resolved: the index has every ACL row that existed before them. */
-  #namedTo = 0;
+  #grantsKnownTo = 0;
   readonly #storedBefore = new StoredBefore();
-  /** Why the last `recall` failed. */
-  #unrecalled: Silent | undefined;
+  /** Why the last `readStoredEntries` failed. */
+  #readFailure: Silent | undefined;
   readonly #early = new EarlyPosts();
-  readonly #passed: { seq: number; pass: () => void }[] = [];
-  #lookedAt = 0;
+  readonly #settleWaiters: { seq: number; wake: () => void }[] = [];
+  #auditedAt = 0;
   readonly #losses: RetentionLosses;
   /** Rounds that were started since the last one was settled. */
   #attempts = 0;
@@ -101,14 +101,14 @@ export class FanoutWork {
   }
 
   /** Finds out which entries of unacknowledged posts exist already. */
-  async recall(): Promise<void> {
+  async readStoredEntries(): Promise<void> {
     const read = await this.#storedBefore.readRounds(this.#ports);
-    this.#unrecalled = read.kind === 'silent' ? read : undefined;
+    this.#readFailure = read.kind === 'silent' ? read : undefined;
   }
 
   async open() {
     const { posts, rows, entries, owed, journal } = this.#ports;
-    this.#letPass();
+    this.#wakeWaiters();
     const floor = await rows.floor();
     if (floor.kind === 'silent') return floor;
     const counts = await entries.counts({});
@@ -122,12 +122,12 @@ export class FanoutWork {
     if (opened.kind !== 'opened') return opened;
     this.#position = Math.max(this.#position, opened.position);
     if (opened.made) journal.tell('fanout.remade', { position: opened.position });
-    if (floor.row === undefined) await this.#losses.keep(opened.floor);
+    if (floor.row === undefined) await this.#losses.saveFloor(opened.floor);
     const dropped = await this.#dropCopied(opened.floor);
     if (dropped.kind === 'silent') return dropped;
     const read = await this.#early.open(posts, opened);
     if (read.kind === 'silent') return read;
-    this.#buffer = this.#early.join(this.#buffer, read.posts);
+    this.#buffer = this.#early.merge(this.#buffer, read.posts);
     return opened;
   }
 
@@ -151,7 +151,7 @@ export class FanoutWork {
     return Number.isFinite(smallest) ? smallest : 0;
   }
 
-  hear(listener: FanoutListener): Stoppable {
+  subscribe(listener: FanoutListener): Stoppable {
     this.#listener = listener;
     if (this.#buffer.length > 0) listener.waiting(this.#buffer.length);
     const { posts } = this.#ports;
@@ -160,10 +160,10 @@ export class FanoutWork {
     };
     const pull = posts.pull({
       post: (post) => {
-        if (this.#early.meets(posts, post)) return;
+        if (this.#early.absorb(posts, post)) return;
         // Its ack deadline has passed while it waits here. The receipt of the first delivery is still valid.
         if (post.seq <= this.#position && this.#buffer.some((each) => isSame(each, post))) return;
-        this.#reach(post.seq);
+        this.#advanceTo(post.seq);
         this.#buffer.push(post);
         listener.waiting(1);
       },
@@ -187,7 +187,7 @@ export class FanoutWork {
     return Math.ceil((BUFFER_BYTES - bytes) / this.#ports.maxPayload());
   }
 
-  #reach(seq: number): void {
+  #advanceTo(seq: number): void {
     if (seq > this.#position + 1) this.#losses.gaps.add({ from: this.#position + 1, to: seq - 1 });
     this.#position = Math.max(this.#position, seq);
   }
@@ -203,8 +203,8 @@ export class FanoutWork {
 
   /** Whether to wait a moment before the next round; at most once for each. A post that comes alone never waits. */
   defers(): boolean {
-    if (!this.#isWorthGathering) return false;
-    this.#isWorthGathering = false;
+    if (!this.#shouldLinger) return false;
+    this.#shouldLinger = false;
     this.#next = undefined;
     return true;
   }
@@ -215,28 +215,28 @@ export class FanoutWork {
    * every grant that existed before it.
    */
   async route(): Promise<{ posts: number; entries: number } | undefined | Silent> {
-    const call = ++this.#routes;
-    const sinceLook = this.#ports.clock.now().monotonicMs - this.#lookedAt;
-    if (this.#losses.gaps.size > 0 || this.#ports.invalid.isUnsaved || sinceLook >= LOOK_EVERY_MS) await this.look();
+    const call = ++this.#routeCalls;
+    const sinceAudit = this.#ports.clock.now().monotonicMs - this.#auditedAt;
+    if (this.#losses.gaps.size > 0 || this.#ports.invalid.isUnsaved || sinceAudit >= AUDIT_EVERY_MS) await this.audit();
     else await this.#ports.shortfalls.flush();
     // Without an answer, the quota is the one that was read last.
     if (this.#buffer.length > 0) await this.#ports.quota.read();
     if (this.#buffer.length > 0) this.#attempts++;
-    this.#letPass();
-    if (this.#attempts > 1 || this.#unrecalled !== undefined) await this.recall();
-    if (this.#unrecalled !== undefined) return this.#unrecalled;
-    let ready = this.#next?.posts[0] === this.#buffer[0] ? this.#next : this.#compose(0);
+    this.#wakeWaiters();
+    if (this.#attempts > 1 || this.#readFailure !== undefined) await this.readStoredEntries();
+    if (this.#readFailure !== undefined) return this.#readFailure;
+    let ready = this.#next?.posts[0] === this.#buffer[0] ? this.#next : this.#buildRound(0);
     this.#next = undefined;
     if (ready === undefined && this.#buffer.length > 0) {
       const upTo = this.#buffer.reduce((last, { seq }) => Math.max(last, seq), 0);
-      const told = await this.#ports.grantsTold();
+      const told = await this.#ports.grantsIndexed();
       if (told.kind === 'silent') return told;
-      this.#namedTo = Math.max(this.#namedTo, upTo);
-      ready = this.#compose(0);
+      this.#grantsKnownTo = Math.max(this.#grantsKnownTo, upTo);
+      ready = this.#buildRound(0);
     }
     if (ready === undefined) return undefined;
     // The pull was lost while this call waited, and a later call has begun a round, which is perhaps being stored.
-    if (call !== this.#routes) return { kind: 'silent', why: 'a later round was begun' };
+    if (call !== this.#routeCalls) return { kind: 'silent', why: 'a later round was begun' };
     this.#round = ready;
     return { posts: ready.posts.length, entries: ready.entries.length };
   }
@@ -244,30 +244,30 @@ export class FanoutWork {
   /**
    * The next round, starting here in the buffer. It ends before the first post whose mentions cannot be resolved yet.
    */
-  #compose(from: number): Round | undefined {
+  #buildRound(from: number): Round | undefined {
     const posts: DeliveredPost[] = [];
     const entries: EntryToStore[] = [];
-    const remarks: Remark[] = [];
-    const admits = this.#admission();
+    const reports: DeferredReport[] = [];
+    const admits = this.#quotaCheck();
     // The round before is being stored, and is not counted yet.
     if (from > 0) this.#round.entries.forEach(admits);
     let bytes = 0;
     for (const post of this.#buffer.slice(from, from + this.#ports.batchSize)) {
-      const copies = routePost(this.#ports, post, this.#namedTo, admits);
+      const copies = routePost(this.#ports, post, this.#grantsKnownTo, admits);
       if (copies === undefined) break;
       const count = entries.length + copies.entries.length;
       bytes += post.data.length * copies.entries.length;
       if (entries.length > 0 && (count > this.#ports.batchSize || bytes > BATCH_BYTES)) break;
       for (const copy of copies.entries) entries.push(copy);
-      for (const remark of copies.remarks) remarks.push(remark);
+      for (const report of copies.reports) reports.push(report);
       posts.push(post);
       if (entries.length >= this.#ports.batchSize) break;
     }
-    return posts.length === 0 ? undefined : { posts, entries, remarks };
+    return posts.length === 0 ? undefined : { posts, entries, reports };
   }
 
   /** Admits entries to the quotas of their members, and counts those that it has admitted. */
-  #admission(): (entry: EntryToStore) => boolean {
+  #quotaCheck(): (entry: EntryToStore) => boolean {
     const { owed, quota, settled } = this.#ports;
     const admitted = new Map<string, number>();
     return (entry) => {
@@ -295,17 +295,19 @@ export class FanoutWork {
 
   /** A post's entries for one member that joined later. Bytes and ids are the same as if a round had made them. */
   entriesFor(post: StoredPost, only: string): EntryToStore[] {
-    const { entries, remarks } = routePost(this.#ports, post, this.#namedTo, this.#admission()) ?? NOTHING;
-    for (const remark of remarks) if (remark.key === only) remark.say();
+    const { entries, reports } = routePost(this.#ports, post, this.#grantsKnownTo, this.#quotaCheck()) ?? EMPTY_ROUND;
+    for (const report of reports) if (report.key === only) report.emit();
     return entries.filter((entry) => entry.key === only);
   }
 
   /** Stores the round in atomic batches. A post with more entries than fit into one batch needs several. */
   async storeRound() {
-    const storing = this.#ports.copier.storeAll(this.#ports.copier.missing(this.#round.entries, this.#storedBefore));
+    const storing = this.#ports.entryWriter.storeAll(
+      this.#ports.entryWriter.missing(this.#round.entries, this.#storedBefore),
+    );
     // Route the next round while the broker stores this one. Its posts are already at or below `position`: if somebody
     // joins meanwhile, the catch-up copies them; if somebody leaves, the reader removes their entries.
-    this.#next = this.#compose(this.#round.posts.length);
+    this.#next = this.#buildRound(this.#round.posts.length);
     return storing;
   }
 
@@ -314,7 +316,7 @@ export class FanoutWork {
    * dropped.
    */
   async storeEach() {
-    return this.#ports.copier.storeEach(this.#ports.copier.missing(this.#round.entries, this.#storedBefore));
+    return this.#ports.entryWriter.storeEach(this.#ports.entryWriter.missing(this.#round.entries, this.#storedBefore));
   }
 
   /**
@@ -322,19 +324,19 @@ export class FanoutWork {
    * nothing: if the machine left its state meanwhile, nobody would tell the members' lanes.
    */
   async settle(): Promise<{ type: 'posts.settled'; posts: number; members: string[] }> {
-    const { posts, entries, remarks } = this.#round;
-    for (const remark of remarks) remark.say();
-    // They need not be the first ones: `look` may have found earlier posts while the round was stored.
+    const { posts, entries, reports } = this.#round;
+    for (const report of reports) report.emit();
+    // They need not be the first ones: `audit` may have found earlier posts while the round was stored.
     const settled = new Set(posts);
     this.#buffer = this.#buffer.filter((post) => !settled.has(post));
     this.#ports.posts.settle({ posts: this.#early.settle(posts) });
     const waiting = this.#buffer.length;
     const isSmall = Math.max(entries.length, (waiting * entries.length) / posts.length) < this.#ports.batchSize / 2;
-    this.#isWorthGathering = entries.length > 0 && posts.length + waiting > 1 && isSmall && this.#room() > 0;
-    this.#round = NOTHING;
+    this.#shouldLinger = entries.length > 0 && posts.length + waiting > 1 && isSmall && this.#room() > 0;
+    this.#round = EMPTY_ROUND;
     this.#attempts = 0;
     this.#ports.tally.add('posts.settled', '', posts.length);
-    this.#letPass();
+    this.#wakeWaiters();
     const members = this.#ports.needLanes([...new Set(entries.map((entry) => entry.key))]);
     return { type: 'posts.settled', posts: posts.length, members };
   }
@@ -343,21 +345,21 @@ export class FanoutWork {
    * Takes over posts that the broker delivered but that never arrived here, and reports those that it can never
    * deliver. Also stores the consumer's floor separately, in case somebody deletes the consumer.
    */
-  async look(): Promise<{ kind: 'looked' } | Silent> {
+  async audit(): Promise<{ kind: 'looked' } | Silent> {
     const { posts, clock } = this.#ports;
-    this.#lookedAt = clock.now().monotonicMs;
+    this.#auditedAt = clock.now().monotonicMs;
     await this.#ports.shortfalls.flush();
     const consumer = await posts.consumerInfo();
     if (consumer.kind === 'silent') return consumer;
-    const read = await this.#early.look(posts, consumer, this.#buffer);
-    const joined = this.#early.join(this.#buffer, read);
-    const strays = joined.length - this.#buffer.length;
-    if (strays > 0) {
+    const read = await this.#early.findMissing(posts, consumer, this.#buffer);
+    const joined = this.#early.merge(this.#buffer, read);
+    const recovered = joined.length - this.#buffer.length;
+    if (recovered > 0) {
       this.#buffer = joined;
       this.#next = undefined;
-      for (const { seq } of joined) this.#reach(seq);
-      this.#ports.tally.add('posts.strayed', '', strays);
-      this.#listener?.waiting(strays);
+      for (const { seq } of joined) this.#advanceTo(seq);
+      this.#ports.tally.add('posts.strayed', '', recovered);
+      this.#listener?.waiting(recovered);
     }
     await this.#losses.report(consumer.floor);
     return { kind: 'looked' };
@@ -365,18 +367,18 @@ export class FanoutWork {
 
   /** Resolves when the writer has settled every post up to this sequence, or fails to copy posts. */
   settledTo(seq: number): Promise<void> {
-    return new Promise((pass) => {
-      this.#passed.push({ seq, pass });
-      this.#letPass();
+    return new Promise((wake) => {
+      this.#settleWaiters.push({ seq, wake });
+      this.#wakeWaiters();
     });
   }
 
-  #letPass(): void {
+  #wakeWaiters(): void {
     const isFailing = this.uncopied !== 0;
-    for (const waiter of this.#passed.splice(0)) {
+    for (const waiter of this.#settleWaiters.splice(0)) {
       const isSettled = this.#position >= waiter.seq && this.#buffer.every((post) => post.seq > waiter.seq);
-      if (isFailing || isSettled) waiter.pass();
-      else this.#passed.push(waiter);
+      if (isFailing || isSettled) waiter.wake();
+      else this.#settleWaiters.push(waiter);
     }
   }
 }

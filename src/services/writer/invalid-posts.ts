@@ -7,10 +7,10 @@ import { INVALID_NEWS_MS, type InvalidPost } from '../../domain/wire/rows.ts';
 import type { Clock, Journal } from '../ports.ts';
 
 /** Pairs of a sender and a mistake. */
-const KEPT = 50;
+const MAX_RECORDS = 50;
 
 /** The same mistake in another part is no new one. */
-const mistakeOf = ({ sender, reason }: Pick<InvalidPost, 'sender' | 'reason'>): string =>
+const recordKey = ({ sender, reason }: Pick<InvalidPost, 'sender' | 'reason'>): string =>
   `${sender} ${reason.replace(/\d+/g, '')}`;
 
 export class InvalidPosts {
@@ -25,7 +25,7 @@ export class InvalidPosts {
 
   /** Takes over what earlier daemons have stored. */
   resume(stored: readonly InvalidPost[] = []): void {
-    if (this.#records.size === 0) this.#records = new Map(stored.map((record) => [mistakeOf(record), record]));
+    if (this.#records.size === 0) this.#records = new Map(stored.map((record) => [recordKey(record), record]));
   }
 
   /** Logs a mistake unless its sender has made it within the last hour. */
@@ -35,11 +35,11 @@ export class InvalidPosts {
 
   /** Keeps a mistake for `doctor`. True if its sender has not made it within the last hour. */
   count({ sender, reason }: Pick<InvalidPost, 'sender' | 'reason'>, seq: number): boolean {
-    const [key, last] = [mistakeOf({ sender, reason }), this.#ports.clock.now().wallMs];
+    const [key, last] = [recordKey({ sender, reason }), this.#ports.clock.now().wallMs];
     const before = this.#records.get(key);
     this.#records.delete(key);
     this.#records.set(key, { sender, reason, count: (before?.count ?? 0) + 1, lastSeq: seq, last });
-    for (const oldest of [...this.#records.keys()].slice(0, -KEPT)) this.#records.delete(oldest);
+    for (const oldest of [...this.#records.keys()].slice(0, -MAX_RECORDS)) this.#records.delete(oldest);
     this.#isUnsaved = true;
     return before === undefined || last - before.last > INVALID_NEWS_MS;
   }

@@ -15,19 +15,19 @@ export interface QuotaPorts {
 
 export class Quota {
   readonly #ports: QuotaPorts;
-  #most: number;
+  #limit: number;
   /** Posts up to this sequence were acknowledged before the quota was set, as stored and as applied. */
   #after = { stored: 0, applied: 0 };
   #readAt = Number.NEGATIVE_INFINITY;
 
   constructor(ports: QuotaPorts) {
     this.#ports = ports;
-    this.#most = ports.quota ?? numbers.quota;
+    this.#limit = ports.quota ?? numbers.quota;
   }
 
   /** The quota for the post with this sequence. */
   at(seq: number): number {
-    return seq > this.#after.applied ? this.#most : Number.POSITIVE_INFINITY;
+    return seq > this.#after.applied ? this.#limit : Number.POSITIVE_INFINITY;
   }
 
   /** Reads the stored quota, unless that was done just now. */
@@ -44,7 +44,7 @@ export class Quota {
       // A CHAT that was lost assigns its sequences again.
       this.#after = { stored: after, applied: after > frontier.seq ? 0 : after };
     }
-    this.#most = most;
+    this.#limit = most;
     this.#readAt = now;
     return READ;
   }

@@ -2,7 +2,7 @@ import type { Discarded, Shortfall } from '../../domain/wire/rows.ts';
 import type { Clock, Journal, Posts, Rows } from '../ports.ts';
 import type { Tally } from '../tally.ts';
 import type { InvalidPosts } from './invalid-posts.ts';
-import { together } from './shortfalls.ts';
+import { mergeShortfalls } from './shortfalls.ts';
 
 /** Sequences between two deliveries that did not arrive. */
 export interface Gap {
@@ -34,13 +34,13 @@ export class RetentionLosses {
   /** Looks into the gaps. A loss is stored before it is logged. */
   async report(floor: number): Promise<void> {
     const lost = await this.#lostInGaps();
-    if (lost !== undefined) this.discarded = { ...together(this.discarded, lost), last: lost.since };
-    await this.keep(floor);
+    if (lost !== undefined) this.discarded = { ...mergeShortfalls(this.discarded, lost), last: lost.since };
+    await this.saveFloor(floor);
     if (lost !== undefined) await this.#tellLost(lost);
   }
 
   /** Stores the consumer's floor, in case somebody deletes the consumer, with all that was discarded or invalid. */
-  keep(floor: number): Promise<unknown> {
+  saveFloor(floor: number): Promise<unknown> {
     return this.#ports.rows.writeFloor({
       floor,
       ...(this.discarded === undefined ? {} : { discarded: this.discarded }),
@@ -62,7 +62,7 @@ export class RetentionLosses {
       if (left?.kind !== 'read' || !this.gaps.delete(gap)) continue;
       const count = gap.to - gap.from + 1 - left.posts.length;
       if (count === 0) continue;
-      lost = together(lost, { since: clock.now().wallMs, count, firstSeq: gap.from, lastSeq: gap.to });
+      lost = mergeShortfalls(lost, { since: clock.now().wallMs, count, firstSeq: gap.from, lastSeq: gap.to });
     }
     return lost;
   }

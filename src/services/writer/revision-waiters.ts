@@ -1,13 +1,13 @@
 /** Lets requests wait until posts are routed with a certain revision of a channel's row (M8). */
 
-interface Waiting {
+interface Waiter {
   readonly revision: number;
-  seen(): void;
+  resolve(): void;
 }
 
 export class RevisionWaiters {
   readonly #revisionOf: (channel: string) => number;
-  readonly #waiting = new Map<string, Waiting[]>();
+  readonly #waiting = new Map<string, Waiter[]>();
 
   /** `revisionOf`: the revision that posts are routed with now. */
   constructor(revisionOf: (channel: string) => number) {
@@ -17,8 +17,8 @@ export class RevisionWaiters {
   /** Resolves once posts are routed with this revision or a later one. Never resolves if the period ends first. */
   wait(channel: string, revision: number): Promise<void> {
     if (this.#revisionOf(channel) >= revision) return Promise.resolve();
-    return new Promise((seen) => {
-      this.#waiting.set(channel, [...(this.#waiting.get(channel) ?? []), { revision, seen }]);
+    return new Promise((resolve) => {
+      this.#waiting.set(channel, [...(this.#waiting.get(channel) ?? []), { revision, resolve }]);
     });
   }
 
@@ -30,7 +30,7 @@ export class RevisionWaiters {
     const later = waiting.filter((each) => each.revision > revision);
     if (later.length === 0) this.#waiting.delete(channel);
     else this.#waiting.set(channel, later);
-    for (const each of waiting) if (each.revision <= revision) each.seen();
+    for (const each of waiting) if (each.revision <= revision) each.resolve();
   }
 
   clear(): void {

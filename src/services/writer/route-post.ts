@@ -26,43 +26,43 @@ export interface RoutingPorts {
  * Something to count or log about a post. It is reported only when the round is settled, so that a repeated round or a
  * catch-up does not report it again.
  */
-export interface Remark {
+export interface DeferredReport {
   /** The member concerned, if it is about a single entry. */
   readonly key?: string;
-  say(): void;
+  emit(): void;
 }
 export interface Routed {
   readonly entries: readonly EntryToStore[];
-  readonly remarks: readonly Remark[];
+  readonly reports: readonly DeferredReport[];
 }
 
 /**
- * Undefined if the post mentions somebody, and is above `namedTo`: the index may lack grants that existed before it.
+ * Undefined if the post mentions somebody, and is above `grantsKnownTo`: the index may lack grants that existed before it.
  * @param admits Whether the member's quota has room for the entry.
  */
 export function routePost(
   ports: RoutingPorts,
   post: StoredPost,
-  namedTo: number,
+  grantsKnownTo: number,
   admits: (entry: EntryToStore) => boolean,
 ): Routed | undefined {
   const { space, index, journal, tally } = ports;
   const read = readPost(space, post.subject, post.data);
   if (read.kind === 'poison') {
-    const say = () => {
+    const emit = () => {
       ports.invalid.note(read, post.seq);
       tally.add('posts.poison', read.why);
     };
-    return { entries: [], remarks: [{ say }] };
+    return { entries: [], reports: [{ emit }] };
   }
   const { principal: sender, channel, message, data } = read;
   const route = index.route(message, sender, post.seq);
-  if (route.isByName && post.seq > namedTo) return undefined;
-  const remarks: Remark[] = route.misses.map(({ why }) => ({ say: () => tally.add('mentions.missed', why) }));
+  if (route.isByName && post.seq > grantsKnownTo) return undefined;
+  const reports: DeferredReport[] = route.misses.map(({ why }) => ({ emit: () => tally.add('mentions.missed', why) }));
   const size = carriedSize(data, channel);
   const limit = ports.maxPayload();
   if (route.targets.length > 0 && size > limit) {
-    const say = () => {
+    const emit = () => {
       tally.add('posts.oversize');
       ports.invalid.count(
         { sender, reason: `larger than the ${limit - size + data.length} bytes that can be fanned out` },
@@ -70,7 +70,7 @@ export function routePost(
       );
       journal.tell('post.oversize', { seq: post.seq, sender, channel, bytes: size, limit });
     };
-    return { entries: [], remarks: [...remarks, { say }] };
+    return { entries: [], reports: [...reports, { emit }] };
   }
   const entryFor = entriesOf({ seq: post.seq, data, message, isInline: ports.format() < 2 });
   const entries: EntryToStore[] = [];
@@ -80,13 +80,13 @@ export function routePost(
       entries.push(entry);
       continue;
     }
-    const say = () => {
+    const emit = () => {
       tally.add('copies.over-quota');
       ports.shortfalls.note({ channel, ...target, seq: post.seq });
     };
-    remarks.push({ key: target.key, say });
+    reports.push({ key: target.key, emit });
   }
-  return { entries, remarks };
+  return { entries, reports };
 }
 
 type Body = Pick<EntryToStore, 'entry' | 'data' | 'post'>;

@@ -13,7 +13,7 @@ interface Membership {
   readonly member: Member;
   readonly generation: number;
 }
-interface Noted extends Membership {
+interface ShortfallRecord extends Membership {
   /** What was not copied since this record was created. */
   since: Shortfall;
   /** What the row said before, from an earlier daemon or serving period. */
@@ -22,14 +22,14 @@ interface Noted extends Membership {
   dirty: boolean;
 }
 
-const SPACING_MS = 1_000;
+const WRITE_EVERY_MS = 1_000;
 /** Posts for which the senders can still ask whom they have missed. */
-const RECENT = 10_000;
+const MAX_RECENT_POSTS = 10_000;
 
 export class Shortfalls {
   readonly #rows: Rows;
   readonly #clock: Clock;
-  readonly #noted = new Map<string, Noted>();
+  readonly #records = new Map<string, ShortfallRecord>();
   /** Sequence of a post → how many members did not get it. */
   readonly #recent = new Map<number, number>();
 
@@ -43,7 +43,7 @@ export class Shortfalls {
     this.#add(of, { since: this.#clock.now().wallMs, count: 1, firstSeq: seq, lastSeq: seq });
     this.#recent.set(seq, this.ofPost(seq) + 1);
     const [oldest = seq] = this.#recent.keys();
-    if (this.#recent.size > RECENT) this.#recent.delete(oldest);
+    if (this.#recent.size > MAX_RECENT_POSTS) this.#recent.delete(oldest);
   }
 
   ofPost(seq: number): number {
@@ -52,40 +52,40 @@ export class Shortfalls {
 
   #add({ channel, member, generation }: Membership, since: Shortfall): void {
     const key = `${channel}/${memberKey(member)}/${generation}`;
-    const noted = this.#noted.get(key);
-    if (noted === undefined)
-      this.#noted.set(key, { channel, member, generation, since, triedAt: -SPACING_MS, dirty: true });
-    else Object.assign(noted, { since: together(noted.since, since), dirty: true });
+    const record = this.#records.get(key);
+    if (record === undefined)
+      this.#records.set(key, { channel, member, generation, since, triedAt: -WRITE_EVERY_MS, dirty: true });
+    else Object.assign(record, { since: mergeShortfalls(record.since, since), dirty: true });
   }
 
   /** Writes what is due. */
   async flush(): Promise<void> {
     const now = this.#clock.now().monotonicMs;
-    const due = [...this.#noted].filter(([, each]) => each.dirty && now - each.triedAt >= SPACING_MS);
+    const due = [...this.#records].filter(([, each]) => each.dirty && now - each.triedAt >= WRITE_EVERY_MS);
     await Promise.all(
-      due.map(async ([key, noted]) => {
-        const { channel, member, generation } = noted;
-        noted.triedAt = now;
+      due.map(async ([key, record]) => {
+        const { channel, member, generation } = record;
+        record.triedAt = now;
         const read = await this.#rows.membership({ channel, member });
         if (read.kind === 'silent' || read.kind === 'unreadable') return;
         if (read.kind === 'row' && generation === ANY_GENERATION) {
-          this.#noted.delete(key);
-          return this.#add({ channel, member, generation: read.row.generation }, noted.since);
+          this.#records.delete(key);
+          return this.#add({ channel, member, generation: read.row.generation }, record.since);
         }
         // The membership has ended, and its shortfall with it.
-        if (read.kind === 'absent' || read.row.generation !== generation) return void this.#noted.delete(key);
-        noted.before ??= { shortfall: read.row.shortfall };
-        noted.dirty = false;
-        const row = { ...read.row, shortfall: together(noted.before.shortfall, noted.since) };
+        if (read.kind === 'absent' || read.row.generation !== generation) return void this.#records.delete(key);
+        record.before ??= { shortfall: read.row.shortfall };
+        record.dirty = false;
+        const row = { ...read.row, shortfall: mergeShortfalls(record.before.shortfall, record.since) };
         const written = await this.#rows.writeMembership({ channel, member, row, revision: read.revision });
-        if (written.kind !== 'stored') noted.dirty = true;
+        if (written.kind !== 'stored') record.dirty = true;
       }),
     );
   }
 }
 
 /** The range that covers both, with the sum of their counts. */
-export const together = (one: Shortfall | undefined, other: Shortfall): Shortfall =>
+export const mergeShortfalls = (one: Shortfall | undefined, other: Shortfall): Shortfall =>
   one === undefined
     ? other
     : {

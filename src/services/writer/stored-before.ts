@@ -8,7 +8,7 @@ import { sha256 } from './route-post.ts';
 
 const PAGE = 256;
 /** How many sequences are read at most, since a start waits for it. */
-const FURTHEST = 2 ** 16;
+const MAX_SCAN = 2 ** 16;
 /** Probes in a row that have to find older posts. One may have met a catch-up or a provider link's entry. */
 const PROBES = 3;
 
@@ -17,8 +17,11 @@ const READ = { kind: 'read' } as const;
 const unlessDamaged = (page: Silent): Read => ('damaged' in page ? READ : page);
 
 /** With the post's bytes, because a CHAT that has lost its end assigns the same sequences again. */
-const printOf = (key: string, { entry, post }: Pick<HeldEntry, 'entry' | 'post'>, digest = sha256(post)): string =>
-  sha256(`${key} ${entry?.seq} ${entry?.generation} ${digest}`);
+const fingerprintOf = (
+  key: string,
+  { entry, post }: Pick<HeldEntry, 'entry' | 'post'>,
+  digest = sha256(post),
+): string => sha256(`${key} ${entry?.seq} ${entry?.generation} ${digest}`);
 
 export class StoredBefore {
   /** The sequence of each entry's post, by the entry's print. */
@@ -33,12 +36,12 @@ export class StoredBefore {
     const known = consumer.kind === 'info' ? { row: consumer } : await rows.floor();
     if (!('row' in known)) return known;
     const floor = known.row?.floor ?? 0;
-    for (const [print, post] of this.#posts) if (post <= floor) this.#posts.delete(print);
+    for (const [fingerprint, post] of this.#posts) if (post <= floor) this.#posts.delete(fingerprint);
     if (floor >= frontier.seq) return READ;
     const counts = await entries.counts({});
     if (counts.kind === 'silent' || counts.counts.size === 0) return counts;
     let after = counts.lastSeq;
-    for (let step = 4, older = 0; after > 0 && step < FURTHEST && older < PROBES; step *= 2) {
+    for (let step = 4, older = 0; after > 0 && step < MAX_SCAN && older < PROBES; step *= 2) {
       after = Math.max(0, after - step);
       const probe = await entries.pageOfAll({ after, limit: 1 });
       if (probe.kind === 'silent') return unlessDamaged(probe);
@@ -67,11 +70,13 @@ export class StoredBefore {
 
   #add(key: string, held: HeldEntry, floor: number): void {
     if (held.entry === undefined || held.entry.seq <= floor) return;
-    this.#posts.set(printOf(key, held, held.body?.sha256), held.entry.seq);
+    this.#posts.set(fingerprintOf(key, held, held.body?.sha256), held.entry.seq);
     this.#lastPost = Math.max(this.#lastPost, held.entry.seq);
   }
 
   has(wanted: EntryToStore): boolean {
-    return wanted.entry.seq <= this.#lastPost && this.#posts.has(printOf(wanted.key, wanted, wanted.large?.sha256));
+    return (
+      wanted.entry.seq <= this.#lastPost && this.#posts.has(fingerprintOf(wanted.key, wanted, wanted.large?.sha256))
+    );
   }
 }

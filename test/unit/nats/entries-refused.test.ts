@@ -24,10 +24,10 @@ const answered = (...outcomes: EachOutcome[]) => {
 
 it('the entries of a join are stored one by one if the broker refuses their batch as too large', async () => {
   const { period, faults, broker, entry: entryOf } = bench();
-  const { copier } = await period();
+  const { entryWriter } = await period();
   faults.refuse('entries.storeAll', '10054');
   const entries = [1, 2].map((seq) => entryOf(member, { channel: 'ops', seq, id: `p${seq}`, generation: 1 }));
-  expect(await copier.store(entries)).toEqual({ kind: 'stored' });
+  expect(await entryWriter.store(entries)).toEqual({ kind: 'stored' });
   expect(broker.inbox.all()).toHaveLength(2);
 });
 

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { numbers } from '../../../src/domain/daemon/numbers.ts';
 import { memberKey } from '../../../src/domain/names.ts';
-import { hearConfirmations } from '../../../src/services/reader/bind-confirmations.ts';
+import { watchConfirmations } from '../../../src/services/reader/bind-confirmations.ts';
 import { bench, memberNamed } from '../../support/period.ts';
 
 const ann = memberNamed('ann');
@@ -16,7 +16,7 @@ async function awaiting(copies: number) {
   const counts: number[] = [];
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
-  hearConfirmations({ ...world, period: () => serving, numbers: { ...numbers, removalBatch: 4 } }, (fact) => {
+  watchConfirmations({ ...world, period: () => serving, numbers: { ...numbers, removalBatch: 4 } }, (fact) => {
     if (fact.type === 'confirmations.came') counts.push(...fact.members.map(({ count }) => count));
   });
   const confirm = (upTo: number) => {

@@ -8,7 +8,7 @@ import { buckets, chatSubject, keySubject, memberRowKey } from '../../../src/dom
 import type { ServingPeriod } from '../../../src/services/daemon/period.ts';
 import { Reviews } from '../../../src/services/reader/reviews.ts';
 import { Withdrawals } from '../../../src/services/reader/withdrawals.ts';
-import { Copier } from '../../../src/services/writer/copier.ts';
+import { EntryWriter } from '../../../src/services/writer/entry-writer.ts';
 import { OwedCounts } from '../../../src/services/writer/owed.ts';
 import { encodeRow } from '../../support/memory/rows.ts';
 import { type Bench, bench, memberNamed, SPACE } from '../../support/period.ts';
@@ -28,7 +28,7 @@ async function handed(world: Bench, copies: number) {
   world.grant(ann);
   const serving = await world.period();
   await serving.lanes.recover(key);
-  await serving.copier.store(
+  await serving.entryWriter.store(
     Array.from({ length: copies }, (_, n) => world.entry(ann, { channel: 'ops', seq: n + 1, id: `p${n + 1}` })),
   );
   await handOff(serving);
@@ -52,7 +52,7 @@ it('confirming an old copy does not remove a new entry that reuses its INBOX seq
   world.broker.inbox.rewind(0);
   world.clock.advance(1_000);
   const serving = await world.period();
-  await serving.copier.store([world.entry(ann, { channel: 'ops', seq: 2, id: 'two' })]);
+  await serving.entryWriter.store([world.entry(ann, { channel: 'ops', seq: 2, id: 'two' })]);
   const place = await serving.lanes.recover(key);
   confirm(world, serving, 1);
   await serving.withdrawals.removeSettled(key, 1);
@@ -66,7 +66,7 @@ it('leaving the channel of an old copy does not remove a new entry that reuses i
   world.broker.inbox.rewind(0);
   world.clock.advance(1_000);
   const serving = await world.period();
-  await serving.copier.store([world.entry(ann, { channel: 'dev', seq: 2, id: 'two' })]);
+  await serving.entryWriter.store([world.entry(ann, { channel: 'dev', seq: 2, id: 'two' })]);
   await serving.lanes.recover(key);
   const answer = serving.memberships.withdraw(`ops/${key}`, 1);
   await serving.withdrawals.review(key, 1);
@@ -86,7 +86,7 @@ it('an entry on a reused sequence stays pending when the lane rechecks a member 
   world.clock.advance(1_000);
   const serving = await world.period();
   expect(await serving.lanes.recover(key)).toMatchObject({ type: 'place.recovered', waiting: 0 });
-  await serving.copier.store([world.entry(ann, { channel: 'ops', seq: 3, id: 'three' })]);
+  await serving.entryWriter.store([world.entry(ann, { channel: 'ops', seq: 3, id: 'three' })]);
   world.clock.advance(1_000);
   expect(await serving.lanes.authorize(key, 1)).toEqual({ type: 'verdict.stands' });
   world.grant(ann);
@@ -99,7 +99,7 @@ it('a mention that a leave dropped is not handed off, though the lane already ha
   const serving = await period();
   await serving.lanes.recover(key);
   expect(await serving.lanes.authorize(key, 1)).toMatchObject({ type: 'batch.empty' });
-  await serving.copier.store([entry(ann, { channel: 'ops', seq: 1, id: 'mention' })]);
+  await serving.entryWriter.store([entry(ann, { channel: 'ops', seq: 1, id: 'mention' })]);
   const answer = serving.memberships.withdraw(`ops/${key}`, 1);
   await serving.withdrawals.review(key, 1);
   expect(await answer).toMatchObject({ dropped: 1 });
@@ -144,7 +144,7 @@ it('a lane does not hand off an entry again when the answer to the writer’s st
   const serving = await world.period();
   await serving.lanes.recover(key);
   const release = world.faults.hold('entries.storeAll', 1);
-  const stored = serving.copier.store([world.entry(ann, { channel: 'ops', seq: 1, id: 'one' })]);
+  const stored = serving.entryWriter.store([world.entry(ann, { channel: 'ops', seq: 1, id: 'one' })]);
   expect(await handOff(serving)).toMatchObject({ release: 1 });
   confirm(world, serving, 1);
   await serving.withdrawals.removeSettled(key, 1);
@@ -160,7 +160,7 @@ it('a lane does not hand off an entry again whose copy is confirmed just after r
   grant(ann);
   const before = await period();
   await before.lanes.recover(key);
-  await before.copier.store([1, 2, 3].map((n) => entry(ann, { channel: 'ops', seq: n, id: `p${n}` })));
+  await before.entryWriter.store([1, 2, 3].map((n) => entry(ann, { channel: 'ops', seq: n, id: `p${n}` })));
   await before.lanes.authorize(key, 1);
   await before.lanes.handOff(key);
   // The daemon dies before the mark is written; the first copy is confirmed meanwhile, the second one a little later.
@@ -179,10 +179,10 @@ it('entries that a leave removes are subtracted from the pending count only once
   world.grant(ann);
   const { ports, laneStates, lanes } = await world.period();
   const [owed, reviews] = [new OwedCounts(), new Reviews()];
-  const copier = new Copier({ ...world, ...ports, lanes, owed, batchSize: 100 });
+  const entryWriter = new EntryWriter({ ...world, ...ports, lanes, owed, batchSize: 100 });
   const withdrawals = new Withdrawals({ ...world, ...ports, owed, reviews }, laneStates);
   await lanes.recover(key);
-  await copier.store([
+  await entryWriter.store([
     ...[1, 2].map((n) => world.entry(ann, { channel: 'ops', seq: n, id: `o${n}` })),
     ...[3, 4].map((n) => world.entry(ann, { channel: 'dev', seq: n, id: `d${n}` })),
   ]);
@@ -197,9 +197,9 @@ it('entries that a repeated catch-up finds stored are not counted again', async 
   const world = bench();
   const { ports, lanes } = await world.period();
   const owed = new OwedCounts();
-  const copier = new Copier({ ...world, ...ports, lanes, owed, batchSize: 100 });
+  const entryWriter = new EntryWriter({ ...world, ...ports, lanes, owed, batchSize: 100 });
   const entries = [1, 2, 3].map((n) => world.entry(ann, { channel: 'ops', seq: n, id: `p${n}` }));
-  for (let attempt = 0; attempt < 3; attempt++) expect(await copier.store(entries)).toEqual({ kind: 'stored' });
+  for (let attempt = 0; attempt < 3; attempt++) expect(await entryWriter.store(entries)).toEqual({ kind: 'stored' });
   expect(world.broker.inbox.size).toBe(3);
   expect(owed.of(key)).toBe(3);
 });
@@ -216,13 +216,13 @@ it('a lane finds a late batch of the previous serving period after INBOX reused 
   grant(ann);
   const late = await period();
   const serving = await period();
-  await serving.copier.store([1, 2, 3, 4].map((n) => entry(bob, { channel: 'ops', seq: n, id: `b${n}` })));
+  await serving.entryWriter.store([1, 2, 3, 4].map((n) => entry(bob, { channel: 'ops', seq: n, id: `b${n}` })));
   broker.inbox.rewind(2);
-  await serving.copier.store([entry(bob, { channel: 'ops', seq: 5, id: 'b5' })]);
+  await serving.entryWriter.store([entry(bob, { channel: 'ops', seq: 5, id: 'b5' })]);
   await serving.lanes.recover(key);
   expect(await serving.lanes.authorize(key, 1)).toMatchObject({ type: 'batch.empty' });
-  await late.copier.store([entry(ann, { channel: 'ops', seq: 6, id: 'a6' })]);
-  await serving.copier.store([entry(ann, { channel: 'ops', seq: 7, id: 'a7' })]);
+  await late.entryWriter.store([entry(ann, { channel: 'ops', seq: 6, id: 'a6' })]);
+  await serving.entryWriter.store([entry(ann, { channel: 'ops', seq: 7, id: 'a7' })]);
   expect(await handOff(serving)).toMatchObject({ release: 2 });
 });
 
@@ -233,7 +233,7 @@ it('the writer logs and counts a malformed post once, even if its round is route
   const { fanout } = await world.period();
   await fanout.open();
   const heard = new Promise<void>((resolve) => {
-    fanout.hear({ waiting: () => resolve(), lost: () => {} });
+    fanout.subscribe({ waiting: () => resolve(), lost: () => {} });
   });
   await heard;
   expect(await fanout.route()).toMatchObject({ posts: 1, entries: 0 });
@@ -261,7 +261,7 @@ async function withheld() {
   const serving = await world.period();
   const { fanout, lanes } = serving;
   await fanout.open();
-  fanout.hear({ waiting: () => {}, lost: () => {} });
+  fanout.subscribe({ waiting: () => {}, lost: () => {} });
   for (const id of ['before', 'after']) {
     const data = world.post('local.bob', 'ops', id);
     world.broker.chat.publish({ subject: chatSubject(SPACE, 'local.bob', 'ops'), data });
@@ -305,7 +305,7 @@ it('the writer routes a post to a new member though its row write was unanswered
   expect(await memberships.read(row)).toMatchObject({ row: { state: 'pending', joinCursor: 0 } });
   expect(await memberships.catchUp(row, 0)).toEqual({ type: 'copies.complete', copies: 0 });
   const heard = new Promise<void>((resolve) => {
-    fanout.hear({ waiting: () => resolve(), lost: () => {} });
+    fanout.subscribe({ waiting: () => resolve(), lost: () => {} });
   });
   world.broker.chat.publish({
     subject: chatSubject(SPACE, 'local.bob', 'ops'),

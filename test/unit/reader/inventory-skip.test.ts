@@ -12,7 +12,7 @@ async function handedOff(posts: number) {
   const world = bench({ inventoryFrom: 1 });
   const before = await world.period();
   const arrive = (serving: typeof before, seq: number, to = members) =>
-    serving.copier.store(to.map((member) => world.entry(member, { channel: 'ops', seq, id: `p${seq}` })));
+    serving.entryWriter.store(to.map((member) => world.entry(member, { channel: 'ops', seq, id: `p${seq}` })));
   for (const member of members) world.grant(member);
   for (let seq = 1; seq <= posts; seq++) await arrive(before, seq);
   for (const at of keys) {

@@ -51,7 +51,7 @@ async function backlog({ room = 1_000, ...of }: { inventoryFrom?: number; room?:
   for (const member of members) world.grant(member);
   for (const at of keys) await before.lanes.recover(at);
   const arrive = (serving: ServingPeriod, seq: number) =>
-    serving.copier.store(members.map((member) => world.entry(member, { channel: 'ops', seq, id: `p${seq}` })));
+    serving.entryWriter.store(members.map((member) => world.entry(member, { channel: 'ops', seq, id: `p${seq}` })));
   for (let seq = 1; seq <= 4; seq++) {
     await arrive(before, seq);
     for (const at of keys) await handOff(before, at);
@@ -175,7 +175,7 @@ it('the inventory is discarded when INBOX reuses sequences that it has read', as
   await isTold(keys);
   broker.inbox.rewind(20);
   const heard = told.length;
-  await serving.copier.store([entry(ann, { channel: 'ops', seq: 9, id: 'p9' })]);
+  await serving.entryWriter.store([entry(ann, { channel: 'ops', seq: 9, id: 'p9' })]);
   const again = broker.inbox.all().at(-1)?.seq ?? 0;
   expect(told.length).toBe(heard + keys.length);
   const placed = await serving.lanes.recover(key);
@@ -238,7 +238,7 @@ it('the inventory gives each lane the sequences of its waiting entries, so it ne
 it('the inventory stops reading a deep backlog after about 1000 entries that no lane needs', async () => {
   const { serving, survey, isTold, read, entry } = await backlog();
   const deep = Array.from({ length: 3_000 }, (_, n) => entry(ann, { channel: 'ops', seq: 10 + n, id: `d${n}` }));
-  await serving.copier.store(deep);
+  await serving.entryWriter.store(deep);
   await survey();
   await isTold(keys);
   // The copies, the entries up to the last that has one, and then the pages until a thousand were read in vain.
@@ -252,7 +252,7 @@ it('the inventory stops reading entries once every member’s window is full', a
   const deep = Array.from({ length: 2_000 }, (_, n) =>
     members.map((member) => entry(member, { channel: 'ops', seq: 10 + n, id: `d${n}` })),
   );
-  await serving.copier.store(deep.flat());
+  await serving.entryWriter.store(deep.flat());
   await survey();
   await isTold(keys);
   expect(read()).toBeLessThanOrEqual(24 + 24 + members.length * 396 + 1_000 + 2 * 500);

@@ -18,8 +18,8 @@ it('two concurrent stores for one member lose no entry if answered out of order 
   await serving.lanes.recover(key);
   expect(await serving.lanes.authorize(key, 1)).toEqual({ type: 'batch.empty', met: 1 });
   const release = faults.hold('entries.storeAll', 1);
-  const first = serving.copier.store([entry(ann, { channel: 'ops', seq: 1, id: 'one' })]);
-  await serving.copier.store([entry(ann, { channel: 'ops', seq: 2, id: 'two' })]);
+  const first = serving.entryWriter.store([entry(ann, { channel: 'ops', seq: 1, id: 'one' })]);
+  await serving.entryWriter.store([entry(ann, { channel: 'ops', seq: 2, id: 'two' })]);
   expect(broker.inbox.size).toBe(2);
   await serving.lanes.authorize(key, 1);
   await serving.lanes.handOff(key);
@@ -38,10 +38,10 @@ it('a lane finds an entry whose store answer was lost, though it got later entri
   await serving.lanes.recover(key);
   await serving.lanes.authorize(key, 1);
   faults.loseAnswer('entries.storeAll', 1);
-  expect(await serving.copier.store([entry(ann, { channel: 'ops', seq: 1, id: 'one' })])).toMatchObject({
+  expect(await serving.entryWriter.store([entry(ann, { channel: 'ops', seq: 1, id: 'one' })])).toMatchObject({
     kind: 'silent',
   });
-  await serving.copier.store([entry(ann, { channel: 'ops', seq: 2, id: 'two' })]);
+  await serving.entryWriter.store([entry(ann, { channel: 'ops', seq: 2, id: 'two' })]);
   expect(await serving.lanes.authorize(key, 1)).toMatchObject({ type: 'batch.authorized', release: 2 });
 });
 
@@ -50,10 +50,10 @@ it.each([0, 1])(
   async (more) => {
     const { period, grant, entry } = bench();
     grant(ann);
-    if (more > 0) await (await period()).copier.store([entry(ann, { channel: 'ops', seq: 1, id: 'old' })]);
+    if (more > 0) await (await period()).entryWriter.store([entry(ann, { channel: 'ops', seq: 1, id: 'old' })]);
     const serving = await period();
     const page = vi.spyOn(serving.ports.entries, 'page');
-    await serving.copier.store([entry(ann, { channel: 'ops', seq: 2, id: 'new' })]);
+    await serving.entryWriter.store([entry(ann, { channel: 'ops', seq: 2, id: 'new' })]);
     await serving.lanes.recover(key);
     expect(await serving.lanes.authorize(key, 1)).toMatchObject({ release: 1 + more });
     expect(page.mock.calls.length > 0).toBe(more > 0);
@@ -65,7 +65,7 @@ async function unacknowledged() {
   const world = bench();
   world.grant(ann);
   const serving = await world.period();
-  const store = (seq: number) => serving.copier.store([world.entry(ann, { channel: 'ops', seq, id: `p${seq}` })]);
+  const store = (seq: number) => serving.entryWriter.store([world.entry(ann, { channel: 'ops', seq, id: `p${seq}` })]);
   await store(1);
   serving.lanes.forgetUpcoming(key);
   await serving.lanes.recover(key);
@@ -98,7 +98,7 @@ it('a lane does not hand off an entry twice whose store is acknowledged during a
   const judged = faults.hold('rows.acl', 1);
   const authorized = serving.lanes.authorize(key, 1);
   await until(
-    () => serving.laneStates.of(key).upcoming.isAll,
+    () => serving.laneStates.of(key).upcoming.isComplete,
     () => 'the page is not read',
   );
   await told();
@@ -124,13 +124,13 @@ it('a lane finds a late batch of the previous serving period, though it got late
   const before = await period();
   const serving = await period();
   await serving.lanes.recover(key);
-  await serving.copier.store([entry(ann, { channel: 'ops', seq: 1, id: 'one' })]);
+  await serving.entryWriter.store([entry(ann, { channel: 'ops', seq: 1, id: 'one' })]);
   expect(await serving.lanes.authorize(key, 1)).toMatchObject({ release: 1 });
   await serving.lanes.handOff(key);
   await serving.lanes.markHandedOff(key);
   expect(await serving.lanes.authorize(key, 1)).toEqual({ type: 'batch.empty', met: 1 });
-  await before.copier.store([entry(ann, { channel: 'ops', seq: 2, id: 'two' })]);
-  await serving.copier.store([entry(ann, { channel: 'ops', seq: 3, id: 'three' })]);
+  await before.entryWriter.store([entry(ann, { channel: 'ops', seq: 2, id: 'two' })]);
+  await serving.entryWriter.store([entry(ann, { channel: 'ops', seq: 3, id: 'three' })]);
   expect(await serving.lanes.authorize(key, 1)).toMatchObject({ type: 'batch.authorized', release: 2 });
   await serving.lanes.handOff(key);
   await serving.lanes.markHandedOff(key);
@@ -143,11 +143,11 @@ it('a lane hands off an entry that the previous serving period stores during a p
   const before = await period();
   const serving = await period();
   await serving.lanes.recover(key);
-  await serving.copier.store([entry(ann, { channel: 'ops', seq: 1, id: 'one' })]);
+  await serving.entryWriter.store([entry(ann, { channel: 'ops', seq: 1, id: 'one' })]);
   const release = faults.hold('entries.page', 1);
   const asked = serving.lanes.authorize(key, 1);
-  await before.copier.store([entry(ann, { channel: 'ops', seq: 2, id: 'two' })]);
-  await serving.copier.store([entry(ann, { channel: 'ops', seq: 3, id: 'three' })]);
+  await before.entryWriter.store([entry(ann, { channel: 'ops', seq: 2, id: 'two' })]);
+  await serving.entryWriter.store([entry(ann, { channel: 'ops', seq: 3, id: 'three' })]);
   release();
   expect(await asked).toMatchObject({ release: 1 });
   await serving.lanes.handOff(key);
@@ -161,7 +161,7 @@ async function rewound() {
   world.grant(ann);
   const before = await world.period();
   await before.lanes.recover(key);
-  await before.copier.store(['one', 'two'].map((id, n) => world.entry(ann, { channel: 'ops', seq: n + 1, id })));
+  await before.entryWriter.store(['one', 'two'].map((id, n) => world.entry(ann, { channel: 'ops', seq: n + 1, id })));
   await handOff(before);
   for (const { seq } of world.broker.deliveries.take(ann, 2)) {
     world.broker.deliveries.confirm(ann, seq);
@@ -172,7 +172,7 @@ async function rewound() {
   world.broker.inbox.rewind(0);
   world.clock.advance(1_000);
   const serving = await world.period();
-  const arrive = (id: string) => serving.copier.store([world.entry(ann, { channel: 'ops', seq: 3, id })]);
+  const arrive = (id: string) => serving.entryWriter.store([world.entry(ann, { channel: 'ops', seq: 3, id })]);
   return { ...world, serving, arrive };
 }
 
@@ -239,7 +239,7 @@ async function withheld({ window = 256, wrong = { state: 'nonsense' } as object 
   await rows.writeMembership({ channel: 'fine', member: ann, row: row('fine'), revision: 0 });
   const mend = () => rows.writeMembership({ channel: 'broken', member: ann, row: row('broken'), revision });
   const channels = ['broken', 'fine', 'broken', 'fine', 'broken'];
-  await serving.copier.store(
+  await serving.entryWriter.store(
     channels.map((channel, i) => world.entry(ann, { channel, seq: i + 1, id: `p${i + 1}`, generation: 2 })),
   );
   /** What lies on DLV, by the sequence of its entry. */

@@ -12,7 +12,7 @@ async function passedOver(count: number) {
   const serving = await world.period();
   await serving.lanes.recover(key);
   const entries = [1, 2].map((seq) => world.entry(ann, { channel: 'lobby', seq, id: `m${seq}` }));
-  await serving.copier.store(entries);
+  await serving.entryWriter.store(entries);
   await serving.lanes.authorize(key, 1);
   await serving.lanes.handOff(key);
   await serving.lanes.markHandedOff(key);
@@ -58,7 +58,7 @@ it('the survey asks for no review of a consumer that awaits confirmations or sti
   world.grant(ann);
   const serving = await world.period();
   await serving.lanes.recover(key);
-  await serving.copier.store([1, 2].map((seq) => world.entry(ann, { channel: 'lobby', seq, id: `m${seq}` })));
+  await serving.entryWriter.store([1, 2].map((seq) => world.entry(ann, { channel: 'lobby', seq, id: `m${seq}` })));
   await serving.lanes.authorize(key, 1);
   await serving.lanes.handOff(key);
   const asked = () => world.news.filter((each) => each.type === 'review.asked').length;

@@ -26,7 +26,8 @@ async function away(copies: number, of: { window?: number } = {}) {
   ground.grant(ann);
   const serving = await ground.period();
   let posts = 0;
-  const arrive = () => serving.copier.store([ground.entry(ann, { channel: 'ops', seq: ++posts, id: `p${posts}` })]);
+  const arrive = () =>
+    serving.entryWriter.store([ground.entry(ann, { channel: 'ops', seq: ++posts, id: `p${posts}` })]);
   for (let i = 0; i < copies; i++) await arrive();
   await recovered(serving);
   await handOff(serving);
@@ -142,7 +143,7 @@ it('idle lanes remember their state only up to a shared limit of copies', () => 
 
 it.each<[why: string, happen: (ground: Awaited<ReturnType<typeof away>>) => unknown, read: number]>([
   ['something else was stored before it', ({ broker, arrive }) => [broker.inbox.publish(FOREIGN), arrive()], 1],
-  ['its sequence is unknown', ({ serving, entry }) => serving.copier.storeEach([entry(ann, next)]), 1],
+  ['its sequence is unknown', ({ serving, entry }) => serving.entryWriter.storeEach([entry(ann, next)]), 1],
 ])('a resumed lane reads a new entry from the store when %s', async (_why, happen, messages) => {
   const ground = await away(3);
   await Promise.all([happen(ground)].flat());
@@ -249,7 +250,7 @@ function resting(of: ConstructorParameters<typeof LaneStates>[0]) {
       else seqs.push(...head.seqs);
       upcoming.dropTo(Math.max(...posts, ...seqs));
     }
-    return { posts, seqs, isAll: upcoming.isAll };
+    return { posts, seqs, isComplete: upcoming.isComplete };
   };
   return { laneStates, rest, offer, known };
 }
@@ -258,19 +259,19 @@ it('idle lanes keep no more posts than fit their window, and stay within a share
   const { laneStates, rest, offer, known } = resting({ restingBytes: 2.5 * POST_BYTES });
   rest('a', 2);
   offer('a', 1, 2);
-  expect(known('a')).toEqual({ posts: [1, 2], seqs: [], isAll: true });
+  expect(known('a')).toEqual({ posts: [1, 2], seqs: [], isComplete: true });
   rest('b', 3);
   offer('b', 1, 2);
-  expect(known('b')).toEqual({ posts: [1], seqs: [2], isAll: true });
+  expect(known('b')).toEqual({ posts: [1], seqs: [2], isComplete: true });
   for (const member of ['c', 'd', 'e']) rest(member, 0);
   offer('c', 1, 2);
   offer('d', 1);
-  expect(known('d')).toEqual({ posts: [], seqs: [1], isAll: true });
+  expect(known('d')).toEqual({ posts: [], seqs: [1], isComplete: true });
   laneStates.forgetUpcoming('c');
   offer('e', 1, 2);
   expect([known('c'), known('e')]).toEqual([
-    { posts: [], seqs: [], isAll: false },
-    { posts: [1, 2], seqs: [], isAll: true },
+    { posts: [], seqs: [], isComplete: false },
+    { posts: [1, 2], seqs: [], isComplete: true },
   ]);
 });
 
@@ -281,12 +282,12 @@ it('idle lanes remember sequences for at most 16 windows each, and within a shar
   offer('a', ...upTo(65));
   rest('b', 4);
   offer('b', ...upTo(37));
-  expect(known('b')).toEqual({ posts: [], seqs: upTo(36), isAll: false });
+  expect(known('b')).toEqual({ posts: [], seqs: upTo(36), isComplete: false });
   rest('c', 4);
   offer('c', 1);
   expect([known('a'), known('c')]).toEqual([
-    { posts: [], seqs: upTo(64), isAll: false },
-    { posts: [], seqs: [1], isAll: true },
+    { posts: [], seqs: upTo(64), isComplete: false },
+    { posts: [], seqs: [1], isComplete: true },
   ]);
 });
 
@@ -302,7 +303,7 @@ it('a lane that goes idle keeps the sequences of its entries, not their posts, a
   laneStates.rest('a');
   laneStates.rest('b');
   expect([known('a'), known('b')]).toEqual([
-    { posts: [], seqs: [1, 2], isAll: true },
-    { posts: [], seqs: [], isAll: false },
+    { posts: [], seqs: [1, 2], isComplete: true },
+    { posts: [], seqs: [], isComplete: false },
   ]);
 });

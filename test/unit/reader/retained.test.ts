@@ -31,15 +31,15 @@ it.each(['copies', 'entries'] as const)(
   (kind) => {
     const [name, count, textBytes] = ['deploys.production', 500, 100_000];
     const slice = new InventorySlice(count);
-    slice.marked({ handedTo: count }, 0);
+    slice.setMark({ handedTo: count }, 0);
     const before = heapBytes();
     for (let seq = 1; seq <= count; seq++) {
       const channel = Buffer.alloc(textBytes, name).toString().slice(0, name.length);
       const entry = { channel, seq, reason: 'durable-channel', generation: 1 } as const;
-      if (kind === 'copies') slice.takeCopy({ seq, channel, generation: 1, post: seq, entrySeq: seq });
-      else slice.takeEntry({ seq, storedAt: 0, entry, post: new Uint8Array() });
+      if (kind === 'copies') slice.addCopy({ seq, channel, generation: 1, post: seq, entrySeq: seq });
+      else slice.addEntry({ seq, storedAt: 0, entry, post: new Uint8Array() });
     }
     expect(heapBytes() - before).toBeLessThan((count * textBytes) / 10);
-    expect(slice.taken(0, count).backlog[kind].map(({ channel }) => channel)).toEqual(Array(count).fill(name));
+    expect(slice.result(0, count).backlog[kind].map(({ channel }) => channel)).toEqual(Array(count).fill(name));
   },
 );

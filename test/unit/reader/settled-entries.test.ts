@@ -15,7 +15,7 @@ async function handedOff({ copies, bobs = 0 }: { copies: number; bobs?: number }
   await serving.lanes.recover(key);
   const entriesOf = (member: Member, count: number) =>
     Array.from({ length: count }, (_, n) => world.entry(member, { channel: 'ops', seq: n + 1, id: `p${n}` }));
-  await serving.copier.store([...entriesOf(bob, bobs), ...entriesOf(ann, copies)]);
+  await serving.entryWriter.store([...entriesOf(bob, bobs), ...entriesOf(ann, copies)]);
   await serving.lanes.authorize(key, 1);
   await serving.lanes.handOff(key);
   await serving.lanes.markHandedOff(key);
@@ -62,7 +62,7 @@ it.each([
 
 it('a purge of confirmed entries keeps a newer entry that the lane has not read yet', async () => {
   const { serving, entry, confirm, left, purge } = await handedOff({ copies: 3 });
-  await serving.copier.store([entry(ann, { channel: 'ops', seq: 9, id: 'late' })]);
+  await serving.entryWriter.store([entry(ann, { channel: 'ops', seq: 9, id: 'late' })]);
   await confirm(1, 2, 3);
   expect([await left(), purge.mock.calls.length]).toEqual([[4], 1]);
 });
@@ -95,7 +95,7 @@ it.each(['entries.purge', 'entries.remove'] as const)(
 
 it('a leave removes confirmed entries of its channel too, but counts only the pending ones as dropped', async () => {
   const { serving, key, broker, entry, left, purge } = await handedOff({ copies: 4 });
-  await serving.copier.store([entry(ann, { channel: 'ops', seq: 9, id: 'late' })]);
+  await serving.entryWriter.store([entry(ann, { channel: 'ops', seq: 9, id: 'late' })]);
   for (const copySeq of [1, 2]) {
     broker.dlv.remove(copySeq);
     serving.lanes.settled({ key, copySeq, how: 'confirmed' });

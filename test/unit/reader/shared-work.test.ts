@@ -11,11 +11,11 @@ async function upToDate(of: Parameters<typeof bench>[0] = {}) {
   const ground = bench(of);
   for (const member of members) ground.grant(member);
   const serving = await ground.period();
-  const { lanes, laneStates, sharedLane, copier } = serving;
+  const { lanes, laneStates, sharedLane, entryWriter } = serving;
   let seq = 0;
   const store = () => {
     seq++;
-    return copier.store(members.map((member) => ground.entry(member, { channel: 'ops', seq, id: `p${seq}` })));
+    return entryWriter.store(members.map((member) => ground.entry(member, { channel: 'ops', seq, id: `p${seq}` })));
   };
   await store();
   for (const key of keys) {
@@ -25,7 +25,7 @@ async function upToDate(of: Parameters<typeof bench>[0] = {}) {
     expect(await lanes.markHandedOff(key)).toEqual({ type: 'mark.stored', isUpToDate: true });
     laneStates.rest(key);
   }
-  sharedLane.hear(() => {});
+  sharedLane.subscribe(() => {});
   /** Returns the members that need a lane. */
   const post = () => store().then(() => sharedLane.take('entries.arrived', keys));
   const finish = async () => [...(await sharedLane.handOff()).behind, ...(await sharedLane.mark()).behind];

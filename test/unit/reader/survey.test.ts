@@ -6,15 +6,15 @@ const [ann, bob] = [memberNamed('ann'), memberNamed('bob')];
 
 it('a survey reports a member after seeing its backlog twice, and again only after its lane is gone', async () => {
   const { period, entry } = bench();
-  const { copier, survey } = await period();
-  await copier.store([entry(ann, { channel: 'ops', seq: 1, id: 'one' })]);
+  const { entryWriter, survey } = await period();
+  await entryWriter.store([entry(ann, { channel: 'ops', seq: 1, id: 'one' })]);
   const ask = async (all = false) => {
     const made = await survey.make({ all });
     return made.type === 'survey.made' ? [...made.members].sort() : made;
   };
   expect(await ask(true)).toEqual([memberKey(ann)]);
   expect(await ask()).toEqual([]);
-  await copier.store([entry(bob, { channel: 'ops', seq: 1, id: 'two' })]);
+  await entryWriter.store([entry(bob, { channel: 'ops', seq: 1, id: 'two' })]);
   expect(await ask()).toEqual([]);
   expect(await ask()).toEqual([memberKey(bob)]);
   expect(await ask()).toEqual([]);
@@ -25,9 +25,11 @@ it('a survey reports a member after seeing its backlog twice, and again only aft
 
 it('a survey lists the members with the fewest pending entries first', async () => {
   const { period, entry } = bench();
-  const { copier, survey } = await period();
+  const { entryWriter, survey } = await period();
   const owed = (member: Member, count: number) =>
-    copier.store(Array.from({ length: count }, (_, n) => entry(member, { channel: 'ops', seq: n + 1, id: `p${n}` })));
+    entryWriter.store(
+      Array.from({ length: count }, (_, n) => entry(member, { channel: 'ops', seq: n + 1, id: `p${n}` })),
+    );
   await owed(ann, 300);
   await owed(bob, 2);
   await owed(memberNamed('cyd'), 20);
@@ -41,13 +43,13 @@ it('a survey lists the members with the fewest pending entries first', async () 
 it('an entry in transit during a survey does not invalidate the state of an idle lane', async () => {
   const { period, entry, grant } = bench();
   grant(ann);
-  const { copier, survey, lanes, laneStates } = await period();
+  const { entryWriter, survey, lanes, laneStates } = await period();
   const key = memberKey(ann);
   await survey.make({ all: true });
   await lanes.recover(key);
   laneStates.rest(key);
   for (const seq of [1, 2, 3]) {
-    await copier.store([entry(ann, { channel: 'ops', seq, id: `p${seq}` })]);
+    await entryWriter.store([entry(ann, { channel: 'ops', seq, id: `p${seq}` })]);
     expect(await survey.make({ all: false })).toEqual({ type: 'survey.made', members: [] });
     expect(laneStates.resume(key)).toBeDefined();
     await lanes.authorize(key, 1);

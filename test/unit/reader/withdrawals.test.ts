@@ -12,7 +12,7 @@ async function handedOff() {
   world.grant(ann);
   const serving = await world.period();
   await serving.lanes.recover(key);
-  await serving.copier.store([world.entry(ann, { channel: 'lobby', seq: 1, id: 'one' })]);
+  await serving.entryWriter.store([world.entry(ann, { channel: 'lobby', seq: 1, id: 'one' })]);
   await serving.lanes.authorize(key, 1);
   await serving.lanes.handOff(key);
   await serving.lanes.markHandedOff(key);

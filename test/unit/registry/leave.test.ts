@@ -23,7 +23,7 @@ async function withdrawn(position: number): Promise<{ answer: unknown; order: st
     entries: {} as never,
     rows: new Proxy({} as never, { get: never }),
     posts: new Proxy({} as never, { get: never }),
-    copier: new Proxy({} as never, { get: never }),
+    entryWriter: new Proxy({} as never, { get: never }),
     clock: new Proxy({} as never, { get: never }),
     index,
     fanout: {
@@ -39,7 +39,7 @@ async function withdrawn(position: number): Promise<{ answer: unknown; order: st
       order.push(`review of generation ${generation}`);
       return { withdrawn: 1, removed: 2 };
     },
-    owe: never,
+    wakeLane: never,
   });
   return { answer: await work.withdraw(`${CHANNEL}/local.bob.${member.uid}`, 1), order };
 }

@@ -35,7 +35,7 @@ async function writing(of: { posts: number; members: number; format?: number; ba
   const serving = await world.period();
   const { fanout, lanes } = serving;
   await fanout.open();
-  fanout.hear({ waiting: () => {}, lost: () => {} });
+  fanout.subscribe({ waiting: () => {}, lost: () => {} });
   const subject = chatSubject(SPACE, 'local.bob', 'ops');
   for (let i = 0; i < of.posts; i++)
     world.broker.chat.publish({ subject, data: world.post('local.bob', 'ops', `${i}`.padEnd(HALF_A_MEGABYTE)) });

@@ -23,7 +23,7 @@ async function mentioned() {
   const heard = new Promise<void>((resolve) => {
     let count = 0;
     const waiting = () => (++count === 2 ? resolve() : undefined);
-    fanout.hear({ waiting, lost: () => {} });
+    fanout.subscribe({ waiting, lost: () => {} });
   });
   let tell = () => {};
   news = new Promise((resolve) => (tell = resolve));

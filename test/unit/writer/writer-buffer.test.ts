@@ -28,7 +28,7 @@ async function writing() {
     const subject = chatSubject(SPACE, 'local.bob', channel);
     world.broker.chat.publish({ subject, data: encodeRow({ ...message, mentions }) });
   };
-  const hear = () => fanout.hear({ waiting: () => {}, lost: () => {} });
+  const hear = () => fanout.subscribe({ waiting: () => {}, lost: () => {} });
   const received = (seq: number) => until(() => fanout.position >= seq, `post ${seq} is received`);
   const copied = () => world.broker.inbox.all().filter(({ subject }) => subject.includes(memberKey(ann))).length;
   return { ...world, fanout, memberships, post, hear, received, copied };
@@ -89,7 +89,7 @@ it('the writer still copies an earlier post that it discovers while it stores a 
   expect(await fanout.route()).toMatchObject({ posts: 1 });
   const lift = faults.hold('entries.storeAll');
   const storing = fanout.storeRound();
-  await fanout.look();
+  await fanout.audit();
   lift();
   await storing;
   await fanout.settle();
@@ -115,7 +115,7 @@ it('the writer logs posts that retention removed once, as soon as that is certai
   faults.silent('posts.between', 2);
   await fanout.route();
   expect(journal.told('posts.skipped')).toEqual([]);
-  for (let i = 0; i < 2; i++) await fanout.look();
+  for (let i = 0; i < 2; i++) await fanout.audit();
   expect(journal.told('posts.skipped')).toMatchObject([{ count: 2, from: 1, to: 2 }]);
 });
 
@@ -256,7 +256,7 @@ it.each(['a catch-up follows it', 'the first reads fail', 'its entries are remov
   async (what) => {
     const { period, faults, broker, entry, tally } = await interrupted();
     if (what.includes('catch-up'))
-      await (await period()).copier.store([entry(memberNamed('cyd'), { channel: 'ops', seq: 1, id: 'a' })]);
+      await (await period()).entryWriter.store([entry(memberNamed('cyd'), { channel: 'ops', seq: 1, id: 'a' })]);
     if (what.includes('fail')) faults.silent('entries.pageOfAll', 2);
     const stored = tally.get('copies.stored');
     const { fanout } = await period();

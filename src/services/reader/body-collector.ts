@@ -8,30 +8,30 @@ import type { Entries, Journal } from '../ports.ts';
 const PAGE = 500;
 const AT_ONCE = 16;
 /** Spans that one survey checks without a reason. The next surveys check the others. */
-const SURVEYED = 1_000;
+const SPANS_PER_SURVEY = 1_000;
 
 /** The sequences of a span, and of its last entry. */
-interface Known {
+interface KnownSpan {
   readonly seq: number;
   readonly last: number;
   readonly channel: string;
   isGone?: true;
 }
 
-export class SpentBodies {
+export class BodyCollector {
   /** The port, which reports here what is stored and removed through it. */
   readonly entries: Entries;
   readonly #store: Entries;
   readonly #journal: Journal;
   /** Ascending. */
-  #spans: Known[] = [];
+  #spans: KnownSpan[] = [];
   #listedTo = 0;
   /** The store may have spans above `listedTo`. */
   #isBehind = false;
   #surveyedTo = 0;
   /** Removed entries that may be of spans which are not listed yet. */
   #removed: number[] = [];
-  readonly #due = new Set<Known>();
+  readonly #due = new Set<KnownSpan>();
   #isWorking = false;
   #isAsked = false;
 
@@ -49,8 +49,8 @@ export class SpentBodies {
         if (outcome.kind === 'stored' && outcome.lastSeq - of.entries.length < listedTo) this.#listAgain();
         return outcome;
       },
-      remove: (of) => entries.remove(of).finally(() => this.#after(of.seqs)),
-      purge: (of) => entries.purge(of).finally(() => this.#after(of.seqs ?? [], of.seqs ? undefined : of)),
+      remove: (of) => entries.remove(of).finally(() => this.#onRemoved(of.seqs)),
+      purge: (of) => entries.purge(of).finally(() => this.#onRemoved(of.seqs ?? [], of.seqs ? undefined : of)),
     };
   }
 
@@ -58,8 +58,8 @@ export class SpentBodies {
   survey({ all, isAny }: { all: boolean; isAny: boolean }): void {
     this.#isBehind ||= isAny;
     if (all) this.#surveyedTo = 0;
-    const next = this.#spans.filter(({ seq }) => seq > this.#surveyedTo).slice(0, all ? undefined : SURVEYED);
-    this.#surveyedTo = next.length === SURVEYED ? (next.at(-1)?.seq ?? 0) : 0;
+    const next = this.#spans.filter(({ seq }) => seq > this.#surveyedTo).slice(0, all ? undefined : SPANS_PER_SURVEY);
+    this.#surveyedTo = next.length === SPANS_PER_SURVEY ? (next.at(-1)?.seq ?? 0) : 0;
     for (const span of next) this.#due.add(span);
     this.#start();
   }
@@ -71,7 +71,7 @@ export class SpentBodies {
     this.#isBehind = true;
   }
 
-  #after(seqs: readonly number[], purged?: { channel?: string }): void {
+  #onRemoved(seqs: readonly number[], purged?: { channel?: string }): void {
     if (this.#spans.length === 0 && !this.#isBehind && !this.#isWorking) return;
     for (const seq of seqs) this.#removed.push(seq);
     for (const span of purged === undefined ? [] : this.#spans)
@@ -94,7 +94,7 @@ export class SpentBodies {
       while (this.#isAsked) {
         this.#isAsked = false;
         // A span that is new to the list is checked in any case.
-        for (const seq of this.#removed.splice(0)) this.#suspect(seq);
+        for (const seq of this.#removed.splice(0)) this.#markDue(seq);
         if (!(await this.#list()) || !(await this.#checkDue())) return;
       }
     } finally {
@@ -102,7 +102,7 @@ export class SpentBodies {
     }
   }
 
-  #suspect(entrySeq: number): void {
+  #markDue(entrySeq: number): void {
     let [low, high] = [0, this.#spans.length];
     while (low < high) {
       const middle = (low + high) >> 1;
@@ -145,7 +145,7 @@ export class SpentBodies {
   }
 
   /** The body goes first: without its span nobody would find it again. */
-  async #check(span: Known): Promise<boolean> {
+  async #check(span: KnownSpan): Promise<boolean> {
     const left = await this.#store.anyBetween({ after: span.seq, upTo: span.last });
     if (left.kind === 'silent') return false;
     if (left.isAny) return true;

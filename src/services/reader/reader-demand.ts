@@ -25,7 +25,7 @@ interface Agent {
   announcedAt: number;
 }
 
-export interface AttendancePorts {
+export interface ReaderDemandPorts {
   readonly rows: Rows;
   readonly clock: Clock;
   /** Bytes of copies that a member may have while it reads. Default: any number. */
@@ -35,11 +35,11 @@ export interface AttendancePorts {
 /** `key` is `owner.actor.uid`. */
 const principalIn = (key: string): string => key.slice(0, key.lastIndexOf('.'));
 
-export class Attendance {
-  readonly #ports: AttendancePorts;
+export class ReaderDemand {
+  readonly #ports: ReaderDemandPorts;
   readonly #agents = new Map<string, Agent>();
 
-  constructor(ports: AttendancePorts) {
+  constructor(ports: ReaderDemandPorts) {
     this.#ports = ports;
   }
 
@@ -102,7 +102,7 @@ export class Attendance {
   }
 
   /** Writes the kind of the last client into the rows. What fails is repeated after the agent's next request. */
-  async keep(principal: string): Promise<void> {
+  async saveClientKind(principal: string): Promise<void> {
     const { rows } = this.#ports;
     for (const { channel, member } of [...this.#of(principal).rows.values()]) {
       for (let attempt = 0; attempt < WRITE_ATTEMPTS; attempt++) {

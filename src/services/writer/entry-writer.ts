@@ -10,52 +10,52 @@ import { batchesOf, storeEntries, type ToStore } from './store-entries.ts';
 import type { StoredBefore } from './stored-before.ts';
 
 /** Tracks for which members entries are being stored, and whether several calls store entries of the same member. */
-interface Addressed {
+interface Keyed {
   readonly key: string;
 }
 
-class Storing {
-  readonly #calls = new Map<string, { running: number; crossed: boolean }>();
+class ConcurrentStores {
+  readonly #calls = new Map<string, { running: number; overlapped: boolean }>();
 
-  begin(entries: readonly Addressed[]): void {
+  begin(entries: readonly Keyed[]): void {
     for (const key of keysOf(entries)) {
       const running = (this.#calls.get(key)?.running ?? 0) + 1;
-      this.#calls.set(key, { running, crossed: running > 1 });
+      this.#calls.set(key, { running, overlapped: running > 1 });
     }
   }
 
   /** Ends a call. Returns the members for whom no other call was running at any time during this one. */
-  end(entries: readonly Addressed[]): ReadonlySet<string> {
+  end(entries: readonly Keyed[]): ReadonlySet<string> {
     const alone = new Set<string>();
     for (const key of keysOf(entries)) {
-      const { running, crossed } = this.#calls.get(key) ?? { running: 1, crossed: false };
-      if (!crossed) alone.add(key);
-      if (running > 1) this.#calls.set(key, { running: running - 1, crossed });
+      const { running, overlapped } = this.#calls.get(key) ?? { running: 1, overlapped: false };
+      if (!overlapped) alone.add(key);
+      if (running > 1) this.#calls.set(key, { running: running - 1, overlapped });
       else this.#calls.delete(key);
     }
     return alone;
   }
 }
 
-const keysOf = (entries: readonly Addressed[]): Set<string> => new Set(entries.map(({ key }) => key));
+const keysOf = (entries: readonly Keyed[]): Set<string> => new Set(entries.map(({ key }) => key));
 
 /**
  * Notices when somebody else has written to INBOX. Sequences have no gaps. If a batch does not directly follow the last
  * acknowledged one, something was stored in between: a late batch of an earlier daemon, a batch whose acknowledgement
  * was lost, or a foreign message.
  */
-class OwnWrites {
+class ForeignWriteDetector {
   #last = 0;
 
   /** Adds an acknowledged batch. Returns false if anything else was stored before it. */
-  follow({ first, count }: { first: number; count: number }): boolean {
+  isContiguous({ first, count }: { first: number; count: number }): boolean {
     const follows = first === this.#last + 1;
     this.#last = first + count - 1;
     return follows;
   }
 }
 
-export interface CopierPorts {
+export interface EntryWriterPorts {
   readonly entries: Entries;
   readonly lanes: Pick<LaneWork, 'offer' | 'forgetUpcoming' | 'forgetAllUpcoming'>;
   readonly owed: OwedCounts;
@@ -65,12 +65,12 @@ export interface CopierPorts {
   readonly batchSize: number;
 }
 
-export class Copier {
-  readonly #ports: CopierPorts;
-  readonly #storing = new Storing();
-  readonly #own = new OwnWrites();
+export class EntryWriter {
+  readonly #ports: EntryWriterPorts;
+  readonly #storing = new ConcurrentStores();
+  readonly #gaps = new ForeignWriteDetector();
 
-  constructor(ports: CopierPorts) {
+  constructor(ports: EntryWriterPorts) {
     this.#ports = ports;
   }
 
@@ -138,7 +138,8 @@ export class Copier {
    */
   #offer(entries: readonly ToStore[], firstSeq: number, alone: ReadonlySet<string>): void {
     const storedAt = this.#ports.clock.now().wallMs;
-    if (!this.#own.follow({ first: firstSeq, count: entries.length })) this.#ports.lanes.forgetAllUpcoming(firstSeq);
+    if (!this.#gaps.isContiguous({ first: firstSeq, count: entries.length }))
+      this.#ports.lanes.forgetAllUpcoming(firstSeq);
     for (const [i, each] of entries.entries()) {
       if ('part' in each) continue;
       const { key, entry, post } = each;
