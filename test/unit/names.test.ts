@@ -43,7 +43,7 @@ describe('names', () => {
     ['a', 'a', true],
     ['a', 'a.b', false],
     ['a.b', 'a', false],
-  ])('pattern %s covers channel %s: %s', (pattern, channel, expected) => {
+  ])('matching the pattern "%s" against the channel "%s" gives %s', (pattern, channel, expected) => {
     expect(covers(pattern, channel)).toBe(expected);
   });
 

@@ -102,7 +102,7 @@ describe('rights', () => {
     ['a.>', 'a.>', true],
     ['a.>', 'a', false],
     ['a.b', 'a.*', false],
-  ])('the permission %s covers the subject %s: %s', (line, subject, expected) => {
+  ])('the check that the permission "%s" covers the subject "%s" gives %s', (line, subject, expected) => {
     expect(allows([line], subject)).toBe(expected);
   });
 

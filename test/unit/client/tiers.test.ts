@@ -8,7 +8,7 @@ it.each([
   ['at once', 'ops', () => {}, 'queued'],
   ['to another channel', 'dev', () => {}, 'live'],
   ['after a turn of the event loop', 'ops', () => new Promise(setImmediate), 'live'],
-  ['after 50 ms without one', 'ops', () => void vi.advanceTimersByTime(50), 'live'],
+  ['after 50 ms in the same turn', 'ops', () => void vi.advanceTimersByTime(50), 'live'],
 ])(
   'the client reuses a channel’s class lookup only within a burst: next post %s',
   async (_, channel, between, tier) => {

@@ -11,23 +11,17 @@ const here = { address: '10.0.0.1:4222', serverId: 'A' };
 
 describe('the servers that must answer a connection scan', () => {
   it.each([
-    ['nothing is known', undefined, [], [heard('A')], undefined],
+    ['no server is known yet', undefined, [], [heard('A')], undefined],
     ['a single server advertises no address', [], [], [heard('A')], undefined],
-    ['each of the addresses has one', urls(2), [], [heard('A'), heard('B')], undefined],
-    ['more answer than there are addresses', urls(1), [], [heard('A'), heard('B')], undefined],
+    ['a server answers for each address', urls(2), [], [heard('A'), heard('B')], undefined],
+    ['more servers answer than there are addresses', urls(1), [], [heard('A'), heard('B')], undefined],
     ['an address is advertised twice', [...urls(1), ...urls(1)], [], [heard('A')], undefined],
     ['one of the addresses is silent', urls(3), [], [heard('A'), heard('B')], 'only 2 of 3 servers answered'],
-    [
-      'a server has an address for each of its interfaces: they count nothing',
-      urls(3),
-      [],
-      [heard('A', { host: '0.0.0.0' })],
-      undefined,
-    ],
+    ['a server has an address for each of its interfaces', urls(3), [], [heard('A', { host: '0.0.0.0' })], undefined],
     ['a server does not say where it listens', urls(3), [], [{ ...heard('A'), host: undefined }], undefined],
     ['a known server is silent', undefined, ['B', 'C'], [heard('A'), heard('B')], 'server C did not answer'],
     [
-      'a known server is silent, and addresses count nothing',
+      'a known server is silent, and another listens on all interfaces',
       urls(3),
       ['C'],
       [heard('A', { host: '::' })],

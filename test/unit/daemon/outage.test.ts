@@ -8,13 +8,16 @@ import { until } from '../../support/until.ts';
 
 describe('an outage', () => {
   it.each([
-    [{ elapsedMs: 14_999, stalledMs: 0 }, 1],
-    [{ elapsedMs: 15_000, stalledMs: 0 }, 0],
-    [{ elapsedMs: 20_000, stalledMs: 6_000 }, 1_000],
-    [{ elapsedMs: 20_000, stalledMs: 99_000 }, 15_000],
-  ])('a broker outage of %o leaves %i ms of a 15 s limit, since process stalls do not count', (outage, left) => {
-    expect(windowLeft(outage, 15_000)).toBe(left);
-  });
+    [14_999, 0, 1],
+    [15_000, 0, 0],
+    [20_000, 6_000, 1_000],
+    [20_000, 99_000, 15_000],
+  ])(
+    'a broker outage of %i ms, less %i ms of process stalls, leaves %i ms of a 15 s limit',
+    (elapsedMs, stalledMs, left) => {
+      expect(windowLeft({ elapsedMs, stalledMs }, 15_000)).toBe(left);
+    },
+  );
   it('the broker-gone backstop counts all elapsed time, including process stalls', () => {
     expect(backstopLeft({ elapsedMs: 60_000, stalledMs: 59_000 }, 60_000)).toBe(0);
   });

@@ -10,7 +10,7 @@ describe('versions', () => {
     ['1.99.99', '2.12.0', false],
     ['2.15.1-beta.1', '2.15.0', true],
     ['x.y.z', '2.12.0', false],
-  ])('version %s is at least %s: %s', (version, need, expected) => {
+  ])('the version check "%s is at least %s" gives %s', (version, need, expected) => {
     expect(isAtLeast(version, need)).toBe(expected);
   });
 

@@ -8,7 +8,7 @@ it.each([
   { someOf: [10, 10], next: [4_000, 4_000], most: 1 },
   { someOf: [10, 4_000, 10, 3_000], next: [1_000], most: 2 },
 ])(
-  '$most posts fit into an MCP answer if any posts of $someOf bytes precede those of $next bytes',
+  'an MCP answer has room for $most posts when posts of $next bytes follow any of $someOf bytes',
   ({ someOf, next, most }) => {
     const texts = (sizes: readonly number[]): string[] => sizes.map((size) => 'x'.repeat(size));
     expect(mostThatFit({ someOf: texts(someOf), next: texts(next) })).toBe(most);

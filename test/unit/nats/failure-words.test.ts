@@ -8,6 +8,6 @@ it.each<[DriverFailure | { kind: string; failure: DriverFailure } | { kind: stri
   [{ kind: 'no-responders', subject: 'a.b' }, 'no responders on a.b'],
   [{ kind: 'unexpected', message: 'broken' }, 'broken'],
   [{ kind: 'silent', why: 'the reading was given up' }, 'the reading was given up'],
-])('the broker failure %o is described in plain words', (failure, words) => {
+])('a broker failure of the kind $kind is described in plain words', (failure, words) => {
   expect(wordsOfFailure(failure)).toBe(words);
 });

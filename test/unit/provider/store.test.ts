@@ -53,7 +53,7 @@ it.each([
   [1, 10],
   [5, 2],
   [50, 1],
-])('a page of deliveries for %i agents with %i large posts each is bounded in bytes', async (agents, posts) => {
+])('a page of deliveries is bounded in bytes (agents: %i, large posts for each: %i)', async (agents, posts) => {
   await addAgents(agents);
   for (let n = 0; n < posts; n += 1) await post('世'.repeat(262_144));
   const wanted = column('SELECT id FROM agents').map((agent) => ({ agent, after: 0, again: true }));

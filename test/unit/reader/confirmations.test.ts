@@ -29,19 +29,16 @@ async function awaiting(copies: number) {
 }
 
 it.each([
-  ['the last copy', 3, 3, [3]],
-  ['a batch of removals', 9, 4, [4]],
-  ['neither', 9, 3, []],
-])(
-  'the reader reports confirmations once, and without delay only if they complete: %s',
-  async (_, copies, upTo, early) => {
-    const { counts, confirm } = await awaiting(copies);
-    confirm(upTo);
-    expect(counts).toEqual(early);
-    vi.advanceTimersByTime(250);
-    expect(counts).toEqual([upTo]);
-  },
-);
+  ['at once if they include the last copy', 3, 3, [3]],
+  ['at once if they fill a batch of removals', 9, 4, [4]],
+  ['after 250 ms if copies remain and no batch is full', 9, 3, []],
+])('the reader tells a lane of confirmations once: %s', async (_, copies, upTo, early) => {
+  const { counts, confirm } = await awaiting(copies);
+  confirm(upTo);
+  expect(counts).toEqual(early);
+  vi.advanceTimersByTime(250);
+  expect(counts).toEqual([upTo]);
+});
 
 it('a restarted lane does not count earlier confirmations twice', async () => {
   const { serving, counts, confirm } = await awaiting(9);

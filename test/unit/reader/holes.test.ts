@@ -112,17 +112,20 @@ it.each([
   ['entries.purge', 'silent'],
   ['copies.purge', 'lost'],
   ['entries.purge', 'lost'],
-] as const)('a leave reports how many entries it dropped, though the answer of %s is %s once', async (port, how) => {
-  const world = bench();
-  const serving = await handed(world, 4);
-  const answer = serving.memberships.withdraw(`ops/${key}`, 0);
-  if (how === 'silent') world.faults.silent(port, 1);
-  else world.faults.loseAnswer(port, 1);
-  expect(await serving.withdrawals.review(key, 1)).toEqual({ type: 'broker.silent' });
-  await serving.lanes.recover(key);
-  await serving.withdrawals.review(key, 1);
-  expect(await answer).toMatchObject({ dropped: 4 });
-});
+] as const)(
+  'a leave reports how many entries it dropped, though one call of %s gets no answer (%s)',
+  async (port, how) => {
+    const world = bench();
+    const serving = await handed(world, 4);
+    const answer = serving.memberships.withdraw(`ops/${key}`, 0);
+    if (how === 'silent') world.faults.silent(port, 1);
+    else world.faults.loseAnswer(port, 1);
+    expect(await serving.withdrawals.review(key, 1)).toEqual({ type: 'broker.silent' });
+    await serving.lanes.recover(key);
+    await serving.withdrawals.review(key, 1);
+    expect(await answer).toMatchObject({ dropped: 4 });
+  },
+);
 
 it('a review after a grant change reports how many entries it removed, though a broker answer was lost', async () => {
   const world = bench();

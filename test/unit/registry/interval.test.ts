@@ -6,10 +6,10 @@ describe('the membership interval', () => {
   it.each([
     [9, 'below the join cursor', false],
     [10, 'at the join cursor', false],
-    [11, 'right above it', true],
+    [11, 'right above the join cursor', true],
     [20, 'at the leave cursor', true],
-    [21, 'right above that', false],
-  ])('the membership interval contains post %i (%s): %s', (seq, _where, inside) => {
+    [21, 'right above the leave cursor', false],
+  ])('the check that a member is entitled to post %i (%s) gives %s', (seq, _where, inside) => {
     expect(inInterval({ joinCursor: 10, leaveCursor: 20 }, seq)).toBe(inside);
   });
 

@@ -53,16 +53,16 @@ describe('a request for a timer', () => {
 describe('the plan for a timer request', () => {
   const armed = (generation: number, deadline = 1_000) => ({ seq: 9, timer: { ...timer, generation, deadline } });
   it.each([
-    ['nothing is there', { armed: undefined, fired: undefined }, { kind: 'arm', expect: 0 }],
+    ['none is stored', { armed: undefined, fired: undefined }, { kind: 'arm', expect: 0 }],
     ['an older generation is armed', { armed: armed(1), fired: undefined }, { kind: 'arm', expect: 9 }],
     [
       'something unreadable is armed',
       { armed: { seq: 9, timer: undefined }, fired: undefined },
       { kind: 'arm', expect: 9 },
     ],
-    ['it is armed', { armed: armed(2), fired: undefined }, { kind: 'settled', why: 'armed' }],
+    ['the same one is armed', { armed: armed(2), fired: undefined }, { kind: 'settled', why: 'armed' }],
     ['a newer one is armed', { armed: armed(3), fired: undefined }, { kind: 'settled', why: 'superseded' }],
-    ['it has fired', { armed: undefined, fired: { ...timer } }, { kind: 'settled', why: 'fired' }],
+    ['the same one has fired', { armed: undefined, fired: { ...timer } }, { kind: 'settled', why: 'fired' }],
     ['an older one has fired', { armed: undefined, fired: { ...timer, generation: 1 } }, { kind: 'arm', expect: 0 }],
   ] as const)('the timer writer decides whether to arm a timer when %s', (_, standing, plan) => {
     expect(planTimer(timer, standing)).toEqual(plan);

@@ -72,7 +72,7 @@ describe('the checker', () => {
     ['bob', []],
     ['broker.2', []],
   ])(
-    'the fault-run checker judges a live post that overtakes a stored copy during a fault of %s',
+    'the fault-run checker accepts a live post overtaking a copy only if the fault is not the daemon’s (%s)',
     (target, charges) => {
       const later = { ...seen(), id: 'q', seq: 6 };
       const history: HistoryRecord[] = [

@@ -57,37 +57,63 @@ describe('an entry', () => {
   });
 
   const good = encodeEntry(bytes(post()), entry);
-  it.each<[string, string, Record<string, string>, Uint8Array]>([
-    ['foreign-subject', `cotal.main.dinbox.local.ann.ops`, head, good],
-    ['foreign-subject', `cotal.main.dinbox.${memberKey(ann)}.a$b`, head, good],
-    ['foreign-subject', `cotal.other.dinbox.${memberKey(ann)}.ops`, head, good],
-    ['no-writer', subject, { [MEMBER_HEADER]: memberKey(ann) }, good],
-    ['foreign-member', subject, { ...head, [MEMBER_HEADER]: memberKey(bob) }, good],
-    ['foreign-member', subject, { [WRITER_HEADER]: 'i1' }, good],
-    ['not-an-entry', subject, head, bytes('')],
-    ['not-an-entry', subject, head, bytes('{}')],
-    ['not-an-entry', subject, head, bytes('{"type":"io.nats.jetstream.api.v1.stream_info_response"}')],
-    ['not-an-entry', subject, head, bytes('{"msg":{},"channel":"ops","seq":1,"reason":"other","generation":0}')],
+  it.each<[string, string, string, Record<string, string>, Uint8Array]>([
+    ['a subject without a lifecycle', 'foreign-subject', `cotal.main.dinbox.local.ann.ops`, head, good],
+    ['an invalid channel in its subject', 'foreign-subject', `cotal.main.dinbox.${memberKey(ann)}.a$b`, head, good],
+    ['the subject of another space', 'foreign-subject', `cotal.other.dinbox.${memberKey(ann)}.ops`, head, good],
+    ['no writer header', 'no-writer', subject, { [MEMBER_HEADER]: memberKey(ann) }, good],
+    ['the header of another member', 'foreign-member', subject, { ...head, [MEMBER_HEADER]: memberKey(bob) }, good],
+    ['no member header', 'foreign-member', subject, { [WRITER_HEADER]: 'i1' }, good],
+    ['an empty body', 'not-an-entry', subject, head, bytes('')],
+    ['an empty object as its body', 'not-an-entry', subject, head, bytes('{}')],
     [
+      'a reply of the broker as its body',
+      'not-an-entry',
+      subject,
+      head,
+      bytes('{"type":"io.nats.jetstream.api.v1.stream_info_response"}'),
+    ],
+    [
+      'an unknown reason',
+      'not-an-entry',
+      subject,
+      head,
+      bytes('{"msg":{},"channel":"ops","seq":1,"reason":"other","generation":0}'),
+    ],
+    [
+      'a negative sequence',
       'not-an-entry',
       subject,
       head,
       bytes('{"msg":{},"channel":"ops","seq":-1,"reason":"live-mention","generation":0}'),
     ],
     [
+      'a fractional sequence',
       'not-an-entry',
       subject,
       head,
       bytes('{"msg":{},"channel":"ops","seq":1.5,"reason":"live-mention","generation":0}'),
     ],
-    ['not-json', subject, head, encodeEntry(bytes('{"half":'), entry)],
-    ['not-json', subject, head, encodeEntry(new Uint8Array([0x7b, 0xff, 0x7d]), entry)],
-    ['not-json', subject, head, encodeEntry(bytes('\ufeff{}'), entry)],
-    ['foreign-channel', subject, head, encodeEntry(bytes(post({ channel: 'dev' })), entry)],
-    ['foreign-channel', subject, head, encodeEntry(bytes(post()), { ...entry, channel: 'dev' })],
-    ['foreign-channel', subject, head, encodeEntry(bytes('[]'), entry)],
-    ['foreign-channel', subject, head, encodeEntry(bytes('null'), entry)],
-  ])('a forged entry is read as foreign: %s (%#)', (why, at, header, data) => {
+    ['a truncated post', 'not-json', subject, head, encodeEntry(bytes('{"half":'), entry)],
+    ['invalid UTF-8 in its post', 'not-json', subject, head, encodeEntry(new Uint8Array([0x7b, 0xff, 0x7d]), entry)],
+    ['a byte order mark in its post', 'not-json', subject, head, encodeEntry(bytes('\ufeff{}'), entry)],
+    [
+      'a post of another channel',
+      'foreign-channel',
+      subject,
+      head,
+      encodeEntry(bytes(post({ channel: 'dev' })), entry),
+    ],
+    [
+      'a channel that differs from its subject',
+      'foreign-channel',
+      subject,
+      head,
+      encodeEntry(bytes(post()), { ...entry, channel: 'dev' }),
+    ],
+    ['a list as its post', 'foreign-channel', subject, head, encodeEntry(bytes('[]'), entry)],
+    ['null as its post', 'foreign-channel', subject, head, encodeEntry(bytes('null'), entry)],
+  ])('an entry with %s is rejected as forged (%s)', (_, why, at, header, data) => {
     expect(readEntry(space, at, lookup(header), data)).toEqual({ kind: 'foreign', why });
   });
 
@@ -140,15 +166,15 @@ describe('a copy', () => {
     expect(read.kind === 'copy' && read.copy.msg).toMatchObject({ later: { a: 1 } });
   });
 
-  it.each<[string, string, Record<string, string>, Uint8Array]>([
-    ['foreign-subject', 'cotal.main.dlv.local.x', header, good],
-    ['no-writer', at, {}, good],
-    ['no-writer', at, { ...header, [COPY_ENTRY_HEADER]: '0' }, good],
-    ['no-writer', at, { ...header, [COPY_ENTRY_HEADER]: 'x' }, good],
-    ['no-writer', at, { ...header, [COPY_FRAME_HEADER]: '2' }, good],
-    ['foreign-member', at, { ...header, [MEMBER_HEADER]: memberKey(bob) }, good],
-    ['not-a-copy', at, header, bytes('{}')],
-  ])('a forged copy is read as foreign: %s (%#)', (why, place, heads, data) => {
+  it.each<[string, string, string, Record<string, string>, Uint8Array]>([
+    ['a subject without a lifecycle', 'foreign-subject', 'cotal.main.dlv.local.x', header, good],
+    ['no headers', 'no-writer', at, {}, good],
+    ['the entry sequence 0', 'no-writer', at, { ...header, [COPY_ENTRY_HEADER]: '0' }, good],
+    ['an entry sequence that is no number', 'no-writer', at, { ...header, [COPY_ENTRY_HEADER]: 'x' }, good],
+    ['an unknown frame version', 'no-writer', at, { ...header, [COPY_FRAME_HEADER]: '2' }, good],
+    ['the header of another member', 'foreign-member', at, { ...header, [MEMBER_HEADER]: memberKey(bob) }, good],
+    ['an empty object as its body', 'not-a-copy', at, header, bytes('{}')],
+  ])('a copy with %s is rejected as forged (%s)', (_, why, place, heads, data) => {
     expect(readCopy(space, place, lookup(heads), data)).toEqual({ kind: 'foreign', why });
     expect(readEnvelope(space, place, lookup(heads), data)).toEqual({ kind: 'foreign', why });
   });

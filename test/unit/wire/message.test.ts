@@ -72,14 +72,14 @@ describe('a post', () => {
     ['foreign-sender', 'another sender', bytes(post({ from: { id: 'local.bob', name: 'bob' } }))],
     ['foreign-channel', 'another channel', bytes(post({ channel: 'dev' }))],
     ['foreign-space', 'another space in the body', bytes(post({ space: 'other' }))],
-  ])('a malformed post is read as poison (%s): %s', (why, what, data) => {
+  ])('a malformed post is rejected (%s): %s', (why, what, data) => {
     expect(read(data, what === 'another space' ? 'cotal.other.chat.local.ann.ops' : subject)).toMatchObject({
       kind: 'poison',
       why,
     });
   });
 
-  it('a post that is nested too deeply is read as poison, without throwing', () => {
+  it('a post that is nested too deeply is rejected, without throwing', () => {
     const deep = `{"id":"m","ts":1,"space":"main","from":{"id":"local.ann","name":"a"},"channel":"ops","parts":[{"kind":"data","data":${nested(50_000)}}]}`;
     const outcome = read(bytes(deep));
     expect(['not-a-message', 'not-json']).toContain(outcome.kind === 'poison' ? outcome.why : outcome.kind);
@@ -122,23 +122,23 @@ describe('a post from a client in another language', () => {
   });
 
   it.each([
-    ['ts', '"ts":"2030-02-30T12:00:00Z"'],
-    ['ts', '"ts":"2030-01-31T25:00:00Z"'],
-    ['ts', '"ts":null'],
-    ['from.name', '"from":{"id":"local.ann"}'],
-    ['from.id', '"from":{"id":"ann","name":"ann"}'],
-    ['mentions', '"mentions":"bob"'],
-    ['mentions.1', '"mentions":["bob",1]'],
-    ['parts.0.text', '"parts":[{"kind":"text","text":null}]'],
-    ['parts.0.data', '"parts":[{"kind":"data"}]'],
-    ['parts.0.kind', '"parts":[{"kind":"constructor"}]'],
-    ['parts.0', '"parts":[null]'],
-    ['parts.0', '"parts":[{"kind":"a.b","n":1e999}]'],
-    ['parts.0', `"parts":[{"kind":"data","data":${nested(1_001)}}]`],
-    ['from', `"from":{"id":"local.ann","name":"ann","more":${nested(1_001)}}`],
-    ['an unknown field', `"more":${nested(5_000)}`],
-    ['body', '"n":NaN'],
-  ])('an invalid post is refused with its sender and the field %s (%#)', (field, member) => {
+    ['a date that does not exist', 'ts', '"ts":"2030-02-30T12:00:00Z"'],
+    ['the hour 25', 'ts', '"ts":"2030-01-31T25:00:00Z"'],
+    ['null as its time', 'ts', '"ts":null'],
+    ['a sender without a name', 'from.name', '"from":{"id":"local.ann"}'],
+    ['a sender id without an owner', 'from.id', '"from":{"id":"ann","name":"ann"}'],
+    ['mentions that are no list', 'mentions', '"mentions":"bob"'],
+    ['a number among its mentions', 'mentions.1', '"mentions":["bob",1]'],
+    ['null as a text', 'parts.0.text', '"parts":[{"kind":"text","text":null}]'],
+    ['a data part without data', 'parts.0.data', '"parts":[{"kind":"data"}]'],
+    ['the part kind "constructor"', 'parts.0.kind', '"parts":[{"kind":"constructor"}]'],
+    ['null as a part', 'parts.0', '"parts":[null]'],
+    ['an infinite number in a part', 'parts.0', '"parts":[{"kind":"a.b","n":1e999}]'],
+    ['data nested too deeply', 'parts.0', `"parts":[{"kind":"data","data":${nested(1_001)}}]`],
+    ['a sender nested too deeply', 'from', `"from":{"id":"local.ann","name":"ann","more":${nested(1_001)}}`],
+    ['an unknown field nested too deeply', 'an unknown field', `"more":${nested(5_000)}`],
+    ['NaN in its JSON', 'body', '"n":NaN'],
+  ])('a post with %s is refused, naming its sender and the place (%s)', (_, field, member) => {
     const reason = expect.stringMatching(`^${field}: `);
     expect(read(withMember(member))).toMatchObject({ kind: 'poison', sender: 'local.ann', reason });
   });

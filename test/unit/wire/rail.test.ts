@@ -105,7 +105,7 @@ describe('a reply subject', () => {
     ['cotal.main.dinbox.local.bob', false],
     ['', false],
     [undefined, false],
-  ])('the reply subject %s lies in its request’s own subtree: %s', (reply, inside) => {
+  ])('the check that the reply subject %j belongs to the caller local.ann gives %s', (reply, inside) => {
     expect(isReplyOf(request, reply)).toBe(inside);
   });
 });
