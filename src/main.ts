@@ -9,7 +9,7 @@ import { adminHandlers, ProcessProof } from './services/daemon/admin-ops.ts';
 import { bindSystem, HOLDER, systemInput } from './services/daemon/bind-daemon.ts';
 import { CredentialRenewal } from './services/daemon/credential-renewal.ts';
 import { daemonRecord } from './services/daemon/daemon-record.ts';
-import type { PeriodNews } from './services/daemon/period.ts';
+import type { PeriodEvent } from './services/daemon/period.ts';
 import { readinessOf } from './services/daemon/readiness.ts';
 import { roomHandlers } from './services/daemon/room.ts';
 import { type Ended, runDaemon } from './services/daemon/run-daemon.ts';
@@ -112,7 +112,7 @@ export function createDaemon(options: DaemonOptions): DeliveryDaemon {
     stop,
   };
 
-  function tell(news: PeriodNews): void {
+  function tell(news: PeriodEvent): void {
     actor.system.get('daemon')?.send(news);
   }
 

@@ -2,7 +2,7 @@
 import { commands } from './commands.ts';
 import { addCommands, commandIn, createProgram } from './program.ts';
 import { checkValues, checkVersionFlag, optionWords } from './shared/ambiguous-arguments.ts';
-import { tellFailure } from './shared/failure.ts';
+import { printFailure } from './shared/failure.ts';
 import { Frame } from './shared/frame.ts';
 import { Output } from './shared/output.ts';
 import type { SharedOptions } from './shared/workspace.ts';
@@ -18,7 +18,7 @@ async function main(argv: readonly string[]): Promise<number> {
     await program.parseAsync(argv[0] === 'help' ? [...argv.slice(1), '--help'] : [...argv], { from: 'user' });
     return frame.code;
   } catch (error) {
-    return tellFailure(error, out, ['cotal', ...commandIn(argv, commands)].join(' '));
+    return printFailure(error, out, ['cotal', ...commandIn(argv, commands)].join(' '));
   } finally {
     await out.flushed();
   }

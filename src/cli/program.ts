@@ -1,7 +1,7 @@
 /** The root command `cotal`, with the options that all commands share. */
 import { Command, Help, Option } from 'commander';
 import { checkValues } from './shared/ambiguous-arguments.ts';
-import { filled } from './shared/flags.ts';
+import { nonEmpty } from './shared/flags.ts';
 import { type CommandEntry, examples, type Frame } from './shared/frame.ts';
 import { version } from './shared/version.ts';
 
@@ -11,7 +11,7 @@ export const withSharedOptions = (program: Command): Command =>
     .option(
       '--root <dir>',
       'workspace (default: the nearest directory with a .cotal, from here upwards)',
-      filled('--root'),
+      nonEmpty('--root'),
     )
     .option('--space <name>', 'space (default: the only one in the workspace, otherwise main)');
 

@@ -8,9 +8,9 @@ import { askRail } from '../services/nats/rails/rail-client.ts';
 import type { Link } from './link.ts';
 
 /** How long a daemon may delay the end of a read that has had neither a copy nor an answer. */
-const DOUBTED_MS = 1_000;
+const ANSWER_GRACE_MS = 1_000;
 /** How long copies may be said to be coming without one, in timeouts of a request. */
-const PATIENCE = 2;
+const COMING_TIMEOUTS = 2;
 
 export class Demand {
   readonly #link: Link;
@@ -90,12 +90,12 @@ export class Demand {
       this.#daemon = more === undefined ? 'deaf' : 'answers';
       const now = performance.now();
       if (more === true) this.#comingSince ??= now;
-      const isOverdue = now - (this.#comingSince ?? now) > PATIENCE * this.#link.broker.timeoutMs;
+      const isOverdue = now - (this.#comingSince ?? now) > COMING_TIMEOUTS * this.#link.broker.timeoutMs;
       if (more === undefined || isOverdue || (!more && this.#copyAt < open.at)) this.#noneSince = now;
       this.#changed();
     };
     // A daemon that hangs has left every member at least one copy.
-    const doubt = setTimeout(() => this.#daemon === 'unknown' && this.#copyAt < 0 && hear(undefined), DOUBTED_MS);
+    const doubt = setTimeout(() => this.#daemon === 'unknown' && this.#copyAt < 0 && hear(undefined), ANSWER_GRACE_MS);
     void this.#say(this.#wanted).then(hear);
   }
 

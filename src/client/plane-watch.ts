@@ -3,7 +3,7 @@
  * buckets. A round reads each row once; without followers, nothing is read.
  */
 import type { PlaneFact } from '../machines/client/durable-membership.machine.ts';
-import type { LeaseSight, PlaneRows } from '../services/nats/rows/plane-rows.ts';
+import type { LeaseStatus, PlaneRows } from '../services/nats/rows/plane-rows.ts';
 import type { Stoppable } from '../services/ports.ts';
 
 export const LIVE_CHANNEL = 'the channel is live: it has no durable backstop';
@@ -83,7 +83,7 @@ export class PlaneWatch {
   }
 }
 
-function tellLease(follower: Follower, sight: LeaseSight): void {
+function tellLease(follower: Follower, sight: LeaseStatus): void {
   if (sight.kind === 'unknown') return;
   const was = follower.ready;
   follower.ready = sight.kind === 'ready' ? sight.incarnation : undefined;

@@ -3,7 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Agent, Posted } from './client.ts';
 
 /** The post is stored already, so a daemon that hangs must not hold up the answer for long. */
-const PATIENCE_MS = 4_000;
+const TIMEOUT_MS = 4_000;
 
 /**
  * Only a running daemon knows the recipients. Without its answer nobody is known to be missed.
@@ -21,7 +21,7 @@ export async function postWarnings(
     ];
   if (seq === null || delivery === 'queued') return [];
   const asked = agent.recipients(channel, seq).catch(() => undefined);
-  const recipients = await Promise.race([asked, pause(PATIENCE_MS, undefined, { ref: false })]);
+  const recipients = await Promise.race([asked, pause(TIMEOUT_MS, undefined, { ref: false })]);
   if (recipients === undefined) return [];
   const isDurable = recipients.class === 'durable';
   const needs = isDurable ? 'is a member of' : 'may read';

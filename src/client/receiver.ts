@@ -82,7 +82,7 @@ export class Receiver {
   /** Posts that have surfaced and were neither confirmed nor returned, in order. */
   readonly #open = new Set<Receipt>();
   #current: Receipt | undefined;
-  #nameless = 0;
+  #anonymousCount = 0;
   readonly #requests = new Set<Promise<unknown>>();
 
   constructor(setting: ReceiverSetting) {
@@ -110,7 +110,7 @@ export class Receiver {
     const arrival = this.#receipts.arrived(message);
     const isNameless = message.id === '' && seq === null;
     if (isNameless ? copy === 'expected' : seq === null && arrival.isRetry) return;
-    const key = isNameless ? `nameless ${++this.#nameless}` : this.#receipts.keyAt(arrival.key, seq);
+    const key = isNameless ? `nameless ${++this.#anonymousCount}` : this.#receipts.keyAt(arrival.key, seq);
     const known = this.#receipts.get(key);
     const isNew = known === undefined || (known.state === 'new' && known.notBefore === 0 && !this.#ahead.has(known));
     if (isNew) this.#queue(key, post, delayMs);

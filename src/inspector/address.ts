@@ -8,7 +8,7 @@ import { z } from 'zod';
 import { isSame } from '../domain/launcher/process-record.ts';
 import { spaceKey } from '../domain/names.ts';
 import { readJsonFile, SECRET_FILE, writeAtomic } from '../services/local/files.ts';
-import { lookAt, startOf } from '../services/local/processes.ts';
+import { inspectProcess, startOf } from '../services/local/processes.ts';
 import { cotalFolder } from '../services/local/workspace.ts';
 
 /** The processes that can be inspected. */
@@ -46,7 +46,7 @@ export function removeAddress(name: AddressName): void {
 /** The address of a running process; undefined if it has ended. */
 export function readAddress(name: AddressName): Address | undefined {
   const address = readJsonFile(addressPath(name), addressSchema);
-  return address !== undefined && isSame(address, lookAt(address.pid)) ? address : undefined;
+  return address !== undefined && isSame(address, inspectProcess(address.pid)) ? address : undefined;
 }
 
 export const urlOf = ({ port, token }: Pick<Address, 'port' | 'token'>): string => `http://127.0.0.1:${port}/${token}/`;

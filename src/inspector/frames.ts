@@ -11,7 +11,7 @@
  */
 import type { StatelyActorEvent, StatelyEventEvent, StatelySnapshotEvent } from '@statelyai/inspect';
 import { machineDefinitions } from './definitions.ts';
-import type { ActorFace, Began, Ended, LiveActor, MachineState, Seen, Stepped } from './ring.ts';
+import type { ActorSummary, Began, Ended, LiveActor, MachineState, Seen, Stepped } from './ring.ts';
 
 export interface Hello {
   readonly type: '@plane3.hello';
@@ -28,7 +28,7 @@ export type OwnFrame =
   | { readonly type: '@plane3.dropped'; readonly count: number };
 
 type Typed<Kind extends string, Extra> = { readonly plane3: { readonly kind: Kind; readonly seq: number } & Extra };
-export type ActorFrame = Omit<StatelyActorEvent, 'id'> & Typed<'began' | 'lives', ActorFace & Partial<MachineState>>;
+export type ActorFrame = Omit<StatelyActorEvent, 'id'> & Typed<'began' | 'lives', ActorSummary & Partial<MachineState>>;
 export type SnapshotFrame = Omit<StatelySnapshotEvent, 'id' | 'snapshot'> & {
   readonly snapshot: { readonly status: string } & Partial<Pick<MachineState, 'value' | 'context' | 'tags'>>;
 } & (
@@ -41,14 +41,14 @@ export type Frame = OwnFrame | ActorFrame | SnapshotFrame | EventFrame;
 /** The version of Stately's protocol, not of plane3. */
 const VERSION = '0.7.2';
 
-export interface Manner {
+export interface FrameOptions {
   /** Whether to include the definition of each machine and separate event messages, for viewers that need them. */
   readonly whole: boolean;
   /** Whether each batch is one message, a JSON array. A browser cannot keep up with thousands of messages a second. */
   readonly batched?: boolean;
 }
 
-export function framesOf(seen: Seen, manner: Manner): Frame[] {
+export function framesOf(seen: Seen, manner: FrameOptions): Frame[] {
   switch (seen.kind) {
     case 'began':
       return [actorFrame({ kind: 'began', seq: seen.seq, actor: seen.actor }, manner)];
@@ -59,7 +59,7 @@ export function framesOf(seen: Seen, manner: Manner): Frame[] {
   }
 }
 
-export const liveFrame = ({ actor, now }: LiveActor, seq: number, manner: Manner): Frame =>
+export const liveFrame = ({ actor, now }: LiveActor, seq: number, manner: FrameOptions): Frame =>
   actorFrame({ kind: 'lives', seq, actor, ...(now === undefined ? {} : { now }) }, manner);
 
 interface ActorSeen {
@@ -69,7 +69,7 @@ interface ActorSeen {
   readonly now?: MachineState;
 }
 
-function actorFrame({ kind, seq, actor, now }: ActorSeen, { whole }: Manner): ActorFrame {
+function actorFrame({ kind, seq, actor, now }: ActorSeen, { whole }: FrameOptions): ActorFrame {
   return {
     type: '@xstate.actor',
     _version: VERSION,

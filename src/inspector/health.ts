@@ -11,11 +11,11 @@ import type { Answer, Site } from './site.ts';
 import type { Tap } from './tap.ts';
 
 /** Only this many machines are listed; `/metrics` counts them all. */
-const MOST_LISTED = 32;
+const MAX_LISTED = 32;
 
 export function healthSite({ metrics, tap }: { metrics: Metrics; tap: Tap }): Site {
   const standing = (): Record<string, string> => {
-    const machines = [...tap.live()].filter(({ machine }) => machine !== undefined).slice(0, MOST_LISTED);
+    const machines = [...tap.live()].filter(({ machine }) => machine !== undefined).slice(0, MAX_LISTED);
     return Object.fromEntries(
       machines.map(({ session, machine = '' }) => [machine, leavesOf(tap.snapshotOf(session)?.value).join(' ∥ ')]),
     );

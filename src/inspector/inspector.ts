@@ -36,7 +36,7 @@ export interface InspectorOptions {
 
 /** Where Stately hosts its inspector. Nothing is loaded from there unless somebody opens `/stately`. */
 export const STATELY = 'https://stately.ai';
-const MOST_MESSAGE = 1_024;
+const MAX_MESSAGE_BYTES = 1_024;
 
 const own =
   "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
@@ -69,7 +69,7 @@ export class Inspector implements Site {
   readonly #sockets = new WebSocketServer({
     noServer: true,
     clientTracking: false,
-    maxPayload: MOST_MESSAGE,
+    maxPayload: MAX_MESSAGE_BYTES,
     perMessageDeflate: false,
   });
 

@@ -20,9 +20,9 @@ export interface RecorderOptions {
 }
 
 /** The maximum size of a recording, in bytes. */
-const MOST = 512 * 1024 * 1024;
+const MAX_BYTES = 512 * 1024 * 1024;
 /** How many bytes may wait for the disk. */
-const WAITING = 32 * 1024 * 1024;
+const MAX_BUFFERED_BYTES = 32 * 1024 * 1024;
 
 /** @throws Plane3Error `record.file` if the file exists or cannot be created. */
 export function record(options: RecorderOptions): Stoppable {
@@ -43,8 +43,8 @@ export function record(options: RecorderOptions): Stoppable {
   const write = (line: RecordingHead | RecordedStep): void => {
     const text = `${JSON.stringify(line)}\n`;
     written += text.length;
-    if (written > MOST) void end(`it has ${Math.floor(MOST / 1024 / 1024)} MiB`);
-    else if (stream.writableLength > WAITING) void end('the disk is too slow');
+    if (written > MAX_BYTES) void end(`it has ${Math.floor(MAX_BYTES / 1024 / 1024)} MiB`);
+    else if (stream.writableLength > MAX_BUFFERED_BYTES) void end('the disk is too slow');
     else stream.write(text);
   };
   const stopHearing = tap.listen({ stepped: (step) => write(lineOf(step)) });

@@ -59,7 +59,7 @@ interface Replayed {
 export function replay(path: string, lines: string | Iterable<string>): Replay {
   const refuse = (reason: string) => new Plane3Error('replay.file', { path, reason });
   const notHead = 'its first line is not the head of a recording';
-  const machines = new Map(catalogue.map(({ name, machine }) => [name, withoutHands(machine)]));
+  const machines = new Map(catalogue.map(({ name, machine }) => [name, withoutEffects(machine)]));
   const [alive, unknown, differences] = [new Map<string, Replayed>(), new Set<string>(), [] as Difference[]];
   let head: RecordingHead | undefined;
   let [line, unreadable, actors, steps] = [0, 0, 0, 0];
@@ -126,7 +126,7 @@ const failed = (error: unknown): Outcome => ({
 const nothing: AnyActorLogic = fromCallback(() => {});
 
 /** The machine without side effects. */
-function withoutHands(original: AnyStateMachine): AnyStateMachine {
+function withoutEffects(original: AnyStateMachine): AnyStateMachine {
   const { actors, actions } = original.implementations;
   const silent = Object.entries(actions).flatMap(([name, action]) =>
     typeof action === 'function' && !('resolve' in action) ? [[name, () => {}] as const] : [],

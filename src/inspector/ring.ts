@@ -12,11 +12,11 @@ import {
   shownName,
   shownObject,
 } from '../domain/inspector/show.ts';
-import { Share, type ShareBounds, usualShare } from './share.ts';
+import { defaultLimits, Sampler, type SamplerLimits } from './sampler.ts';
 import type { Step, Tap, WatchedActor } from './tap.ts';
 
 /** An actor, as viewers see it. */
-export interface ActorFace {
+export interface ActorSummary {
   readonly session: string;
   readonly id: string;
   readonly parent?: string;
@@ -44,7 +44,7 @@ interface Numbered {
 }
 export interface Began extends Numbered {
   readonly kind: 'began';
-  readonly actor: ActorFace;
+  readonly actor: ActorSummary;
 }
 export interface Stepped extends Numbered {
   readonly kind: 'stepped';
@@ -64,12 +64,12 @@ export interface Ended extends Numbered {
 export type Seen = Began | Stepped | Ended;
 
 export interface LiveActor {
-  readonly actor: ActorFace;
+  readonly actor: ActorSummary;
   readonly now?: MachineState;
 }
 
 /** How many items of each list of a step are kept. */
-const MOST = 32;
+const MAX_ITEMS = 32;
 
 /** The paths of the active leaf states: `{ A: { x: 'X', y: 'Y' } }` → `A.x.X`, `A.y.Y`. */
 export function leavesOf(value: StateValue | undefined, above = ''): string[] {
@@ -86,7 +86,7 @@ export function leavesOf(value: StateValue | undefined, above = ''): string[] {
 export class Ring {
   readonly #slots: Seen[] = [];
   readonly #capacity: number;
-  readonly #share: Share;
+  readonly #sampler: Sampler;
   readonly #tap: Tap;
   /** Converted contexts, kept as long as the original exists. */
   readonly #contexts = new WeakMap<object, ShownObject>();
@@ -96,9 +96,9 @@ export class Ring {
   /** The number of the next record, starting at 1. */
   #next = 1;
 
-  constructor(tap: Tap, of: { capacity?: number } & Partial<ShareBounds> = {}) {
+  constructor(tap: Tap, of: { capacity?: number } & Partial<SamplerLimits> = {}) {
     this.#capacity = of.capacity ?? 16_384;
-    this.#share = new Share({ ...usualShare, ...of });
+    this.#sampler = new Sampler({ ...defaultLimits, ...of });
     this.#tap = tap;
     tap.listen({
       began: (actor) => this.#began(actor),
@@ -109,7 +109,7 @@ export class Ring {
 
   /** Whether a viewer reads the records. Otherwise frequent ones are only sampled. */
   set isRead(isRead: boolean) {
-    this.#share.isRead = isRead;
+    this.#sampler.isRead = isRead;
   }
 
   /** The number of the newest record; 0 if there is none. */
@@ -151,7 +151,7 @@ export class Ring {
     const actor = this.#tap.actor(session);
     if (actor === undefined) return undefined;
     const snapshot = actor.machine === undefined ? undefined : this.#tap.snapshotOf(actor.session);
-    const face = faceOf(actor);
+    const face = summaryOf(actor);
     return snapshot === undefined ? { actor: face } : { actor: face, now: this.#standingOf(snapshot) };
   }
 
@@ -162,17 +162,17 @@ export class Ring {
 
   #began(actor: WatchedActor): void {
     const { session, root, machine, effect, began } = actor;
-    if (!this.#share.take(began, machine ?? effect, '(began)')) {
+    if (!this.#sampler.take(began, machine ?? effect, '(began)')) {
       this.#skipped += 1;
       return;
     }
     this.#begun.add(session);
-    this.#add({ kind: 'began', seq: this.#next, at: began, session, root, actor: faceOf(actor) });
+    this.#add({ kind: 'began', seq: this.#next, at: began, session, root, actor: summaryOf(actor) });
   }
 
   #ended({ session, root, machine, effect }: WatchedActor, status: string, at: number): void {
     const isKnown = this.#begun.delete(session);
-    if (!isKnown && !this.#share.take(at, machine ?? effect, '(ended)')) {
+    if (!isKnown && !this.#sampler.take(at, machine ?? effect, '(ended)')) {
       this.#skipped += 1;
       return;
     }
@@ -180,7 +180,7 @@ export class Ring {
   }
 
   #stepped({ actor, at, event, source, facts, before, after, asked, said, ignored }: Step): void {
-    if (!this.#share.take(at, actor.machine ?? '', event.type)) {
+    if (!this.#sampler.take(at, actor.machine ?? '', event.type)) {
       this.#skipped += 1;
       return;
     }
@@ -193,11 +193,13 @@ export class Ring {
       root: actor.root,
       event: shownEvent(event, brief),
       ...(source === undefined ? {} : { source }),
-      facts: facts.slice(0, MOST).map((fact) => shownEvent(fact, brief)),
+      facts: facts.slice(0, MAX_ITEMS).map((fact) => shownEvent(fact, brief)),
       from: leavesOf(before?.value as StateValue | undefined),
       now,
-      asked: asked.slice(0, MOST).map(shownName),
-      said: said.slice(0, MOST).map(({ to, event: told }) => ({ to: shownName(to), event: shownEvent(told, brief) })),
+      asked: asked.slice(0, MAX_ITEMS).map(shownName),
+      said: said
+        .slice(0, MAX_ITEMS)
+        .map(({ to, event: told }) => ({ to: shownName(to), event: shownEvent(told, brief) })),
       ignored,
     });
   }
@@ -211,7 +213,7 @@ export class Ring {
   }
 }
 
-function faceOf({ session, id, parent, root, machine, effect, began }: WatchedActor): ActorFace {
+function summaryOf({ session, id, parent, root, machine, effect, began }: WatchedActor): ActorSummary {
   return {
     session,
     // A root actor without a name of its own gets the machine's name.

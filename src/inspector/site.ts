@@ -30,11 +30,11 @@ export interface Site {
 }
 
 const LOOPBACK = '127.0.0.1';
-const MOST_SOCKETS = 64;
+const MAX_SOCKETS = 64;
 const HEADERS_MS = 5_000;
 const IDLE_MS = 10_000;
 
-const usual: Readonly<Record<string, string>> = {
+const defaultHeaders: Readonly<Record<string, string>> = {
   'Cache-Control': 'no-store',
   'X-Content-Type-Options': 'nosniff',
   'Referrer-Policy': 'no-referrer',
@@ -45,7 +45,7 @@ const usual: Readonly<Record<string, string>> = {
 export const refusal = (status: number, why: string): Answer => ({ status, body: `${why}\n` });
 
 /** Refuses a request that was not meant for this address, or comes from another page. */
-function refuseStranger(request: IncomingMessage, port: number, isLocal: boolean): Answer | undefined {
+function checkHostAndOrigin(request: IncomingMessage, port: number, isLocal: boolean): Answer | undefined {
   const ours = [`${LOOPBACK}:${port}`, `localhost:${port}`];
   const { host = '', origin } = request.headers;
   if (isLocal && !ours.includes(host)) return refusal(421, 'this port answers to its loopback address alone');
@@ -71,7 +71,7 @@ export function openSite(of: {
 
   const judge = (request: IncomingMessage): Answer | undefined => {
     if (request.method !== 'GET' && request.method !== 'HEAD') return refusal(405, 'here one may only look');
-    return refuseStranger(request, port, host === LOOPBACK || host === 'localhost');
+    return checkHostAndOrigin(request, port, host === LOOPBACK || host === 'localhost');
   };
   const noted = (answer: Answer): Answer => {
     if (answer.status === 403 || answer.status === 405 || answer.status === 421) refused(String(answer.body).trim());
@@ -86,12 +86,12 @@ export function openSite(of: {
         .catch((error: unknown) => refusal(500, messageOf(error)))
         .then((answer) => {
           const { status, type = 'text/plain; charset=utf-8', body, headers = {} } = noted(answer);
-          response.writeHead(status, { ...usual, 'Content-Type': type, ...headers });
+          response.writeHead(status, { ...defaultHeaders, 'Content-Type': type, ...headers });
           response.end(request.method === 'HEAD' ? undefined : body);
         });
     },
   );
-  server.maxConnections = MOST_SOCKETS;
+  server.maxConnections = MAX_SOCKETS;
   server.keepAliveTimeout = IDLE_MS;
   server.on('connection', (socket: Socket) => {
     sockets.add(socket);
@@ -103,7 +103,7 @@ export function openSite(of: {
     socket.on('error', () => {});
     const answer =
       judge(request) ?? (site.upgrade === undefined ? NOTHING : site.upgrade(pathOf(request), request, socket, head));
-    if (answer !== undefined) sayAndEnd(socket, noted(answer));
+    if (answer !== undefined) refuseUpgrade(socket, noted(answer));
   });
   server.on('clientError', (_error, socket) => socket.destroy());
   server.on('error', (error: NodeJS.ErrnoException) => {
@@ -134,7 +134,7 @@ const NOTHING = refusal(404, 'there is nothing here');
 const pathOf = (request: IncomingMessage): string => request.url ?? '/';
 
 /** Answers a refused upgrade and closes the socket. */
-function sayAndEnd(socket: Duplex, { status, body }: Answer): void {
+function refuseUpgrade(socket: Duplex, { status, body }: Answer): void {
   const text = typeof body === 'string' ? body : '';
   socket.end(
     `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}\r\nConnection: close\r\nContent-Type: text/plain; charset=utf-8\r\n` +

@@ -21,7 +21,7 @@ export interface WatchedActor {
   readonly began: number;
 }
 
-export interface Said {
+export interface SentEvent {
   /** The system id or id of the receiver. */
   readonly to: string;
   readonly event: AnyEventObject;
@@ -40,7 +40,7 @@ export interface Step {
   readonly after: AnyMachineSnapshot;
   /** The ids of the children that it started. */
   readonly asked: readonly string[];
-  readonly said: readonly Said[];
+  readonly said: readonly SentEvent[];
   /** The event caused no transition. */
   readonly ignored: boolean;
 }
@@ -52,7 +52,7 @@ export interface TapListener {
 }
 
 /** A step of a machine without an actor: its owner keeps the snapshot and calls the transition function. */
-export interface HandStep {
+export interface ManualStep {
   /** Unique in this process. The actor exists from its first step until a step ends it. */
   readonly session: string;
   readonly id: string;
@@ -68,7 +68,7 @@ interface Entry extends WatchedActor {
   last: AnyMachineSnapshot | undefined;
   facts: AnyEventObject[] | undefined;
   asked: string[] | undefined;
-  said: Said[] | undefined;
+  said: SentEvent[] | undefined;
   /** The events in its mailbox, each with the session of the sender. */
   readonly told: { readonly event: AnyEventObject; readonly source: string }[];
   /** How many transitions were taken since the last step. */
@@ -84,7 +84,7 @@ function added<Item>(list: Item[] | undefined, item: Item): Item[] {
 }
 
 /** How many events of a mailbox are remembered, in case it is never emptied. It is emptied in order of arrival. */
-const MOST_TOLD = 1_000;
+const MAX_MAILBOX_EVENTS = 1_000;
 function sourceOf({ told }: Entry, event: AnyEventObject): string | undefined {
   const at = told.findIndex((each) => each.event === event);
   return at === -1 ? undefined : told.splice(0, at + 1).at(-1)?.source;
@@ -125,9 +125,9 @@ export class Tap {
   };
 
   /** Call this for each step of a machine that runs without an actor. */
-  readonly hand = (step: HandStep): void => {
+  readonly hand = (step: ManualStep): void => {
     try {
-      this.#steppedByHand(step);
+      this.#steppedManually(step);
     } catch (error) {
       this.#failed(error);
     }
@@ -199,14 +199,14 @@ export class Tap {
     if (above !== undefined) above.asked = added(above.asked, entry.id);
   }
 
-  #steppedByHand({ session, id, machine, event, after }: HandStep): void {
-    const entry = this.#live.get(session) ?? this.#handEntry(session, id, machine);
+  #steppedManually({ session, id, machine, event, after }: ManualStep): void {
+    const entry = this.#live.get(session) ?? this.#manualEntry(session, id, machine);
     entry.taken = 1;
     this.#step(entry, event, after);
     if (after.status !== 'active') this.#end(entry, after.status);
   }
 
-  #handEntry(session: string, id: string, machine: string): Entry {
+  #manualEntry(session: string, id: string, machine: string): Entry {
     const entry: Entry = {
       ...{ session, id, machine, parent: undefined, root: session, effect: '(by hand)', began: this.#now() },
       ref: { getSnapshot: () => entry.last },
@@ -227,7 +227,7 @@ export class Tap {
     if (source === undefined) return;
     // A failed actor sends no snapshot of its own.
     if (event.type.startsWith('xstate.error.actor.')) this.#end(source, 'error');
-    if (entry?.machine !== undefined && entry.told.length < MOST_TOLD)
+    if (entry?.machine !== undefined && entry.told.length < MAX_MAILBOX_EVENTS)
       entry.told.push({ event, source: source.session });
     if (source.machine === undefined || from === ref || event.type.startsWith('xstate.')) return;
     source.said = added(source.said, { to: (ref as { systemId?: string }).systemId ?? nameOf(ref, entry), event });

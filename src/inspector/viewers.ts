@@ -11,7 +11,7 @@
  */
 import type { Duplex } from 'node:stream';
 import type { WebSocket } from 'ws';
-import { type Frame, framesOf, liveFrame, type Manner } from './frames.ts';
+import { type Frame, type FrameOptions, framesOf, liveFrame } from './frames.ts';
 import type { Ring } from './ring.ts';
 
 export interface ViewerBounds {
@@ -23,7 +23,7 @@ export interface ViewerBounds {
   readonly history: number;
 }
 
-const usualBounds: ViewerBounds = {
+const defaultBounds: ViewerBounds = {
   viewers: 8,
   unreadBytes: 256 * 1024,
   records: 1_000,
@@ -35,7 +35,7 @@ interface Viewer {
   readonly socket: WebSocket;
   /** The stream below the WebSocket. */
   readonly stream: Duplex;
-  readonly manner: Manner;
+  readonly manner: FrameOptions;
   /** The frames of the present batch, if they are sent as one message. */
   readonly batch: Frame[];
   /** Whether the last ping is still unanswered. */
@@ -60,14 +60,14 @@ export class Viewers {
   constructor(of: { ring: Ring; hello: () => Frame; bounds?: Partial<ViewerBounds> }) {
     this.#ring = of.ring;
     this.#hello = of.hello;
-    this.#bounds = { ...usualBounds, ...of.bounds };
+    this.#bounds = { ...defaultBounds, ...of.bounds };
   }
 
   get isFull(): boolean {
     return this.#viewers.size >= this.#bounds.viewers;
   }
 
-  add(socket: WebSocket, stream: Duplex, manner: Manner): void {
+  add(socket: WebSocket, stream: Duplex, manner: FrameOptions): void {
     const viewer: Viewer = {
       socket,
       stream,
@@ -156,7 +156,7 @@ export class Viewers {
     if (!hasRoom() || viewer.standing.length > 0) return left < records;
     const { dropped, skipped, last } = this.#ring;
     const missed = skipped - viewer.skipped;
-    if (viewer.seen < dropped || (missed > 0 && performance.now() - viewer.shownAt > AGAIN_MS)) {
+    if (viewer.seen < dropped || (missed > 0 && performance.now() - viewer.shownAt > FULL_UPDATE_MS)) {
       const lost = viewer.seen < dropped ? last - viewer.seen : 0;
       this.#send(viewer, { type: '@plane3.dropped', count: lost + missed });
       this.#showStanding(viewer, lost === 0 ? last - viewer.seen : 0);
@@ -186,5 +186,5 @@ const STALLED_MS = 3_000;
 const LAST_RECORDS = 50;
 const POLICY = 1008;
 /** The shortest interval between two full updates for a viewer that misses steps. */
-const AGAIN_MS = 1_000;
+const FULL_UPDATE_MS = 1_000;
 const OPEN = 1;

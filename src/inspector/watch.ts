@@ -13,7 +13,7 @@ import { type Exhibit, Metrics } from './metrics.ts';
 import { record } from './recorder.ts';
 import { openSite, type Site } from './site.ts';
 import { logSteps } from './step-log.ts';
-import { type HandStep, Tap } from './tap.ts';
+import { type ManualStep, Tap } from './tap.ts';
 
 export interface WatchOptions extends AddressName {
   readonly journal: Journal;
@@ -33,7 +33,7 @@ export interface Watch {
   /** Pass this to `createActor` for every root actor of the process. */
   readonly inspect: (event: InspectionEvent) => void;
   /** Call this for each step of a machine that runs without an actor. */
-  readonly hand: (step: HandStep) => void;
+  readonly hand: (step: ManualStep) => void;
   /** Sets the source of metrics and overview. Before that, the process counts as neither healthy nor ready. */
   show(exhibit: Exhibit): void;
   /** Closes everything. Resolves when a recording is completely written. */

@@ -10,7 +10,7 @@ import { causeOf } from '../domain/launcher/restart.ts';
 import type { BrokerExit } from '../machines/launcher/launcher.machine.ts';
 import { readProcess, recordedSpaces } from '../services/local/process-record.ts';
 import { searchBrokers } from '../services/local/process-search.ts';
-import { lookAt, realFolder, startOf } from '../services/local/processes.ts';
+import { inspectProcess, realFolder, startOf } from '../services/local/processes.ts';
 import { configPath } from '../services/local/workspace.ts';
 import type { Stoppable } from '../services/ports.ts';
 import { when } from './when.ts';
@@ -36,7 +36,7 @@ export function refuseStrayBroker(root: string): void {
   }
 }
 
-const LOOK_AGAIN_MS = 250;
+const POLL_MS = 250;
 
 /** Reports when the broker ends: at once for a child process, by polling for an adopted one. */
 export function watchBroker(
@@ -57,11 +57,11 @@ export function watchBroker(
     return { stop: async () => void child.off('exit', told) };
   }
   // Servers that somebody else runs have no process here, and "cotal down" only leaves its mark.
-  if (pid === 0) return when(LOOK_AGAIN_MS, of.isAsked, () => tell({ type: 'broker.exited', cause: '', asked: true }));
+  if (pid === 0) return when(POLL_MS, of.isAsked, () => tell({ type: 'broker.exited', cause: '', asked: true }));
   const adopted = { pid, start: startOf(pid) };
   return when(
-    LOOK_AGAIN_MS,
-    () => !isSame(adopted, lookAt(pid)),
+    POLL_MS,
+    () => !isSame(adopted, inspectProcess(pid)),
     () => told(null, null),
   );
 }

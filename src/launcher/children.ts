@@ -15,15 +15,15 @@ import { causeOf, restartWait } from '../domain/launcher/restart.ts';
 import { readJson, shaped } from '../domain/wire/message.ts';
 import type { ChildName, ExitFact } from '../machines/launcher/child.machine.ts';
 import { isStopped, logPath, type ProcessName, readProcess, recordStarting } from '../services/local/process-record.ts';
-import { lookAt, startOf } from '../services/local/processes.ts';
+import { inspectProcess, startOf } from '../services/local/processes.ts';
 import { type Plane, servesAs } from '../services/nats/rails/serving-probe.ts';
 import type { Journal } from '../services/ports.ts';
 import type { ChildServices } from './bind-launcher.ts';
 import { endSchema } from './end-report.ts';
-import { type BrokerAddress, type Survivor, stopIfAstray, survivorOf } from './survivors.ts';
+import { type BrokerAddress, type Survivor, stopIfMisdirected, survivorOf } from './survivors.ts';
 import { when } from './when.ts';
 
-const LOOK_AGAIN_MS = 100;
+const POLL_MS = 100;
 /** Added to the remaining life of a lease row, so that a restart does not come just before it expires. */
 const EXPIRY_MARGIN_MS = 250;
 /** A manager gets this many times longer, because it waits for the daemon before it registers. */
@@ -100,7 +100,7 @@ export function childServices(options: ChildrenOptions): ChildServices {
 
     running: async (what) => {
       const addresses = { now: options.broker(), before: options.brokerBefore };
-      const wasAstray = await stopIfAstray(options, what, addresses);
+      const wasAstray = await stopIfMisdirected(options, what, addresses);
       const survivor = survivorOf(nameOf(what));
       awaitsLease ||= what === 'delivery' && (wasAstray || hasLooked);
       hasLooked ||= what === 'delivery';
@@ -149,15 +149,15 @@ export function childServices(options: ChildrenOptions): ChildServices {
         };
       }
       return when(
-        LOOK_AGAIN_MS,
-        () => !isSame(adopted.get(pid) ?? { pid, start: '-' }, lookAt(pid)),
+        POLL_MS,
+        () => !isSame(adopted.get(pid) ?? { pid, start: '-' }, inspectProcess(pid)),
         () => tell({ type: 'process.exited', code: null, signal: null }),
       );
     },
 
     prove: ({ name, pid }, tell) =>
       when(
-        LOOK_AGAIN_MS,
+        POLL_MS,
         async () => isStopped(nameOf(name)) || (await serves(name, (kept.get(pid) ?? adopted.get(pid))?.argv)),
         async () => {
           await plane.close();
@@ -244,13 +244,13 @@ function start(options: ChildrenOptions, what: ChildName, awaitsLease: boolean):
 }
 
 /** Node options of every child. The small young generation saves memory when a daemon starts with a large backlog. */
-const NODE_WORDS = ['--disable-warning=ExperimentalWarning', '--max-semi-space-size=16'];
+const NODE_FLAGS = ['--disable-warning=ExperimentalWarning', '--max-semi-space-size=16'];
 
 /** Node options and the path of the CLI, either from source or from the build. */
 function programOf(): string[] {
   const source = import.meta.url.endsWith('.ts');
   const file = fileURLToPath(new URL(source ? '../cli/cotal.ts' : '../cli/cotal.js', import.meta.url));
-  return [...(source ? ['--conditions=plane3-source'] : []), ...NODE_WORDS, file];
+  return [...(source ? ['--conditions=plane3-source'] : []), ...NODE_FLAGS, file];
 }
 
 const sizeOf = (path: string): number => statSync(path, { throwIfNoEntry: false })?.size ?? 0;

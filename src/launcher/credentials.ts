@@ -1,5 +1,5 @@
 /** Issues the credentials of a mesh that are missing, about to expire, or do not belong together. */
-import { type FoundCredential, standingProfiles, whyStale, whyTorn } from '../domain/auth/credential-plan.ts';
+import { type FoundCredential, standingProfiles, whyRenewPair, whyStale } from '../domain/auth/credential-plan.ts';
 import { describeError } from '../domain/errors/catalogue.ts';
 import { readCreds, type SigningPair } from '../services/credential.ts';
 import { accountsOf, type MeshKeys } from '../services/local/auth-store.ts';
@@ -47,7 +47,7 @@ export async function keepCredentials({ root, keys, journal }: CredentialKeeper)
   }
 
   const [observer, evictor] = [found('observer').found, found('evictor').found];
-  const whyPair = whyTorn({ observer, evictor }, { ...asked, least: PAIR_LEAST });
+  const whyPair = whyRenewPair({ observer, evictor }, { ...asked, least: PAIR_LEAST });
   if (whyPair !== undefined) {
     // Sign both before writing either, so that a failure leaves the old pair intact.
     const newObserver = await mint(keys, { profile: profiles.observer, name: 'local.observer' });

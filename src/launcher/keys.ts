@@ -31,7 +31,7 @@ interface Workspace {
  * the workspace get a new signing key, and all others are dropped. The next call completes an interrupted one.
  * @throws Plane3Error `keys.one-account`
  */
-const signFitting = ({ root, space, journal }: Workspace, held: readonly string[]): Promise<SpaceKeys> =>
+const signAccounts = ({ root, space, journal }: Workspace, held: readonly string[]): Promise<SpaceKeys> =>
   withSpace({ root, space, held }, async (now, { sign, save }) => {
     const signed = sign(now);
     if (roomIn(signed) >= 0) return save(signed);
@@ -51,7 +51,7 @@ export async function keysForBroker({ root, journal }: Omit<Workspace, 'space'>,
   const held = eachAccount(accountsOf(keys)).flatMap(stored);
   // A space that could not be moved to two accounts is in use, and stays as it is.
   if (keys.plane === undefined && held.every((jwt) => jwt === keys.accountJwt)) return keys;
-  return signFitting({ root, space: keys.space, journal }, held);
+  return signAccounts({ root, space: keys.space, journal }, held);
 }
 
 /** For servers that run: they and the workspace get the revocations and signing keys of both. */
@@ -61,7 +61,7 @@ export async function shareKeys(workspace: Workspace & KeyringOptions): Promise<
     return await ring.sync();
   } catch (error) {
     if (!(error instanceof Plane3Error && error.is('keys.full'))) throw error;
-    await signFitting(
+    await signAccounts(
       workspace,
       (await ring.held()).map(({ jwt }) => jwt),
     );

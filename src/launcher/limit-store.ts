@@ -1,5 +1,5 @@
 import { messageOf } from '../domain/errors/catalogue.ts';
-import { wordsOfRoom } from '../domain/storage/room.ts';
+import { describeRoom } from '../domain/storage/room.ts';
 import type { Journal } from '../services/ports.ts';
 import { type StorageAccess, withStorage } from '../services/storage/link.ts';
 import { limitOnce } from '../services/storage/store-limit.ts';
@@ -9,7 +9,7 @@ export async function limitStore(access: StorageAccess & { root: string }, journ
   const workspace = { root: access.root, space: access.keys.space.space };
   try {
     const { room } = await withStorage(access, (broker) => limitOnce(workspace, broker));
-    if (room !== undefined && room.level !== 'ok') journal.tell('up.no-room', { message: wordsOfRoom(room) });
+    if (room !== undefined && room.level !== 'ok') journal.tell('up.no-room', { message: describeRoom(room) });
   } catch (error) {
     journal.tell('up.no-room', { message: `the limit of the store was not set: ${messageOf(error)}` });
   }

@@ -17,7 +17,7 @@ import {
 } from '../domain/launcher/mesh-settings.ts';
 import { isSame, type RecordedIdentity } from '../domain/launcher/process-record.ts';
 import { riskOfServer } from '../domain/launcher/versions.ts';
-import { limitOf, wordsOfDifference } from '../domain/wire/layout.ts';
+import { describeForOperator, limitOf } from '../domain/wire/layout.ts';
 import type { StartFact } from '../machines/launcher/launcher.machine.ts';
 import type { Credential } from '../services/credential.ts';
 import {
@@ -36,11 +36,11 @@ import { mint } from '../services/local/mint.ts';
 import { findNatsServer } from '../services/local/nats-binary.ts';
 import { checkOwnCertificate } from '../services/local/own-certificate.ts';
 import { clearStopped, recordOther } from '../services/local/process-record.ts';
-import { lookAt, startOf } from '../services/local/processes.ts';
+import { inspectProcess, startOf } from '../services/local/processes.ts';
 import { readSettings, saveSettings, trustOf } from '../services/local/saved-settings.ts';
 import { connectOnce } from '../services/nats/connection/connect.ts';
 import { dialError } from '../services/nats/connection/dial-error.ts';
-import { wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
+import { describeFailure } from '../services/nats/connection/driver-errors.ts';
 import { ELECTIONS_MS, patiently, repeated } from '../services/nats/connection/elections.ts';
 import { compareStore, type ProvisionOutcome, provision } from '../services/nats/streams/provision.ts';
 import { askStoreHealth } from '../services/nats/system/store-health.ts';
@@ -50,7 +50,7 @@ import { brokerOfRoot } from './broker-of-root.ts';
 import { admitServers } from './cluster/admit.ts';
 import { confirmLoss } from './cluster/leaders.ts';
 import { keepCredentials } from './credentials.ts';
-import { wordsOfStopped } from './doctor/store-facts.ts';
+import { describeStopped } from './doctor/store-facts.ts';
 import { checkClock, keysForBroker, shareKeys } from './keys.ts';
 import { limitStore } from './limit-store.ts';
 import { createOrRebuild } from './rebuild/rebuild.ts';
@@ -144,7 +144,7 @@ export class Mesh {
     const { root, journal, numbers } = this.#options;
     const log = brokerLog(root, this.#space);
     // An `up` that was killed may have left it while it was still starting.
-    const isAlive = (): boolean => isSame(running, lookAt(running.pid));
+    const isAlive = (): boolean => isSame(running, inspectProcess(running.pid));
     const look = async (): Promise<string | undefined> => portsOf(root, running.pid);
     const url = await repeated(numbers.launchPatienceMs, look, (found) => found === undefined && isAlive());
     if (!isAlive()) return undefined;
@@ -250,7 +250,7 @@ export class Mesh {
         const seen = await patiently(ELECTIONS_MS, async () => {
           const read = await compareStore(layout);
           if (read.kind !== 'failed' || settings.servers === undefined) return read;
-          throw new Plane3Error('cluster.unready', { reason: `${read.what}: ${wordsOfFailure(read)}` });
+          throw new Plane3Error('cluster.unready', { reason: `${read.what}: ${describeFailure(read)}` });
         });
         if (seen.kind === 'failed') return this.#mustBeReady({ ...seen, created: [] });
         // Only an option of this command changes a limit: a lower history removes posts.
@@ -278,11 +278,11 @@ export class Mesh {
   #mustBeReady(outcome: ProvisionOutcome): void {
     if (outcome.kind === 'differs') {
       // Every stream has the replicas, so that option differs many times.
-      const differences = [...new Set(outcome.differences.map(wordsOfDifference))].join('; ');
+      const differences = [...new Set(outcome.differences.map(describeForOperator))].join('; ');
       throw new Plane3Error('up.differs', { space: this.#space, differences });
     }
     if (outcome.kind === 'failed') {
-      throw new Plane3Error('up.provision', { what: outcome.what, reason: wordsOfFailure(outcome.failure) });
+      throw new Plane3Error('up.provision', { what: outcome.what, reason: describeFailure(outcome.failure) });
     }
   }
 
@@ -355,7 +355,7 @@ export class Mesh {
     const asked = { account: accountsOf(keys.space).plane, timeoutMs: this.#options.numbers.effectTimeoutMs };
     const health = await this.#over(credential, (connection) => askStoreHealth({ connection, ...asked }));
     if (health.kind === 'unknown' || health.stopped.length === 0) return;
-    throw new Plane3Error('up.store-stopped', { pid, stopped: wordsOfStopped(health.stopped) });
+    throw new Plane3Error('up.store-stopped', { pid, stopped: describeStopped(health.stopped) });
   }
 
   /** Gives a running broker the accounts of the space, merged with those that it has. */

@@ -1,7 +1,7 @@
 /** Asks the broker which daemon and manager are serving. Connects when needed, and keeps the connection for a while. */
 import type { NatsConnection } from '@nats-io/nats-core';
 import { askLiveness } from '../services/nats/rails/liveness.ts';
-import { lookAtManager, lookAtPlane } from '../services/nats/rails/serving-probe.ts';
+import { probeManager, probePlane } from '../services/nats/rails/serving-probe.ts';
 import type { PlaneProbe } from './children.ts';
 import type { Mesh } from './mesh.ts';
 
@@ -39,7 +39,7 @@ export function planeProbe(of: { mesh: Pick<Mesh, 'connectAs'>; space: string; t
     }
   };
   return {
-    look: () => inTurn(() => over((opened) => lookAtPlane({ ...opened, space, principal: PRINCIPAL, timeoutMs }))),
+    look: () => inTurn(() => over((opened) => probePlane({ ...opened, space, principal: PRINCIPAL, timeoutMs }))),
     answers: (instance) =>
       inTurn(() =>
         over(async ({ connection }) => {
@@ -47,7 +47,7 @@ export function planeProbe(of: { mesh: Pick<Mesh, 'connectAs'>; space: string; t
           return answers.some((each) => each.instance === instance);
         }),
       ),
-    manager: () => inTurn(() => over((opened) => lookAtManager({ ...opened, space, timeoutMs }))),
+    manager: () => inTurn(() => over((opened) => probeManager({ ...opened, space, timeoutMs }))),
     close: () => inTurn(close),
   };
 }

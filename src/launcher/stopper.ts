@@ -19,7 +19,7 @@ import {
   unrecordedProcesses,
 } from '../services/local/process-record.ts';
 import { searchRuns } from '../services/local/process-search.ts';
-import { lookAt } from '../services/local/processes.ts';
+import { inspectProcess } from '../services/local/processes.ts';
 import { holderNow, type Reservation, reserve } from '../services/local/reservation.ts';
 import { isStandby } from '../services/local/saved-settings.ts';
 import type { Journal } from '../services/ports.ts';
@@ -27,7 +27,7 @@ import { bindStop, type StopServices } from './bind-launcher.ts';
 import { brokerOfRoot } from './broker-of-root.ts';
 import { when } from './when.ts';
 
-const LOOK_AGAIN_MS = 20;
+const POLL_MS = 20;
 
 export interface StopperOptions {
   readonly root: string;
@@ -61,7 +61,7 @@ export function stopper({ root, space, numbers, journal }: StopperOptions): Stop
       held.delete(target);
     },
     awaitTurn: (target, tell) =>
-      when(LOOK_AGAIN_MS, () => holderNow(stoppingPath(name(target))) === undefined || held.has(target), tell),
+      when(POLL_MS, () => holderNow(stoppingPath(name(target))) === undefined || held.has(target), tell),
     dependantsOf: (target) => (target === 'broker' ? dependantsOf(root) : []),
     mark: (target) => markStopped(name(target)),
     find: (target) => {
@@ -78,7 +78,7 @@ export function stopper({ root, space, numbers, journal }: StopperOptions): Stop
       return { type: 'process.none', record: record.dead ? 'dead' : 'unreadable' };
     },
     signal: (process, signal) => sendSignal(process, signal),
-    awaitDeath: (process, tell) => when(LOOK_AGAIN_MS, () => !isSame(process, lookAt(process.pid)), tell),
+    awaitDeath: (process, tell) => when(POLL_MS, () => !isSame(process, inspectProcess(process.pid)), tell),
     removeTraces: ({ target, confirmed }) => {
       clearStale(name(target));
       // Nothing in the folder of a standby could issue it again.
@@ -93,7 +93,7 @@ export function stopper({ root, space, numbers, journal }: StopperOptions): Stop
  * (S2).
  */
 function sendSignal(found: RecordedIdentity, signal: NodeJS.Signals): ReturnType<StopServices['signal']> {
-  if (!isSame(found, lookAt(found.pid))) return { type: 'process.gone' };
+  if (!isSame(found, inspectProcess(found.pid))) return { type: 'process.gone' };
   try {
     process.kill(found.pid, signal);
     return { type: 'signal.sent' };

@@ -3,7 +3,7 @@ import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { optionOf, type RecordedIdentity } from '../domain/launcher/process-record.ts';
 import { areAmong } from '../domain/servers.ts';
 import { knownProcesses, type ProcessName, restoreRecord } from '../services/local/process-record.ts';
-import { lookAt } from '../services/local/processes.ts';
+import { inspectProcess } from '../services/local/processes.ts';
 import { type StopperOptions, stopOf } from './stopper.ts';
 
 export interface Survivor extends RecordedIdentity {
@@ -22,7 +22,7 @@ export function survivorOf(name: ProcessName): Survivor | undefined {
   const { record, starting } = knownProcesses(name);
   const found = record.kind === 'running' ? record : starting[0];
   if (found === undefined) return undefined;
-  const seen = lookAt(found.pid);
+  const seen = inspectProcess(found.pid);
   return { pid: found.pid, start: found.start, argv: seen.kind === 'alive' ? seen.argv : undefined };
 }
 
@@ -31,7 +31,7 @@ export function survivorOf(name: ProcessName): Survivor | undefined {
  * it did. `before` is what a process dials whose command line names no server.
  * @throws Plane3Error `down.failed`
  */
-export async function stopIfAstray(
+export async function stopIfMisdirected(
   options: StopperOptions,
   what: 'delivery' | 'manager',
   { now, before }: { now: BrokerAddress; before: BrokerAddress | undefined },

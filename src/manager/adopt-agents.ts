@@ -34,7 +34,7 @@ export interface SavedAgents {
   creds(principal: string): string | undefined;
 }
 
-const AT_ONCE = 16;
+const CONCURRENCY = 16;
 /** A grant signs the credential, and writes the ACL row for the last time within this time. */
 const GRANT_MS = 2_000;
 
@@ -51,7 +51,7 @@ export async function adoptAgents(station: Workstation, saved: SavedAgents): Pro
     keysOf.set(uid, [...(keysOf.get(uid) ?? []), key]);
   }
   const adopted: AdoptedAgent[] = [];
-  await eachOf(listed, AT_ONCE, async ({ principal, lifecycleUid, state }) => {
+  await eachOf(listed, CONCURRENCY, async ({ principal, lifecycleUid, state }) => {
     const member = readMember(`${principal}.${lifecycleUid}`);
     if (member === undefined || (state !== 'active' && state !== 'incomplete')) return undefined;
     const agent = { principal, member, ledger: keysOf.get(member.uid) ?? [], isComplete: state === 'active' };

@@ -6,7 +6,7 @@ import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
 import { type ManagerArgs, readManagerRequest } from '../domain/manager/manager-rail.ts';
 import { type Credential, credsText } from '../services/credential.ts';
 import { keyring as openKeyring } from '../services/keys/keyring.ts';
-import { connectedAs, shutOut, straysAmong } from '../services/keys/strays.ts';
+import { connectedAs, revokeAndDisconnect, straysAmong } from '../services/keys/strays.ts';
 import { agentFile } from '../services/local/agent-files.ts';
 import type { MeshKeys } from '../services/local/auth-store.ts';
 import { SECRET_FOLDER } from '../services/local/files.ts';
@@ -137,7 +137,7 @@ export async function rotateAgent(
   const current = agentFile(credsPath)?.credential;
   const issued = await reissue(station, credsPath, { principal, current, rotate: true, ...(post && { post }) });
   const strays = await straysAmong(station.ports, await connected);
-  await shutOut(
+  await revokeAndDisconnect(
     ports.keyring,
     strays.map(({ sub }) => sub),
   );

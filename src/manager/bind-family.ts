@@ -15,7 +15,7 @@ import {
   holderSet,
   type Link,
   remainingOf,
-  standingAt,
+  resumeProgress,
   withVerified,
 } from '../domain/manager/eviction.ts';
 import { evictionMachine, type Freeze } from '../machines/manager/eviction.machine.ts';
@@ -27,7 +27,7 @@ import { bindRailWait } from './bind-rail.ts';
 import type { ManagerPorts } from './ports.ts';
 
 /** How many rows are read at a time. */
-const READ_AT_ONCE = 64;
+const READ_CONCURRENCY = 64;
 
 export type Family = Pick<Freeze, 'endpoint' | 'instance'>;
 
@@ -62,7 +62,7 @@ export async function familyRows(
   if (listed.type !== 'listed') return listed;
   const found = new Map<string, KeptRow>();
   let unreadable: string | undefined;
-  const trouble = await eachOf(listed.keys, READ_AT_ONCE, async (key) => {
+  const trouble = await eachOf(listed.keys, READ_CONCURRENCY, async (key) => {
     const read = await rows.read({ key, schema: ledgerSchema, signal });
     if (read.type === 'found') {
       found.set(key.slice(key.lastIndexOf('.') + 1), { ...read.row, revision: read.revision });
@@ -116,7 +116,7 @@ export function bindEviction(ports: Pick<ManagerPorts, 'rows' | 'line' | 'number
         if (cursor !== undefined && (cursor.opId !== opId || cursor.freezeToken !== freezeToken)) {
           return { type: 'cursor.foreign', opId: cursor.opId };
         }
-        const standing = standingAt({ opId, freezeToken, holders: holderSet(freeze.holders), cursor }, link);
+        const standing = resumeProgress({ opId, freezeToken, holders: holderSet(freeze.holders), cursor }, link);
         let { revision } = read;
         if (standing.cursor !== cursor) {
           const written = await rows.write({ key, value: standing.cursor, expect: revision, signal });

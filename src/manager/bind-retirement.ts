@@ -22,7 +22,7 @@ import type { ManagerPorts } from './ports.ts';
 export type RetirementPorts = ManagerPorts & { connection(): NatsConnection };
 
 /** How many rows are removed at a time. */
-const AT_ONCE = 16;
+const CONCURRENCY = 16;
 export function bindRetirement(ports: RetirementPorts) {
   const { rows, numbers, space } = ports;
   const headOf = (principal: string, signal: AbortSignal) =>
@@ -213,7 +213,7 @@ async function removeRows(
     if (removed.type === 'conflict') return { type: 'store.unanswered' };
     return removed.type === 'removed' ? true : removed;
   };
-  const trouble = await eachOf(keys, AT_ONCE, async (key) => {
+  const trouble = await eachOf(keys, CONCURRENCY, async (key) => {
     const removed = await remove('members', key);
     if (removed === true) memberships += 1;
     return typeof removed === 'boolean' ? undefined : removed;

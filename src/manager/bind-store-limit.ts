@@ -1,7 +1,7 @@
 /** Binds the machine `store-limit` to the store, on a connection of its own that is dialled again when it has ended. */
 import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
 import { MIB } from '../domain/sizes.ts';
-import { wordsOfRoom } from '../domain/storage/room.ts';
+import { describeRoom } from '../domain/storage/room.ts';
 import { type StoreFailed, storeLimitMachine } from '../machines/manager/store-limit.machine.ts';
 import { ask } from '../services/bind-effects.ts';
 import type { Gate } from '../services/fence.ts';
@@ -55,7 +55,7 @@ export function bindStoreLimit(of: { station: Workstation; journal: Journal; gat
         linked(async (broker) => {
           measured = await limit.measure(broker, true);
           const { room, isDue } = measured;
-          const message = room === undefined ? 'the store has no limit' : wordsOfRoom(room);
+          const message = room === undefined ? 'the store has no limit' : describeRoom(room);
           const isTight = room !== undefined && room.allowance < TIGHT_BYTES;
           return { type: 'store.measured', level: room?.level ?? 'ok', message, isDue, isTight } as const;
         }),

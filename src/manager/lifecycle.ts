@@ -24,7 +24,7 @@ import { buckets, deliveryConsumer, readDeliveryConsumer, streams } from '../dom
 import { type Credential, newPair } from '../services/credential.ts';
 import type { MeshKeys } from '../services/local/auth-store.ts';
 import { mint } from '../services/local/mint.ts';
-import { CONSUMER_NOT_FOUND, parseDriverError, wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
+import { CONSUMER_NOT_FOUND, describeFailure, parseDriverError } from '../services/nats/connection/driver-errors.ts';
 import { patiently } from '../services/nats/connection/elections.ts';
 import { type RowWrite, readGuardedRow, readRow } from '../services/nats/rows/rows.ts';
 import { activeRow } from './bind-family.ts';
@@ -221,7 +221,7 @@ async function nameIsFree(asked: {
 /** Turns the failure of a step into `agent.step` with the step's name. */
 function stepsOf(principal: string) {
   const fail = (step: string, why: { kind: string }): never => {
-    throw new Plane3Error('agent.step', { principal, step, reason: wordsOfFailure(why) });
+    throw new Plane3Error('agent.step', { principal, step, reason: describeFailure(why) });
   };
   return {
     fail,

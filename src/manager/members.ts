@@ -6,7 +6,7 @@ import { covers, principalOf } from '../domain/names.ts';
 import { readJson, shaped } from '../domain/wire/message.ts';
 import { memberRowSchema } from '../domain/wire/rows.ts';
 import { buckets, chatOfChannel, readMemberRowKey } from '../domain/wire/subjects.ts';
-import { type DriverFailure, wordsOfFailure } from '../services/nats/connection/driver-errors.ts';
+import { type DriverFailure, describeFailure } from '../services/nats/connection/driver-errors.ts';
 import { listKeys, readGuardedRow, readRow } from '../services/nats/rows/rows.ts';
 import type { Subscriber } from '../services/nats/system/subscribers.ts';
 
@@ -29,7 +29,7 @@ export async function durableMembers(of: {
   const { connection, space, channel } = of;
   const bucket = buckets(space).members;
   const fail = (what: string, failure: DriverFailure): never => {
-    throw new Plane3Error('agent.list', { what, reason: wordsOfFailure(failure) });
+    throw new Plane3Error('agent.list', { what, reason: describeFailure(failure) });
   };
   // The last segment of the channel and the owner share one token of the key, so a filter cannot select by that
   // segment.
@@ -70,7 +70,7 @@ export async function subscribedTo(of: {
   const bucket = buckets(space).auth;
   const listed = await listKeys({ connection, bucket, filter: ledgerKey('*', '*') });
   if (listed.kind === 'failed')
-    throw new Plane3Error('agent.list', { what: 'the ledger', reason: wordsOfFailure(listed.failure) });
+    throw new Plane3Error('agent.list', { what: 'the ledger', reason: describeFailure(listed.failure) });
   const keys = new Map(listed.keys.map((key) => [key.slice(key.lastIndexOf('.') + 1), key]));
   const holders = await Promise.all(
     present.map(async ({ user }) => {

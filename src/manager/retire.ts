@@ -8,7 +8,7 @@ import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { headKey, headSchema, type LedgerRow } from '../domain/manager/auth-rows.ts';
 import { AGENT_FAMILY } from '../domain/manager/eviction.ts';
 import type { RetirementOutcome } from '../machines/manager/retirement.machine.ts';
-import { connectedAs, type Ledger, shutOut, straysAmong } from '../services/keys/strays.ts';
+import { connectedAs, type Ledger, revokeAndDisconnect, straysAmong } from '../services/keys/strays.ts';
 import { agentFile } from '../services/local/agent-files.ts';
 import { admits } from '../services/local/auth-store.ts';
 import { agentCredsPath } from '../services/local/mint.ts';
@@ -73,7 +73,7 @@ async function verify(
   const strays = await straysAmong(ports, seen);
   const [first] = strays;
   if (first !== undefined) {
-    await shutOut(
+    await revokeAndDisconnect(
       keyring,
       strays.map(({ sub }) => sub),
     );
@@ -93,7 +93,7 @@ async function revokeAgain(ports: KeyPorts, uid: string): Promise<string[]> {
   const keys = await keyring.sync();
   const rows = ledger.filter(({ sourceChain }) => livingIssuers(keys, sourceChain).length > 0);
   const users = rows.map(({ credentialId }) => credentialId);
-  await shutOut(
+  await revokeAndDisconnect(
     keyring,
     users,
     rows.flatMap(({ sourceChain }) => sourceChain),

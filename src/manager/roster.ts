@@ -10,8 +10,8 @@ import { buckets, deliveryConsumer, streams } from '../domain/wire/subjects.ts';
 import {
   CONSUMER_NOT_FOUND,
   type DriverFailure,
+  describeFailure,
   parseDriverError,
-  wordsOfFailure,
 } from '../services/nats/connection/driver-errors.ts';
 import { listKeys, readGuardedRow, readRow } from '../services/nats/rows/rows.ts';
 
@@ -39,7 +39,7 @@ export async function listAgents(of: { connection: NatsConnection; space: string
   const { connection, space } = of;
   const bucket = buckets(space);
   const fail = (what: string, failure: DriverFailure): never => {
-    throw new Plane3Error('agent.list', { what, reason: wordsOfFailure(failure) });
+    throw new Plane3Error('agent.list', { what, reason: describeFailure(failure) });
   };
   const { consumers } = await jetstreamManager(connection, { checkAPI: false });
   const hasDurable = async (member: Member): Promise<boolean> => {

@@ -17,7 +17,7 @@ export interface KeyPorts {
   readonly keyring: Keyring;
 }
 
-const READ_AT_ONCE = 64;
+const READ_CONCURRENCY = 64;
 /** What a revocation adds to a JWT at most, and what has to stay free for the signing key that makes room. */
 const REVOCATION_BYTES = 130;
 const RESERVE_BYTES = 200;
@@ -31,7 +31,7 @@ async function activeRows({ rows }: KeyPorts, { revoked }: SpaceKeys): Promise<L
   if (listed.type !== 'listed') return fail(listed);
   const found: LedgerRow[] = [];
   const open = listed.keys.filter((key) => revoked[key.slice(key.lastIndexOf('.') + 1)] !== FOR_GOOD);
-  const trouble = await eachOf(open, READ_AT_ONCE, async (key) => {
+  const trouble = await eachOf(open, READ_CONCURRENCY, async (key) => {
     const read = await rows.read({ key, schema: ledgerSchema });
     if (read.type === 'unreadable') return { type: 'store.refused', reason: `${key} cannot be read` };
     if (read.type === 'found' && read.row.state === 'active') found.push(read.row);

@@ -6,14 +6,14 @@ import { coveredByAny, isSameMember } from '../domain/names.ts';
 import { type Item, type Keeper, receiptOf } from './keeper.ts';
 import { fitting, mostThatFit, type Shown, shareOf, shownSchema } from './shown.ts';
 
-export const MOST_POSTS = 20;
+export const MAX_POSTS = 20;
 /** How long to wait for posts that are pending but not handed off yet. */
 const HAND_OFF_MS = 2_000;
 const ON_THE_WAY = 'Posts are pending, but still on their way.';
 const HELD = 'If that reader has crashed, they come within a minute.';
 const BLOCKED = 'Further posts wait until you confirm some.';
 /** How many pending posts are looked at, to know how many fit into an answer. */
-const PEEK_POSTS = 3 * MOST_POSTS;
+const PEEK_POSTS = 3 * MAX_POSTS;
 const MAX_PEEK = 200;
 
 export const answerSchema = z.object({
@@ -59,7 +59,7 @@ export async function takeAnswer(
   const fits = next && Math.max(due.length === 0 ? 1 : 0, mostThatFit(next, share));
   // Without a look it takes all: posts that went back keep their order only if the next call takes them all.
   const wanted =
-    due.length >= limit || share <= 0 ? 0 : fits === undefined ? MOST_POSTS : Math.min(fits, limit - due.length);
+    due.length >= limit || share <= 0 ? 0 : fits === undefined ? MAX_POSTS : Math.min(fits, limit - due.length);
   const isComing = known !== null && known > 0 && !isAllHeld({ pending: known, held: delivered });
   const waitMs = Math.max(isComing ? HAND_OFF_MS : 0, due.length > 0 ? 0 : until - performance.now());
   const taken = wanted === 0 ? [] : await keeper.take(agent, { limit: wanted, waitMs, signal });

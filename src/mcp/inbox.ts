@@ -9,7 +9,7 @@ import { ask } from '../services/bind-effects.ts';
 import { ConfirmExplicit } from './confirm-explicit.ts';
 import { ConfirmShown } from './confirm-shown.ts';
 import { type Connection, connect, type WithAgent } from './connection.ts';
-import { type Answer, answerSchema, MOST_POSTS, takeAnswer } from './inbox-answer.ts';
+import { type Answer, answerSchema, MAX_POSTS, takeAnswer } from './inbox-answer.ts';
 import { type Item, type Keeper, Recent, receiptOf } from './keeper.ts';
 import type { LongPosts } from './long-posts.ts';
 import { integer, parameters, WRITES, within } from './parameters.ts';
@@ -17,7 +17,7 @@ import { pageOf, type Shown, shownTo } from './shown.ts';
 import type { WatchedStdio } from './transport.ts';
 
 const reading = {
-  limit: within(integer, 1, MOST_POSTS, MOST_POSTS, 'How many posts at most'),
+  limit: within(integer, 1, MAX_POSTS, MAX_POSTS, 'How many posts at most'),
   wait_seconds: within(z.number(), 0, 50, 0, 'If there is no post, wait this long for one'),
 };
 

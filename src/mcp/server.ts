@@ -66,13 +66,13 @@ async function resultOf(answer: Promise<Record<string, unknown>>): Promise<CallT
     const structuredContent = await answer;
     return { structuredContent, content: [{ type: 'text', text: JSON.stringify(structuredContent) }] };
   } catch (error) {
-    const lines = [describeError(error).message, wayOut(error)].map((line) => line.slice(0, LONGEST_MESSAGE));
+    const lines = [describeError(error).message, adviceFor(error)].map((line) => line.slice(0, LONGEST_MESSAGE));
     return { isError: true, content: [{ type: 'text', text: lines.join('\n') }] };
   }
 }
 
 /** The catalogue's help is for operators: most of it would invite a model to start a mesh or to give itself rights. */
-function wayOut(error: unknown): string {
+function adviceFor(error: unknown): string {
   const { code } = describeError(error);
   if (error instanceof Plane3Error) {
     if (code === 'post.denied' || Object(error.facts).code === 'rail.not-readable') {

@@ -62,7 +62,7 @@ const stderrStream = () =>
   });
 
 /** How often to retry while the pipe is full, 1 ms apart. */
-const PATIENCE = 200;
+const MAX_WRITE_RETRIES = 200;
 
 /**
  * Writes the whole text to stderr before it returns. If stderr is closed, or a pipe stays full, the rest of the text is
@@ -71,7 +71,7 @@ const PATIENCE = 200;
 function writeWhole(text: string): void {
   const bytes = Buffer.from(text);
   let written = 0;
-  for (let pauses = 0; written < bytes.length && pauses < PATIENCE; ) {
+  for (let pauses = 0; written < bytes.length && pauses < MAX_WRITE_RETRIES; ) {
     try {
       written += writeSync(2, bytes, written);
     } catch (error) {

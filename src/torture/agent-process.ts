@@ -14,7 +14,7 @@ const { agent: name, uid, life, limit } = setting;
 const file = new HistoryFile(setting.histories, `agent.${name}`);
 const me = () => ({ at: Date.now(), agent: name, uid });
 
-const AGAIN_MS = 250;
+const RETRY_MS = 250;
 /** File descriptor on which it tells its parent that it accepts orders. */
 const TOLD = 3;
 /** A post that is not to be confirmed is held this long and then given back. */
@@ -50,7 +50,7 @@ async function connected(): Promise<Agent> {
       });
     } catch (error) {
       refused('connect', '', since, error);
-      await pause(AGAIN_MS);
+      await pause(RETRY_MS);
     }
   }
 }
@@ -133,7 +133,7 @@ async function read(agent: Agent): Promise<void> {
       if (error instanceof Plane3Error && (error.code === 'client.closed' || error.code === 'client.no-durable')) {
         process.exit(3);
       }
-      await pause(AGAIN_MS);
+      await pause(RETRY_MS);
     }
   }
 }

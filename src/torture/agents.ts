@@ -29,7 +29,7 @@ export interface AgentSetting {
   readonly timeoutMs: number;
 }
 
-const AGAIN_AFTER_MS = 500;
+const RESTART_DELAY_MS = 500;
 
 export interface AgentsOptions {
   readonly mesh: TortureMesh;
@@ -118,7 +118,7 @@ export class TortureAgent {
       this.wasThere = true;
     });
     void child.ended.then(() => {
-      if (this.#wanted && !this.isRetired) this.#again = setTimeout(() => this.start(), AGAIN_AFTER_MS);
+      if (this.#wanted && !this.isRetired) this.#again = setTimeout(() => this.start(), RESTART_DELAY_MS);
     });
   }
 

@@ -35,9 +35,9 @@ export interface BrokersOptions {
 }
 
 /** How long a server that was just started may take to answer. */
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 /** Wait before a server that could not start is started again. */
-const AGAIN_MS = 200;
+const RETRY_MS = 200;
 
 export class BrokerServer {
   readonly name: string;
@@ -90,13 +90,13 @@ export class BrokerServer {
     // Another run may take a free port before this server does, so try another one. A server that had a port keeps it.
     while (outcome.kind === 'port-in-use' && this.#port === 0) outcome = await this.#startOn(await freePort());
     // A port that it had before may be taken for a moment, for example by another run that looks for a free one.
-    for (const end = Date.now() + PATIENCE_MS; outcome.kind === 'port-in-use' && Date.now() < end; ) {
-      await pause(AGAIN_MS);
+    for (const end = Date.now() + TIMEOUT_MS; outcome.kind === 'port-in-use' && Date.now() < end; ) {
+      await pause(RETRY_MS);
       outcome = await this.#startOn(this.#port);
     }
     // A server does not start on a full disk, so try again until there is room.
     for (let wasFull = true; outcome.kind === 'exited' && wasFull; ) {
-      await pause(AGAIN_MS);
+      await pause(RETRY_MS);
       wasFull = this.disk?.isFilled === true;
       outcome = await this.#startOn(this.#port);
     }
@@ -118,7 +118,7 @@ export class BrokerServer {
       auth,
       log: join(this.root, 'broker.log'),
       dial,
-      timeoutMs: PATIENCE_MS,
+      timeoutMs: TIMEOUT_MS,
       ...(this.#config === undefined ? {} : { config: this.#config }),
     });
   }

@@ -22,14 +22,14 @@ export interface DaemonsOptions {
 }
 
 /** How to start a daemon: optionally without a right, with a credential that expires, or with a wrong clock. */
-interface Manner {
+interface StartOptions {
   readonly without?: StepOf<'deny'>['right'];
   readonly lifeS?: number;
   /** Its clock is off by `byMs` from the start, and by twice as much once the process is `jumpMs` old. */
   readonly skew?: { readonly byMs: number; readonly jumpMs: number };
 }
 
-const AGAIN_AFTER_MS = 1_000;
+const RESTART_DELAY_MS = 1_000;
 
 export class Daemon {
   readonly name: string;
@@ -37,7 +37,7 @@ export class Daemon {
   incarnation = '';
   readonly #options: DaemonsOptions;
   #child: Child | undefined;
-  #manner: Manner = {};
+  #startOptions: StartOptions = {};
   #wanted = true;
   #again: NodeJS.Timeout | undefined;
   #starting: Promise<void> | undefined;
@@ -74,7 +74,7 @@ export class Daemon {
   async #start(): Promise<void> {
     if (this.isRunning) return;
     const { mesh, folder, file, numbers, preload } = this.#options;
-    const { skew, ...creds } = this.#manner;
+    const { skew, ...creds } = this.#startOptions;
     const path = await mesh.deliveryCreds({ daemon: this.name, ...creds });
     const incarnation = randomBytes(12).toString('hex');
     this.incarnation = incarnation;
@@ -111,7 +111,7 @@ export class Daemon {
         signal,
         said: endIn(said),
       });
-      if (this.#wanted) this.#again = setTimeout(() => void this.start(), AGAIN_AFTER_MS);
+      if (this.#wanted) this.#again = setTimeout(() => void this.start(), RESTART_DELAY_MS);
     });
   }
 
@@ -126,15 +126,15 @@ export class Daemon {
   }
 
   /** Ends the daemon with SIGTERM and starts it with other options, which apply until the next restart. */
-  async restart(manner: Manner): Promise<void> {
+  async restart(manner: StartOptions): Promise<void> {
     await this.end('SIGTERM');
-    this.#manner = manner;
+    this.#startOptions = manner;
     await this.start();
   }
 
   /** Replaces its credential file with one that has all rights and a normal life. */
   async renew(): Promise<void> {
-    this.#manner = {};
+    this.#startOptions = {};
     await this.#options.mesh.deliveryCreds({ daemon: this.name });
   }
 

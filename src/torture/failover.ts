@@ -13,9 +13,9 @@ import { Recorder } from './recorder.ts';
 
 const CHANNEL = 'ops';
 const EVERY_MS = 50;
-const LOOK_MS = 20;
+const POLL_MS = 20;
 const ACK_WAIT_MS = 10_000;
-const PATIENCE_MS = 180_000;
+const TIMEOUT_MS = 180_000;
 
 export interface FailoverOptions {
   /** Must be an empty folder. */
@@ -104,7 +104,7 @@ export async function failovers({ folder, times, leaseTtlMs, say }: FailoverOpti
 async function connected(mesh: TortureMesh, name: string): Promise<Agent> {
   const { credential } = await mesh.addAgent(name, { read: ['>'], post: ['>'] });
   // Prefer durable copies over live posts, so that only what the daemons delivered counts.
-  return connectAgent({ url: mesh.brokers.url(), creds: credsText(credential), preferDurableMs: PATIENCE_MS });
+  return connectAgent({ url: mesh.brokers.url(), creds: credsText(credential), preferDurableMs: TIMEOUT_MS });
 }
 
 async function postOn(agent: Agent, posted: string[], signal: AbortSignal): Promise<void> {
@@ -123,9 +123,9 @@ async function read(agent: Agent, seen: Map<string, number>): Promise<void> {
 }
 
 async function until(is: () => boolean | Promise<boolean>, what: string): Promise<void> {
-  const deadline = Date.now() + PATIENCE_MS;
+  const deadline = Date.now() + TIMEOUT_MS;
   while (!(await is())) {
-    if (Date.now() > deadline) throw new Error(`after ${PATIENCE_MS} ms it is not so that ${what}`);
-    await pause(LOOK_MS);
+    if (Date.now() > deadline) throw new Error(`after ${TIMEOUT_MS} ms it is not so that ${what}`);
+    await pause(POLL_MS);
   }
 }

@@ -10,7 +10,7 @@ import type { HistoryFile } from './history-file.ts';
 import type { TcpProxy } from './proxy.ts';
 import type { FaultStep } from './schedule.ts';
 
-interface Party {
+interface FaultTarget {
   readonly name: string;
   readonly proxy: TcpProxy;
   signal(signal: NodeJS.Signals): void;
@@ -94,7 +94,7 @@ export class Faults {
     return daemon;
   }
 
-  #party(name: string): Party {
+  #target(name: string): FaultTarget {
     const agent = this.#of.agents.get(name);
     if (agent !== undefined) return agent;
     const daemon = this.#daemon(name);
@@ -109,7 +109,7 @@ export class Faults {
 
   async #live(step: FaultStep, target: string): Promise<void> {
     if (target.startsWith('broker') || target === 'disk') return this.#ofBroker(step, target);
-    const { proxy } = this.#party(target);
+    const { proxy } = this.#target(target);
     switch (step.do) {
       case 'cut':
         return proxy.cut();
@@ -127,7 +127,7 @@ export class Faults {
   }
 
   async #ofProcess(step: FaultStep, target: string): Promise<void> {
-    const party = this.#party(target);
+    const party = this.#target(target);
     switch (step.do) {
       case 'kill':
         await party.kill();

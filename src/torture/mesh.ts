@@ -36,7 +36,7 @@ export const MANAGER = 'local.manager';
 /** Subject prefix under which the broker republishes everything that it stores. */
 export const AUDIT = 'audit';
 /** Time limit for each step of the setup, on a busy machine. */
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 /** Time limit for a request. Requests sent during a leader election are never answered and must be sent again. */
 const ANSWER_MS = 10_000;
 
@@ -186,7 +186,7 @@ export class TortureMesh {
     });
     const creds = credsPath(this.root, SPACE, `agents/${added.principal}`);
     keepCreds(creds, added.credential);
-    const manager = await jetstreamManager(await this.connect('everything'), { checkAPI: false, timeout: PATIENCE_MS });
+    const manager = await jetstreamManager(await this.connect('everything'), { checkAPI: false, timeout: TIMEOUT_MS });
     const { stream, config } = memberConsumer(SPACE, added.member);
     await manager.consumers.update(stream, config.durable_name, { ack_wait: this.#ackWaitMs * 1_000_000 });
     return { ...added, creds };
@@ -247,7 +247,7 @@ const provisioned = (connection: NatsConnection, of: { leaseTtlMs: number; repli
 
 /** Repeats work until it succeeds. A new cluster needs a moment until it has a leader and all its servers know it. */
 export async function untilTaken<T>(what: string, work: () => Promise<T>): Promise<T> {
-  for (const deadline = Date.now() + PATIENCE_MS; ; await pause(500)) {
+  for (const deadline = Date.now() + TIMEOUT_MS; ; await pause(500)) {
     try {
       return await work();
     } catch (error) {

@@ -4,8 +4,8 @@
  */
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
 
-export type Way = 'toBroker' | 'toClient';
-const WAYS = ['toBroker', 'toClient'] as const;
+export type Direction = 'toBroker' | 'toClient';
+const DIRECTIONS = ['toBroker', 'toClient'] as const;
 type Pair = { readonly client: Socket; readonly broker: Socket };
 
 export class TcpProxy {
@@ -14,8 +14,8 @@ export class TcpProxy {
   #target: () => string;
   readonly #pairs = new Set<Pair>();
   readonly #stranded = new WeakSet<Pair>();
-  readonly #held: Record<Way, boolean> = { toBroker: false, toClient: false };
-  readonly #kept: Record<Way, (() => void)[]> = { toBroker: [], toClient: [] };
+  readonly #held: Record<Direction, boolean> = { toBroker: false, toClient: false };
+  readonly #kept: Record<Direction, (() => void)[]> = { toBroker: [], toClient: [] };
   #delayMs = 0;
   #refuses = false;
   /** Number of connections accepted so far. */
@@ -82,7 +82,7 @@ export class TcpProxy {
     }
   }
 
-  #carry(pair: Pair, way: Way, send: () => void): void {
+  #carry(pair: Pair, way: Direction, send: () => void): void {
     if (this.#stranded.has(pair)) return;
     if (this.#held[way]) this.#kept[way].push(send);
     else if (this.#delayMs > 0) setTimeout(send, this.#delayMs);
@@ -90,13 +90,13 @@ export class TcpProxy {
   }
 
   /** Holds bytes back, and also the end of connections. The sockets stay open. */
-  hold(...ways: Way[]): void {
+  hold(...ways: Direction[]): void {
     for (const way of ways) this.#held[way] = true;
   }
 
   /** Forwards what was held back, in order, and everything after it. */
   release(): void {
-    for (const way of WAYS) {
+    for (const way of DIRECTIONS) {
       this.#held[way] = false;
       for (const send of this.#kept[way].splice(0)) send();
     }
@@ -117,7 +117,7 @@ export class TcpProxy {
   }
 
   #forget(): void {
-    for (const way of WAYS) {
+    for (const way of DIRECTIONS) {
       this.#held[way] = false;
       this.#kept[way].splice(0);
     }

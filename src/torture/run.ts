@@ -47,7 +47,7 @@ const ACK_WAIT_MS = 4_000;
 const AGENT_TIMEOUT_MS = 3_000;
 const DAEMONS = ['daemon.1', 'daemon.2'] as const;
 const DISK_MIB = 256;
-const LOOK_MS = 250;
+const POLL_MS = 250;
 /** How long it may take until a daemon serves at the beginning, on a busy machine. */
 const START_MS = 120_000;
 
@@ -86,7 +86,7 @@ export async function run(options: RunOptions): Promise<RunResult> {
     ...(script.steps.some(needsDisk) ? { diskMiB: DISK_MIB } : {}),
   });
   const file = new HistoryFile(histories, 'director');
-  const stage = new Stage({ options, mesh, file, histories });
+  const faultRun = new FaultRun({ options, mesh, file, histories });
   try {
     file.write({
       kind: 'run',
@@ -99,13 +99,13 @@ export async function run(options: RunOptions): Promise<RunResult> {
       leaseTtlMs: LEASE_TTL_MS,
       brokerGoneMs: NUMBERS.brokerGoneMs,
     });
-    await stage.set();
+    await faultRun.set();
     // Otherwise a power cut could lose the streams that were just created.
     if (durability === 'relaxed') for (const { disk } of mesh.brokers.servers) disk?.sync();
-    await stage.play();
-    await stage.calm();
+    await faultRun.play();
+    await faultRun.calm();
   } finally {
-    await stage.clear();
+    await faultRun.clear();
     await mesh.dispose();
     file.close();
   }
@@ -113,7 +113,7 @@ export async function run(options: RunOptions): Promise<RunResult> {
   return { verdict: judge(history), history, server: mesh.version };
 }
 
-class Stage {
+class FaultRun {
   readonly #options: RunOptions;
   readonly #mesh: TortureMesh;
   readonly #file: HistoryFile;
@@ -219,7 +219,7 @@ class Stage {
   async #drain(recorder: Recorder): Promise<{ left: Backlog | undefined; posts: StoredMessage[] }> {
     const deadline = Date.now() + this.#options.drainMs;
     for (;;) {
-      await this.#pause(LOOK_MS);
+      await this.#pause(POLL_MS);
       const left = await recorder.backlog();
       const isLate = Date.now() >= deadline;
       if (!isEmpty(left) && !isLate) continue;
@@ -234,7 +234,7 @@ class Stage {
     const deadline = Date.now() + START_MS;
     while (!is()) {
       if (Date.now() > deadline) throw new Error(`${what} after ${START_MS} ms`);
-      await this.#pause(LOOK_MS);
+      await this.#pause(POLL_MS);
     }
   }
 

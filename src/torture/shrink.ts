@@ -3,14 +3,14 @@
  * of finding occurs again. Real processes do not repeat exactly, so a part is removed only after the shorter script has
  * failed too.
  */
-import type { Charge } from './checker/finding.ts';
+import type { FindingKind } from './checker/finding.ts';
 import type { Verdict } from './checker/verdict.ts';
 import type { Script, Step } from './schedule.ts';
 
 export interface ShrinkOptions {
   readonly script: Script;
   /** The original charges. A shorter script counts if it leads to one of these. */
-  readonly charges: readonly Charge[];
+  readonly charges: readonly FindingKind[];
   /** Runs a script. Undefined if the run has no verdict. */
   readonly play: (script: Script) => Promise<Verdict | undefined>;
   /** Once this returns true, no further script is run. */

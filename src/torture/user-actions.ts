@@ -15,7 +15,7 @@ import type { HistoryFile } from './history-file.ts';
 import { MANAGER, SPACE, type TortureMesh } from './mesh.ts';
 import type { UserActionStep } from './schedule.ts';
 
-const AGAIN_MS = 500;
+const RETRY_MS = 500;
 /** How long to try to write a row, and how often to ask for the withdrawal of copies, before giving up. */
 const WRITING_MS = 30_000;
 const REVIEWS = 6;
@@ -85,7 +85,7 @@ export class UserActions {
     for (let tries = 0; tries < REVIEWS; tries++) {
       const withdrawn = await this.#reauthorize(agent);
       if (withdrawn !== undefined) return this.#file.write({ kind: 'reauthorized', ...who(), turn, withdrawn });
-      await pause(AGAIN_MS);
+      await pause(RETRY_MS);
     }
   }
 
@@ -123,7 +123,7 @@ export class UserActions {
       const bucket = buckets(SPACE).acl;
       const written = await writeRow({ connection, bucket, key: memberKey(agent.member), value });
       if (written.kind === 'stored') return true;
-      await pause(AGAIN_MS);
+      await pause(RETRY_MS);
     }
     return false;
   }

@@ -3,7 +3,7 @@ import { type Agent, Plane3Error, type Surfaced } from '../client/client.ts';
 import type { CheckFact, ReplyFact, RunFact, SettleFact, Stalled } from '../machines/work/worker.machine.ts';
 import type { Chain } from './chains.ts';
 import { type INPUTS, stdinOf, variablesOf } from './command-input.ts';
-import { REPLY_BYTES, replyId, replyOf, tooMuch } from './reply.ts';
+import { REPLY_BYTES, replyId, replyOf, tooLargeReason } from './reply.ts';
 import { Run } from './run.ts';
 
 /** EX_DATAERR and EX_TEMPFAIL of sysexits.h. */
@@ -117,7 +117,7 @@ export class Job {
   }
 
   async terminate(cause: string | null, abort: AbortSignal): Promise<void> {
-    this.#result = { reason: cause === 'overflow' ? tooMuch() : `no exit within ${this.#setting.timeoutMs} ms` };
+    this.#result = { reason: cause === 'overflow' ? tooLargeReason() : `no exit within ${this.#setting.timeoutMs} ms` };
     await this.#run?.terminate(abort);
   }
 

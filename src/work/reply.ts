@@ -7,7 +7,7 @@ import { hopsOf } from '../domain/client/reply.ts';
 export const REPLY_BYTES = 1_000_000;
 /** What a broker with a lower `max_payload` needs for them. */
 const ENVELOPES = 4_096;
-export const tooMuch = (bytes = REPLY_BYTES): string => `its output exceeds the ${bytes} bytes of a reply`;
+export const tooLargeReason = (bytes = REPLY_BYTES): string => `its output exceeds the ${bytes} bytes of a reply`;
 
 /** The same for every run. A sender may use an id again after two hours, or give none, so time and sequence count too. */
 export function replyId({ message: { from, channel, id, ts }, seq }: Surfaced): string {
@@ -46,7 +46,7 @@ export function replyOf(
     ...(contextId !== undefined && { contextId }),
   };
   const most = Math.min(REPLY_BYTES, maxPayload - ENVELOPES);
-  return Buffer.byteLength(JSON.stringify(request)) > most ? { unfit: tooMuch(most) } : request;
+  return Buffer.byteLength(JSON.stringify(request)) > most ? { unfit: tooLargeReason(most) } : request;
 }
 
 function textIn(bytes: Uint8Array): string | undefined {

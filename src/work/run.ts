@@ -19,7 +19,7 @@ export type RunEnd = { kind: 'exited'; code: number | null; signal: string | nul
 const STDERR_BYTES = 2_000;
 /** What the command wrote before its exit is read within one turn. Pipes that stay open are those of its children. */
 const PIPES_MS = 100;
-const LOOK_MS = 20;
+const POLL_MS = 20;
 
 function isProgram(path: string): boolean {
   try {
@@ -95,7 +95,7 @@ export class Run {
   async terminate(abort: AbortSignal): Promise<void> {
     this.#signal('SIGTERM');
     await this.#exited;
-    while (!abort.aborted && this.#signal(0)) await pause(LOOK_MS);
+    while (!abort.aborted && this.#signal(0)) await pause(POLL_MS);
   }
 
   async kill(): Promise<void> {

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { numbers } from '../../src/domain/daemon/numbers.ts';
 import { stopOf } from '../../src/launcher/stopper.ts';
 import { findNatsServer } from '../../src/services/local/nats-binary.ts';
-import { lookAt, startOf } from '../../src/services/local/processes.ts';
+import { inspectProcess, startOf } from '../../src/services/local/processes.ts';
 import { holderNow } from '../../src/services/local/reservation.ts';
 import { TestJournal } from '../support/delivery/daemon.ts';
 import { until } from '../support/until.ts';
@@ -185,7 +185,7 @@ describe('cotal down delivery', () => {
     const exit = once(hidden, 'exit');
     await once(hidden.stdout, 'data');
     const { pid = 0 } = hidden;
-    expect(lookAt(pid)).not.toHaveProperty('argv');
+    expect(inspectProcess(pid)).not.toHaveProperty('argv');
     writeFileSync(ws.file('delivery.KEY.pid'), `${pid}\n${startOf(pid)}\n`);
     const status = await ws.run(['status', '--json']);
     expect(status.stdout).toContain(`"delivery.process","value":{"pid":${pid}}`);

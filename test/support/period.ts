@@ -4,7 +4,7 @@ import { type Member, memberKey } from '../../src/domain/names.ts';
 import { encodeEntry } from '../../src/domain/wire/entry.ts';
 import { FORMAT } from '../../src/domain/wire/format.ts';
 import { buckets, keySubject } from '../../src/domain/wire/subjects.ts';
-import { type PeriodNews, ServingPeriod } from '../../src/services/daemon/period.ts';
+import { type PeriodEvent, ServingPeriod } from '../../src/services/daemon/period.ts';
 import type { EntryToStore } from '../../src/services/ports.ts';
 import { Tally } from '../../src/services/tally.ts';
 import type { Unsettled } from '../../src/services/writer/fanout-work.ts';
@@ -29,7 +29,7 @@ export interface Bench {
   readonly faults: Faults;
   readonly journal: MemoryJournal;
   readonly tally: Tally;
-  readonly news: PeriodNews[];
+  readonly news: PeriodEvent[];
   period(unsettled?: Unsettled): Promise<ServingPeriod>;
   grant(member: Member, allow?: string[]): void;
   post(from: string, channel: string, id: string): Uint8Array;
@@ -56,7 +56,7 @@ export function bench(
   const faults = new Faults();
   const journal = new MemoryJournal();
   const tally = new Tally();
-  const news: PeriodNews[] = [];
+  const news: PeriodEvent[] = [];
   let revision = 0;
   const post = (from: string, channel: string, id: string) =>
     encodeRow({

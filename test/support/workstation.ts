@@ -9,7 +9,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { spaceKey } from '../../src/domain/names.ts';
 import { namesIn } from '../../src/services/local/files.ts';
-import { hasProc, lookAt, PROC } from '../../src/services/local/processes.ts';
+import { hasProc, inspectProcess, PROC } from '../../src/services/local/processes.ts';
 import { pidsByPs } from '../../src/services/local/ps.ts';
 import { until } from './until.ts';
 
@@ -164,7 +164,7 @@ export class Workstation {
   /** Command lines of every process that has this workstation's folder in it. */
   processes(): { pid: number; line: string }[] {
     return (hasProc() ? namesIn(PROC).map(Number) : pidsByPs(this.folder)).flatMap((pid) => {
-      const seen = Number.isInteger(pid) && pid !== process.pid ? lookAt(pid) : undefined;
+      const seen = Number.isInteger(pid) && pid !== process.pid ? inspectProcess(pid) : undefined;
       const line = seen?.kind === 'alive' ? (seen.argv ?? []).join(' ').trim() : '';
       return line.includes(this.folder) ? [{ pid, line }] : [];
     });
@@ -205,4 +205,4 @@ export class Workstation {
 }
 
 /** Whether a process is there, and no zombie. */
-export const runs = (pid: number | undefined): boolean => pid !== undefined && lookAt(pid).kind === 'alive';
+export const runs = (pid: number | undefined): boolean => pid !== undefined && inspectProcess(pid).kind === 'alive';

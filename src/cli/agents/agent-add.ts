@@ -29,7 +29,7 @@ export const define: Define = (command, frame) => {
         const { lifecycleUid } = await askManager(workspace, 'provision', { name, read: [...read], post: [...post] });
         call.out.answer(
           { name, principal, lifecycleUid, read, post, creds: path },
-          `${call.out.paint('green', '✓')} ${call.out.paint('bold', principal)} may read ${said(read)} and post to ${said(post)}\n  credential: ${path}${read.length + post.length === 0 ? NO_RIGHTS : ''}`,
+          `${call.out.paint('green', '✓')} ${call.out.paint('bold', principal)} may read ${listText(read)} and post to ${listText(post)}\n  credential: ${path}${read.length + post.length === 0 ? NO_RIGHTS : ''}`,
         );
         return 0;
       }),
@@ -50,4 +50,5 @@ Patterns:
   team.*     all channels directly below "team"
   team.>     all channels below "team", at any depth`;
 
-export const said = (patterns: readonly string[]): string => (patterns.length === 0 ? 'nothing' : patterns.join(', '));
+export const listText = (patterns: readonly string[]): string =>
+  patterns.length === 0 ? 'nothing' : patterns.join(', ');

@@ -5,7 +5,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { brokerFromOutside } from '../../launcher/cluster/handout.ts';
 import { readIfThere, SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../../services/local/files.ts';
 import { gitWarning } from '../../services/local/git.ts';
-import { filled, urls } from '../shared/flags.ts';
+import { nonEmpty, urls } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { actorNamed, agentCreds, principalNamed } from '../shared/open-mesh.ts';
 import { brokerOf } from '../shared/workspace.ts';
@@ -13,7 +13,7 @@ import { brokerOf } from '../shared/workspace.ts';
 export const define: Define = (command, frame) => {
   command
     .argument('<name>', 'name of the agent, or owner.name')
-    .option('--out <file>', 'where to write it (default: NAME.creds)', filled('--out'))
+    .option('--out <file>', 'where to write it (default: NAME.creds)', nonEmpty('--out'))
     .option('--server <urls>', 'the servers as the agent reaches them (default: those of the mesh)', urls)
     .action(
       frame.action(async (call, name: string, flags: { out?: string; server?: string }) => {

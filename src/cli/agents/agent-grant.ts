@@ -5,7 +5,7 @@ import { askManager } from '../shared/ask-manager.ts';
 import { patterns } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { principalNamed } from '../shared/open-mesh.ts';
-import { PATTERNS, said } from './agent-add.ts';
+import { listText, PATTERNS } from './agent-add.ts';
 
 interface Options {
   readonly read?: readonly string[];
@@ -41,7 +41,7 @@ export const define: Define = (command, frame) => {
         const creds = agentCredsPath(workspace, principal);
         call.out.answer(
           { name, creds, ...granted },
-          `${call.out.paint('green', '✓')} ${call.out.paint('bold', principal)} may read ${said(now.read)} and post to ${said(now.post)}${words}\n  credential: ${creds}`,
+          `${call.out.paint('green', '✓')} ${call.out.paint('bold', principal)} may read ${listText(now.read)} and post to ${listText(now.post)}${words}\n  credential: ${creds}`,
         );
         return 0;
       }),

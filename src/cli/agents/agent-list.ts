@@ -3,9 +3,9 @@ import { existsSync } from 'node:fs';
 import { listAgents } from '../../manager/roster.ts';
 import { agentCredsPath } from '../../services/local/mint.ts';
 import { type Define, examples } from '../shared/frame.ts';
-import { withRights } from '../shared/open-mesh.ts';
-import { tellRows } from '../shared/table.ts';
-import { said } from './agent-add.ts';
+import { withConnection } from '../shared/open-mesh.ts';
+import { printRows } from '../shared/table.ts';
+import { listText } from './agent-add.ts';
 
 const COLOURS = { active: 'green', incomplete: 'yellow', retiring: 'dim', retired: 'dim', unreadable: 'dim' } as const;
 
@@ -14,7 +14,7 @@ export const define: Define = (command, frame) => {
     frame.action(async (call) => {
       const { out } = call;
       const workspace = call.workspace();
-      const agents = await withRights(workspace, 'manager', ({ connection }) =>
+      const agents = await withConnection(workspace, 'manager', ({ connection }) =>
         listAgents({ connection, space: workspace.space }),
       );
       const rows = agents.map(({ principal, ...agent }) => {
@@ -25,7 +25,7 @@ export const define: Define = (command, frame) => {
         const cells = [
           out.paint('bold', principal),
           out.paint(COLOURS[agent.state], agent.state),
-          agent.read === null ? (isActive ? 'permissions unknown' : '') : `may read ${said(agent.read)}`,
+          agent.read === null ? (isActive ? 'permissions unknown' : '') : `may read ${listText(agent.read)}`,
           agent.state === 'incomplete'
             ? '(if nobody is adding it now, retire it and add it again)'
             : isActive && creds === null
@@ -34,7 +34,7 @@ export const define: Define = (command, frame) => {
         ];
         return { record, cells };
       });
-      tellRows(out, rows);
+      printRows(out, rows);
       if (agents.length === 0) out.text('no agents yet; add one with "cotal agent add NAME"');
       return 0;
     }),

@@ -2,7 +2,7 @@
 import { resignAgents } from '../../manager/agents.ts';
 import { withWorkstation } from '../shared/ask-manager.ts';
 import { type Define, examples } from '../shared/frame.ts';
-import { counted } from '../shared/table.ts';
+import { plural } from '../shared/table.ts';
 
 export const define: Define = (command, frame) => {
   command.option('--all', 'begin with a new signing key: every credential that was issued before is refused').action(
@@ -14,7 +14,7 @@ export const define: Define = (command, frame) => {
       call.out.answer(
         { ...resigned },
         [
-          `${call.out.paint('green', '✓')} signed ${counted(signed.length, 'agent')} again; ${revocations.after} of ${counted(revocations.before, 'revocation')} left`,
+          `${call.out.paint('green', '✓')} signed ${plural(signed.length, 'agent')} again; ${revocations.after} of ${plural(revocations.before, 'revocation')} left`,
           ...list(
             '  Earlier exports of these files are refused from now on. Write those that you need again:',
             signed.map(({ principal, credsPath }) => `    cotal agent export ${principal}  # ${credsPath}`),

@@ -6,7 +6,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { askManager } from '../shared/ask-manager.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { principalNamed } from '../shared/open-mesh.ts';
-import { counted } from '../shared/table.ts';
+import { plural } from '../shared/table.ts';
 
 export const define: Define = (command, frame) => {
   command.argument('<name>', 'name of the agent, or owner.name').action(
@@ -34,7 +34,7 @@ export const define: Define = (command, frame) => {
       }
       if (end !== 'retired' && end !== 'already') throw new Plane3Error('agent.not-retired', { principal, reason });
       const repaired =
-        shutOut === 0 ? '' : `\n  Revoked ${counted(shutOut, 'credential')} that the broker still accepted.`;
+        shutOut === 0 ? '' : `\n  Revoked ${plural(shutOut, 'credential')} that the broker still accepted.`;
       call.out.answer(
         {
           name,
@@ -49,7 +49,7 @@ export const define: Define = (command, frame) => {
         },
         end === 'already'
           ? `• ${principal} was already retired${repaired}`
-          : `${call.out.paint('green', '✓')} ${call.out.paint('bold', principal)} is retired (${counted(memberships, 'membership')} removed)${repaired}`,
+          : `${call.out.paint('green', '✓')} ${call.out.paint('bold', principal)} is retired (${plural(memberships, 'membership')} removed)${repaired}`,
       );
       return 0;
     }),

@@ -2,7 +2,7 @@
 import { typedChannel } from '../../domain/names.ts';
 import { HISTORY_MAX } from '../../domain/wire/rail.ts';
 import { asAgent } from '../shared/as-agent.ts';
-import { whole } from '../shared/flags.ts';
+import { integerIn } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { lineOf, textOf } from '../shared/message-text.ts';
 
@@ -18,7 +18,7 @@ export const define: Define = (command, frame) => {
     .option(
       '--limit <n>',
       `how many posts to show, up to ${HISTORY_MAX} (default: 100)`,
-      whole('--limit', 1, HISTORY_MAX),
+      integerIn('--limit', 1, HISTORY_MAX),
     )
     .action(
       frame.action<[channel: string, options: Options]>(async (call, channel, { as, limit }) => {

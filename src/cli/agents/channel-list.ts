@@ -4,11 +4,11 @@ import { terminalText } from '../../domain/terminal-text.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
 import { CHANNEL_DEFAULTS, type ChannelRow, channelRowSchema, effectiveClass } from '../../domain/wire/rows.ts';
 import { buckets, readChatSubject, streams } from '../../domain/wire/subjects.ts';
-import { wordsOfFailure } from '../../services/nats/connection/driver-errors.ts';
+import { describeFailure } from '../../services/nats/connection/driver-errors.ts';
 import { listKeys, listSubjects, readRow } from '../../services/nats/rows/rows.ts';
 import { type Define, examples } from '../shared/frame.ts';
-import { type Opened, withRights } from '../shared/open-mesh.ts';
-import { counted, tellRows } from '../shared/table.ts';
+import { type Opened, withConnection } from '../shared/open-mesh.ts';
+import { plural, printRows } from '../shared/table.ts';
 
 export const define: Define = (command, frame) => {
   command.action(
@@ -17,8 +17,8 @@ export const define: Define = (command, frame) => {
       const workspace = call.workspace();
       const { space } = workspace;
       const [rows, posts] = await Promise.all([
-        withRights(workspace, 'provisioner', (opened) => rowsOf(opened, space)),
-        withRights(workspace, 'manager', (opened) => postsOf(opened, space)),
+        withConnection(workspace, 'provisioner', (opened) => rowsOf(opened, space)),
+        withConnection(workspace, 'manager', (opened) => postsOf(opened, space)),
       ]);
       const defaults = rows.get(CHANNEL_DEFAULTS);
       const names = [...new Set([...rows.keys(), ...posts.keys()])].filter((name) => name !== CHANNEL_DEFAULTS).sort();
@@ -33,12 +33,12 @@ export const define: Define = (command, frame) => {
         const cells = [
           out.paint('bold', channel),
           isOwn || isDefaults ? deliveryClass : `${deliveryClass} ${out.paint('dim', '(default)')}`,
-          isDefaults ? 'all other channels' : counted(count, 'post'),
+          isDefaults ? 'all other channels' : plural(count, 'post'),
           terminalText(row?.description ?? '').replaceAll('\n', ' '),
         ];
         return { record: { ...record, ...description }, cells };
       });
-      tellRows(out, listed);
+      printRows(out, listed);
       return 0;
     }),
   );
@@ -46,7 +46,7 @@ export const define: Define = (command, frame) => {
 };
 
 const fail = (what: string, failure: { kind: string }): never => {
-  throw new Plane3Error('channel.list', { what, reason: wordsOfFailure(failure) });
+  throw new Plane3Error('channel.list', { what, reason: describeFailure(failure) });
 };
 
 async function rowsOf({ connection }: Opened, space: string): Promise<Map<string, ChannelRow>> {

@@ -5,13 +5,13 @@ import { readJson, shaped } from '../../domain/wire/message.ts';
 import { CHANNEL_DEFAULTS, channelRowSchema, type DeliveryClass } from '../../domain/wire/rows.ts';
 import { buckets, streams } from '../../domain/wire/subjects.ts';
 import { withClass } from '../../domain/writer/classes.ts';
-import { wordsOfFailure } from '../../services/nats/connection/driver-errors.ts';
+import { describeFailure } from '../../services/nats/connection/driver-errors.ts';
 import { readRow, writeRow } from '../../services/nats/rows/rows.ts';
 import { StreamStore } from '../../services/nats/streams/stream-store.ts';
-import { askAdmin, gated, whyNot } from '../shared/admin-rail.ts';
+import { askAdmin, gatedBroker, whyNot } from '../shared/admin-rail.ts';
 import { oneOf } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
-import { type Opened, withRights } from '../shared/open-mesh.ts';
+import { type Opened, withConnection } from '../shared/open-mesh.ts';
 
 interface Options {
   readonly class: DeliveryClass;
@@ -39,8 +39,8 @@ export const define: Define = (command, frame) => {
         const { out } = call;
         const workspace = call.workspace();
         const { space } = workspace;
-        const { revision, answer } = await withRights(workspace, 'manager', async (manager) => {
-          const revision = await withRights(workspace, 'provisioner', (provisioner) =>
+        const { revision, answer } = await withConnection(workspace, 'manager', async (manager) => {
+          const revision = await withConnection(workspace, 'provisioner', (provisioner) =>
             setRow({ manager, provisioner }, space, channel, options),
           );
           const asked = askAdmin({ ...manager, space }, 'channelSeen', { channel, revision });
@@ -75,7 +75,7 @@ async function setRow(
   const { connection } = as.provisioner;
   const bucket = buckets(space).channels;
   const fail = (reason: { kind: string }): never => {
-    throw new Plane3Error('channel.set', { channel, reason: wordsOfFailure(reason) });
+    throw new Plane3Error('channel.set', { channel, reason: describeFailure(reason) });
   };
   for (let attempt = 1; ; attempt++) {
     const read = await readRow({ connection, bucket, key: channel });
@@ -83,7 +83,7 @@ async function setRow(
     const before = read.kind === 'found' ? shaped(channelRowSchema, readJson(read.data)) : {};
     if (before === undefined) return fail({ kind: 'its current settings are invalid' });
     const { class: deliveryClass, description } = options;
-    const chat = await new StreamStore(gated(as.manager), streams(space).chat).info();
+    const chat = await new StreamStore(gatedBroker(as.manager), streams(space).chat).info();
     if (chat.kind !== 'reply') return fail(chat);
     const value = {
       ...withClass(before, deliveryClass, chat.value.state.last_seq),

@@ -6,7 +6,7 @@ import { JoinedChannels } from '../../services/local/joined-channels.ts';
 import { asAgent } from '../shared/as-agent.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import type { Output } from '../shared/output.ts';
-import { counted } from '../shared/table.ts';
+import { plural } from '../shared/table.ts';
 
 export const define: Define = (command, frame) => {
   command
@@ -46,6 +46,6 @@ export function textOf(out: Output, member: string, standing: Standing, open: bo
     return `${out.paint('yellow', '!')} ${who} live, durable backstop unestablished: ${reason}${HINT}`;
   }
   const short =
-    shortfall === undefined ? '' : `; ${counted(shortfall.count, 'post')} missed, because its quota was reached`;
+    shortfall === undefined ? '' : `; ${plural(shortfall.count, 'post')} missed, because its quota was reached`;
   return `${out.paint('green', '✓')} ${who} (durable)${short}`;
 }

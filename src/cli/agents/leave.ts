@@ -3,7 +3,7 @@ import { typedChannel } from '../../domain/names.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
 import { asAgent } from '../shared/as-agent.ts';
 import { type Define, examples } from '../shared/frame.ts';
-import { counted } from '../shared/table.ts';
+import { plural } from '../shared/table.ts';
 
 export const define: Define = (command, frame) => {
   command
@@ -27,7 +27,7 @@ export const define: Define = (command, frame) => {
           );
           return 0;
         }
-        const dropped = left.dropped === 0 ? '' : `; ${counted(left.dropped, 'pending post')} dropped`;
+        const dropped = left.dropped === 0 ? '' : `; ${plural(left.dropped, 'pending post')} dropped`;
         out.answer(
           { channel, member, ...rest },
           left.left

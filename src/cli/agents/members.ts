@@ -8,7 +8,7 @@ import { typedChannel } from '../../domain/names.ts';
 import { durableMembers, subscribedTo } from '../../manager/members.ts';
 import { readSubscribers } from '../../services/nats/system/subscribers.ts';
 import { type Define, examples } from '../shared/frame.ts';
-import { withRights } from '../shared/open-mesh.ts';
+import { withConnection } from '../shared/open-mesh.ts';
 
 export const define: Define = (command, frame) => {
   command.argument('<channel>', 'the channel', typedChannel).action(
@@ -16,14 +16,14 @@ export const define: Define = (command, frame) => {
       const { out } = call;
       const workspace = call.workspace();
       const { space } = workspace;
-      const subscribers = await withRights(workspace, 'observer', ({ connection, keys, credential }) =>
+      const subscribers = await withConnection(workspace, 'observer', ({ connection, keys, credential }) =>
         readSubscribers({
           connection,
           inboxPrefix: inboxPrefix(credential.publicKey),
           account: keys.space.account.publicKey,
         }),
       );
-      const { members, present } = await withRights(workspace, 'manager', async ({ connection }) => ({
+      const { members, present } = await withConnection(workspace, 'manager', async ({ connection }) => ({
         members: await durableMembers({ connection, space, channel }),
         present:
           subscribers.kind === 'read'
@@ -43,9 +43,9 @@ export const define: Define = (command, frame) => {
         { channel, durable, live, pending, away, ...(unnamed === 0 ? {} : { unnamed }), ...reason },
         [
           `${out.paint('bold', channel)}`,
-          `  members    ${said(durable)}${away !== null && away.length > 0 ? out.paint('dim', ` (offline: ${away.join(', ')})`) : ''}`,
-          `  live only  ${live === null ? `unknown: ${reason.reason}` : said(live)}${unnamed === 0 ? '' : ` (and ${unnamed} unknown)`}`,
-          ...(pending.length === 0 ? [] : [`  joining    ${said(pending)}`]),
+          `  members    ${listText(durable)}${away !== null && away.length > 0 ? out.paint('dim', ` (offline: ${away.join(', ')})`) : ''}`,
+          `  live only  ${live === null ? `unknown: ${reason.reason}` : listText(live)}${unnamed === 0 ? '' : ` (and ${unnamed} unknown)`}`,
+          ...(pending.length === 0 ? [] : [`  joining    ${listText(pending)}`]),
         ].join('\n'),
       );
       return live === null ? 1 : 0;
@@ -54,4 +54,5 @@ export const define: Define = (command, frame) => {
   examples(command, 'cotal members team.general', 'cotal members team.general --json');
 };
 
-const said = (principals: readonly string[]): string => (principals.length === 0 ? 'nobody' : principals.join(', '));
+const listText = (principals: readonly string[]): string =>
+  principals.length === 0 ? 'nobody' : principals.join(', ');

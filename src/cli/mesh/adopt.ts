@@ -5,18 +5,18 @@ import { adopt } from '../../launcher/adoption/adopt.ts';
 import { savedCreds } from '../../launcher/backup/workspace.ts';
 import { type AdoptedAgent, adoptAgents } from '../../manager/adopt-agents.ts';
 import { openWorkstation } from '../../manager/workstation.ts';
-import { filled, urls } from '../shared/flags.ts';
+import { nonEmpty, urls } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { withBackup } from './backup-file.ts';
 
 export const define: Define = (command, frame) => {
   command
-    .argument('<file>', 'a backup of the space, of any age, or - for stdin', filled('the file'))
+    .argument('<file>', 'a backup of the space, of any age, or - for stdin', nonEmpty('the file'))
     .requiredOption('--server <urls>', 'the servers on which the space lives: URL,URL,URL', urls)
     .option(
       '--tls-ca <file>',
       "the authority of the servers' certificates, if neither the backup nor the system knows it",
-      filled('--tls-ca'),
+      nonEmpty('--tls-ca'),
     )
     .action(
       frame.action(async (call, file: string, { server, tlsCa }: { server: string; tlsCa?: string }) => {

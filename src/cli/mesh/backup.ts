@@ -12,7 +12,7 @@ import { withScratch } from '../../services/local/scratch.ts';
 import { connectOnce } from '../../services/nats/connection/connect.ts';
 import { dialError } from '../../services/nats/connection/dial-error.ts';
 import type { ExitCode } from '../shared/failure.ts';
-import { filled } from '../shared/flags.ts';
+import { nonEmpty } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { isOpen } from '../shared/open-mesh.ts';
 import { Progress } from '../shared/progress.ts';
@@ -21,7 +21,11 @@ import { STANDARD_STREAM } from './backup-file.ts';
 
 export const define: Define = (command, frame) => {
   command
-    .argument('<file>', 'file to write, or - for stdout; an older backup of that name is replaced', filled('the file'))
+    .argument(
+      '<file>',
+      'file to write, or - for stdout; an older backup of that name is replaced',
+      nonEmpty('the file'),
+    )
     .action(
       frame.action(async (call, file: string): Promise<ExitCode> => {
         if (file === STANDARD_STREAM) return toStdout(call);

@@ -4,7 +4,7 @@ import { type HostPort, parseAddress, splitServers } from '../../domain/servers.
 import type { Durability } from '../../services/local/broker-config.ts';
 import { initCluster, NODE_CONFIG, ROUTE_OFFSET } from '../../services/local/node-folders.ts';
 import { readSettings } from '../../services/local/saved-settings.ts';
-import { filled, oneOf } from '../shared/flags.ts';
+import { nonEmpty, oneOf } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 
 interface InitFlags {
@@ -21,7 +21,7 @@ export const define: Define = (command, frame) => {
       `address of a node, once for each; the nodes reach each other on port + ${ROUTE_OFFSET} (default: those of the mesh)`,
       (text, before: HostPort[] = []) => [...before, ...splitServers(text).map(parseAddress)],
     )
-    .requiredOption('--out <dir>', 'where to write the folders', filled('--out'))
+    .requiredOption('--out <dir>', 'where to write the folders', nonEmpty('--out'))
     .option('--tls', 'require TLS of clients; between the nodes it is always required')
     .option(
       '--durability <how>',

@@ -1,15 +1,15 @@
 /** `cotal cluster standby`: writes or renews the workspace of a standby daemon on another machine. */
 import { resolve } from 'node:path';
 import { writeStandby } from '../../launcher/cluster/handout.ts';
-import { filled, urls, whole } from '../shared/flags.ts';
+import { integerIn, nonEmpty, urls } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 
 const DAY_S = 86_400;
 
 export const define: Define = (command, frame) => {
   command
-    .requiredOption('--out <dir>', 'where to write it', filled('--out'))
-    .option('--valid <seconds>', 'lifetime of its credentials (default: a week)', whole('--valid', 1, 366 * DAY_S))
+    .requiredOption('--out <dir>', 'where to write it', nonEmpty('--out'))
+    .option('--valid <seconds>', 'lifetime of its credentials (default: a week)', integerIn('--valid', 1, 366 * DAY_S))
     .option('--server <urls>', 'the servers as the standby reaches them (default: those of the mesh)', urls)
     .action(
       frame.action(async (call, flags: { out: string; valid?: number; server?: string }) => {

@@ -6,7 +6,7 @@ import { adviceFor } from '../../launcher/doctor/advice.ts';
 import { factsOf } from '../../launcher/doctor/facts.ts';
 import { repair } from '../../launcher/doctor/repair.ts';
 import { type Define, examples } from '../shared/frame.ts';
-import { askedOf, tellFacts } from './status.ts';
+import { factOptionsOf, printFacts } from './status.ts';
 
 export const define: Define = (command, frame) => {
   command.option(
@@ -17,9 +17,9 @@ export const define: Define = (command, frame) => {
     frame.action(async (call, { fix }: { fix?: boolean }) => {
       const workspace = call.workspace();
       if (fix === true) for (const done of await repair(workspace)) call.out.remark(`• ${done}`);
-      const asked = askedOf(workspace);
+      const asked = factOptionsOf(workspace);
       const facts = await factsOf(asked);
-      tellFacts(call.out, facts);
+      printFacts(call.out, facts);
       for (const advice of adviceFor(facts, asked)) call.out.remark(`→ ${advice}`);
       return facts.every(({ ok }) => ok === true) ? 0 : 1;
     }),

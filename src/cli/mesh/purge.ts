@@ -7,10 +7,10 @@ import type { UsageTable } from '../../domain/storage/holding.ts';
 import type { Selection } from '../../domain/storage/purge-plan.ts';
 import { type PurgePorts, planPurge, purge } from '../../services/storage/purge.ts';
 import { limitOnce } from '../../services/storage/store-limit.ts';
-import { askAdmin, gated, whyNot } from '../shared/admin-rail.ts';
-import { filled, whole } from '../shared/flags.ts';
+import { askAdmin, gatedBroker, whyNot } from '../shared/admin-rail.ts';
+import { integerIn, nonEmpty } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
-import { type Opened, principalNamed, withRights } from '../shared/open-mesh.ts';
+import { type Opened, principalNamed, withConnection } from '../shared/open-mesh.ts';
 import type { Workspace } from '../shared/workspace.ts';
 import { usageText } from './usage-text.ts';
 
@@ -23,7 +23,7 @@ const MAY_HOLD_IT = [
 
 export const define: Define = (command, frame) => {
   command
-    .option('--sender <name>', 'the posts of this agent, also of a retired one', filled('--sender'))
+    .option('--sender <name>', 'the posts of this agent, also of a retired one', nonEmpty('--sender'))
     .option('--channel <channel>', 'the posts of this channel', typedChannel)
     .option('--post <seq>', 'the post with this number; its bytes are overwritten', postNumber)
     .option('--yes', 'remove them; without it, they are only shown')
@@ -40,7 +40,7 @@ export const define: Define = (command, frame) => {
           ...(channel === undefined ? {} : { channel }),
           ...(post === undefined ? {} : { post }),
         };
-        const work = yes ? remove(workspace, selection) : look(workspace, selection);
+        const work = yes ? remove(workspace, selection) : preview(workspace, selection);
         const { total, rows } = await out.waiting(yes ? 'removing posts' : 'reading the store', work);
         const isErased = yes && post !== undefined;
         const record = { removed: yes, ...total, rows, ...(isErased && { mayStillHold: MAY_HOLD_IT }) };
@@ -66,27 +66,27 @@ export const define: Define = (command, frame) => {
   );
 };
 
-const postNumber = (text: string): number => whole('--post', 1, Number.MAX_SAFE_INTEGER)(text.replace(/^\s*#/, ''));
+const postNumber = (text: string): number => integerIn('--post', 1, Number.MAX_SAFE_INTEGER)(text.replace(/^\s*#/, ''));
 const listed = (lines: readonly string[]): string => lines.map((line) => `\n  - ${line}`).join('');
 
 /** Reading a large store, and removing millions of entries, takes longer than other commands. */
-const withDay = <T>(
+const withLongCredential = <T>(
   workspace: Workspace,
   profile: 'storage' | 'manager',
   work: (opened: Opened) => Promise<T>,
-): Promise<T> => withRights(workspace, profile, work, LIFE_S.storage);
+): Promise<T> => withConnection(workspace, profile, work, LIFE_S.storage);
 
-async function look(workspace: Workspace, selection: Selection): Promise<UsageTable> {
-  const plan = await withDay(workspace, 'storage', (opened) =>
-    planPurge({ ...workspace, broker: gated(opened) }, selection),
+async function preview(workspace: Workspace, selection: Selection): Promise<UsageTable> {
+  const plan = await withLongCredential(workspace, 'storage', (opened) =>
+    planPurge({ ...workspace, broker: gatedBroker(opened) }, selection),
   );
   return plan.usage;
 }
 
 const remove = (workspace: Workspace, selection: Selection): Promise<UsageTable> =>
-  withDay(workspace, 'storage', (storage) =>
-    withDay(workspace, 'manager', async (manager) => {
-      const broker = gated(storage);
+  withLongCredential(workspace, 'storage', (storage) =>
+    withLongCredential(workspace, 'manager', async (manager) => {
+      const broker = gatedBroker(storage);
       const ask: PurgePorts['ask'] = async (args) => {
         const answer = await askAdmin({ ...manager, ...workspace }, 'dropEntries', args);
         return answer.kind === 'answered' ? undefined : whyNot(answer);

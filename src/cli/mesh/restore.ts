@@ -1,7 +1,7 @@
 /** `cotal restore`: makes a workspace of a backup. The next `up` loads its streams, into whichever broker it uses. */
 import { unpack } from '../../launcher/backup/workspace.ts';
 import type { ExitCode } from '../shared/failure.ts';
-import { filled } from '../shared/flags.ts';
+import { nonEmpty } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { withBackup } from './backup-file.ts';
 
@@ -13,7 +13,7 @@ const RIGHTS_RETURN = [
 ].join('\n');
 
 export const define: Define = (command, frame) => {
-  command.argument('<file>', 'file that "cotal backup" wrote, or - for stdin', filled('the file')).action(
+  command.argument('<file>', 'file that "cotal backup" wrote, or - for stdin', nonEmpty('the file')).action(
     frame.action(async (call, file: string): Promise<ExitCode> => {
       const { root } = call.workspaceToCreate();
       const { space, startedAt } = await withBackup(call, file, async ({ path, manifest }) => {

@@ -11,7 +11,7 @@ import type { Output } from '../shared/output.ts';
 const WATCH_S = 2;
 const DAY_S = 86_400;
 
-export function tellFacts(out: Output, facts: readonly Fact[]): void {
+export function printFacts(out: Output, facts: readonly Fact[]): void {
   const width = Math.max(...facts.map(({ name }) => name.length));
   const mark = (ok: boolean | null) =>
     ok === null ? out.paint('yellow', '?') : ok ? out.paint('green', '✓') : out.paint('red', '✗');
@@ -21,7 +21,7 @@ export function tellFacts(out: Output, facts: readonly Fact[]): void {
   );
 }
 
-export const askedOf = (workspace: { root: string; space: string }): FactOptions => ({
+export const factOptionsOf = (workspace: { root: string; space: string }): FactOptions => ({
   ...workspace,
   numbers: readNumbers(process.env),
 });
@@ -36,17 +36,17 @@ export const define: Define = (command: Command, frame) => {
     frame.action(async (call, { watch }: { watch?: number | true }) => {
       const workspace = call.workspace();
       if (watch === undefined) {
-        tellFacts(call.out, await factsOf(askedOf(workspace)));
+        printFacts(call.out, await factsOf(factOptionsOf(workspace)));
         return 0;
       }
       const everyMs = 1000 * (watch === true ? WATCH_S : watch);
       const stopped = call.stopped();
       while (!stopped.aborted) {
-        const facts = await factsOf(askedOf(workspace));
+        const facts = await factsOf(factOptionsOf(workspace));
         if (stopped.aborted) break;
         call.out.clear();
         call.out.text(call.out.paint('dim', `${new Date().toISOString()}  every ${everyMs / 1000} s, Ctrl-C to stop`));
-        tellFacts(call.out, facts);
+        printFacts(call.out, facts);
         // Rejects on Ctrl-C; the loop ends then.
         await pause(everyMs, undefined, { signal: stopped }).catch(() => {});
       }

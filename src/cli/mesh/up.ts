@@ -10,7 +10,7 @@ import { createUp, type UpReport } from '../../launcher/up.ts';
 import { logPath } from '../../services/local/process-record.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { ExitCode } from '../shared/failure.ts';
-import { filled, oneOf, portOf, urls, whole } from '../shared/flags.ts';
+import { integerIn, nonEmpty, oneOf, portOf, urls } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { journalOf } from '../shared/journal.ts';
 import { Progress } from '../shared/progress.ts';
@@ -42,30 +42,38 @@ export const define: Define = (command, frame) => {
     .option('-d, --detach', 'run in the background; return once everything is ready')
     .option('--standby', 'if another daemon serves, stand by for it; if a crashed one left its lease, wait for that')
     .option('--open', 'a mesh without accounts, for trying things out: live messages only, nothing is stored')
-    .option('--host <address>', 'address to listen on (first start: 127.0.0.1)', filled('--host'))
+    .option('--host <address>', 'address to listen on (first start: 127.0.0.1)', nonEmpty('--host'))
     .option('--port <n>', 'port of the broker, 0 for any free one (first start: 4222)', portOf('--port'))
     .option('--server <urls>', 'start no broker, and use these servers: URL,URL,URL (see "cotal cluster init")', urls)
     .option('--tls', 'require TLS, with a certificate authority created for this mesh')
-    .option('--tls-cert <file>', 'require TLS, with your own certificate, which must name --host', filled('--tls-cert'))
-    .option('--tls-key <file>', 'the key of that certificate', filled('--tls-key'))
+    .option(
+      '--tls-cert <file>',
+      'require TLS, with your own certificate, which must name --host',
+      nonEmpty('--tls-cert'),
+    )
+    .option('--tls-key <file>', 'the key of that certificate', nonEmpty('--tls-key'))
     .option(
       '--tls-ca <file>',
       "the authority of the broker's certificate, if the system does not know it",
-      filled('--tls-ca'),
+      nonEmpty('--tls-ca'),
     )
     .option('--no-manager', 'do not start a manager; nothing renews the daily credential of the daemon then')
     .option(
       '--replicas <n>',
       'nodes that store each message (first start: 3 on three or more nodes, otherwise 1)',
-      whole('--replicas', 1, 5),
+      integerIn('--replicas', 1, 5),
     )
     .option(
       '--durability <how>',
       'strict: every acknowledged message is on disk; relaxed: synced every two minutes, faster (first start: strict)',
       oneOf('--durability', ['strict', 'relaxed']),
     )
-    .option('--history <n>', 'posts to keep for each channel and sender (first start: 10000)', whole('--history', 1))
-    .option('--quota <n>', 'most pending posts that a member can have (first start: 100000)', whole('--quota', 1))
+    .option(
+      '--history <n>',
+      'posts to keep for each channel and sender (first start: 10000)',
+      integerIn('--history', 1),
+    )
+    .option('--quota <n>', 'most pending posts that a member can have (first start: 100000)', integerIn('--quota', 1))
     .option(
       inspectFlag,
       'allow "cotal inspect"; the port is that of the delivery daemon (default: any free one)',
@@ -79,7 +87,7 @@ export const define: Define = (command, frame) => {
   addStoreFlags(command).action(
     frame.action(async (call, flags: UpFlags): Promise<ExitCode> => {
       const { root, space } = call.workspaceToCreate();
-      const asked = askedOf(space, flags);
+      const asked = settingsFromFlags(space, flags);
       const port = inspectPort(flags.inspect);
       const progress = new Progress();
       const told = journalOf('up', logPath({ root, what: 'delivery', space }));
@@ -139,7 +147,7 @@ export const define: Define = (command, frame) => {
   );
 };
 
-const askedOf = (space: string, flags: UpFlags): AskedSettings => {
+const settingsFromFlags = (space: string, flags: UpFlags): AskedSettings => {
   const { host, port, durability, replicas, history, quota, tlsCert, tlsKey, tlsCa } = flags;
   if ((tlsCert === undefined) !== (tlsKey === undefined)) {
     throw new Plane3Error('tls.unusable', { path: tlsCert ?? tlsKey, reason: '--tls-cert and --tls-key go together' });

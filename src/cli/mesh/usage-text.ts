@@ -3,7 +3,7 @@ import { sizeText } from '../../domain/sizes.ts';
 import type { UsageRow } from '../../domain/storage/holding.ts';
 import { terminalText } from '../../domain/terminal-text.ts';
 import type { Output } from '../shared/output.ts';
-import { aligned, counted } from '../shared/table.ts';
+import { aligned, plural } from '../shared/table.ts';
 
 const SHOWN = 20;
 
@@ -24,6 +24,6 @@ export function usageText(out: Output, rows: readonly UsageRow[], limit: number 
   ]);
   const rest = rows.slice(limit);
   const restBytes = rest.reduce((sum, { bytes }) => sum + bytes, 0);
-  const more = rest.length === 0 ? [] : [`and ${sizeText(restBytes)} in ${counted(rest.length, 'further row')}`];
+  const more = rest.length === 0 ? [] : [`and ${sizeText(restBytes)} in ${plural(rest.length, 'further row')}`];
   return [out.paint('dim', head), ...lines, ...more].join('\n');
 }

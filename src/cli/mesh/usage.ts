@@ -4,10 +4,10 @@ import { UsageTable } from '../../domain/storage/holding.ts';
 import { judgeRoom } from '../../launcher/doctor/room-fact.ts';
 import { scanStore } from '../../services/storage/scan.ts';
 import { StoreLimit } from '../../services/storage/store-limit.ts';
-import { gated } from '../shared/admin-rail.ts';
-import { oneOf, whole } from '../shared/flags.ts';
+import { gatedBroker } from '../shared/admin-rail.ts';
+import { integerIn, oneOf } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
-import { type Opened, withRights } from '../shared/open-mesh.ts';
+import { type Opened, withConnection } from '../shared/open-mesh.ts';
 import { usageText } from './usage-text.ts';
 
 interface Options {
@@ -18,19 +18,19 @@ interface Options {
 export const define: Define = (command, frame) => {
   command
     .option('--by <what>', 'sum up by channel or by sender (default: by both)', oneOf('--by', ['channel', 'sender']))
-    .option('--limit <n>', 'how many rows to show (default: 20; all with --json)', whole('--limit', 1))
+    .option('--limit <n>', 'how many rows to show (default: 20; all with --json)', integerIn('--limit', 1))
     .action(
       frame.action(async (call, { by, limit }: Options) => {
         const { out } = call;
         const workspace = call.workspace();
         const table = new UsageTable(by);
         const read = async (opened: Opened) => {
-          const broker = gated(opened);
+          const broker = gatedBroker(opened);
           const scan = scanStore({ broker, space: workspace.space }, (holding) => table.add(holding));
           await out.waiting('reading the store', scan);
           return new StoreLimit(workspace).measure(broker);
         };
-        const measured = await withRights(workspace, 'storage', read, LIFE_S.storage);
+        const measured = await withConnection(workspace, 'storage', read, LIFE_S.storage);
         const { rows } = table;
         if (out.json) for (const row of rows.slice(0, limit)) out.answer(row, '');
         out.text(rows.length === 0 ? 'no posts are stored' : usageText(out, rows, limit));

@@ -29,7 +29,7 @@ export const define: Define = (command, frame) => {
           const { out } = call;
           const request = await requestOf(call, 'cotal ask', channel, typed, options);
           const reply = await asAgent(call, options.as, (agent) => {
-            const onAsked = (posted: Posted): void => void tellAsked(out, agent, channel, posted);
+            const onAsked = (posted: Posted): void => void printQuestionId(out, agent, channel, posted);
             return agent.ask(request, { waitMs: options.wait, onAsked });
           });
           const isText = reply.parts.every(({ kind }) => kind === 'text');
@@ -48,7 +48,7 @@ export const define: Define = (command, frame) => {
 };
 
 /** Names the id, with which an interrupted wait can go on, and warns if nobody gets the question. */
-async function tellAsked(out: Output, agent: Agent, channel: string, posted: Posted): Promise<void> {
+async function printQuestionId(out: Output, agent: Agent, channel: string, posted: Posted): Promise<void> {
   const id = terminalText(posted.id);
   if (posted.duplicate) return out.remark(`• ${id} was asked before, so this text was not stored`);
   out.remark(`• asked as ${id}; waiting for a reply`);

@@ -9,10 +9,10 @@ import { heldNotice, isAllHeld, WINDOW } from '../../client/held-notice.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
 import { asAgent, warningsOf } from '../shared/as-agent.ts';
-import { duration, whole } from '../shared/flags.ts';
+import { duration, integerIn } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { lineOf, type ShownPost, textOf } from '../shared/message-text.ts';
-import { counted } from '../shared/table.ts';
+import { plural } from '../shared/table.ts';
 import { look, whyNoLook } from './inbox-look.ts';
 import { establish, followJoined } from './rejoin.ts';
 
@@ -25,7 +25,7 @@ interface Options {
 }
 
 /** How long to wait until the daemon has handed off the pending posts, and how often to ask. */
-const PATIENCE_MS = 2_000;
+const HAND_OFF_TIMEOUT_MS = 2_000;
 const ASK_EVERY_MS = 100;
 /** How many confirmations may be in progress at a time. */
 const CONFIRMING = 64;
@@ -44,7 +44,7 @@ export const define: Define = (command, frame) => {
   command
     .requiredOption('--as <name>', 'the agent that reads')
     .option('--follow', 'keep running and print posts as they arrive, including live ones')
-    .option('--limit <n>', 'stop after this many posts', whole('--limit', 1))
+    .option('--limit <n>', 'stop after this many posts', integerIn('--limit', 1))
     .option('--no-confirm', 'only look, also at posts that are held or put off; they stay pending')
     .option(
       '--wait <duration>',
@@ -201,7 +201,7 @@ class Reader {
 
   /** Waits briefly until the daemon has handed off the pending posts, or as many as are still to be printed. */
   async #handedOff(): Promise<void> {
-    const until = performance.now() + PATIENCE_MS;
+    const until = performance.now() + HAND_OFF_TIMEOUT_MS;
     while (!this.#stop.aborted && performance.now() < until) {
       const owed = await this.#owed();
       if (owed === undefined || owed.handedOff >= Math.min(owed.pending, WINDOW, this.#left)) return;
@@ -219,7 +219,7 @@ class Reader {
     await Promise.all(this.#confirming);
     if (this.#unanswered > 0) {
       out.remark(
-        `! the broker did not answer ${counted(this.#unanswered, 'confirmation')}; these posts may come again (${this.#why})`,
+        `! the broker did not answer ${plural(this.#unanswered, 'confirmation')}; these posts may come again (${this.#why})`,
       );
       return 1;
     }

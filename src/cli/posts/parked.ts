@@ -4,9 +4,9 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { terminalText } from '../../domain/terminal-text.ts';
 import { textOf } from '../../domain/wire/message.ts';
 import { asAgent } from '../shared/as-agent.ts';
-import { names, whole } from '../shared/flags.ts';
+import { integerIn, names } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
-import { withRights } from '../shared/open-mesh.ts';
+import { withConnection } from '../shared/open-mesh.ts';
 import type { Output } from '../shared/output.ts';
 import { readOwed } from './pending.ts';
 
@@ -33,7 +33,7 @@ export const define: Define = (command, frame) => {
         if (as === undefined) throw refuse('--as says whose posts these are');
         const action = retry === undefined ? 'drop' : 'retry';
         if (chosen.length === 0) throw new Plane3Error('flag.empty', { name: `--${action}` });
-        const numberOf = (text: string) => whole(`--${action}`, 0, Number.MAX_SAFE_INTEGER)(text.replace(/^#/, ''));
+        const numberOf = (text: string) => integerIn(`--${action}`, 0, Number.MAX_SAFE_INTEGER)(text.replace(/^#/, ''));
         const seqs = chosen.join().toLowerCase() === 'all' ? undefined : chosen.map(numberOf);
         return asAgent(call, as, (agent) => unpark(call.out, agent, action, seqs));
       }),
@@ -65,7 +65,7 @@ async function list(call: Call, as: string | undefined): Promise<0> {
 
 async function whoHasParked(call: Call): Promise<string[]> {
   const workspace = call.workspace();
-  const read = await withRights(workspace, 'manager', (opened) => readOwed(opened, workspace.space));
+  const read = await withConnection(workspace, 'manager', (opened) => readOwed(opened, workspace.space));
   if (read.kind === 'unknown') throw new Plane3Error('park.unknown', { reason: read.reason });
   return read.members.flatMap(({ member, parked }) => (parked ? [member.slice(0, member.lastIndexOf('.'))] : []));
 }

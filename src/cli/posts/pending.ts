@@ -6,8 +6,8 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { ArgsOf, DataOf } from '../../domain/wire/rail.ts';
 import { askAdmin, whyNot } from '../shared/admin-rail.ts';
 import { type Define, examples } from '../shared/frame.ts';
-import { type Opened, principalNamed, withRights } from '../shared/open-mesh.ts';
-import { tellRows } from '../shared/table.ts';
+import { type Opened, principalNamed, withConnection } from '../shared/open-mesh.ts';
+import { printRows } from '../shared/table.ts';
 
 type Owed = DataOf<'owed'>['members'][number];
 
@@ -17,7 +17,7 @@ export const define: Define = (command, frame) => {
       const { out } = call;
       const workspace = call.workspace();
       const principal = name === undefined ? undefined : principalNamed(name, workspace);
-      const read = await withRights(workspace, 'manager', (opened) => readOwed(opened, workspace.space, principal));
+      const read = await withConnection(workspace, 'manager', (opened) => readOwed(opened, workspace.space, principal));
       if (read.kind === 'unknown') {
         const { reason } = read;
         const unknown = { pending: null, handedOff: null, oldestAgeMs: null, givenUp: null, reason };
@@ -35,7 +35,7 @@ export const define: Define = (command, frame) => {
           cells: [out.paint('bold', owner), textOf(owed)],
         };
       });
-      tellRows(out, rows);
+      printRows(out, rows);
       if (rows.length === 0) out.text('no posts are pending');
       return 0;
     }),

@@ -6,7 +6,7 @@ import { decodeText } from '../../services/local/files.ts';
 import { optionWords } from '../shared/ambiguous-arguments.ts';
 
 /** The usual `max_payload`. Only for a longer input is the broker asked. */
-const USUAL_LIMIT = 1_048_576;
+const DEFAULT_MAX_PAYLOAD = 1_048_576;
 
 interface Source {
   readonly command: string;
@@ -29,7 +29,7 @@ export async function textToPost({ command, typed, file, maxPayload }: Source): 
   for await (const chunk of isStdin ? process.stdin : createReadStream(file)) {
     chunks.push(chunk);
     length += chunk.length;
-    if (length <= USUAL_LIMIT) continue;
+    if (length <= DEFAULT_MAX_PAYLOAD) continue;
     limit ??= await maxPayload();
     // Text in UTF-16 may take half as many bytes in the post.
     const scale = encodingOf(chunks[0] ?? chunk) === 'utf-8' ? 1 : 2;

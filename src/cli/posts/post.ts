@@ -6,7 +6,7 @@ import { postWarnings } from '../../client/post-warnings.ts';
 import { mentionsIn } from '../../domain/client/mentions.ts';
 import { typedChannel } from '../../domain/names.ts';
 import { asAgent } from '../shared/as-agent.ts';
-import { filled, names } from '../shared/flags.ts';
+import { names, nonEmpty } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { textToPost } from './post-text.ts';
 
@@ -26,8 +26,8 @@ export const withPostOptions = (command: Command): Command =>
     .requiredOption('--as <name>', 'the agent that posts')
     .option('--mention <names>', 'agents to mention, separated by commas; @name in the text does the same', names)
     .option('--file <file>', 'post the text of this file')
-    .option('--reply-to <id>', 'id of the post that this one answers', filled('--reply-to'))
-    .option('--context-id <id>', 'a name that the posts of one conversation share', filled('--context-id'));
+    .option('--reply-to <id>', 'id of the post that this one answers', nonEmpty('--reply-to'))
+    .option('--context-id <id>', 'a name that the posts of one conversation share', nonEmpty('--context-id'));
 
 export async function requestOf(
   call: Call,

@@ -54,7 +54,7 @@ function isLeftSince(join: Join, row: { generation: number; updatedAt: number; a
   return isClosed || (row.ageMs ?? now - row.updatedAt) < now - join.joinedAt;
 }
 
-const LOOK_EVERY_MS = 1_000;
+const POLL_MS = 1_000;
 
 /**
  * Follows joins and leaves of other commands for the same agent in this workspace, until it is stopped.
@@ -73,6 +73,6 @@ export function followJoined(
     for (const channel of now) if (!known.has(channel)) agent.join(channel).catch(refused);
     for (const channel of known) if (!now.has(channel)) agent.leave(channel).catch(refused);
     known = now;
-  }, LOOK_EVERY_MS);
+  }, POLL_MS);
   return () => clearInterval(timer);
 }

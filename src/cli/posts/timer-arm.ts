@@ -5,11 +5,11 @@ import { inboxPrefix } from '../../domain/auth/permissions.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { isTimerToken, LATEST_DEADLINE_MS, type Timer, type TimerName } from '../../domain/timers/timers.ts';
 import { readTime } from '../../domain/times.ts';
-import { wordsOfFailure } from '../../services/nats/connection/driver-errors.ts';
+import { describeFailure } from '../../services/nats/connection/driver-errors.ts';
 import { Timers } from '../../services/timers/timers.ts';
-import { duration, whole } from '../shared/flags.ts';
+import { duration, integerIn } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
-import { withRights } from '../shared/open-mesh.ts';
+import { withConnection } from '../shared/open-mesh.ts';
 
 export interface NameOptions {
   readonly endpoint: string;
@@ -22,7 +22,7 @@ interface Options extends NameOptions {
   readonly in?: number;
   readonly wait: number;
 }
-const LOOK_MS = 50;
+const POLL_MS = 50;
 export const CENTURY_MS = 36_500 * 86_400_000;
 
 const token = (name: string) => (text: string) => {
@@ -49,7 +49,7 @@ export const define: Define = (command, frame) => {
     .option(
       '--generation <n>',
       'a timer with a higher generation replaces the current one',
-      whole('--generation', 1),
+      integerIn('--generation', 1),
       1,
     )
     .option('--at <time>', 'when it fires, for example 2030-01-31T12:00:00Z', moment)
@@ -73,14 +73,14 @@ export const define: Define = (command, frame) => {
         const name: TimerName = { endpoint, instance, epoch, timerId };
         const timer: Timer = { v: 1, timerId, generation, deadline };
         const workspace = call.workspace();
-        const state = await withRights(workspace, 'scheduler', async ({ connection, credential }) => {
+        const state = await withConnection(workspace, 'scheduler', async ({ connection, credential }) => {
           const timers = new Timers({
             connection,
             inboxPrefix: inboxPrefix(credential.publicKey),
             space: workspace.space,
           });
           const asked = await timers.ask(name, timer);
-          if (asked.kind !== 'asked') throw new Plane3Error('timer.ask', { timerId, reason: wordsOfFailure(asked) });
+          if (asked.kind !== 'asked') throw new Plane3Error('timer.ask', { timerId, reason: describeFailure(asked) });
           return out.waiting('waiting for the delivery daemon', seen(timers, name, timer, options.wait));
         });
         const at = new Date(deadline).toISOString();
@@ -109,6 +109,6 @@ async function seen(timers: Timers, name: TimerName, timer: Timer, waitMs: numbe
   for (;;) {
     const state = await timers.stateOf(name, timer);
     if (state !== undefined || performance.now() >= end) return state;
-    await pause(LOOK_MS);
+    await pause(POLL_MS);
   }
 }

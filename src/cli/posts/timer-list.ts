@@ -2,21 +2,21 @@
 
 import { inboxPrefix } from '../../domain/auth/permissions.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { wordsOfFailure } from '../../services/nats/connection/driver-errors.ts';
+import { describeFailure } from '../../services/nats/connection/driver-errors.ts';
 import { Timers } from '../../services/timers/timers.ts';
 import { type Define, examples } from '../shared/frame.ts';
-import { withRights } from '../shared/open-mesh.ts';
-import { counted, tellRows } from '../shared/table.ts';
+import { withConnection } from '../shared/open-mesh.ts';
+import { plural, printRows } from '../shared/table.ts';
 
 export const define: Define = (command, frame) => {
   command.action(
     frame.action(async (call) => {
       const { out } = call;
       const workspace = call.workspace();
-      const listed = await withRights(workspace, 'scheduler', ({ connection, credential }) =>
+      const listed = await withConnection(workspace, 'scheduler', ({ connection, credential }) =>
         new Timers({ connection, inboxPrefix: inboxPrefix(credential.publicKey), space: workspace.space }).list(),
       );
-      if (listed.kind !== 'read') throw new Plane3Error('timer.list', { reason: wordsOfFailure(listed) });
+      if (listed.kind !== 'read') throw new Plane3Error('timer.list', { reason: describeFailure(listed) });
       const rows = listed.timers.map(({ name, state, timer }) => {
         const { endpoint, instance, epoch, timerId } = name;
         const record = { ...name, state, generation: timer?.generation ?? null, deadline: timer?.deadline ?? null };
@@ -28,10 +28,10 @@ export const define: Define = (command, frame) => {
         ];
         return { record, cells };
       });
-      tellRows(out, rows);
+      printRows(out, rows);
       out.answer(
         { timers: listed.timers.length, waiting: listed.waiting },
-        `${counted(listed.timers.length, 'timer')}${listed.waiting === 0 ? '' : `, ${counted(listed.waiting, 'request')} waiting for a delivery daemon`}`,
+        `${plural(listed.timers.length, 'timer')}${listed.waiting === 0 ? '' : `, ${plural(listed.waiting, 'request')} waiting for a delivery daemon`}`,
       );
       return 0;
     }),

@@ -3,18 +3,18 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { inboxPrefix } from '../../domain/auth/permissions.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { firedTimer, type Timer, type TimerName, type TimerStanding } from '../../domain/timers/timers.ts';
-import { wordsOfFailure } from '../../services/nats/connection/driver-errors.ts';
+import { describeFailure } from '../../services/nats/connection/driver-errors.ts';
 import { Timers } from '../../services/timers/timers.ts';
-import { duration, whole } from '../shared/flags.ts';
+import { duration, integerIn } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
-import { withRights } from '../shared/open-mesh.ts';
+import { withConnection } from '../shared/open-mesh.ts';
 import { CENTURY_MS, type NameOptions, withTimerName } from './timer-arm.ts';
 
 interface Options extends NameOptions {
   readonly generation?: number;
   readonly wait?: number;
 }
-const LOOK_MS = 200;
+const POLL_MS = 200;
 const CONNECT_AGAIN_MS = 1_000;
 /** The credential of a connection expires after 10 minutes. */
 const CONNECTION_MS = 300_000;
@@ -24,7 +24,7 @@ export const define: Define = (command, frame) => {
     .option(
       '--generation <n>',
       'wait for this generation or a higher one (default: the newest)',
-      whole('--generation', 1),
+      integerIn('--generation', 1),
     )
     .option(
       '--wait <duration>',
@@ -54,18 +54,18 @@ async function untilFired(call: Call, name: TimerName, { generation, wait = CENT
     state = now;
   };
   const watch = async (timers: Timers): Promise<Timer | undefined> => {
-    for (const until = Math.min(end, performance.now() + CONNECTION_MS); ; await pause(LOOK_MS)) {
+    for (const until = Math.min(end, performance.now() + CONNECTION_MS); ; await pause(POLL_MS)) {
       const read = await timers.standingOf(name);
-      if (read.kind !== 'read') throw new Plane3Error('timer.list', { reason: wordsOfFailure(read) });
+      if (read.kind !== 'read') throw new Plane3Error('timer.list', { reason: describeFailure(read) });
       const fired = firedTimer(read, generation);
       if (fired !== undefined) return fired;
-      say(wordsOf(read));
+      say(describeTimer(read));
       if (performance.now() >= until) return undefined;
     }
   };
   do {
     try {
-      const fired = await withRights(workspace, 'scheduler', ({ connection, credential }) =>
+      const fired = await withConnection(workspace, 'scheduler', ({ connection, credential }) =>
         watch(new Timers({ connection, inboxPrefix: inboxPrefix(credential.publicKey), space: workspace.space })),
       );
       if (fired !== undefined) return fired;
@@ -78,7 +78,7 @@ async function untilFired(call: Call, name: TimerName, { generation, wait = CENT
   throw new Plane3Error('timer.timeout', { timerId: name.timerId, seconds: wait / 1_000, state });
 }
 
-function wordsOf({ isRequested, armed, fired }: TimerStanding): string {
+function describeTimer({ isRequested, armed, fired }: TimerStanding): string {
   if (isRequested) return 'is requested, and is set once a delivery daemon is running';
   if (armed !== undefined)
     return `is set for ${new Date(armed.deadline).toISOString()} (generation ${armed.generation})`;

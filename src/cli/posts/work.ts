@@ -7,7 +7,7 @@ import { EXIT_LATER, EXIT_PARK, type Outcome } from '../../work/job.ts';
 import { mustExist } from '../../work/run.ts';
 import { work } from '../../work/worker.ts';
 import { asAgent, warningsOf } from '../shared/as-agent.ts';
-import { duration, oneOf, whole } from '../shared/flags.ts';
+import { duration, integerIn, oneOf } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import type { Output } from '../shared/output.ts';
 import { establish } from './rejoin.ts';
@@ -35,7 +35,7 @@ means "not now" and costs no attempt. After any other exit it is run again.`;
 
 /** A bare number counts seconds, as for timeout(1). */
 const time = (name: string) => (text: string) =>
-  /^\s*\d+\s*$/.test(text) ? 1_000 * whole(name, 1, DAY_MS / 1_000)(text) : duration(name, 'ms', 1, DAY_MS)(text);
+  /^\s*\d+\s*$/.test(text) ? 1_000 * integerIn(name, 1, DAY_MS / 1_000)(text) : duration(name, 'ms', 1, DAY_MS)(text);
 
 export const define: Define = (command, frame) => {
   command
@@ -44,13 +44,13 @@ export const define: Define = (command, frame) => {
     .requiredOption('--as <name>', 'the agent whose posts are worked on')
     .option('--reply', "post the command's stdout as the answer")
     .option('--input <form>', 'text, or json for the whole post (default: text)', oneOf('--input', INPUTS))
-    .option('--attempts <n>', 'park a post after this many failed runs (default: 3)', whole('--attempts', 1))
+    .option('--attempts <n>', 'park a post after this many failed runs (default: 3)', integerIn('--attempts', 1))
     .option('--timeout <duration>', 'end a run after this time: 90s, 5m, or seconds (default: 30m)', time('--timeout'))
     .option('--grace <duration>', 'time between TERM and KILL (default: 5s)', time('--grace'))
     .option('--backoff <duration>', 'first wait before a run is repeated (default: 1s)', time('--backoff'))
     .option('--pause <duration>', 'first pause once three posts in a row have failed (default: 1m)', time('--pause'))
-    .option('--max-hops <n>', 'longest chain of replies between workers (default: 8)', whole('--max-hops', 1))
-    .option('--limit <n>', 'stop after this many posts', whole('--limit', 1))
+    .option('--max-hops <n>', 'longest chain of replies between workers (default: 8)', integerIn('--max-hops', 1))
+    .option('--limit <n>', 'stop after this many posts', integerIn('--limit', 1))
     .action(
       frame.action<[words: string[], options: Options]>(async (call, words, options) => {
         // Without it, an option of the command could be taken for one of ours.

@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 import { writeProject } from '../../provider/server/project.ts';
 import type { ExitCode } from '../shared/failure.ts';
-import { filled } from '../shared/flags.ts';
+import { nonEmpty } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 
 const update = ['npx wrangler d1 migrations apply DB --remote', 'npx wrangler deploy'];
@@ -18,7 +18,7 @@ export const define: Define = (command, frame) => {
     .argument(
       '<dir>',
       'directory of the project; an existing one is updated and keeps its configuration',
-      filled('the directory'),
+      nonEmpty('the directory'),
     )
     .action(
       frame.action<[dir: string]>(async (call, given): Promise<ExitCode> => {

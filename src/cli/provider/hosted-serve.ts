@@ -2,7 +2,7 @@
 import type { Watch } from '../../inspector/watch.ts';
 import { serveHosted } from '../../provider/server/serve.ts';
 import type { ExitCode } from '../shared/failure.ts';
-import { filled, portOf } from '../shared/flags.ts';
+import { nonEmpty, portOf } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { journalOf } from '../shared/journal.ts';
 import { inspectFlag, inspectPort, watched } from '../shared/watching.ts';
@@ -16,8 +16,8 @@ interface Flags {
 
 export const define: Define = (command, frame) => {
   command
-    .requiredOption('--db <file>', 'database file (created if it does not exist)', filled('--db'))
-    .option('--host <address>', 'address to listen on', filled('--host'), '127.0.0.1')
+    .requiredOption('--db <file>', 'database file (created if it does not exist)', nonEmpty('--db'))
+    .option('--host <address>', 'address to listen on', nonEmpty('--host'), '127.0.0.1')
     .option('--port <n>', 'port to listen on, 0 for any free one', portOf('--port'), 8787)
     .option(
       inspectFlag,

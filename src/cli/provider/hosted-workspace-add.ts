@@ -4,7 +4,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { addDevWorkspace, emitWorkspace } from '../../provider/server/dev.ts';
 import { addHostedWorkspace } from '../../provider/server/serve.ts';
 import type { ExitCode } from '../shared/failure.ts';
-import { filled } from '../shared/flags.ts';
+import { nonEmpty } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 
 interface Flags {
@@ -17,8 +17,8 @@ const keyLines = (key: string): string => `  key: ${key}\n  Save the key now: it
 
 export const define: Define = (command, frame) => {
   command
-    .argument('<name>', 'name of the new workspace', filled('the name'))
-    .option('--db <file>', 'database file, for "cotal hosted serve"', filled('--db'))
+    .argument('<name>', 'name of the new workspace', nonEmpty('the name'))
+    .option('--db <file>', 'database file, for "cotal hosted serve"', nonEmpty('--db'))
     .option('--persist-to <dir>', 'directory, for "cotal hosted dev"')
     .option('--emit', 'print the SQL for a remote D1 database; the key goes to stderr')
     .action(

@@ -30,7 +30,7 @@ import type { ExitCode } from '../shared/failure.ts';
 import { duration, list, portOf } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { journalOf } from '../shared/journal.ts';
-import { type Opened, withRights } from '../shared/open-mesh.ts';
+import { type Opened, withConnection } from '../shared/open-mesh.ts';
 import { version } from '../shared/version.ts';
 import { inspectFlag, inspectPort, watched } from '../shared/watching.ts';
 import { brokerOf, type Workspace } from '../shared/workspace.ts';
@@ -74,7 +74,7 @@ export const define: Define = (command, frame) => {
       'allow "cotal inspect", on this port (default: any free one); needs a workspace',
       portOf('--inspect'),
     )
-    .action(frame.action(async (call, flags: Flags): Promise<ExitCode> => provide(call, flags)));
+    .action(frame.action(async (call, flags: Flags): Promise<ExitCode> => runProvider(call, flags)));
   examples(
     command,
     'cotal provider --url wss://plane.example --node-id n1 --token-file ./node.token --map Ann=local.ann',
@@ -82,7 +82,7 @@ export const define: Define = (command, frame) => {
   );
 };
 
-async function provide(call: Call, flags: Flags): Promise<ExitCode> {
+async function runProvider(call: Call, flags: Flags): Promise<ExitCode> {
   const { url, nodeId, nodeName = nodeId, provider, map: mapped = [], agent: printed = [] } = flags;
   const base = parseBase(url);
   const numbers = readLinkNumbers(process.env);
@@ -96,7 +96,7 @@ async function provide(call: Call, flags: Flags): Promise<ExitCode> {
   const stopped = call.stopped();
   const setting = { base, nodeId, map, journal, pollMs: flags.poll };
   const bridge = map.size === 0 ? undefined : await bridgeOf(call, setting);
-  const print = printing(call);
+  const print = printingDeliveries(call);
   const deliveries: Deliveries = {
     take: (delivery) => (map.has(delivery.agent) ? bridge?.bridge.take(delivery) : print.take(delivery)),
   };
@@ -149,7 +149,7 @@ function readText(path: string): string | undefined {
   }
 }
 
-const printing = (call: Call): Deliveries => ({
+const printingDeliveries = (call: Call): Deliveries => ({
   take(delivery: Delivery) {
     const { agent, agentId, seq, msgId, mode, payload, isRepeat } = delivery;
     const record = { agent, agentId, seq, id: msgId, mode, payload, repeat: isRepeat };
@@ -238,7 +238,7 @@ async function handOff(workspace: Workspace, principals: readonly string[]): Pro
   const { space } = workspace;
   const ask = (opened: Opened) =>
     Promise.all(principals.map((principal) => askAdmin({ ...opened, space }, 'handOff', { principal })));
-  await withRights(workspace, 'manager', ask).catch(() => {});
+  await withConnection(workspace, 'manager', ask).catch(() => {});
 }
 
 /** Connects with the permissions of the delivery daemon. The credential is created here and kept only in memory. */
@@ -267,7 +267,7 @@ async function membersOf(
   workspace: Workspace,
   { map, nodeId }: Pick<BridgeSetting, 'map' | 'nodeId'>,
 ): Promise<Map<string, Member>> {
-  const listed = await withRights(workspace, 'manager', ({ connection }) =>
+  const listed = await withConnection(workspace, 'manager', ({ connection }) =>
     listAgents({ connection, space: workspace.space }),
   );
   const members = new Map<string, Member>();

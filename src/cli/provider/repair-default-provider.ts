@@ -16,7 +16,7 @@ import { sqliteRepairDatabase } from '../../provider/repair/sqlite-database.ts';
 import { executeLocal } from '../../provider/server/dev.ts';
 import { readIfThere, writeAtomic } from '../../services/local/files.ts';
 import type { ExitCode } from '../shared/failure.ts';
-import { oneOf, whole } from '../shared/flags.ts';
+import { integerIn, oneOf } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 
 interface Flags {
@@ -49,7 +49,7 @@ export const define: Define = (command, frame) => {
     .option(
       '--now <seconds>',
       'for a backup of a database: the time at which it was made, in Unix seconds',
-      whole('--now', 0, LAST_SECOND),
+      integerIn('--now', 0, LAST_SECOND),
     )
     .option('--database <name>', 'with --emit: name of the D1 database', 'plane3-provider')
     .option('--local', 'with --emit: run it immediately on the local database of "cotal hosted dev"')
@@ -58,7 +58,7 @@ export const define: Define = (command, frame) => {
       frame.action(async (call, flags: Flags): Promise<ExitCode> => {
         if ((flags.db === undefined) === (flags.emit === undefined)) throw new Plane3Error('repair.where', {});
         if (flags.emit !== undefined && flags.results !== undefined)
-          return told(
+          return printOutcome(
             call,
             flags,
             readResults({ folder: folderAt(flags.emit), text: readIfThere(flags.results) ?? '' }),
@@ -100,7 +100,7 @@ async function direct(call: Call, flags: Flags, step: RepairStep, db: string): P
     ...common(flags),
   });
   const { report, wanted, ...end } = outcome;
-  return told(call, flags, report, end, wanted);
+  return printOutcome(call, flags, report, end, wanted);
 }
 
 async function emit(call: Call, flags: Flags, step: RepairStep, path: string): Promise<ExitCode> {
@@ -112,7 +112,7 @@ async function emit(call: Call, flags: Flags, step: RepairStep, path: string): P
     ...common(flags),
   });
   const at = new Date().toISOString();
-  if (file === null) return told(call, flags, { step, snapshot, run: '', at }, end, wanted);
+  if (file === null) return printOutcome(call, flags, { step, snapshot, run: '', at }, end, wanted);
   const command = commandOf({ folder: path, step, database: flags.database });
   appendAudit(flags, { step, snapshot, at, written: file, approvedAs: wanted });
   if (flags.local !== true) {
@@ -130,7 +130,7 @@ async function emit(call: Call, flags: Flags, step: RepairStep, path: string): P
     say: (line) => call.out.remark(`  ${line}`),
   });
   folder.write(`${step}.out.json`, text);
-  return told(call, flags, readResults({ folder, text }));
+  return printOutcome(call, flags, readResults({ folder, text }));
 }
 
 function folderAt(path: string): EmittedFolder {
@@ -173,7 +173,13 @@ const WHY: Readonly<Record<string, string>> = {
 };
 
 /** Prints the outcome of a step, and appends it to the audit log. */
-function told(call: Call, flags: Flags, report: RepairReport, end?: RepairEnd, wanted: string | null = null): ExitCode {
+function printOutcome(
+  call: Call,
+  flags: Flags,
+  report: RepairReport,
+  end?: RepairEnd,
+  wanted: string | null = null,
+): ExitCode {
   const { out } = call;
   const isRefused = end?.end === 'refused';
   const isFailed = end?.end === 'failed';

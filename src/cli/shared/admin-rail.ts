@@ -9,7 +9,7 @@ import { CLI_PRINCIPAL } from './open-mesh.ts';
 
 const TIMEOUT_MS = 10_000;
 
-export const gated = ({
+export const gatedBroker = ({
   connection,
   credential,
 }: {
@@ -28,7 +28,7 @@ export function askAdmin<O extends AdminOp>(
   op: O,
   args: ArgsOf<O>,
 ): Promise<RailAnswer<O>> {
-  return askRail({ broker: gated(of), space: of.space, principal: CLI_PRINCIPAL, op, args });
+  return askRail({ broker: gatedBroker(of), space: of.space, principal: CLI_PRINCIPAL, op, args });
 }
 
 /** Describes why there is no answer. */

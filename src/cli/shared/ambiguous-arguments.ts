@@ -1,6 +1,6 @@
 /** Refuses command lines that commander would read in a way that was hardly meant. */
 import type { Command } from 'commander';
-import { filled, urls } from './flags.ts';
+import { nonEmpty, urls } from './flags.ts';
 
 /** These say who acts, on what, or when. Other options may be repeated, as by a wrapper that sets defaults. */
 const ONLY_ONCE = ['--as', '--id', '--reply-to', '--file', '--at', '--in', '--class', '--step', '--snapshot'];
@@ -24,7 +24,7 @@ export function checkValues(command: Command, warn: (line: string) => void): voi
     let before: string | undefined;
     command.on(`option:${option.name()}`, (value: string) => {
       if (command.options.some(({ long }) => long === value)) command.error(`${name} needs a value before ${value}`);
-      if (/<(file|dir)>/.test(option.flags)) filled(name)(value);
+      if (/<(file|dir)>/.test(option.flags)) nonEmpty(name)(value);
       const isList = option.parseArg === urls || Array.isArray(command.getOptionValue(option.attributeName()));
       if (!isList && before !== undefined && before !== value) {
         if (ONLY_ONCE.includes(name)) command.error(`${name} is given twice: "${before}" and "${value}"`);

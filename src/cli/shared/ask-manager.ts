@@ -13,11 +13,11 @@ import { openWorkstation, type Workstation } from '../../manager/workstation.ts'
 import { managerIdentity } from '../../services/local/manager-identity.ts';
 import { readSettings } from '../../services/local/saved-settings.ts';
 import { dialError } from '../../services/nats/connection/dial-error.ts';
-import { parseDriverError, wordsOfFailure } from '../../services/nats/connection/driver-errors.ts';
+import { describeFailure, parseDriverError } from '../../services/nats/connection/driver-errors.ts';
 import { requestOnRail } from '../../services/nats/rails/rail-client.ts';
 import { readRow } from '../../services/nats/rows/rows.ts';
 import type { Journal } from '../../services/ports.ts';
-import { CLI_PRINCIPAL, isOpen, withRights } from './open-mesh.ts';
+import { CLI_PRINCIPAL, isOpen, withConnection } from './open-mesh.ts';
 import { brokerOf, type Workspace } from './workspace.ts';
 
 /** Longer than the longest operation: a retirement that waits for the daemon. */
@@ -45,17 +45,17 @@ export async function askManager<O extends ManagerOp>(
     await awaitLeaders({ ...workspace, settings });
     return workHere(workspace, op, args);
   }
-  const answered = await withRights(workspace, 'operator', async ({ connection }) => {
+  const answered = await withConnection(workspace, 'operator', async ({ connection }) => {
     const lease = await readRow({ connection, bucket: buckets(workspace.space).manager, key: LEASE_KEY });
     // If the row cannot be read, a manager may be serving, and we must not do its work at the same time.
-    if (lease.kind === 'failed') throw new Plane3Error('manager.unknown', { reason: wordsOfFailure(lease.failure) });
+    if (lease.kind === 'failed') throw new Plane3Error('manager.unknown', { reason: describeFailure(lease.failure) });
     if (lease.kind === 'absent') return undefined;
     const to = { subject: managerSubject(workspace.space, CLI_PRINCIPAL), principal: CLI_PRINCIPAL };
     try {
       const message = await requestOnRail({ connection, ...to, op, args, timeoutMs: TIMEOUT_MS });
       const reply = shaped(replySchema, readJson(message.data));
       if (reply === undefined) throw new Plane3Error('manager.silent', { reason: 'its reply cannot be read' });
-      if (!reply.ok) throw relayed(reply.error ?? { code: '', message: 'without a reason' });
+      if (!reply.ok) throw rebuildError(reply.error ?? { code: '', message: 'without a reason' });
       return reply.data as Record<string, unknown>;
     } catch (error) {
       if (error instanceof Plane3Error) throw error;
@@ -72,7 +72,7 @@ export async function askManager<O extends ManagerOp>(
  * Rebuilds an error of our own catalogue, so that it keeps its help text and exit code. Any other becomes
  * `manager.refused`.
  */
-function relayed({ code, message, facts }: { code: string; message: string; facts?: unknown }): Plane3Error {
+function rebuildError({ code, message, facts }: { code: string; message: string; facts?: unknown }): Plane3Error {
   return Object.hasOwn(errorCatalogue, code) && typeof facts === 'object' && facts !== null
     ? new Plane3Error(code as ErrorCode, facts as never)
     : (new Plane3Error('manager.refused', { reason: message }) as unknown as Plane3Error);

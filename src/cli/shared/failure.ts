@@ -9,12 +9,12 @@ import type { Output } from './output.ts';
 export type ExitCode = 0 | 1 | 2 | 64;
 
 /** Prints what happened and what to do next. Returns the exit code. */
-export function tellFailure(error: unknown, out: Output, command: string): number {
+export function printFailure(error: unknown, out: Output, command: string): number {
   if (error instanceof CommanderError) {
     if (error.exitCode === 0) return 0;
     const hint =
       error.code === 'commander.unknownOption' && ['cotal post', 'cotal ask'].includes(command) ? `; ${DASH_HINT}` : '';
-    return tellFailure(
+    return printFailure(
       new Plane3Error('cli.usage', { reason: usageOf(error) + hint, command }, { cause: error }),
       out,
       command,
@@ -22,7 +22,7 @@ export function tellFailure(error: unknown, out: Output, command: string): numbe
   }
   // Such as a full disk, or a directory that is not ours.
   if (error instanceof Error && 'syscall' in error) {
-    return tellFailure(new Plane3Error('system.refused', { reason: error.message }, { cause: error }), out, command);
+    return printFailure(new Plane3Error('system.refused', { reason: error.message }, { cause: error }), out, command);
   }
   const known = error instanceof Plane3Error;
   const message = messageOf(error);

@@ -25,7 +25,7 @@ export const patterns = (text: string, before?: readonly string[]): string[] =>
   list(text, before).map((pattern) => parsePattern(pattern.replace(/^#(?=\w)/, '')));
 
 /** Any text but an empty one, which an unset variable of a script leaves. */
-export const filled =
+export const nonEmpty =
   (name: string) =>
   (text: string): string => {
     if (text !== '') return text;
@@ -33,7 +33,7 @@ export const filled =
   };
 
 /** A whole number in a range. `name` is the option's name, for the error message. */
-export const whole =
+export const integerIn =
   (name: string, least: number, most: number = 2 ** 31 - 1) =>
   (text: string): number => {
     const value = /^\d{1,15}$/.test(text.trim()) ? Number(text) : Number.NaN;
@@ -45,16 +45,16 @@ export const whole =
 export const duration =
   (name: string, unit: 'ms' | 's' | 'min', least: number, most: number = 2 ** 31 - 1) =>
   (text: string): number => {
-    if (/^\s*-?\d+\s*$/.test(text)) return whole(name, least, most)(text);
+    if (/^\s*-?\d+\s*$/.test(text)) return integerIn(name, least, most)(text);
     const value = readDuration(text.trim()) / readDuration(`1${unit}`);
     if (value >= least && value <= most) return value;
     throw new Plane3Error('number.duration', { name, input: text, least, most, unit });
   };
 
-const MOST_PORT = 65_535;
+const MAX_PORT = 65_535;
 
 /** A port number; 0 stands for any free port. */
-export const portOf = (name: string): ((text: string) => number) => whole(name, 0, MOST_PORT);
+export const portOf = (name: string): ((text: string) => number) => integerIn(name, 0, MAX_PORT);
 
 /** A parser that also lists the accepted words, for completions. */
 export interface WordReader<Word extends string> {

@@ -38,7 +38,7 @@ export interface Opened {
  * @throws Plane3Error `auth.missing` if the workspace has no keys for this space, `broker.unreachable` with the URL
  *   and the reason.
  */
-export async function withRights<T>(
+export async function withConnection<T>(
   workspace: Workspace,
   profile: MintedProfile,
   work: (opened: Opened) => Promise<T>,

@@ -7,7 +7,7 @@ export interface Row {
   readonly cells: readonly string[];
 }
 
-export function tellRows(out: Output, rows: readonly Row[]): void {
+export function printRows(out: Output, rows: readonly Row[]): void {
   const lines = aligned(rows.map(({ cells }) => cells));
   for (const [n, { record }] of rows.entries()) out.answer(record, lines[n] ?? '');
 }
@@ -25,4 +25,4 @@ export function aligned(rows: readonly (readonly string[])[]): string[] {
 }
 
 /** `1 post`, `2 posts`. */
-export const counted = (count: number, what: string): string => `${count} ${what}${count === 1 ? '' : 's'}`;
+export const plural = (count: number, what: string): string => `${count} ${what}${count === 1 ? '' : 's'}`;

@@ -3,8 +3,8 @@ import { Command } from 'commander';
 import { withSharedOptions } from '../program.ts';
 import { oneOf } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
+import { everyCommand } from './command-info.ts';
 import { completionsFor, type Shell, shells } from './completions.ts';
-import { everyCommand } from './words.ts';
 
 export const define: Define = (command, frame) => {
   command.argument('<shell>', shells.join(', '), oneOf('shell', shells));

@@ -3,12 +3,12 @@
  * `cotal`.
  */
 import { quoted } from '../../domain/terminal-text.ts';
-import type { CommandWords, OptionWords } from './words.ts';
+import type { CommandInfo, OptionInfo } from './command-info.ts';
 
 export const shells = ['bash', 'zsh', 'fish'] as const;
 export type Shell = (typeof shells)[number];
 
-export const completionsFor = (shell: Shell, commands: readonly CommandWords[]): string => {
+export const completionsFor = (shell: Shell, commands: readonly CommandInfo[]): string => {
   switch (shell) {
     case 'bash':
       return bash(commands);
@@ -19,15 +19,15 @@ export const completionsFor = (shell: Shell, commands: readonly CommandWords[]):
   }
 };
 
-const keyOf = ({ path }: CommandWords): string => path.join(' ');
-const sharedOf = (commands: readonly CommandWords[]): readonly OptionWords[] =>
+const keyOf = ({ path }: CommandInfo): string => path.join(' ');
+const sharedOf = (commands: readonly CommandInfo[]): readonly OptionInfo[] =>
   commands.find(({ path }) => path.length === 0)?.options ?? [];
 
 /** The options of a command, including the shared ones. */
-const optionsOf = (one: CommandWords, commands: readonly CommandWords[]): readonly OptionWords[] =>
+const optionsOf = (one: CommandInfo, commands: readonly CommandInfo[]): readonly OptionInfo[] =>
   one.path.length === 0 ? one.options : [...one.options, ...sharedOf(commands)];
 
-const longest = ({ long, short }: OptionWords): string[] => (short === undefined ? [long] : [long, short]);
+const longest = ({ long, short }: OptionInfo): string[] => (short === undefined ? [long] : [long, short]);
 
 /** For bash and zsh: finds the command in the words before the cursor, such as `agent add`. */
 const walk = (words: string, from: number, to: string) => `  local at='' word
@@ -36,13 +36,13 @@ const walk = (words: string, from: number, to: string) => `  local at='' word
     case "$known" in *"|\${at:+$at }$word|"*) at="\${at:+$at }$word" ;; esac
   done`;
 
-const known = (commands: readonly CommandWords[]): string =>
+const known = (commands: readonly CommandInfo[]): string =>
   `|${commands
     .map(keyOf)
     .filter((key) => key !== '')
     .join('|')}|`;
 
-function bash(commands: readonly CommandWords[]): string {
+function bash(commands: readonly CommandInfo[]): string {
   const cases = commands.map((one) => {
     const options = optionsOf(one, commands);
     const taking = options.flatMap((option) => {
@@ -76,7 +76,7 @@ complete -F _cotal cotal
 `;
 }
 
-function zsh(commands: readonly CommandWords[]): string {
+function zsh(commands: readonly CommandInfo[]): string {
   const told = (name: string, about: string) => quoted(`${name.replaceAll(':', '\\:')}:${about}`);
   const cases = commands.map((one) => {
     const options = optionsOf(one, commands);
@@ -115,8 +115,8 @@ if [ "$funcstack[1]" = "_cotal" ]; then _cotal "$@"; else compdef _cotal cotal; 
 `;
 }
 
-function fish(commands: readonly CommandWords[]): string {
-  const at = (one: CommandWords) => `-n ${quoted(`test "$(__cotal_at)" = "${keyOf(one)}"`)}`;
+function fish(commands: readonly CommandInfo[]): string {
+  const at = (one: CommandInfo) => `-n ${quoted(`test "$(__cotal_at)" = "${keyOf(one)}"`)}`;
   const lines = commands.flatMap((one) => [
     ...one.below.map(({ name, about }) => `complete -c cotal -f ${at(one)} -a ${name} -d ${quoted(about)}`),
     ...(one.words.length === 0 ? [] : [`complete -c cotal -f ${at(one)} -a ${quoted(one.words.join(' '))}`]),

@@ -4,7 +4,7 @@ import { type Difference, type Outcome, replay } from '../../inspector/replay.ts
 import { linesOf } from '../../services/local/bounded-reads.ts';
 import type { ExitCode } from '../shared/failure.ts';
 import { type Define, examples } from '../shared/frame.ts';
-import { counted } from '../shared/table.ts';
+import { plural } from '../shared/table.ts';
 
 export const define: Define = (command, frame) => {
   command.argument('<file>', 'a recording made with "cotal deliver --record FILE"');
@@ -19,7 +19,7 @@ export const define: Define = (command, frame) => {
         { file, process: head.process, space: head.space, actors, steps, differences: differences.length, unknown },
         same
           ? `${out.paint('green', '✓')} ${all}: nothing would happen differently now`
-          : `${out.paint('red', '✗')} ${all}: ${counted(differences.length, 'actor')} would act differently now${gone}`,
+          : `${out.paint('red', '✗')} ${all}: ${plural(differences.length, 'actor')} would act differently now${gone}`,
       );
       return same ? 0 : 1;
     }),
@@ -45,7 +45,7 @@ function* read(path: string): Generator<string> {
 }
 
 function textOf({ line, machine, id, on, was, now, rest }: Difference): string {
-  const after = rest === 0 ? '' : `; its ${counted(rest, 'further step')} not compared`;
+  const after = rest === 0 ? '' : `; its ${plural(rest, 'further step')} not compared`;
   return `line ${line}: ${machine} ${id} on ${on}${after}\n  then  ${outcome(was)}\n  now   ${outcome(now)}`;
 }
 

@@ -9,17 +9,17 @@ import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { firstIssue } from '../../domain/wire/message.ts';
 import { decodeText } from '../../services/local/files.ts';
 import { findNatsServer } from '../../services/local/nats-binary.ts';
-import type { Charge } from '../../torture/checker/finding.ts';
+import type { FindingKind } from '../../torture/checker/finding.ts';
 import type { Verdict } from '../../torture/checker/verdict.ts';
 import { whyNoDisk } from '../../torture/disk.ts';
 import { isPlant, plantFile, plants } from '../../torture/plants.ts';
 import { LEASE_TTL_MS, run } from '../../torture/run.ts';
 import { needsDisk, type Script, scriptOf, scriptSchema } from '../../torture/schedule.ts';
 import { shrink } from '../../torture/shrink.ts';
-import { duration, whole } from '../shared/flags.ts';
+import { duration, integerIn } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import { Progress } from '../shared/progress.ts';
-import { counted } from '../shared/table.ts';
+import { plural } from '../shared/table.ts';
 
 interface Options {
   readonly seed?: number;
@@ -36,7 +36,7 @@ const MINUTE_MS = 60_000;
 
 export const define: Define = (command, frame) => {
   command
-    .option('--seed <n>', 'seed of the run (default: random, and printed)', whole('--seed', 0))
+    .option('--seed <n>', 'seed of the run (default: random, and printed)', integerIn('--seed', 0))
     .option('--minutes <n>', 'how long to inject faults', minutes, 1)
     .option('--servers <n>', 'number of nats-servers: 1, or 3 for a cluster', servers, 1)
     .option('--script <file>', 'repeat the faults of this script instead of random ones')
@@ -88,7 +88,7 @@ async function torture(call: Call, options: Options): Promise<0 | 1> {
   if (noDisk !== undefined) {
     const reason = `faults of the disk need the right to mount, mkfs.ext4 and perl (${noDisk})`;
     if (options.script !== undefined) throw new Plane3Error('torture.script', { path: options.script, reason });
-    out.remark(`! ${counted(leftOut, 'fault')} left out: ${reason}`);
+    out.remark(`! ${plural(leftOut, 'fault')} left out: ${reason}`);
   }
   await findNatsServer({ progress: (line) => out.remark(`• ${line}`) });
   const folder = options.keep === undefined ? mkdtempSync(join(tmpdir(), 'cotal-torture-')) : resolve(options.keep);
@@ -171,7 +171,7 @@ async function torture(call: Call, options: Options): Promise<0 | 1> {
   return clean ? 0 : 1;
 }
 
-const charged = ({ findings }: Verdict): Charge[] => [...new Set(findings.map(({ charge }) => charge))];
+const charged = ({ findings }: Verdict): FindingKind[] => [...new Set(findings.map(({ charge }) => charge))];
 
 function textOf({ seed }: Script, verdict: Verdict, seconds: number, word: string): string {
   const { posts, surfaced, faults, duplicates, reasons, refusals } = verdict;

@@ -55,7 +55,7 @@ function hasPermissionsOf({ sub, nats }: UserClaims, profile: Profile): boolean 
 }
 
 /** Why observer and evictor must both be renewed; undefined if they are good. */
-export function whyTorn(
+export function whyRenewPair(
   { observer, evictor }: { observer: FoundCredential; evictor: FoundCredential },
   asked: AskedOfCredentials,
 ): string | undefined {

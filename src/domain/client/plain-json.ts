@@ -1,5 +1,5 @@
 /** Turns a program's values into the JSON of a post. What `JSON.stringify` would silently change is refused. */
-import { DEEPEST } from '../wire/message.ts';
+import { MAX_DEPTH } from '../wire/message.ts';
 
 /**
  * A copy with `toJSON` applied, as of a Date, and without properties that are undefined.
@@ -7,7 +7,7 @@ import { DEEPEST } from '../wire/message.ts';
  */
 export function plainJson(root: unknown, name: string, refuse: (reason: string) => never): unknown {
   const copy = (given: unknown, path: string, depth: number): unknown => {
-    if (depth > DEEPEST) refuse(`${name} is nested more than ${DEEPEST} levels deep, or contains itself`);
+    if (depth > MAX_DEPTH) refuse(`${name} is nested more than ${MAX_DEPTH} levels deep, or contains itself`);
     if (given instanceof Date && Number.isNaN(given.getTime())) refuse(`${path} is an invalid Date`);
     const { toJSON } = Object(given);
     const value: unknown = typeof toJSON === 'function' ? toJSON.call(given) : given;

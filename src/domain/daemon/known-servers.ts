@@ -13,7 +13,7 @@
 const REMEMBERED_MS = 60_000;
 
 /** What the broker reported to the connection that is used for the scan. */
-export interface ToldOfCluster {
+export interface ClusterInfo {
   /** Address of the server at the other end of the connection. */
   readonly address: string;
   readonly serverId: string;
@@ -22,7 +22,7 @@ export interface ToldOfCluster {
 }
 
 /** A server, as it identifies itself in an answer. If it has no name, its id is used. */
-export interface HeardServer {
+export interface ServerIdentity {
   readonly id: string;
   readonly name: string;
   /** The address it listens on. */
@@ -41,7 +41,7 @@ export class KnownServers {
   }
 
   /** Servers that answered before and must answer again. */
-  expect({ address, serverId }: Pick<ToldOfCluster, 'address' | 'serverId'>): Omit<HeardServer, 'host'>[] {
+  expect({ address, serverId }: Pick<ClusterInfo, 'address' | 'serverId'>): Omit<ServerIdentity, 'host'>[] {
     const before = this.#at.get(address);
     if (before !== undefined && before !== serverId && this.#heard.get(before)?.name === before) {
       this.#heard.delete(before);
@@ -53,7 +53,7 @@ export class KnownServers {
   }
 
   /** Remembers the servers that answered a scan. */
-  keep(servers: Iterable<HeardServer>): void {
+  keep(servers: Iterable<ServerIdentity>): void {
     const atMs = this.#nowMs();
     for (const { id, name } of servers) {
       for (const [other, known] of this.#heard) if (other !== id && known.name === name) this.#heard.delete(other);
@@ -65,8 +65,8 @@ export class KnownServers {
 /** Why the scan is incomplete; undefined if all known servers answered. */
 export function silenceOf(of: {
   readonly urls: readonly string[] | undefined;
-  readonly expected: readonly Omit<HeardServer, 'host'>[];
-  readonly heard: readonly HeardServer[];
+  readonly expected: readonly Omit<ServerIdentity, 'host'>[];
+  readonly heard: readonly ServerIdentity[];
 }): string | undefined {
   const { expected, heard } = of;
   const urls = new Set(of.urls);

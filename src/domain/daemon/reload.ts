@@ -45,7 +45,7 @@ const other =
   ({ ticket, expected }: Reload): Answered => ({ ticket, answer: { kind: 'other', expected, found } });
 
 /** The flight ended with this credential in use. Later requests that expect it are answered too. */
-export function landed({ asked, later }: Waiting, fingerprint: string): Settled {
+export function succeeded({ asked, later }: Waiting, fingerprint: string): Settled {
   const isFor = ({ expected }: Reload) => expected === fingerprint;
   const adopted = [...asked, ...later]
     .filter(isFor)

@@ -12,7 +12,7 @@
 import { z } from 'zod';
 import { readUserClaims } from '../auth/claims.ts';
 import type { EvictionResult } from '../wire/rail.ts';
-import { type HeardServer, silenceOf } from './known-servers.ts';
+import { type ServerIdentity, silenceOf } from './known-servers.ts';
 
 export const sweepNumbers = {
   /** Most connections in one page; this is also the broker's own limit. */
@@ -58,7 +58,7 @@ const answerSchema = z.object({
 });
 
 /** How much of its connections a server has reported. */
-interface Told extends HeardServer {
+interface ServerProgress extends ServerIdentity {
   readonly upTo: number;
   readonly total: number;
   readonly lastCid: number;
@@ -92,7 +92,7 @@ export class AccountScan<T> {
   readonly #numbers: Pick<SweepNumbers, 'pageSize' | 'overlap' | 'mostPages'>;
   readonly #awaited: Awaited;
   readonly #of: ScanOf<T>;
-  readonly #told = new Map<string, Told>();
+  readonly #progress = new Map<string, ServerProgress>();
   readonly #seen = new Map<string, T>();
   /** Servers that have answered for the current page. */
   #answered = new Set<string>();
@@ -127,7 +127,7 @@ export class AccountScan<T> {
     const parsed = answerSchema.safeParse(answer);
     if (!parsed.success) return this.fail('an answer of the broker cannot be read');
     const { server, data } = parsed.data;
-    const before = this.#told.get(server.id);
+    const before = this.#progress.get(server.id);
     if (this.#page > 0 && before === undefined) return this.fail(`server ${server.id} answered too late`);
     if (this.#answered.has(server.id) || (before !== undefined && isDone(before))) return;
     if (data.offset !== this.#offset) return this.fail(`server ${server.id} answered for another page`);
@@ -147,7 +147,7 @@ export class AccountScan<T> {
       if (read === undefined) return this.fail(`connection ${cid} of server ${server.id} does not say whose it is`);
       this.#seen.set(connectionKey({ server: server.id, cid }), read);
     }
-    this.#told.set(server.id, {
+    this.#progress.set(server.id, {
       id: server.id,
       name: server.name ?? server.id,
       host: server.host,
@@ -162,8 +162,8 @@ export class AccountScan<T> {
   }
 
   /** Servers that have answered. */
-  get heard(): readonly HeardServer[] {
-    return [...this.#told.values()];
+  get heard(): readonly ServerIdentity[] {
+    return [...this.#progress.values()];
   }
 
   /** Why known servers are still missing; undefined if all have answered. */
@@ -175,18 +175,18 @@ export class AccountScan<T> {
   get isSettled(): boolean {
     return (
       this.#fault !== undefined ||
-      (this.#page > 0 && [...this.#told].every(([id, told]) => this.#answered.has(id) || isDone(told)))
+      (this.#page > 0 && [...this.#progress].every(([id, told]) => this.#answered.has(id) || isDone(told)))
     );
   }
 
   /** Ends the page. Returns whether there is another one to request. */
   turn(): boolean {
-    if (this.#told.size === 0) this.fail('no server answered');
+    if (this.#progress.size === 0) this.fail('no server answered');
     const { silence } = this;
     if (silence !== undefined) this.fail(silence);
-    const late = [...this.#told].filter(([id, told]) => !isDone(told) && !this.#answered.has(id));
+    const late = [...this.#progress].filter(([id, told]) => !isDone(told) && !this.#answered.has(id));
     if (late.length > 0) this.fail(`server ${late.map(([id]) => id).join(', ')} still owes a page`);
-    if (this.#fault !== undefined || [...this.#told.values()].every(isDone)) return false;
+    if (this.#fault !== undefined || [...this.#progress.values()].every(isDone)) return false;
     this.#page += 1;
     this.#answered = new Set();
     if (this.#page < this.#numbers.mostPages) return true;
@@ -202,7 +202,7 @@ export class AccountScan<T> {
   }
 }
 
-const isDone = ({ upTo, total }: Told): boolean => upTo >= total;
+const isDone = ({ upTo, total }: ServerProgress): boolean => upTo >= total;
 
 /** The scans of several accounts as one, which is complete only if each of them is. */
 export const mergeScans = (scans: readonly ScanResult[]): ScanResult => ({

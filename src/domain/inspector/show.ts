@@ -27,8 +27,8 @@ export const whole: ShowBounds = { items: 100_000, text: 2_000, marks: false };
 /** Field that says how many fields or items were left out. */
 export const HIDDEN = '…hidden';
 const MORE = '…more';
-const STRUCK = '•••';
-const DEEPEST = 6;
+const REDACTED = '•••';
+const MAX_DEPTH = 6;
 const LONGEST_NAME = 256;
 
 /** Characters of an identifier: subjects, keys, members, codes, delays, state names. */
@@ -48,17 +48,17 @@ const SECRETS = [
 
 /** Removes anything that looks like a secret, and all quotations: an error may quote what it could not read. */
 export function shownText(text: string, most = brief.text): string {
-  const plain = SECRETS.reduce((left, secret) => left.replace(secret, STRUCK), text.slice(0, 4 * most)).replace(
+  const plain = SECRETS.reduce((left, secret) => left.replace(secret, REDACTED), text.slice(0, 4 * most)).replace(
     /"[^"]*"?|`[^`]*`?|(?<![\w])'[^']*'?/g,
-    `"${STRUCK}"`,
+    `"${REDACTED}"`,
   );
   return plain.length > most ? `${plain.slice(0, most)}…` : plain;
 }
 
 /** Returns an identifier unchanged and masks anything else. */
 export function shownName(name: string): string {
-  if (name.length > LONGEST_NAME || !NAME.test(name)) return STRUCK;
-  return SECRETS.some((secret) => name.search(secret) !== -1) ? STRUCK : name;
+  if (name.length > LONGEST_NAME || !NAME.test(name)) return REDACTED;
+  return SECRETS.some((secret) => name.search(secret) !== -1) ? REDACTED : name;
 }
 
 export function shownObject(value: object, bounds: ShowBounds = brief): ShownObject {
@@ -67,7 +67,7 @@ export function shownObject(value: object, bounds: ShowBounds = brief): ShownObj
 
 /** Copies an event. Its type is always treated as an identifier. */
 export function shownEvent(event: { readonly type: string }, bounds: ShowBounds = brief): ShownEvent {
-  return { ...copyFields(event, bounds, 0), type: typeof event.type === 'string' ? shownName(event.type) : STRUCK };
+  return { ...copyFields(event, bounds, 0), type: typeof event.type === 'string' ? shownName(event.type) : REDACTED };
 }
 
 function copyFields(value: object, bounds: ShowBounds, depth: number): ShownObject {
@@ -102,7 +102,7 @@ function copyAs(kind: Kind, value: unknown, bounds: ShowBounds, depth: number): 
       return undefined;
   }
   if (value === null) return null;
-  if (depth > DEEPEST) return undefined;
+  if (depth > MAX_DEPTH) return undefined;
   // The message and stack of an error are not enumerable fields.
   if (value instanceof Error) return kind === 'text' ? shownText(value.message, bounds.text) : shownName(value.name);
   if (Array.isArray(value)) return copyList(kind, value, bounds, depth);
@@ -112,7 +112,9 @@ function copyAs(kind: Kind, value: unknown, bounds: ShowBounds, depth: number): 
 }
 
 function copyList(kind: Kind, list: readonly unknown[], bounds: ShowBounds, depth: number): ShownValue[] {
-  const copy: ShownValue[] = list.slice(0, bounds.items).map((item) => copyAs(kind, item, bounds, depth + 1) ?? STRUCK);
+  const copy: ShownValue[] = list
+    .slice(0, bounds.items)
+    .map((item) => copyAs(kind, item, bounds, depth + 1) ?? REDACTED);
   if (list.length > bounds.items && bounds.marks) copy.push(`${MORE} ${list.length - bounds.items}`);
   return copy;
 }

@@ -7,11 +7,11 @@ export interface Exit {
 }
 
 /** Signals that ask a process to stop. */
-const ASKING: ReadonlySet<string> = new Set(['SIGTERM', 'SIGINT']);
+const STOP_SIGNALS: ReadonlySet<string> = new Set(['SIGTERM', 'SIGINT']);
 
 /** Whether the exit was wanted: exit code 0, a signal that asks to stop, or any exit of a process marked as stopped. */
-export const isAskedFor = ({ code, signal, asked }: Exit & { asked: boolean }): boolean =>
-  asked || code === 0 || (signal !== null && ASKING.has(signal));
+export const isIntendedExit = ({ code, signal, asked }: Exit & { asked: boolean }): boolean =>
+  asked || code === 0 || (signal !== null && STOP_SIGNALS.has(signal));
 
 /** Text for `<cause>` in the log line about the restart. */
 export function causeOf({ code, signal }: Exit): string {

@@ -17,7 +17,7 @@ const sortedUnique = (names: readonly string[]): boolean =>
   names.every((name, at) => at === 0 || (names[at - 1] ?? '') < name);
 
 /** How many verified holders a cursor lists after the first unverified one. Any others are verified again. */
-const BEYOND = 1_024;
+const MAX_VERIFIED_AHEAD = 1_024;
 
 /**
  * The cursor of one freeze: all holders up to `through`, in sorted order, are verified gone. Its size does not grow
@@ -35,7 +35,7 @@ export const cursorSchema = z
     /** Digest of exactly these holders, to notice if the set has changed. */
     digest: z.string(),
     /** Holders after `through` that are also verified gone. */
-    beyond: z.array(principalSchema).max(BEYOND).refine(sortedUnique, 'not sorted, or not unique'),
+    beyond: z.array(principalSchema).max(MAX_VERIFIED_AHEAD).refine(sortedUnique, 'not sorted, or not unique'),
   })
   .refine(({ through, count }) => (through === '') === (count === 0), 'through and count contradict each other')
   .refine(({ through, beyond }) => beyond.every((name) => name > through), 'beyond is not beyond');
@@ -51,7 +51,7 @@ export interface EvictionProgress {
 }
 
 /** Continues an eviction from its cursor. Starts with the first holder if the set of verified holders has changed. */
-export function standingAt(
+export function resumeProgress(
   of: { opId: string; freezeToken: string; holders: readonly string[]; cursor?: RepairCursor | undefined },
   link: Link,
 ): EvictionProgress {
@@ -78,7 +78,7 @@ export function withVerified(
     digest = link(digest, next);
     through = next;
   }
-  const beyond = holderSet(gone).slice(0, BEYOND);
+  const beyond = holderSet(gone).slice(0, MAX_VERIFIED_AHEAD);
   return { holders, cursor: { ...cursor, through, count, digest, beyond } };
 }
 

@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { name } from './names.ts';
 
 /** Most agents in an inventory. */
-export const MOST_AGENTS = 10_000;
+export const MAX_AGENTS = 10_000;
 
 /** For sequences: whole numbers that JSON carries without loss. */
 const whole = z.number().int().min(0).max(Number.MAX_SAFE_INTEGER);
@@ -48,7 +48,7 @@ const nodeHeartbeat = z.strictObject({
   load: z.union([gauge, z.null()]).optional(),
   load_reported: z.boolean().optional(),
   /** The number of agents, or with `relay:live-agents:v1` their ids. */
-  active_agents: z.union([count, z.array(name).max(MOST_AGENTS)]),
+  active_agents: z.union([count, z.array(name).max(MAX_AGENTS)]),
   /** Whether action handlers are running, or how many. */
   handlers_live: z.union([z.boolean(), count]),
   name: name.optional(),
@@ -96,7 +96,7 @@ const member = z.strictObject({ agent_id: name, name, ...session });
 const inventorySync = z.strictObject({
   ...base,
   type: z.literal('inventory.sync'),
-  agents: z.array(member).max(MOST_AGENTS),
+  agents: z.array(member).max(MAX_AGENTS),
 });
 
 const deliveryAck = z.strictObject({ ...base, type: z.literal('delivery.ack'), agent: name, up_to_seq: whole });

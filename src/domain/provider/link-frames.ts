@@ -20,7 +20,7 @@ const deliverSchema = z.looseObject({
   mode: z.enum(['wait', 'steer']),
   payload: z.looseObject({ type: z.string(), data: z.unknown() }),
 });
-export type HeardDeliver = z.infer<typeof deliverSchema>;
+export type ReceivedDeliver = z.infer<typeof deliverSchema>;
 
 const answerSchema = z.discriminatedUnion('type', [
   z.looseObject({ v: z.literal(1), type: z.literal('reply'), id: z.string(), ok: z.literal(true), data: z.unknown() }),
@@ -34,14 +34,14 @@ const answerSchema = z.discriminatedUnion('type', [
   }),
 ]);
 
-export type HeardFrame =
-  | { readonly kind: 'deliver'; readonly deliver: HeardDeliver }
+export type ReceivedFrame =
+  | { readonly kind: 'deliver'; readonly deliver: ReceivedDeliver }
   | { readonly kind: 'reply'; readonly id: string; readonly data: unknown }
-  | { readonly kind: 'error'; readonly id: string; readonly error: HeardError }
+  | { readonly kind: 'error'; readonly id: string; readonly error: ReceivedError }
   /** A frame that the link cannot act on. It is counted, logged once per kind, and never answered. */
   | { readonly kind: 'unreadable'; readonly why: string };
 
-export interface HeardError {
+export interface ReceivedError {
   readonly code: string;
   readonly message: string;
   /** How long the peer asks us to wait, if it does. Not checked for plausibility yet. */
@@ -51,7 +51,7 @@ export interface HeardError {
 /** A peer's error message is cut to this length. */
 const WORDS = 300;
 
-export function readServerFrame(data: unknown): HeardFrame {
+export function readServerFrame(data: unknown): ReceivedFrame {
   if (typeof data !== 'string') return { kind: 'unreadable', why: 'binary' };
   let value: unknown;
   try {
@@ -97,8 +97,8 @@ const inventoryReply = z.looseObject({
   rejected_agents: z.array(z.looseObject({ agent_id: z.string(), code: z.string() })).default([]),
   cursors: z.array(cursor).default([]),
 });
-export type HeardInventory = z.infer<typeof inventoryReply>;
-export const readInventoryReply = (data: unknown): HeardInventory | undefined => inventoryReply.safeParse(data).data;
+export type ReceivedInventory = z.infer<typeof inventoryReply>;
+export const readInventoryReply = (data: unknown): ReceivedInventory | undefined => inventoryReply.safeParse(data).data;
 
 const agentReply = z.looseObject({ agent_id: name, delivery_ack_seq: sequence });
 /** Reads the reply to `agent.register`. The token in it is not kept. */
@@ -115,7 +115,7 @@ export interface NodeFacts {
   readonly maxAgents: number;
 }
 
-const spoken = ({ name: provider, instance }: ProviderId) => ({ name: provider, instance_id: instance });
+const wireProvider = ({ name: provider, instance }: ProviderId) => ({ name: provider, instance_id: instance });
 
 /** The body of a `node.register` frame; the caller adds its id. */
 export const registerRequest = ({ nodeId, nodeName, provider, version, maxAgents }: NodeFacts) => ({
@@ -123,7 +123,7 @@ export const registerRequest = ({ nodeId, nodeName, provider, version, maxAgents
   type: 'node.register',
   name: nodeName,
   node_id: nodeId,
-  provider: spoken(provider),
+  provider: wireProvider(provider),
   capabilities: [{ name: CURSOR_CAPABILITY }, { name: GUIDANCE_CAPABILITY }],
   max_agents: maxAgents,
   tags: [],
@@ -133,7 +133,7 @@ export const registerRequest = ({ nodeId, nodeName, provider, version, maxAgents
 export const heartbeatFrame = ({ provider }: Pick<NodeFacts, 'provider'>, agents: number) => ({
   v: 1,
   type: 'node.heartbeat',
-  provider: spoken(provider),
+  provider: wireProvider(provider),
   active_agents: agents,
   handlers_live: false,
 });

@@ -165,14 +165,14 @@ export function roomFor(chat: StreamRoom, bytes: number): { fits: boolean; refus
   if (bytes <= takenNow(chat)) return { fits: true };
   const { notice } = limitIn(chat);
   if (notice === undefined) return { fits: false, refusal: 'the stream CHAT is at a limit that plane3 did not set' };
-  return { fits: false, ...(notice.level === 'full' && bytes > notice.largest && { refusal: wordsOfRoom(notice) }) };
+  return { fits: false, ...(notice.level === 'full' && bytes > notice.largest && { refusal: describeRoom(notice) }) };
 }
 
 /** Below this, hardly a post fits with its envelope. */
 const SMALLEST_POST = 512;
 
 /** What a level means for posts, and which limit causes it. */
-export function wordsOfRoom({ level, by, largest }: RoomNotice): string {
+export function describeRoom({ level, by, largest }: RoomNotice): string {
   const limit = by === 'disk' ? "the reserve of the broker's disk" : '--max-store';
   if (level === 'ok') return `there is room below ${limit}`;
   if (level === 'low') return `the store is close to ${limit}, where posts are refused`;

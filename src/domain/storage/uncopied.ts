@@ -8,7 +8,7 @@ interface Size {
   readonly bytes: number;
 }
 
-const MOST_SIZES = 256;
+const MAX_SIZES = 256;
 
 export class UncopiedBytes {
   /** Ascending. The first one is the latest at which everything is copied, if there was one. */
@@ -22,7 +22,7 @@ export class UncopiedBytes {
     if (sizes.at(-1)?.last_seq === chat.last_seq) sizes.pop();
     sizes.push(chat);
     while ((sizes[1]?.last_seq ?? Number.POSITIVE_INFINITY) <= writer.floor) sizes.shift();
-    if (sizes.length > MOST_SIZES) sizes.splice(1, 1);
+    if (sizes.length > MAX_SIZES) sizes.splice(1, 1);
     if (writer.posts === 0) return 0;
     const [before = chat] = sizes;
     // Posts that are older than the first size, or that have replaced others, count as average ones.

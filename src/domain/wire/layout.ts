@@ -199,7 +199,7 @@ const hasFirstWindow = ({ of, field, have }: Difference): boolean =>
  * A difference between an existing space and the wanted layout, for the operator: an option of `cotal up` by its name,
  * anything else as the broker calls it.
  */
-export function wordsOfDifference(difference: Difference): string {
+export function describeForOperator(difference: Difference): string {
   const { field, have, wanted } = difference;
   const is = (option: string) => `${option} is ${have}, not ${wanted}`;
   const format = formatIn(difference) ?? FORMAT;

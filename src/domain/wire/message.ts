@@ -8,7 +8,7 @@ import { readChatSubject } from './subjects.ts';
  */
 
 /** Levels of nesting within a part. Readers parse and print a post by recursion, and must have the stack for it. */
-export const DEEPEST = 1_000;
+export const MAX_DEPTH = 1_000;
 
 const json: z.ZodType<unknown> = z.unknown().refine((value) => value !== undefined, 'it is missing');
 /** Its type excludes the other kinds, so that comparing `kind` narrows a part. */
@@ -59,7 +59,7 @@ const fieldsSchema = z.looseObject({
 
 /** Why a value of JSON would not come out of a reader as it went in. */
 function beyondLimits(value: unknown, levels: number): string | undefined {
-  if (levels < 0) return `it is nested more than ${DEEPEST} levels deep`;
+  if (levels < 0) return `it is nested more than ${MAX_DEPTH} levels deep`;
   if (typeof value === 'number' && !Number.isFinite(value)) return 'it has a number beyond the range of a double';
   if (typeof value !== 'object' || value === null) return undefined;
   for (const item of Object.values(value)) {
@@ -75,7 +75,7 @@ function firstBeyondLimits(body: unknown): { path: (string | number)[]; message:
   for (const [name, value] of Object.entries(body)) {
     const isParts = name === 'parts' && Array.isArray(value);
     for (const [at, item] of (isParts ? value : [value]).entries()) {
-      const message = beyondLimits(item, DEEPEST);
+      const message = beyondLimits(item, MAX_DEPTH);
       if (message === undefined) continue;
       return {
         message,

@@ -30,10 +30,10 @@ export interface BackupOptions extends StoreAccess {
 
 /** A writer that has not moved for this long is not waited for. */
 const STALLED_MS = 3_000;
-const LOOK_AGAIN_MS = 100;
+const POLL_MS = 100;
 /** Attempts to read all rows and files with no change in between, so that they show one instant. */
 const ROUNDS = 5;
-const MOST_LATER = 100_000;
+const MAX_LATER_POSTS = 100_000;
 /** Conditions of a write, and what only the broker may say. */
 const UNREPEATABLE_HEADER = /^Nats-(Expected-|Batch-|Msg-Id|Scheduler|Schedule-Next)/;
 
@@ -67,7 +67,7 @@ async function awaitWriter({ posts, rows }: Store, progress: ShowProgress): Prom
   const { seq } = must(await posts.frontier(), 'frontier');
   const { row } = must(await rows.floor(), 'read');
   let [floor, movedAt] = [row?.floor ?? 0, performance.now()];
-  for (; ; await pause(LOOK_AGAIN_MS)) {
+  for (; ; await pause(POLL_MS)) {
     const now = must(await posts.consumerInfo(), 'info').floor;
     if (now > floor) [floor, movedAt] = [now, performance.now()];
     if (floor >= seq || performance.now() - movedAt > STALLED_MS) return { ...row, floor };
@@ -115,7 +115,7 @@ async function readLater({ api }: BackupLink, streams: readonly SavedStream[]): 
       const next = { seq: (later.at(-1)?.seq ?? state.last_seq) + 1, next_by_subj: '>' };
       const message = await api.streams.getMessage(config.name, next);
       if (message === null) break;
-      if (later.length === MOST_LATER) throw new Error(`${config.name} changes faster than it can be read`);
+      if (later.length === MAX_LATER_POSTS) throw new Error(`${config.name} changes faster than it can be read`);
       const { seq, subject, header, data } = message;
       const names = header.keys().filter((name) => !UNREPEATABLE_HEADER.test(name));
       const headers = Object.fromEntries(names.map((name) => [name, header.get(name)]));

@@ -31,7 +31,7 @@ const RESTORE_METADATA = 'plane3-restore';
 /** A limit in bytes was made for the old disk, and the broker refuses one that exceeds the new. `up` sets it again. */
 const UNLIMITED = { max_bytes: -1, max_msg_size: -1 };
 const CATCH_UP_MS = 30 * 60_000;
-const LOOK_AGAIN_MS = 100;
+const POLL_MS = 100;
 const workspaceOf = ({ root, keys }: StoreAccess): { root: string; space: string } => ({
   root,
   space: keys.space.space,
@@ -173,7 +173,7 @@ async function storeLater({ api }: BackupLink, later: SavedStream['later']): Pro
 }
 
 async function awaitReplicas({ api }: BackupLink, stream: string): Promise<void> {
-  for (const deadline = performance.now() + CATCH_UP_MS; ; await pause(LOOK_AGAIN_MS)) {
+  for (const deadline = performance.now() + CATCH_UP_MS; ; await pause(POLL_MS)) {
     const behind = (await api.streams.info(stream)).cluster?.replicas?.find(({ current }) => !current);
     if (behind === undefined) return;
     if (behind.offline || performance.now() > deadline) throw new Error(`node ${behind.name} does not catch up`);

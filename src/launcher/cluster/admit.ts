@@ -6,11 +6,11 @@ import { patiently } from '../../services/nats/connection/elections.ts';
 import { fitServer, greetingOf, type ServerInfo } from '../../services/nats/connection/greeting.ts';
 import type { Nodes } from '../../services/nats/system/nodes.ts';
 import { readRestoring } from '../backup/workspace.ts';
-import { attendance, awaitLeaders, DIAL_MS, nodesOf, type Servers, STARTING_MS, unready } from './leaders.ts';
+import { awaitLeaders, DIAL_MS, describeAnswering, nodesOf, type Servers, STARTING_MS, unready } from './leaders.ts';
 
-const USUAL_REPLICAS = 3;
+const DEFAULT_REPLICAS = 3;
 
-type Greeted = ServerInfo & { readonly url: string };
+type ReachedServer = ServerInfo & { readonly url: string };
 
 /**
  * Returns the settings with what the servers decide: TLS, durability, and the default of the replicas. A server that was
@@ -26,9 +26,10 @@ export async function admitServers(asked: Servers): Promise<MeshSettings> {
     const greeted = await greetAll(asked, kept?.servers ?? []);
     const settings = { ...asked.settings, tls: greeted.some((each) => each.tls_required) };
     const nodes = await oneCluster({ root, space, settings }, greeted);
-    const { replicas = isNew && nodes.size >= USUAL_REPLICAS ? USUAL_REPLICAS : 1 } = settings.spaces[space] ?? {};
+    const { replicas = isNew && nodes.size >= DEFAULT_REPLICAS ? DEFAULT_REPLICAS : 1 } = settings.spaces[space] ?? {};
     const count = nodes.answering.length;
-    if (isNew && count < replicas) throw new Plane3Error('cluster.too-small', { replicas, found: attendance(nodes) });
+    if (isNew && count < replicas)
+      throw new Plane3Error('cluster.too-small', { replicas, found: describeAnswering(nodes) });
     const spaces = { ...settings.spaces, [space]: { ...settings.spaces[space], replicas } };
     return { ...settings, spaces, durability: nodes.isStrict ? 'strict' : 'relaxed' };
   });
@@ -41,19 +42,19 @@ export async function admitServers(asked: Servers): Promise<MeshSettings> {
   return settings;
 }
 
-async function greetAll(asked: Servers, known: readonly string[]): Promise<Greeted[]> {
+async function greetAll(asked: Servers, known: readonly string[]): Promise<ReachedServer[]> {
   const all = await Promise.all(
     (asked.settings.servers ?? []).map(async (url) => ({ url, ...(await greetingOf(url, DIAL_MS)) })),
   );
   const isAnyUp = all.some((each) => 'line' in each);
   return all.flatMap(({ url, ...greeting }) => {
-    if ('line' in greeting) return mustFit(asked, url, greeting.line);
+    if ('line' in greeting) return checkServer(asked, url, greeting.line);
     if (isAnyUp && known.includes(url)) return [];
     throw new Plane3Error('server.unreachable', { url, reason: greeting.why });
   });
 }
 
-function mustFit({ root, settings }: Servers, url: string, line: string): Greeted {
+function checkServer({ root, settings }: Servers, url: string, line: string): ReachedServer {
   const unfit = (reason: string) => new Plane3Error('server.unfit', { url, reason });
   const info = fitServer(url, line);
   if (settings.tls && !info.tls_required) throw unfit('runs without TLS');
@@ -62,7 +63,7 @@ function mustFit({ root, settings }: Servers, url: string, line: string): Greete
 }
 
 /** Logs in to each server, and checks that the first one reaches all the others. */
-async function oneCluster(servers: Servers, greeted: readonly Greeted[]): Promise<Nodes> {
+async function oneCluster(servers: Servers, greeted: readonly ReachedServer[]): Promise<Nodes> {
   const [nodes] = await Promise.all(greeted.map(({ url }) => nodesOf(servers, url)));
   const apart = greeted.find(({ server_id }) => !nodes?.answering.some(({ id }) => id === server_id));
   if (nodes === undefined || apart !== undefined) throw unready(`${apart?.url} has no route to ${greeted[0]?.url}`);

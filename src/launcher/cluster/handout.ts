@@ -13,14 +13,14 @@ import { credsPath, keepCreds, mint, openCreds } from '../../services/local/mint
 import { brokerUrl, readSettings, saveSettings, trustOf } from '../../services/local/saved-settings.ts';
 import { authFolder, hideFromGit } from '../../services/local/workspace.ts';
 
-interface Handout {
+interface HandoutOptions {
   readonly root: string;
   readonly space: string;
   /** The servers as the other machine reaches them, if that differs. */
   readonly server?: string;
 }
 
-function settingsOf({ root, space }: Handout): MeshSettings {
+function settingsOf({ root, space }: HandoutOptions): MeshSettings {
   const settings = readSettings(root);
   if (settings === undefined) throw new Plane3Error('place.no-broker', { root, space });
   if (settings.mode === 'open') throw new Plane3Error('mesh.open', { space });
@@ -28,7 +28,7 @@ function settingsOf({ root, space }: Handout): MeshSettings {
 }
 
 /** How another machine reaches and verifies the broker. */
-export function brokerFromOutside(of: Handout): AgentBroker {
+export function brokerFromOutside(of: HandoutOptions): AgentBroker {
   const settings = settingsOf(of);
   const host = ['0.0.0.0', '::'].includes(settings.host) ? hostname() : settings.host;
   const url = parseServers(of.server ?? brokerUrl({ ...settings, host })).join();
@@ -41,7 +41,7 @@ export function brokerFromOutside(of: Handout): AgentBroker {
  * Writes or renews the workspace of a standby daemon. Its credentials are its own, so that it outlasts the machine of
  * the manager.
  */
-export async function writeStandby(of: Handout & { out: string; lifeS: number }): Promise<AgentBroker> {
+export async function writeStandby(of: HandoutOptions & { out: string; lifeS: number }): Promise<AgentBroker> {
   const { root, space, out, lifeS } = of;
   const broker = brokerFromOutside(of);
   const keys = await meshKeys({ root, space, create: false });

@@ -64,10 +64,10 @@ export async function withSystem<T>(
 export async function awaitLeaders(servers: Servers, isCreating = false): Promise<void> {
   const withMajority = async (): Promise<Nodes> => {
     const nodes = await nodesOf(servers);
-    if (nodes.answering.length <= nodes.size / 2) throw unready(`${attendance(nodes)}, which is no majority`);
+    if (nodes.answering.length <= nodes.size / 2) throw unready(`${describeAnswering(nodes)}, which is no majority`);
     return nodes;
   };
-  const look = async () => whyUnled(await patiently(STARTING_MS, withMajority), isCreating);
+  const look = async () => whyNoLeader(await patiently(STARTING_MS, withMajority), isCreating);
   const why = await repeated(ELECTIONS_MS, look, (reason) => reason !== undefined);
   if (why !== undefined) throw unready(why);
 }
@@ -79,19 +79,20 @@ export async function awaitLeaders(servers: Servers, isCreating = false): Promis
  */
 export async function confirmLoss(servers: Servers, missing: readonly string[]): Promise<void> {
   const nodes = await nodesOf(servers);
-  if (nodes.answering.length < nodes.size) throw unready(`parts of the store seem lost, and ${attendance(nodes)}`);
-  const why = whyUnled(nodes, true);
+  if (nodes.answering.length < nodes.size)
+    throw unready(`parts of the store seem lost, and ${describeAnswering(nodes)}`);
+  const why = whyNoLeader(nodes, true);
   if (why !== undefined) throw unready(why);
   const held = nodes.streams.find(({ name }) => missing.includes(`stream ${name}`));
   if (held !== undefined) throw unready(`stream ${held.name} was not found, but a node has it`);
 }
 
 export const unready = (reason: string): Plane3Error => new Plane3Error('cluster.unready', { reason });
-export const attendance = ({ answering: { length }, size }: Nodes): string =>
+export const describeAnswering = ({ answering: { length }, size }: Nodes): string =>
   length < size ? `only ${length} of ${size} nodes can be reached` : `the broker has only ${size}`;
 
 /** `isCreating`: new streams are placed only on nodes that the leader has heard from. */
-function whyUnled({ leader, replicas, answering, streams }: Nodes, isCreating: boolean): string | undefined {
+function whyNoLeader({ leader, replicas, answering, streams }: Nodes, isCreating: boolean): string | undefined {
   if (leader === null) return 'its nodes have elected no leader';
   const current = replicas.filter(({ state }) => state === 'current');
   if (isCreating && current.length < answering.length) return 'a node is still catching up';

@@ -11,7 +11,7 @@ import { readSettings, saveSettings } from '../../services/local/saved-settings.
 import { ELECTIONS_MS, patiently, repeated } from '../../services/nats/connection/elections.ts';
 import { fitServer, greetingOf } from '../../services/nats/connection/greeting.ts';
 import { type Nodes, peerIdOf, type Replicated, removePeer } from '../../services/nats/system/nodes.ts';
-import { attendance, DIAL_MS, nodesOf, type Servers, STARTING_MS, unready, withSystem } from './leaders.ts';
+import { DIAL_MS, describeAnswering, nodesOf, type Servers, STARTING_MS, unready, withSystem } from './leaders.ts';
 
 export interface Replacement {
   readonly root: string;
@@ -49,7 +49,7 @@ export async function replaceNode(asked: Replacement): Promise<{ servers: string
   await patiently(ELECTIONS_MS, async () => {
     const nodes = await nodesOf(cluster, servers.filter((url) => url !== freshUrl).join() || freshUrl);
     if (nodes.answering.some(({ name }) => name === nodeName(lost))) throw refused('it still answers; stop it first');
-    if (nodes.leader === null) throw unready(`it has no leader, and ${attendance(nodes)}`);
+    if (nodes.leader === null) throw unready(`it has no leader, and ${describeAnswering(nodes)}`);
     if (!isPeer(nodes) && !before.servers?.includes(lostUrl) && !before.servers?.includes(freshUrl)) {
       throw refused(`the nodes are ${nodes.replicas.map(({ node }) => node).join(', ')}`);
     }

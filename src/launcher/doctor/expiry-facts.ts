@@ -50,7 +50,7 @@ export async function certificateFacts(
 const aheadOf = (life: { from: number; to: number } | undefined, days: number): number =>
   Math.min(days * DAY_MS, life === undefined ? Number.POSITIVE_INFINITY : (life.to - life.from) * LEAST_LEFT);
 
-function wordsOf(expiresAt: number, aheadMs: number): string {
+function describeExpiry(expiresAt: number, aheadMs: number): string {
   const leftMs = expiresAt - Date.now();
   if (leftMs <= 0) return `expired at ${dateOf(expiresAt)}`;
   return `${leftMs < aheadMs ? 'expires at' : 'valid until'} ${dateOf(expiresAt)}`;
@@ -61,7 +61,7 @@ function authorityFact(path: string, days: number): Fact {
   const life = lifeOf(path);
   if (life === undefined) return fact(name, false, null, `${path} has no certificate`);
   const aheadMs = aheadOf(life, days);
-  return fact(name, life.to - Date.now() >= aheadMs, { expiresAt: dateOf(life.to) }, wordsOf(life.to, aheadMs));
+  return fact(name, life.to - Date.now() >= aheadMs, { expiresAt: dateOf(life.to) }, describeExpiry(life.to, aheadMs));
 }
 
 function servedFacts(name: string, served: readonly ServedCertificate[], aheadMs: number): Fact[] {
@@ -73,6 +73,7 @@ function servedFacts(name: string, served: readonly ServedCertificate[], aheadMs
     return [fact(name, null, value, 'unknown: this version of nats-server does not report it')];
   }
   const nodes = served.some(({ to }) => to === 'routes') ? [...new Set(due.map(({ node }) => node))] : [];
-  const words = wordsOf(Math.min(...ends), aheadMs) + (nodes.length > 0 ? `; to renew: ${nodes.join(', ')}` : '');
+  const words =
+    describeExpiry(Math.min(...ends), aheadMs) + (nodes.length > 0 ? `; to renew: ${nodes.join(', ')}` : '');
   return [fact(name, due.length === 0, value, words)];
 }

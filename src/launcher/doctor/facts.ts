@@ -18,13 +18,13 @@ import { accountsOf, type MeshKeys, meshKeys } from '../../services/local/auth-s
 import { portsOf } from '../../services/local/broker.ts';
 import { credsPath, mint } from '../../services/local/mint.ts';
 import { isStopped, knownProcesses, unrecordedProcesses } from '../../services/local/process-record.ts';
-import { lookAt } from '../../services/local/processes.ts';
+import { inspectProcess } from '../../services/local/processes.ts';
 import { holderNow } from '../../services/local/reservation.ts';
 import { brokerUrl, isStandby, readSettings, trustOf } from '../../services/local/saved-settings.ts';
 import { connectOnce } from '../../services/nats/connection/connect.ts';
-import { parseDriverError, whyOf, wordsOfFailure } from '../../services/nats/connection/driver-errors.ts';
+import { describeFailure, parseDriverError, whyOf } from '../../services/nats/connection/driver-errors.ts';
 import { requestOnRail } from '../../services/nats/rails/rail-client.ts';
-import { lookAtLease, lookAtPlane } from '../../services/nats/rails/serving-probe.ts';
+import { probeLease, probePlane } from '../../services/nats/rails/serving-probe.ts';
 import { owedQuery, owedSchema } from '../../services/nats/streams/entries.ts';
 import { isLeaderless } from '../../services/nats/streams/leaderless.ts';
 import { brokerOfRoot } from '../broker-of-root.ts';
@@ -89,9 +89,9 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
     if (isManaged(options, settings)) {
       const operator = () => open({ address: address ?? '', tls, keys, space, profile: 'operator' });
       facts.push(...processFacts(options, 'manager').slice(0, 1));
-      facts.push(...(canAsk ? await managerFacts(options, opened, operator) : unasked(MANAGER_FACTS)));
+      facts.push(...(canAsk ? await managerFacts(options, opened, operator) : unknownFacts(MANAGER_FACTS)));
     }
-    facts.push(...(canAsk ? await planeFacts(options, opened) : unasked(PLANE_FACTS)));
+    facts.push(...(canAsk ? await planeFacts(options, opened) : unknownFacts(PLANE_FACTS)));
     const dial = (credential: Credential) =>
       connectOnce({ url: address ?? '', name: 'doctor', timeoutMs: ASK_MS, credential, ...(tls && { tls }) });
     facts.push(
@@ -212,7 +212,7 @@ function processFacts({ root, space }: FactOptions, what: RecordedProcess): Fact
 }
 
 function standsBy(pid: number): boolean {
-  const seen = lookAt(pid);
+  const seen = inspectProcess(pid);
   return seen.kind === 'alive' && seen.argv?.includes('--standby') === true;
 }
 
@@ -229,12 +229,12 @@ const PLANE_FACTS = [
   'delivery.invalid',
 ] as const;
 const MANAGER_FACTS = ['manager.lease', 'manager.rail'] as const;
-const unasked = (names: readonly string[]): Fact[] =>
+const unknownFacts = (names: readonly string[]): Fact[] =>
   names.map((name) => fact(name, null, null, 'unknown: the broker does not answer'));
 
 async function planeFacts(options: FactOptions, { connection, publicKey = '' }: Opened): Promise<Fact[]> {
   const { space, numbers } = options;
-  const plane = await lookAtPlane({ connection, publicKey, space, principal: PRINCIPAL, timeoutMs: ASK_MS });
+  const plane = await probePlane({ connection, publicKey, space, principal: PRINCIPAL, timeoutMs: ASK_MS });
   return [
     leaseFact('delivery.lease', plane.lease, numbers.leaseTtlMs),
     plane.responder === undefined
@@ -264,7 +264,7 @@ async function managerFacts(
   { connection, publicKey = '' }: Opened,
   operator: () => Promise<Opened | string>,
 ): Promise<Fact[]> {
-  const lease = await lookAtLease({ connection, publicKey, space, timeoutMs: ASK_MS, whose: 'manager' });
+  const lease = await probeLease({ connection, publicKey, space, timeoutMs: ASK_MS, whose: 'manager' });
   const opened = await operator();
   if (typeof opened === 'string') {
     return [leaseFact('manager.lease', lease, MANAGER_TTL_MS), fact('manager.rail', null, null, `unknown: ${opened}`)];
@@ -289,7 +289,7 @@ async function railFact(
     await requestOnRail({ connection, ...request, principal: PRINCIPAL, timeoutMs: ASK_MS });
     return fact(name, true, rail, `${rail} answers`);
   } catch (error) {
-    return fact(name, false, null, `no answer on ${rail}: ${wordsOfFailure({ kind: parseDriverError(error).kind })}`);
+    return fact(name, false, null, `no answer on ${rail}: ${describeFailure({ kind: parseDriverError(error).kind })}`);
   }
 }
 

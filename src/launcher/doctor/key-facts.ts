@@ -8,7 +8,7 @@ import { ACCOUNT_JWT_LIMIT, roomIn } from '../../services/local/account-jwt.ts';
 import { type Fact, fact } from './fact.ts';
 
 /** Beyond this share of the limit, it is time to make room. */
-const MOST_USED = 0.8;
+const WARN_SHARE = 0.8;
 
 /** @param asked.connection With the permissions of a manager. */
 export function keyFacts(asked: (KeyringOptions & { connection: NatsConnection }) | undefined): Promise<Fact[]> {
@@ -28,7 +28,7 @@ async function roomFact(name: string, ring: Keyring): Promise<Fact> {
   const { space: keys } = await ring.keys();
   const [revocations, used] = [Object.keys(keys.revoked).length, 1 - roomIn(keys) / ACCOUNT_JWT_LIMIT];
   const value = { revocations, signingKeys: keys.signingKeys.length, percent: Math.floor(used * 100) };
-  return fact(name, used < MOST_USED, value, `${revocations} kept, ${value.percent} % of what the broker takes`);
+  return fact(name, used < WARN_SHARE, value, `${revocations} kept, ${value.percent} % of what the broker takes`);
 }
 
 /** How many revocations and dropped keys of the workspace a server lacks; undefined if none says what it has. */

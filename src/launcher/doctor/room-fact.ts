@@ -1,7 +1,7 @@
 /** The check `store.space`: whether the store has room for posts, and for how long. */
 import { describeError } from '../../domain/errors/catalogue.ts';
 import { sizeText } from '../../domain/sizes.ts';
-import { defaultReserve, takenNow, wordsOfRoom } from '../../domain/storage/room.ts';
+import { defaultReserve, describeRoom, takenNow } from '../../domain/storage/room.ts';
 import { type StorageAccess, withStorage } from '../../services/storage/link.ts';
 import { diskOf, type Measurement, StoreLimit } from '../../services/storage/store-limit.ts';
 import { type Fact, type FactOptions, fact } from './fact.ts';
@@ -41,7 +41,7 @@ export function judgeRoom({ use, room, limits, chat }: Measurement) {
       ? `${stored}; the broker's disks cannot be seen from here${room === undefined ? ', and no --max-store is set' : ''}`
       : `${stored}; ${sizeText(disk.free)} free, ${sizeText(reserve ?? 0)} of it in reserve`;
   if (room === undefined) return { ok: true, value, words: figures };
-  if (room.level !== 'ok') return { ok: false, value, words: `${wordsOfRoom(room)} (${figures})` };
+  if (room.level !== 'ok') return { ok: false, value, words: `${describeRoom(room)} (${figures})` };
   // While posts are being copied, the room is renewed in a moment.
   const isStuck = takenNow(chat) < use.maxPayload && Date.now() - Date.parse(chat.state.last_ts) > 5_000;
   const stuck = `posts are refused until a delivery daemon has fanned out the earlier ones and a manager, or "cotal doctor --fix", has renewed the limit (${figures})`;

@@ -10,7 +10,7 @@ import { brokerUrl, trustOf } from '../../services/local/saved-settings.ts';
 import { connectOnce } from '../../services/nats/connection/connect.ts';
 import { whyOf } from '../../services/nats/connection/driver-errors.ts';
 import { greetingOf } from '../../services/nats/connection/greeting.ts';
-import { lookAtLease } from '../../services/nats/rails/serving-probe.ts';
+import { probeLease } from '../../services/nats/rails/serving-probe.ts';
 import { findCredential } from '../credentials.ts';
 import { certificateFacts, credentialFact, LEAST_LEFT } from './expiry-facts.ts';
 import { type Fact, type FactOptions, fact } from './fact.ts';
@@ -39,7 +39,7 @@ export async function standbyFacts(
     const { connection } = opened;
     const [url, version] = [brokerUrl(settings), connection.info?.version];
     try {
-      const lease = await lookAtLease({ ...opened, space, timeoutMs: ASK_MS, whose: 'delivery' });
+      const lease = await probeLease({ ...opened, space, timeoutMs: ASK_MS, whose: 'delivery' });
       return [
         fact('broker.answers', true, { url, version }, `answers at ${url} (${version})`),
         leaseFact('delivery.lease', lease, numbers.leaseTtlMs),

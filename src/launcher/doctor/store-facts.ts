@@ -39,14 +39,14 @@ export async function writesFact(of: {
     const { stopped } = health;
     const takes = (stream: string): boolean => stopped.every(({ store }) => store !== stream);
     const value = { chat: takes(chat), inbox: takes(inbox), dlv: takes(dlv), stopped };
-    if (stopped.length > 0) return fact(name, false, value, `stopped: ${wordsOfStopped(stopped)}`);
+    if (stopped.length > 0) return fact(name, false, value, `stopped: ${describeStopped(stopped)}`);
     return fact(name, true, value, `${chat}, ${inbox}, ${dlv} and all other streams accept writes`);
   } finally {
     await opened.connection.close();
   }
 }
 
-export const wordsOfStopped = (stopped: readonly StoppedStore[]): string =>
+export const describeStopped = (stopped: readonly StoppedStore[]): string =>
   stopped.map(({ store, why }) => `${store} (${why})`).join(', ');
 
 /** Compares the store with what `cotal up` would create from the saved settings. Changes nothing. */
@@ -77,7 +77,7 @@ export async function layoutFact(of: {
 }
 
 /** How long the check fails after posts were discarded. The daemon reports the loss forever. */
-const DISCARD_NEWS_MS = 24 * 3_600_000;
+const DISCARD_REPORT_MS = 24 * 3_600_000;
 
 /**
  * Asks the daemon for posts that were not copied, because a member's quota was reached, the stream discarded them
@@ -159,5 +159,5 @@ function discardedFact(name: string, discarded: Discarded | undefined): Fact {
   const { count, firstSeq, lastSeq, last } = discarded;
   const when = new Date(last).toISOString();
   const words = `${count} posts from ${firstSeq} to ${lastSeq} were discarded before they were fanned out, the last one at ${when}`;
-  return fact(name, Date.now() - last > DISCARD_NEWS_MS, discarded, words);
+  return fact(name, Date.now() - last > DISCARD_REPORT_MS, discarded, words);
 }

@@ -27,7 +27,7 @@ export const keepLosses = (workspace: Workspace, losses: Losses): void =>
   writeAtomic(lossesPath(workspace), `${JSON.stringify(losses, undefined, 2)}\n`, SECRET_FILE, SECRET_FOLDER);
 
 /** How long the check fails after a loss. */
-const NEWS_MS = 24 * 3_600_000;
+const REPORT_FOR_MS = 24 * 3_600_000;
 
 /** `store.content`: whether something has to be rebuilt. `store.lost`: what a rebuild could not bring back. */
 export async function lossFacts(workspace: Workspace, access: StoreAccess | undefined): Promise<Fact[]> {
@@ -44,7 +44,7 @@ export async function lossFacts(workspace: Workspace, access: StoreAccess | unde
     }),
     await check('store.lost', 'no loss was recorded in the last 24 hours', async () =>
       readLosses(workspace)
-        .lost.filter(({ at }) => Date.now() - at <= NEWS_MS)
+        .lost.filter(({ at }) => Date.now() - at <= REPORT_FOR_MS)
         .map(({ part, what, at }) => `with ${part} (${new Date(at).toISOString()}): ${what}`),
     ),
   ];

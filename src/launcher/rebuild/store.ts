@@ -20,7 +20,7 @@ import { bucketStream, buckets, keySubject, readMemberRowKey } from '../../domai
 import type { Credential } from '../../services/credential.ts';
 import type { MeshKeys } from '../../services/local/auth-store.ts';
 import { mint } from '../../services/local/mint.ts';
-import { STREAM_NOT_FOUND, wordsOfFailure } from '../../services/nats/connection/driver-errors.ts';
+import { describeFailure, STREAM_NOT_FOUND } from '../../services/nats/connection/driver-errors.ts';
 import { GatedBroker } from '../../services/nats/connection/gated-broker.ts';
 import { natsRows } from '../../services/nats/rows/stored-rows.ts';
 import { natsCopies } from '../../services/nats/streams/copies.ts';
@@ -42,7 +42,7 @@ export interface StoreAccess {
 /** @throws Plane3Error `up.store-unread` for any other outcome than `kinds`: nothing is concluded from silence. */
 export function must<T extends { kind: string }, K extends T['kind']>(outcome: T, ...kinds: K[]): T & { kind: K } {
   if (kinds.includes(outcome.kind as K)) return outcome as T & { kind: K };
-  throw new Plane3Error('up.store-unread', { reason: wordsOfFailure(outcome) });
+  throw new Plane3Error('up.store-unread', { reason: describeFailure(outcome) });
 }
 
 export async function withStore<T>(access: StoreAccess, work: (store: Store) => Promise<T>): Promise<T> {

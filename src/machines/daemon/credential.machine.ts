@@ -19,10 +19,10 @@ import {
   type Answered,
   failed,
   isWanted,
-  landed,
   type Reload,
   type ReloadAnswer,
   type Settled,
+  succeeded,
   unwanted,
 } from '../../domain/daemon/reload.ts';
 import { backOff } from '../../domain/pacing.ts';
@@ -166,7 +166,7 @@ const settle = <E>(settled: (seen: Seen<E>) => Settled) =>
     { type: 'answer', params: settled },
     { type: 'keepLeft', params: settled },
   ] as const;
-const land = settle<{ fingerprint: string }>(({ context, event }) => landed(context, event.fingerprint));
+const land = settle<{ fingerprint: string }>(({ context, event }) => succeeded(context, event.fingerprint));
 const refuse = settle<{ fingerprint: string }>(({ context, event }) => unwanted(context, event.fingerprint));
 /** The flight found no renewal: log it and tell everyone who waited why. Only regular checks count as failures. */
 const fail = <E>(why: (event: E) => string, answer: (event: E) => ReloadAnswer) => {

@@ -14,7 +14,7 @@
  * When the whole `up` stops, this actor is stopped and the shared stop ends the process.
  */
 import { assign, raise, sendParent, setup } from 'xstate';
-import { isAskedFor } from '../../domain/launcher/restart.ts';
+import { isIntendedExit } from '../../domain/launcher/restart.ts';
 import {
   answerOf,
   callbackEffect,
@@ -116,7 +116,7 @@ const child = setup({
     tellRetry: (_, _facts: { reason: string; waitMs: number }) => {},
   },
   guards: {
-    isWanted: ({ context: { code, signal } }, { asked }: { asked: boolean }) => isAskedFor({ code, signal, asked }),
+    isWanted: ({ context: { code, signal } }, { asked }: { asked: boolean }) => isIntendedExit({ code, signal, asked }),
     isOwn: ({ context }) => context.isOwn,
     isUnderWay: (_, { end }: StopOutcome) => end === 'held',
     isOver: (_, { end }: StopOutcome) => end === 'stopped' || end === 'absent',

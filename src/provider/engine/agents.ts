@@ -34,7 +34,7 @@ const byName = (engine: Engine, workspace: string, name: string) =>
  * Why an existing name cannot be registered here. The code tells whether its agent is already here, on another node or
  * under another provider.
  */
-function standsInTheWay(row: Row, at: ProviderAt): FrameErrorCode {
+function conflictCodeOf(row: Row, at: ProviderAt): FrameErrorCode {
   if (textIn(row, 'location_node_id') !== at.node) return 'agent_location_conflict';
   return textIn(row, 'provider_name') === at.provider ? 'agent_already_exists' : 'agent_provider_conflict';
 }
@@ -45,7 +45,7 @@ export async function registerAgent(
   { name, joinGeneral, ...session }: AgentSession & { readonly name: string; readonly joinGeneral: boolean },
 ): Promise<AgentOutcome> {
   const [existing] = await byName(engine, at.workspace, name);
-  if (existing !== undefined) return refused(standsInTheWay(existing, at));
+  if (existing !== undefined) return refused(conflictCodeOf(existing, at));
   const agent = engine.newId('agent');
   const token = newToken('at_live');
   const now = seconds(engine);
@@ -85,7 +85,7 @@ export async function registerAgent(
   } catch (error) {
     if (!isConflict(error)) throw error;
     const [winner] = await byName(engine, at.workspace, name);
-    return refused(winner === undefined ? 'agent_already_exists' : standsInTheWay(winner, at));
+    return refused(winner === undefined ? 'agent_already_exists' : conflictCodeOf(winner, at));
   }
   return { outcome: 'done', agent, name, token };
 }

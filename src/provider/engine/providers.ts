@@ -71,7 +71,7 @@ const beforeOf = (row: Row | undefined): ProviderBefore | undefined =>
     lastHeartbeatAt: numberIn(row, 'last_heartbeat_at') ?? null,
   };
 
-export interface Registration extends Instanced {
+export interface Registration extends ProviderInstance {
   readonly advertised: readonly AdvertisedCapability[];
   readonly verdicts: CapabilityVerdicts;
   readonly maxAgents: number;
@@ -134,7 +134,7 @@ export const registeredRow = (
   lastHeartbeatAt: seconds(engine),
 });
 
-const actionsOf = (at: Instanced, actions: readonly AdvertisedCapability[]): readonly Statement[] => [
+const actionsOf = (at: ProviderInstance, actions: readonly AdvertisedCapability[]): readonly Statement[] => [
   sql(
     `DELETE FROM actions WHERE workspace_id = ? AND node_id = ? AND provider_name = ? AND ${holds}`,
     at.workspace,
@@ -161,7 +161,7 @@ const actionsOf = (at: Instanced, actions: readonly AdvertisedCapability[]): rea
 
 /** Condition: the row still has that instance. */
 const holds = `EXISTS (SELECT 1 FROM node_providers WHERE ${here} AND instance_id = ?)`;
-const instanceOf = (at: Instanced) => [at.workspace, at.node, at.provider, at.instance];
+const instanceOf = (at: ProviderInstance) => [at.workspace, at.node, at.provider, at.instance];
 
 /** A node is online while one of its providers is. Its counts are their sums; its load and time are their highest. */
 const aggregateOf = ({ workspace, node }: ProviderAt): Statement =>
@@ -177,12 +177,12 @@ const aggregateOf = ({ workspace, node }: ProviderAt): Statement =>
     node,
   );
 
-export interface Instanced extends ProviderAt {
+export interface ProviderInstance extends ProviderAt {
   readonly instance: string;
 }
 
 /** Stores the state from an accepted heartbeat. Changes nothing if the row belongs to another instance. */
-export async function projectHeartbeat(engine: Engine, at: Instanced, projection: Projection): Promise<void> {
+export async function projectHeartbeat(engine: Engine, at: ProviderInstance, projection: Projection): Promise<void> {
   await engine.storage.batch([
     sql(
       `UPDATE node_providers SET status = 'online', handlers_live = ?, load = ?, active_agents = ?, last_heartbeat_at = ?
@@ -205,7 +205,7 @@ export async function projectHeartbeat(engine: Engine, at: Instanced, projection
  * Invocations that were dispatched to it become pending again. Names, locations, bindings, cursors and times do not
  * change.
  */
-export async function disconnectProvider(engine: Engine, at: Instanced): Promise<void> {
+export async function disconnectProvider(engine: Engine, at: ProviderInstance): Promise<void> {
   const ours = [at.workspace, at.node, at.provider, at.instance];
   const gone = `EXISTS (SELECT 1 FROM node_providers WHERE ${here} AND instance_id = ? AND status = 'offline')`;
   await engine.storage.batch([
@@ -242,7 +242,7 @@ export async function disconnectProvider(engine: Engine, at: Instanced): Promise
  */
 export async function restoreProvider(
   engine: Engine,
-  at: Instanced,
+  at: ProviderInstance,
   {
     instance,
     before,

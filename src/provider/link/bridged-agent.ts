@@ -31,7 +31,7 @@ export interface Waiting extends Held {
 /** Settled messages that are remembered for each agent: more than a socket's window of unacknowledged frames. */
 const REMEMBERED = 4_000;
 /** How many of an agent's entries are checked at a time, oldest first. */
-const LOOKED_FOR = 64;
+const CHECK_BATCH = 64;
 
 /** One hosted agent's entries. If `keep` cannot write the marks it throws, and the next call tries again. */
 export class BridgedAgent {
@@ -76,7 +76,7 @@ export class BridgedAgent {
   /** The entries to check next, oldest first. */
   oldest(): readonly Waiting[] {
     for (const [msgId, { ended }] of this.waiting) if (ended.aborted) this.waiting.delete(msgId);
-    return [...this.waiting].slice(0, LOOKED_FOR).flatMap(([msgId, delivery]) => {
+    return [...this.waiting].slice(0, CHECK_BATCH).flatMap(([msgId, delivery]) => {
       const entry = this.entryOf(msgId);
       return entry === undefined ? [] : [{ ...entry, delivery }];
     });

@@ -11,7 +11,7 @@ export type LinkState =
   | 'Refused'
   | 'Stopped';
 
-export interface Told extends Failure {
+export interface TimedFailure extends Failure {
   /** In milliseconds of wall-clock time, like all times in this file. */
   readonly at: number;
 }
@@ -26,8 +26,8 @@ export interface LinkHealth {
   readonly attempt: number;
   readonly nextRetryAt: number | null;
   /** The current failure and the one before it. `lastError` is null in Ready, unless the last inventory was refused. */
-  readonly lastError: Told | null;
-  readonly previousError: Told | null;
+  readonly lastError: TimedFailure | null;
+  readonly previousError: TimedFailure | null;
   readonly provider: string;
   readonly instanceId: string;
   readonly node: string;

@@ -9,7 +9,7 @@ import type { Failure, LinkEnd } from '../../machines/provider/provider-link.mac
 import type { Journal } from '../../services/ports.ts';
 import { Tally } from '../../services/tally.ts';
 import { bindLink } from './bind-link.ts';
-import { type LinkHealth, stateOf, type Told } from './health.ts';
+import { type LinkHealth, stateOf, type TimedFailure } from './health.ts';
 import type { Deliveries, Dialer, Directory, TokenSource } from './ports.ts';
 import { Roster } from './roster.ts';
 import type { Session, SessionSetting } from './session.ts';
@@ -46,7 +46,7 @@ export function startLink(options: LinkOptions): ProviderLink {
   let moved: { state: LinkHealth['state']; since: number } = { state: 'Disconnected', since: Date.now() };
   let opened: number | null = null;
   let proved: { inventories: number; at: number | null } = { inventories: 0, at: null };
-  let errors: { last: Told | null; previous: Told | null } = { last: null, previous: null };
+  let errors: { last: TimedFailure | null; previous: TimedFailure | null } = { last: null, previous: null };
   let nextRetryAt: number | null = null;
   let failure: unknown;
 

@@ -5,11 +5,11 @@
 import { CursorLedger, type CursorOf } from '../../domain/provider/cursor-ledger.ts';
 import {
   ackFrame,
-  type HeardDeliver,
-  type HeardError,
   heartbeatFrame,
   judgeRegisterReply,
   type NodeFacts,
+  type ReceivedDeliver,
+  type ReceivedError,
   readServerFrame,
   registerRequest,
 } from '../../domain/provider/link-frames.ts';
@@ -29,7 +29,7 @@ export interface SessionSetting {
   readonly surfaced: Map<string, number>;
 }
 
-type Answered = { readonly ok: true; readonly data: unknown } | ({ readonly ok: false } & HeardError);
+type Answered = { readonly ok: true; readonly data: unknown } | ({ readonly ok: false } & ReceivedError);
 type Pending = (answer: Answered) => void;
 type Tell = (fact: SocketFact | WriteFailed) => void;
 
@@ -152,7 +152,7 @@ export class Session {
     this.#tell({ type: 'reply.came' });
   }
 
-  #deliver(frame: HeardDeliver): void {
+  #deliver(frame: ReceivedDeliver): void {
     const { tally, deliveries, surfaced } = this.#setting;
     const { agent_id: agentId, agent, seq } = frame;
     const offered = this.ledger.offer(agentId, seq);
@@ -200,4 +200,4 @@ export class Session {
   }
 }
 
-const answered = ({ code, message, guidanceMs }: HeardError) => ({ code, message, guidanceMs });
+const answered = ({ code, message, guidanceMs }: ReceivedError) => ({ code, message, guidanceMs });

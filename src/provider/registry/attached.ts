@@ -22,7 +22,7 @@ import { Window } from './window.ts';
 
 type SocketSnapshot = SnapshotFrom<typeof providerSocketMachine>;
 
-interface Keepers {
+interface AttachedDependencies {
   readonly records: NodeRecords;
   readonly look: Look | undefined;
 }
@@ -48,7 +48,12 @@ export class Attached {
   #dialect: Dialect;
   readonly #look: Look | undefined;
 
-  private constructor(socket: NodeSocket, record: SocketRecord, window: Window, { records, look }: Keepers) {
+  private constructor(
+    socket: NodeSocket,
+    record: SocketRecord,
+    window: Window,
+    { records, look }: AttachedDependencies,
+  ) {
     this.socket = socket;
     this.#look = look;
     this.window = window;
@@ -60,7 +65,7 @@ export class Attached {
   }
 
   /** Creates the state of a socket that was just accepted. */
-  static open(socket: NodeSocket, input: SocketInput, keepers: Keepers): Attached {
+  static open(socket: NodeSocket, input: SocketInput, keepers: AttachedDependencies): Attached {
     const [snapshot] = initialTransition(providerSocketMachine, input);
     const { value, context } = snapshot;
     const record: SocketRecord = { v: 1, value, context, lastSeen: input.openedAt, projection: null };
@@ -71,7 +76,7 @@ export class Attached {
   }
 
   /** Restores a socket that outlived its node's memory, from the socket's attachment. Its window must be read again. */
-  static restore(socket: NodeSocket, keepers: Keepers): Attached | undefined {
+  static restore(socket: NodeSocket, keepers: AttachedDependencies): Attached | undefined {
     const record = socket.readRecord();
     return record?.v === 1 ? new Attached(socket, record, Window.forgotten(), keepers) : undefined;
   }

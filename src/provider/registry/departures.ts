@@ -70,7 +70,7 @@ export const lateKey = ({ connection, provider }: Pick<Owed, 'connection' | 'pro
   `${connection} ${provider}`;
 
 /** After a reset there are no close events: a binding in the table without an attached socket has departed. */
-export function departMissing(node: NodeState): void {
+export function closeOrphanedBindings(node: NodeState): void {
   for (const binding of node.records.bindings()) {
     const attached = node.sockets.get(binding.connection);
     if (attached?.provider?.name === binding.provider) continue;

@@ -2,7 +2,7 @@
  * Counts the frames of one socket that wait in the node's queue (rule 2). Answers are counted apart from requests: a
  * peer may answer everything that it was sent at once, which is a window and one more frame for each agent.
  */
-import { type ClientFrame, MOST_AGENTS } from '../../domain/provider/frames.ts';
+import { type ClientFrame, MAX_AGENTS } from '../../domain/provider/frames.ts';
 import type { ProviderLimits } from '../../domain/provider/limits.ts';
 
 export class Inbound {
@@ -14,7 +14,7 @@ export class Inbound {
     const isAnswer = type === 'delivery.ack' || type === 'action.result';
     const waiting = isAnswer ? this.#answers : this.#requests;
     // Twice, because answers to what the last connection was sent may come too.
-    const mostFrames = isAnswer ? 2 * (limits.windowFrames + MOST_AGENTS) : limits.queueFrames;
+    const mostFrames = isAnswer ? 2 * (limits.windowFrames + MAX_AGENTS) : limits.queueFrames;
     const mostBytes = limits.queueBytes + (isAnswer ? limits.windowBytes : 0);
     if (waiting.frames >= mostFrames || waiting.bytes + bytes > mostBytes) return undefined;
     waiting.frames += 1;

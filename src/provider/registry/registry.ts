@@ -11,7 +11,7 @@ import type { ProviderId } from '../../domain/provider/names.ts';
 import type { SendableFrame } from '../../domain/provider/server-frames.ts';
 import { takeAcks, takeResult } from './answers.ts';
 import { Attached } from './attached.ts';
-import { departMissing, leave, settleOwed } from './departures.ts';
+import { closeOrphanedBindings, leave, settleOwed } from './departures.ts';
 import {
   agentDeregister,
   agentRecover,
@@ -61,12 +61,12 @@ export class NodeRegistry {
     if (attached === undefined || attached.isGone) return;
     const arrival = node.policy.arrival(attached, data, node.limits);
     if (arrival.outcome === 'refused') return node.refuse(attached, arrival.id, arrival.code, arrival.message);
-    if (arrival.outcome === 'too_big') return this.#expel(attached, 'socket.closed', 'too_big');
+    if (arrival.outcome === 'too_big') return this.#closeSocket(attached, 'socket.closed', 'too_big');
     attached.seen(node.host.now());
     const { frame } = arrival;
     if (isQuiet(node, attached, frame)) return;
     const handled = attached.inbound.admit(frame, (data as string).length, node.limits);
-    if (handled === undefined) return this.#expel(attached, 'queue.overflowed', 'overloaded');
+    if (handled === undefined) return this.#closeSocket(attached, 'queue.overflowed', 'overloaded');
     if (frame.type === 'node.register') attached.step({ type: 'register.asked', at: node.host.now() });
     const provider = node.policy.providerNameForConnection(attached);
     if (frame.type === 'delivery.ack') {
@@ -112,7 +112,7 @@ export class NodeRegistry {
   /** Closes every socket and records the departures. */
   async closeAll(reason: 'revoked' | 'shutting_down'): Promise<void> {
     for (const attached of [...this.#node.sockets.values()])
-      if (!attached.isGone) this.#expel(attached, 'socket.closed', reason);
+      if (!attached.isGone) this.#closeSocket(attached, 'socket.closed', reason);
     await this.#node.queue.push(() => settleOwed(this.#node));
   }
 
@@ -122,7 +122,7 @@ export class NodeRegistry {
   }
 
   /** Closes a socket from our side. */
-  #expel(attached: Attached, type: 'socket.closed' | 'queue.overflowed', reason: keyof typeof closeCodes): void {
+  #closeSocket(attached: Attached, type: 'socket.closed' | 'queue.overflowed', reason: keyof typeof closeCodes): void {
     const node = this.#node;
     if (type === 'queue.overflowed') node.journal.tell('socket.overloaded', node.names(attached));
     leave(node, attached, { type, at: node.host.now() });
@@ -143,7 +143,7 @@ export class NodeRegistry {
   /** After hibernation or a reset: records missing connections as departed, and sets the alarm if it is needed. */
   #wake(): void {
     const node = this.#node;
-    departMissing(node);
+    closeOrphanedBindings(node);
     const owed = node.records.owed().length;
     if (owed === 0 && node.sockets.size === 0) return;
     node.journal.tell('object.woke', { node: node.host.node, sockets: node.sockets.size, owed });

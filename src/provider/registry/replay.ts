@@ -46,7 +46,7 @@ export function reading(node: NodeState, { ready, window }: Attached, agents = r
 }
 
 /** Acknowledgements that are stored in the same batch as the next page. */
-export interface Riding {
+export interface PiggybackedAcks {
   readonly statements: readonly Statement[];
   /** Receives their results before any frame of the page is written. */
   take(results: readonly (readonly Row[])[]): void;
@@ -56,7 +56,7 @@ export interface Riding {
  * Sends a page and stores acknowledgements in the same batch. Returns false if no page is due; the caller must then
  * store them separately. Rejects if the batch failed: then nothing was acknowledged.
  */
-export async function pageWith(node: NodeState, attached: Attached, riding: Riding): Promise<boolean> {
+export async function pageWith(node: NodeState, attached: Attached, riding: PiggybackedAcks): Promise<boolean> {
   const agents = reading(node, attached);
   const isDue = agents.length > 0 && agents.length <= node.limits.pageRows && attached.window.isKnown;
   if (!isDue || attached.provider === undefined || !isDeliverable(node, attached)) return false;
@@ -69,7 +69,7 @@ export async function page(
   node: NodeState,
   attached: Attached,
   agents: readonly string[],
-  riding?: Riding,
+  riding?: PiggybackedAcks,
 ): Promise<'more' | 'stopped'> {
   const provider = attached.provider;
   const isFenced = () => attached.provider?.name !== provider?.name || !isDeliverable(node, attached);

@@ -11,7 +11,7 @@ import type { ProviderAt } from '../engine/engine.ts';
 import { hasPending } from '../engine/invocations.ts';
 import { markStuck } from '../engine/stuck.ts';
 import type { Attached } from './attached.ts';
-import { departMissing, leave, settleOwed } from './departures.ts';
+import { closeOrphanedBindings, leave, settleOwed } from './departures.ts';
 import { sendInvocations } from './invoking.ts';
 import { readyUndeclared, withdraw } from './readiness.ts';
 import { mark, replay } from './replay.ts';
@@ -23,7 +23,7 @@ export async function sweep(node: NodeState): Promise<void> {
   node.reap({ type: 'alarm.fired', at: node.host.now() });
   try {
     for (const attached of [...node.sockets.values()]) examine(node, attached);
-    departMissing(node);
+    closeOrphanedBindings(node);
     await settleOwed(node);
     if (node.host.now() - node.records.retriedAt >= node.limits.retryMs) await retry(node);
     for (const attached of node.sockets.values()) {

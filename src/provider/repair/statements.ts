@@ -16,7 +16,7 @@ export type JudgedAt = number | null;
 const NOW = 'coalesce(?, unixepoch())';
 
 const POISONED = 'default';
-const RIGHTFUL = 'broker';
+const CORRECT_PROVIDER = 'broker';
 
 const isServing = (provider: string): string =>
   `EXISTS (SELECT 1 FROM node_providers p WHERE p.workspace_id = a.workspace_id AND p.node_id = n.id
@@ -30,7 +30,7 @@ const candidates = `agents a
   JOIN nodes n ON n.id = a.location_node_id AND n.workspace_id = a.workspace_id AND n.role = 'broker'
   JOIN agent_node_bindings b ON b.agent_id = a.id AND b.node_id = n.id AND b.status = 'active'
   WHERE a.provider_name = '${POISONED}' AND a.location_type = 'via_node' AND a.released_at IS NULL
-    AND ${isServing(RIGHTFUL)} AND NOT ${isServing(POISONED)}`;
+    AND ${isServing(CORRECT_PROVIDER)} AND NOT ${isServing(POISONED)}`;
 
 const active = `d.status IN ('queued', 'delivered')`;
 const among = (where: string, what = 'count(*)'): string =>
@@ -38,14 +38,14 @@ const among = (where: string, what = 'count(*)'): string =>
 const above = 'd.seq > a.delivery_ack_seq';
 
 /** The reported columns of an agent: only ids and numbers. The time is passed once. */
-const told = `a.id AS agent_id, a.workspace_id AS workspace_id, a.location_node_id AS node_id,
+const reportedColumns = `a.id AS agent_id, a.workspace_id AS workspace_id, a.location_node_id AS node_id,
   a.delivery_ack_seq AS cursor, ${among(above)} AS above, ${among(above, 'min(d.seq)')} AS lowest,
   ${among(above, 'max(d.seq)')} AS highest,
   ${among(`${above} AND d.expires_at IS NOT NULL AND d.expires_at <= ${NOW}`)} AS expired,
   ${among('d.seq <= a.delivery_ack_seq')} AS hidden`;
 
 export const survey = (now: JudgedAt): Statement =>
-  sql(`SELECT ${told} FROM ${candidates} ORDER BY a.workspace_id, a.id`, now, now, now);
+  sql(`SELECT ${reportedColumns} FROM ${candidates} ORDER BY a.workspace_id, a.id`, now, now, now);
 
 /** The repair's own tables. A snapshot's rows are written only once, and so is each kind of change to a row. */
 const makeTables: readonly Statement[] = [
@@ -162,7 +162,7 @@ const used = `(a.delivery_ack_seq <> s.delivery_ack_seq OR coalesce(a.last_seen_
 /** Reads the snapshot's rows with their current state: which run changed them, or why they were left alone. */
 export const state = (snapshot: string, now: JudgedAt): Statement =>
   sql(
-    `SELECT ${told}, a.provider_name AS provider, a.location_type AS location, a.released_at AS released_at,
+    `SELECT ${reportedColumns}, a.provider_name AS provider, a.location_type AS location, a.released_at AS released_at,
        s.node_id AS taken_node, s.delivery_ack_seq AS taken_cursor,
        (SELECT run_id FROM repair_changes c WHERE c.snapshot_id = s.snapshot_id AND c.agent_id = s.agent_id
           AND c.kind = 'applied') AS applied,
@@ -202,7 +202,7 @@ export const apply = (of: ApprovedRun): readonly Statement[] => [
     auditId('apply', of),
   ),
   sql(
-    `UPDATE agents SET provider_name = '${RIGHTFUL}' WHERE provider_name = '${POISONED}' AND id IN
+    `UPDATE agents SET provider_name = '${CORRECT_PROVIDER}' WHERE provider_name = '${POISONED}' AND id IN
        (SELECT agent_id FROM repair_changes WHERE snapshot_id = ? AND kind = 'applied' AND run_id = ?) AND ${isFirst}
      RETURNING id AS agent_id`,
     of.snapshot,
@@ -218,7 +218,7 @@ function changedBy(kind: 'applied' | 'restored'): string {
 
 /** Rows that were applied and not restored, and are still as the repair left them. */
 const asLeft = `repair_changes c JOIN repair_snapshots s ON s.snapshot_id = c.snapshot_id AND s.agent_id = c.agent_id
-  JOIN agents a ON a.id = c.agent_id AND a.provider_name = '${RIGHTFUL}' AND a.location_type = s.location_type
+  JOIN agents a ON a.id = c.agent_id AND a.provider_name = '${CORRECT_PROVIDER}' AND a.location_type = s.location_type
     AND a.location_node_id = s.node_id AND a.released_at IS NULL
   WHERE c.snapshot_id = ? AND c.kind = 'applied' AND NOT EXISTS (SELECT 1 FROM repair_changes r
     WHERE r.snapshot_id = c.snapshot_id AND r.agent_id = c.agent_id AND r.kind = 'restored')`;
@@ -241,7 +241,7 @@ export const rollBack = (of: ApprovedRun, includeUsed: boolean): readonly Statem
   sql(
     `UPDATE agents SET provider_name = (SELECT s.provider_name FROM repair_snapshots s
        WHERE s.snapshot_id = ? AND s.agent_id = agents.id)
-     WHERE provider_name = '${RIGHTFUL}' AND id IN
+     WHERE provider_name = '${CORRECT_PROVIDER}' AND id IN
        (SELECT agent_id FROM repair_changes WHERE snapshot_id = ? AND kind = 'restored' AND run_id = ?) AND ${isFirst}
      RETURNING id AS agent_id`,
     of.snapshot,

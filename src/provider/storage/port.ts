@@ -27,7 +27,7 @@ export interface Storage {
   batch(statements: readonly Statement[]): Promise<readonly (readonly Row[])[]>;
 }
 
-const MOST_PARAMETERS = 100;
+const MAX_PARAMETERS = 100;
 
 /** Builds a statement from its text with `?` placeholders and their values in order. */
 export const sql = (text: string, ...params: readonly Value[]): Statement => ({ sql: text, params });
@@ -37,8 +37,8 @@ export const listed = (values: readonly unknown[]): string => JSON.stringify(val
 
 export function assertParameters(statements: readonly Statement[]): void {
   for (const { params } of statements)
-    if (params.length > MOST_PARAMETERS)
-      throw new Plane3Error('storage.parameters', { count: params.length, most: MOST_PARAMETERS });
+    if (params.length > MAX_PARAMETERS)
+      throw new Plane3Error('storage.parameters', { count: params.length, most: MAX_PARAMETERS });
 }
 
 /** Classifies a database driver's error. */

@@ -5,7 +5,7 @@ import { type AclState, mayRead } from '../../domain/wire/rows.ts';
 import type { RoutingIndex } from '../../domain/writer/routing.ts';
 
 /** Names in one reply. The channels share them, and each has at least one. */
-const MOST_NAMES = 2_000;
+const MAX_NAMES = 2_000;
 
 export function channelMembers(
   index: Pick<RoutingIndex, 'memberships' | 'acl'>,
@@ -19,7 +19,7 @@ export function channelMembers(
     const [names, acl] = [others.get(channel), index.acl(member)];
     if (names && acl && memberKey(member) !== own && mayRead(acl, channel)) names.push(principalOf(member));
   }
-  const each = Math.ceil(MOST_NAMES / others.size);
+  const each = Math.ceil(MAX_NAMES / others.size);
   return {
     channels: [...others].map(([channel, names]) => ({
       channel,

@@ -9,7 +9,7 @@ import { buckets, keySubject, LEASE_KEY, streams } from '../../domain/wire/subje
 import { type Credential, fingerprintOf } from '../credential.ts';
 import { connectOnce, type Dial } from '../nats/connection/connect.ts';
 import { whyOf } from '../nats/connection/driver-errors.ts';
-import { GatedBroker, wordsOf } from '../nats/connection/gated-broker.ts';
+import { describeOutcome, GatedBroker } from '../nats/connection/gated-broker.ts';
 import type { Clock, Journal } from '../ports.ts';
 import type { CredentialServices } from './bind-credential.ts';
 import { PendingRequests } from './pending-requests.ts';
@@ -100,7 +100,7 @@ async function proveCredential(asked: {
       const entries = streams(space).inbox;
       const read = await broker.request(`$JS.API.DIRECT.GET.${entries}`, { last_by_subj: 'none' });
       if (read.kind === 'reply') return { kind: 'proved' };
-      return { kind: 'unproved', why: read.kind === 'denied' ? `it may not read ${entries}` : wordsOf(read) };
+      return { kind: 'unproved', why: read.kind === 'denied' ? `it may not read ${entries}` : describeOutcome(read) };
     } finally {
       await connection.close();
     }

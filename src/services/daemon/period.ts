@@ -58,7 +58,7 @@ export interface PeriodSetting {
 }
 
 /** What a period reports to the daemon. */
-export type PeriodNews =
+export type PeriodEvent =
   | { type: 'rows.changed'; members: string[] }
   | { type: 'members.owed'; members: string[] }
   | { type: 'review.asked'; member: string }
@@ -84,7 +84,7 @@ export class ServingPeriod {
   readonly pendingRequests = new PendingRequests<JoinAnswer | LeaveAnswer>();
   readonly ports: DeliveryPorts;
   readonly #setting: PeriodSetting;
-  readonly #tell: (news: PeriodNews) => void;
+  readonly #tell: (news: PeriodEvent) => void;
   readonly #reviews = new Reviews();
   readonly #revisions = new RevisionWaiters((channel) => this.index.classRevision(channel));
   readonly #invalid: InvalidPosts;
@@ -94,14 +94,14 @@ export class ServingPeriod {
   constructor(of: {
     ports: DeliveryPorts;
     setting: PeriodSetting;
-    tell: (news: PeriodNews) => void;
+    tell: (news: PeriodEvent) => void;
     unsettled?: Unsettled;
   }) {
     const { setting } = of;
     const bodies = new BodyCollector({ entries: of.ports.entries, journal: setting.journal });
     const ports = { ...of.ports, entries: bodies.entries };
     // Work that outlives the period must not ask anything of the next one.
-    const tell = (news: PeriodNews) => {
+    const tell = (news: PeriodEvent) => {
       if (!this.#isOver) of.tell(news);
     };
     this.ports = ports;

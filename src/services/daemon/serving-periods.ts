@@ -9,7 +9,7 @@ import { readStoreSize } from '../storage/store-size.ts';
 import type { Unsettled } from '../writer/fanout-work.ts';
 import { HOLDER } from './bind-daemon.ts';
 import type { DaemonRecord } from './daemon-record.ts';
-import { type PeriodNews, ServingPeriod } from './period.ts';
+import { type PeriodEvent, ServingPeriod } from './period.ts';
 import type { Handlers } from './rail-work.ts';
 import type { DaemonSetting } from './setting.ts';
 import type { Start } from './start.ts';
@@ -18,7 +18,7 @@ interface PeriodParts extends DaemonSetting {
   readonly start: Start;
   readonly fence: Fence;
   readonly record: DaemonRecord;
-  tell(news: PeriodNews): void;
+  tell(news: PeriodEvent): void;
 }
 
 export class ServingPeriods {

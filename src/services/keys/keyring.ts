@@ -13,8 +13,8 @@ import { type AccountJwt, readAccountJwt } from '../local/account-jwt.ts';
 import { accountsOf, changeSpace, type MeshKeys, meshKeys, type SpaceKeys } from '../local/auth-store.ts';
 import { mint } from '../local/mint.ts';
 import { connectOnce, type Dial } from '../nats/connection/connect.ts';
-import { whyOf, wordsOfFailure } from '../nats/connection/driver-errors.ts';
-import { scanAccount, toldOfCluster } from '../nats/system/account-scan.ts';
+import { describeFailure, whyOf } from '../nats/connection/driver-errors.ts';
+import { clusterInfoOf, scanAccount } from '../nats/system/account-scan.ts';
 import { lookUpAccount, pushAccounts } from '../nats/system/claims.ts';
 
 export interface KeyringOptions {
@@ -71,7 +71,7 @@ export function keyring({ root, space, dial }: KeyringOptions): Keyring {
       };
       const { keys: changed, answer } = await changeSpace({ root, space, held, change: how, push });
       if (answer.kind === 'accepted') return changed;
-      throw unsent(answer.kind === 'failed' ? wordsOfFailure(answer.failure) : answer.message);
+      throw unsent(answer.kind === 'failed' ? describeFailure(answer.failure) : answer.message);
     });
   let syncing: Promise<SpaceKeys> | undefined;
   return {
@@ -90,7 +90,7 @@ export function keyring({ root, space, dial }: KeyringOptions): Keyring {
       ),
     connected: () =>
       asking('observer', (connection, now, user) => {
-        const awaited = { urls: toldOfCluster(connection).urls, expected: [] };
+        const awaited = { urls: clusterInfoOf(connection).urls, expected: [] };
         const scan = new AccountScan(sweepNumbers, awaited, {
           subscriptions: false,
           read: ({ jwt = '' }) => readUserClaims(jwt),

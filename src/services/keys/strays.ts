@@ -12,11 +12,11 @@ import { ledgerKey, ledgerSchema } from '../../domain/manager/auth-rows.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
 import { buckets } from '../../domain/wire/subjects.ts';
 import { withRevoked } from '../local/auth-store.ts';
-import { wordsOfFailure } from '../nats/connection/driver-errors.ts';
+import { describeFailure } from '../nats/connection/driver-errors.ts';
 import { readGuardedRow } from '../nats/rows/rows.ts';
 import type { Keyring } from './keyring.ts';
 
-const READ_AT_ONCE = 64;
+const READ_CONCURRENCY = 64;
 
 export interface Ledger {
   readonly space: string;
@@ -32,13 +32,13 @@ export async function straysAmong(ledger: Ledger, credentials: readonly UserClai
     const key = ledgerKey(member.uid, claims.sub);
     const read = await readGuardedRow({ connection: ledger.connection(), bucket: buckets(ledger.space).auth, key });
     if (read.kind === 'failed')
-      throw new Plane3Error('agent.list', { what: key, reason: wordsOfFailure(read.failure) });
+      throw new Plane3Error('agent.list', { what: key, reason: describeFailure(read.failure) });
     return read.kind === 'absent' || shaped(ledgerSchema, readJson(read.data))?.state === 'revoked';
   };
   const strays: UserClaims[] = [];
   const distinct = [...new Map(credentials.map((claims) => [claims.sub, claims])).values()];
-  for (let from = 0; from < distinct.length; from += READ_AT_ONCE) {
-    const part = distinct.slice(from, from + READ_AT_ONCE);
+  for (let from = 0; from < distinct.length; from += READ_CONCURRENCY) {
+    const part = distinct.slice(from, from + READ_CONCURRENCY);
     const found = await Promise.all(part.map(isStray));
     strays.push(...part.filter((_, nth) => found[nth]));
   }
@@ -56,7 +56,11 @@ export const connectedAs = (keyring: Keyring, principal: string): Promise<UserCl
  * Revokes users for good, and makes sure that the servers know; they close the connections.
  * @param issuers Default: unknown, as for a stray, which may have credentials of several signing keys.
  */
-export async function shutOut(keyring: Keyring, users: readonly string[], issuers?: readonly string[]): Promise<void> {
+export async function revokeAndDisconnect(
+  keyring: Keyring,
+  users: readonly string[],
+  issuers?: readonly string[],
+): Promise<void> {
   await keyring.change((keys) => {
     const open = users.filter((user) => keys.revoked[user] !== FOR_GOOD);
     const issued = new Map(open.map((user) => [user, FOR_GOOD]));

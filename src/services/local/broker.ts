@@ -40,7 +40,7 @@ export type BrokerOutcome =
   /** The server ran but did not answer, and was killed. `why`: the error of the last attempt to connect. */
   | { kind: 'silent'; why: string; lastLines: string[] };
 
-const ASK_AGAIN_MS = 10;
+const RETRY_MS = 10;
 /**
  * How long the server may read its store. It listens only after that, which takes minutes for a large store, above all
  * after a crash. A server that is killed meanwhile starts over.
@@ -120,7 +120,7 @@ async function untilAnswered(
       }
     }
     if (performance.now() > deadline) return { kind: 'silent', why };
-    await pause(ASK_AGAIN_MS);
+    await pause(RETRY_MS);
   }
   return { kind: 'exited' };
 }

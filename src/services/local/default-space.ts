@@ -10,12 +10,12 @@ export function defaultSpace(root: string): string {
     entry.kind === 'mesh' && realFolder(entry.record.root) === realFolder(root) ? [entry.record.space] : [],
   );
   const known = [...spacesOf(root), ...recorded];
-  const [only, ...others] = new Set(known.length > 0 ? known : credited(root));
+  const [only, ...others] = new Set(known.length > 0 ? known : spacesWithCredentials(root));
   return only !== undefined && others.length === 0 ? only : 'main';
 }
 
 /** The spaces with a folder of credentials, which is all that a standby has of one. */
-const credited = (root: string): string[] =>
+const spacesWithCredentials = (root: string): string[] =>
   namesIn(cotalFolder(root)).flatMap((name) => {
     const [, key] = /^space\.([0-9a-f]+)$/.exec(name) ?? [];
     return key === undefined ? [] : Buffer.from(key, 'hex').toString('utf8');

@@ -6,7 +6,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { SECRET_FOLDER } from './files.ts';
 import { reserve } from './reservation.ts';
 
-const ASK_AGAIN_MS = 20;
+const RETRY_MS = 20;
 
 /**
  * Runs `work` while this process holds `<path>.lock`.
@@ -20,7 +20,7 @@ export async function withFileLock<T>(asked: { path: string; work: () => Promise
   let reservation = reserve(lock);
   while (reservation.kind === 'held') {
     if (performance.now() > deadline) throw new Plane3Error('file.locked', { path, pid: reservation.pid });
-    await pause(ASK_AGAIN_MS);
+    await pause(RETRY_MS);
     reservation = reserve(lock);
   }
   try {

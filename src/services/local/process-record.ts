@@ -23,7 +23,7 @@ import type { ProcessRecord } from '../ports.ts';
 import { defaultSpace } from './default-space.ts';
 import { readIfThere, writeAtomic } from './files.ts';
 import { searchRuns } from './process-search.ts';
-import { isCommandOf, lookAt, startOf } from './processes.ts';
+import { inspectProcess, isCommandOf, startOf } from './processes.ts';
 import { cotalFolder } from './workspace.ts';
 
 /** Identifies a process by workspace root, kind and space. */
@@ -87,7 +87,7 @@ function readVerified(name: ProcessName, path: string): RecordReading {
   if (text === undefined) return { kind: 'none' };
   const record = readRecord(text);
   if ('reason' in record) return { kind: 'stale', reason: record.reason, dead: false };
-  return judgeRecord(record, lookAt(record.pid), isCommandOf(name));
+  return judgeRecord(record, inspectProcess(record.pid), isCommandOf(name));
 }
 
 /** Removes the record if it does not name a running process. */

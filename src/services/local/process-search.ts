@@ -12,7 +12,7 @@ import {
   readCommand,
 } from '../../domain/launcher/process-record.ts';
 import { namesIn } from './files.ts';
-import { hasProc, isCommandOf, lookAt, PROC, realFolder } from './processes.ts';
+import { hasProc, inspectProcess, isCommandOf, PROC, realFolder } from './processes.ts';
 import { pidsByPs } from './ps.ts';
 import { brokerFolder, nearestRoot } from './workspace.ts';
 
@@ -25,7 +25,7 @@ function search(
   isWanted: (found: Found) => boolean,
 ): Found[] {
   return (hasProc() ? namesIn(PROC).map(Number) : pidsByPs()).flatMap((pid) => {
-    const seen = Number.isInteger(pid) ? lookAt(pid) : undefined;
+    const seen = Number.isInteger(pid) ? inspectProcess(pid) : undefined;
     if (seen?.kind !== 'alive' || seen.argv === undefined || !isProgram(seen.argv)) return [];
     const { start, argv, cwd, output } = seen;
     if (start === undefined || cwd === undefined) return [];

@@ -19,10 +19,10 @@ export const hasProc = (proc = PROC): boolean => existsSync(`${proc}/self/stat`)
 /** Flag of kernel threads (`PF_KTHREAD`). */
 const KERNEL_THREAD = 0x00200000;
 const BLANK = /^\0*$/;
-const wordsOf = (line: string): string[] => line.replace(/\0$/, '').split('\0');
+const splitArguments = (line: string): string[] => line.replace(/\0$/, '').split('\0');
 
 /** @param proc Folder with the system's process files. */
-export function lookAt(pid: number, proc = PROC): SeenProcess {
+export function inspectProcess(pid: number, proc = PROC): SeenProcess {
   const stat = readOr(`${proc}/${pid}/stat`);
   if (stat === undefined) return (hasProc(proc) ? undefined : askPs(pid)) ?? { kind: isAlive(pid) ? 'alive' : 'gone' };
   // The process name in parentheses may contain anything, so parse from the last parenthesis.
@@ -40,7 +40,7 @@ export function lookAt(pid: number, proc = PROC): SeenProcess {
     ...(boot === undefined || ticks === undefined ? {} : { start: `${boot} ${ticks}` }),
     // An empty command line proves nothing: a process has none during `exec`, and may clear its own. A kernel thread
     // has none either, but is certainly not one of ours, so it gets its name as `argv`.
-    ...(isOfKernel ? { argv: [name] } : line === undefined || BLANK.test(line) ? {} : { argv: wordsOf(line) }),
+    ...(isOfKernel ? { argv: [name] } : line === undefined || BLANK.test(line) ? {} : { argv: splitArguments(line) }),
     ...(cwd === undefined ? {} : { cwd }),
     ...(output === undefined ? {} : { output }),
   };
@@ -48,7 +48,7 @@ export function lookAt(pid: number, proc = PROC): SeenProcess {
 
 /** Start time of a process as `<boot id> <start ticks>`, or `-` if the system does not tell. */
 export function startOf(pid: number): string {
-  const seen = lookAt(pid);
+  const seen = inspectProcess(pid);
   return (seen.kind === 'alive' ? seen.start : undefined) ?? '-';
 }
 

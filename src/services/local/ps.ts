@@ -26,7 +26,7 @@ export function askPs(pid: number): SeenProcess | undefined {
     kind: 'alive',
     start: `${ANY_BOOT} ${startS}`,
     // A name in brackets means that the command line could not be read.
-    ...(/^[[(]/.test(line) ? {} : { argv: wordsOf(line) }),
+    ...(/^[[(]/.test(line) ? {} : { argv: splitArguments(line) }),
     // `lsof` is slow, and most callers need only the start time.
     get cwd() {
       return pathOf('cwd');
@@ -38,7 +38,7 @@ export function askPs(pid: number): SeenProcess | undefined {
 }
 
 /** `ps` joins the arguments with spaces. Words that together are an existing path were one argument. */
-function wordsOf(line: string): string[] {
+function splitArguments(line: string): string[] {
   const [rest, words]: [string[], string[]] = [line.split(' '), []];
   const endsPath = (_: string, at: number): boolean =>
     existsSync(

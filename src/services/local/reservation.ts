@@ -7,7 +7,7 @@
 import { mkdirSync, readlinkSync, symlinkSync, unlinkSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { isSame } from '../../domain/launcher/process-record.ts';
-import { lookAt, startOf } from './processes.ts';
+import { inspectProcess, startOf } from './processes.ts';
 
 export type Reservation = { kind: 'taken'; release: () => void } | { kind: 'held'; pid: number };
 
@@ -68,5 +68,7 @@ function textOf(path: string): string | undefined {
 
 function livingPid(text: string): number | undefined {
   const [, pid, start = ''] = /^([1-9]\d{0,9}) (.+)$/.exec(text) ?? [];
-  return pid !== undefined && isSame({ pid: Number(pid), start }, lookAt(Number(pid))) ? Number(pid) : undefined;
+  return pid !== undefined && isSame({ pid: Number(pid), start }, inspectProcess(Number(pid)))
+    ? Number(pid)
+    : undefined;
 }

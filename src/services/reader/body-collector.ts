@@ -6,7 +6,7 @@ import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { Entries, Journal } from '../ports.ts';
 
 const PAGE = 500;
-const AT_ONCE = 16;
+const CONCURRENCY = 16;
 /** Spans that one survey checks without a reason. The next surveys check the others. */
 const SPANS_PER_SURVEY = 1_000;
 
@@ -136,8 +136,8 @@ export class BodyCollector {
     const due = [...this.#due].filter(({ isGone }) => isGone !== true);
     this.#due.clear();
     let isDone = true;
-    for (let at = 0; at < due.length && isDone; at += AT_ONCE) {
-      isDone = !(await Promise.all(due.slice(at, at + AT_ONCE).map((span) => this.#check(span)))).includes(false);
+    for (let at = 0; at < due.length && isDone; at += CONCURRENCY) {
+      isDone = !(await Promise.all(due.slice(at, at + CONCURRENCY).map((span) => this.#check(span)))).includes(false);
       for (const span of isDone ? [] : due.slice(at)) this.#due.add(span);
     }
     if (due.some(({ isGone }) => isGone)) this.#spans = this.#spans.filter(({ isGone }) => isGone !== true);

@@ -23,12 +23,12 @@ export interface PurgePorts {
 }
 
 /** Members whose lanes are asked at a time. */
-const AT_ONCE = 4;
+const CONCURRENCY = 4;
 /** A post can move while it is being removed: it is handed off, parked, or copied for a member that has just joined. */
 const PASSES = 5;
 /** A lane answers between two batches, which can take longer than one request waits. */
 const ATTEMPTS = 3;
-const ASK_AGAIN_MS = 100;
+const RETRY_MS = 100;
 
 /** What a purge would remove now. */
 export async function planPurge(
@@ -63,7 +63,7 @@ export async function purge(ports: PurgePorts, selection: Selection): Promise<Us
 
 /** The writer may have a post in memory, and reports one that CHAT loses before it as discarded. */
 async function untilCopied({ broker, space }: PurgePorts, seq: number): Promise<void> {
-  for (let last = { floor: -1, at: 0 }; ; await pause(ASK_AGAIN_MS)) {
+  for (let last = { floor: -1, at: 0 }; ; await pause(RETRY_MS)) {
     const { floor, posts } = await writerBacklog(broker, space);
     if (floor >= seq || posts === 0) return;
     if (floor > last.floor) last = { floor, at: performance.now() };
@@ -84,7 +84,7 @@ async function remove(ports: PurgePorts, plan: PurgePlan, erase: boolean): Promi
   const dropAll = async (): Promise<void> => {
     for (let next = drops.pop(); next !== undefined; next = drops.pop()) await dropOne(ports, next, erase);
   };
-  await Promise.all(Array.from({ length: AT_ONCE }, dropAll));
+  await Promise.all(Array.from({ length: CONCURRENCY }, dropAll));
   must(await inbox.remove(plan.bodies.flatMap((seq) => [seq, seq + 1])), 'removed');
 }
 

@@ -20,7 +20,7 @@ import { streams, timerConsumer } from '../../domain/wire/subjects.ts';
 import type { Gate } from '../fence.ts';
 import { connectOnce, type Dial } from '../nats/connection/connect.ts';
 import { whyOf } from '../nats/connection/driver-errors.ts';
-import { GatedBroker, wordsOf } from '../nats/connection/gated-broker.ts';
+import { describeOutcome, GatedBroker } from '../nats/connection/gated-broker.ts';
 import { ackDenial } from '../nats/streams/acks.ts';
 import type { EachOutcome, Outgoing } from '../nats/streams/batch.ts';
 import { type PullEnd, startPull } from '../nats/streams/pull.ts';
@@ -28,7 +28,7 @@ import { StreamStore } from '../nats/streams/stream-store.ts';
 import type { Journal, Stoppable } from '../ports.ts';
 import type { Tally } from '../tally.ts';
 
-export interface TimerWriting {
+export interface TimerWriterOptions {
   readonly space: string;
   /** Called at every start. @throws if there is no credential to connect with. */
   dial(): Dial;
@@ -37,25 +37,25 @@ export interface TimerWriting {
   readonly journal: Journal;
   readonly tally: Tally;
 }
-export type TimerNews = { type: 'writer.running' } | { type: 'writer.lost'; why: string };
+export type TimerEvent = { type: 'writer.running' } | { type: 'writer.lost'; why: string };
 
 /** Requests in one batch. */
 const BATCH = 256;
 /** How long a pull waits for a request. */
 const WAIT_MS = 5_000;
 /** How often a closed gate is checked again. */
-const SHUT_MS = 250;
+const GATE_POLL_MS = 250;
 /** Attempts to arm a timer if other writes keep coming first. */
 const ATTEMPTS = 5;
 /** How long a connection may take to send its last messages before it is closed. */
-const LAST_WORDS_MS = 500;
+const FLUSH_TIMEOUT_MS = 500;
 /** Error codes for a schedule or target that the broker cannot use. The request itself is at fault. */
 const UNUSABLE: readonly number[] = [10189, 10190];
 
 /** Ends this run. The machine starts the next one. */
 class Lost extends Error {}
 
-export function writeTimers(asked: TimerWriting, tell: (news: TimerNews) => void): Stoppable {
+export function writeTimers(asked: TimerWriterOptions, tell: (news: TimerEvent) => void): Stoppable {
   const stopping = new AbortController();
   const work = new TimerWork(asked, stopping.signal);
   work
@@ -79,12 +79,12 @@ interface Request {
 type Settlement = '+ACK' | '+TERM' | '-NAK';
 
 class TimerWork {
-  readonly #asked: TimerWriting;
+  readonly #asked: TimerWriterOptions;
   readonly #stopped: AbortSignal;
   readonly #inFlight = new Set<Msg>();
   #connection: NatsConnection | undefined;
 
-  constructor(asked: TimerWriting, stopped: AbortSignal) {
+  constructor(asked: TimerWriterOptions, stopped: AbortSignal) {
     this.#asked = asked;
     this.#stopped = stopped;
   }
@@ -115,7 +115,7 @@ class TimerWork {
     for (;;) {
       this.#stopped.throwIfAborted();
       if (broker.shut() !== undefined) {
-        await pause(SHUT_MS, undefined, { signal: this.#stopped });
+        await pause(GATE_POLL_MS, undefined, { signal: this.#stopped });
         continue;
       }
       const denied = told ? undefined : await ackDenial(broker, streams(space).timerRequests, timerConsumer(space));
@@ -242,7 +242,9 @@ class TimerWork {
       const read = await store.last(timerSubject(space, request.name, verb));
       if (read.kind === 'found') return { seq: read.message.seq, timer: readTimer(read.message.data) };
       if (read.kind === 'absent') return undefined;
-      throw new Lost(read.kind === 'denied' ? `${read.operation} on ${read.subject} was denied` : wordsOf(read));
+      throw new Lost(
+        read.kind === 'denied' ? `${read.operation} on ${read.subject} was denied` : describeOutcome(read),
+      );
     };
     // In this order, a timer that fires after the first read is seen by the second. Each read is one request per batch.
     const armed = await last('armed');
@@ -266,7 +268,7 @@ class TimerWork {
     if (connection === undefined || connection.isClosed()) return;
     for (const { reply } of this.#inFlight) if (reply !== undefined) connection.publish(reply, '-NAK');
     this.#inFlight.clear();
-    await Promise.race([connection.flush().catch(() => {}), pause(LAST_WORDS_MS, undefined, { ref: false })]);
+    await Promise.race([connection.flush().catch(() => {}), pause(FLUSH_TIMEOUT_MS, undefined, { ref: false })]);
     await connection.close();
   }
 }

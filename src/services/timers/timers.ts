@@ -16,7 +16,7 @@ import { publishOne } from '../nats/streams/batch.ts';
 import { StreamStore } from '../nats/streams/stream-store.ts';
 import type { Denied, Refused, Silent } from '../ports.ts';
 
-export interface TimerSide {
+export interface TimerConnection {
   readonly connection: NatsConnection;
   readonly inboxPrefix: string;
   readonly space: string;
@@ -27,7 +27,7 @@ export class Timers {
   readonly #broker: GatedBroker;
   readonly #space: string;
 
-  constructor({ connection, inboxPrefix, space }: TimerSide) {
+  constructor({ connection, inboxPrefix, space }: TimerConnection) {
     this.#broker = new GatedBroker({ connection, inboxPrefix, gate: () => undefined, timeoutMs: 5_000 });
     this.#space = space;
   }

@@ -1,5 +1,5 @@
 /** A finding of the checker: one fault, described by who, what and when. */
-export type Charge =
+export type FindingKind =
   /**
    * A current member never saw a post that it was entitled to, or the store lost something that it had acknowledged.
    */
@@ -18,9 +18,9 @@ export type Charge =
   | 'unsettled';
 
 export interface Finding {
-  readonly charge: Charge;
+  readonly charge: FindingKind;
   readonly at: number;
   readonly what: string;
 }
 
-export const finding = (charge: Charge, at: number, what: string): Finding => ({ charge, at, what });
+export const finding = (charge: FindingKind, at: number, what: string): Finding => ({ charge, at, what });

@@ -35,7 +35,7 @@ export function lost(history: readonly HistoryRecord[]): Finding[] {
       }
     }
   }
-  return [...found, ...unkept(history, posts)];
+  return [...found, ...missingFromStore(history, posts)];
 }
 
 interface Promised {
@@ -76,7 +76,7 @@ function openMemberships(history: readonly HistoryRecord[], uid: string): Map<st
 }
 
 /** Finds posts that the broker acknowledged but does not have. */
-function unkept(history: readonly HistoryRecord[], posts: Posts): Finding[] {
+function missingFromStore(history: readonly HistoryRecord[], posts: Posts): Finding[] {
   const kept = new Map(posts.all.map((post) => [post.seq, post]));
   return recordsOf(history, 'posted').flatMap(({ at, agent, channel, id, seq, duplicate }) => {
     const post = kept.get(seq);

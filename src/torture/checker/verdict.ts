@@ -2,7 +2,7 @@
 import { type HistoryRecord, recordsOf } from '../history.ts';
 import { duplicates, type Reason } from './duplicates.ts';
 import { unexplained } from './explained.ts';
-import { type Charge, type Finding, finding } from './finding.ts';
+import { type Finding, type FindingKind, finding } from './finding.ts';
 import { lost } from './lost.ts';
 import { misread } from './reading.ts';
 import { doubleServing, lateEffects } from './serving.ts';
@@ -12,7 +12,7 @@ export interface Verdict {
   readonly clean: boolean;
   readonly findings: readonly Finding[];
   /** Number of findings by charge. */
-  readonly charges: Readonly<Record<Charge, number>>;
+  readonly charges: Readonly<Record<FindingKind, number>>;
   readonly duplicates: number;
   readonly reasons: Readonly<Partial<Record<Reason, number>>>;
   /** Number of a daemon's writes that were held back until another daemon had the lease. */
@@ -36,7 +36,7 @@ export function judge(history: readonly HistoryRecord[]): Verdict {
     ...unexplained(history),
     ...unsettled(history),
   ].sort((a, b) => a.at - b.at);
-  const count = (charge: Charge) => findings.filter((each) => each.charge === charge).length;
+  const count = (charge: FindingKind) => findings.filter((each) => each.charge === charge).length;
   return {
     clean: findings.length === 0,
     findings,

@@ -20,7 +20,7 @@ import {
 } from '../../../src/manager/embed.ts';
 import { credsText, newPair, readCreds, signJwt } from '../../../src/services/credential.ts';
 import { keyring } from '../../../src/services/keys/keyring.ts';
-import { shutOut } from '../../../src/services/keys/strays.ts';
+import { revokeAndDisconnect } from '../../../src/services/keys/strays.ts';
 import { roomIn } from '../../../src/services/local/account-jwt.ts';
 import { changeSpace, withNewKey, withRevoked } from '../../../src/services/local/auth-store.ts';
 import { mint } from '../../../src/services/local/mint.ts';
@@ -292,7 +292,7 @@ it('a credential that was issued while the clock was ahead is covered by its rev
 it('`up` warns of a revocation dated in the future, but not of a permanent one', async () => {
   const tell = vi.fn();
   const check = () => checkClock({ root: suite.mesh.root, space: 'main', journal: { tell } });
-  await shutOut(ringOf(), [newPair('user').publicKey]);
+  await revokeAndDisconnect(ringOf(), [newPair('user').publicKey]);
   await check();
   expect(tell).not.toHaveBeenCalled();
 

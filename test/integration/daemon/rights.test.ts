@@ -6,7 +6,7 @@ import { bucketStream, buckets, FANOUT_CONSUMER, streams } from '../../../src/do
 import { createDaemon } from '../../../src/main.ts';
 import { planeOf } from '../../../src/services/local/auth-store.ts';
 import { credsPath, keepCreds } from '../../../src/services/local/mint.ts';
-import { lookAtPlane } from '../../../src/services/nats/rails/serving-probe.ts';
+import { probePlane } from '../../../src/services/nats/rails/serving-probe.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import { startMesh } from '../../support/mesh.ts';
 import { until } from '../../support/until.ts';
@@ -49,7 +49,7 @@ it.each([
     const connection = await mesh.connect(manager);
     const { publicKey } = manager;
     const asked = { connection, publicKey, space, principal: 'local.manager', timeoutMs: 5_000 };
-    const plane = await lookAtPlane(asked);
+    const plane = await probePlane(asked);
     expect(plane).toMatchObject({ responder: 'unbound', why: expect.stringContaining(said) });
   } finally {
     daemon.stop();

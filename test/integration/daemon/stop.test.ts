@@ -13,7 +13,7 @@ import { numbers } from '../../../src/domain/daemon/numbers.ts';
 import { stopOf } from '../../../src/launcher/stopper.ts';
 import { credsPath } from '../../../src/services/local/mint.ts';
 import { recordOther, recordPath, stoppingPath } from '../../../src/services/local/process-record.ts';
-import { lookAt, startOf } from '../../../src/services/local/processes.ts';
+import { inspectProcess, startOf } from '../../../src/services/local/processes.ts';
 import { Random } from '../../../src/torture/random.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 
@@ -72,7 +72,7 @@ async function startStandIn(root: string, { space, end, afterMs }: Run) {
   for await (const line of createInterface({ input: parent.stdout })) if (said.push(line) === 2) break;
   const pid = Number(said.find((line) => line !== 'ready'));
   onTestFinished(async () => {
-    if (lookAt(pid).kind === 'alive') process.kill(pid, 'SIGKILL');
+    if (inspectProcess(pid).kind === 'alive') process.kill(pid, 'SIGKILL');
     await ended;
   });
   recordOther(name, { pid, start: startOf(pid) });
@@ -100,7 +100,7 @@ describe('the stop of a daemon that dies by itself', () => {
           const { name, pid, creds } = await startStandIn(root, run);
           const { wasKilled, ...outcome } = await stop(root, run.space);
           expect(outcome, JSON.stringify(run)).toMatchObject({ end: 'stopped', pid });
-          expect(lookAt(pid)).toEqual({ kind: 'gone' });
+          expect(inspectProcess(pid)).toEqual({ kind: 'gone' });
           expect([recordPath(name), creds, stoppingPath(name)].filter(existsSync)).toEqual([]);
           killed += Number(wasKilled);
         }),

@@ -12,7 +12,7 @@ import {
 } from '../../../src/services/local/broker.ts';
 import { renderConfig } from '../../../src/services/local/broker-config.ts';
 import { findNatsServer } from '../../../src/services/local/nats-binary.ts';
-import { lookAt } from '../../../src/services/local/processes.ts';
+import { inspectProcess } from '../../../src/services/local/processes.ts';
 import { configPath } from '../../../src/services/local/workspace.ts';
 import { connectOnce } from '../../../src/services/nats/connection/connect.ts';
 import { until } from '../../support/until.ts';
@@ -48,7 +48,7 @@ describe('starting a broker', () => {
     const started = await start();
     if (started.kind !== 'started') throw new Error(JSON.stringify(started));
     expect(started.url).toMatch(/^nats:\/\/127\.0\.0\.1:\d+$/);
-    expect(lookAt(started.pid)).toMatchObject({ argv: expect.arrayContaining([configPath(root)]) });
+    expect(inspectProcess(started.pid)).toMatchObject({ argv: expect.arrayContaining([configPath(root)]) });
     // It leads a process group of its own, which the signals of a terminal do not reach.
     expect(process.kill(-started.pid, 0)).toBe(true);
     const log = () => readFileSync(brokerLog(root, 'main'), 'utf8');
@@ -108,7 +108,7 @@ describe('starting a broker', () => {
       throw new Error('the disk is full');
     };
     await expect(start({ onSpawn: unrecorded })).rejects.toThrow('the disk is full');
-    await until(() => lookAt(pid).kind === 'gone', `process ${pid} runs`);
+    await until(() => inspectProcess(pid).kind === 'gone', `process ${pid} runs`);
   });
 
   it('a started broker that does not answer is ended, and the last connection error is reported', async () => {

@@ -7,7 +7,7 @@ import { readNumbers } from '../../../src/domain/config.ts';
 import { Plane3Error } from '../../../src/domain/errors/catalogue.ts';
 import { childServices, type PlaneProbe } from '../../../src/launcher/children.ts';
 import { planeProbe } from '../../../src/launcher/plane-probe.ts';
-import { lookAt } from '../../../src/services/local/processes.ts';
+import { inspectProcess } from '../../../src/services/local/processes.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 
 let root: string;
@@ -37,7 +37,7 @@ it('the launcher ends a child process that it cannot record before it fails the 
   const error = await spawn().catch((thrown: unknown) => thrown);
   if (!(error instanceof Plane3Error)) throw error;
   const [, pid] = /\.starting\.(\d+)$/.exec(String(error.facts.path)) ?? [];
-  expect(lookAt(Number(pid))).toEqual({ kind: 'gone' });
+  expect(inspectProcess(Number(pid))).toEqual({ kind: 'gone' });
 });
 
 it('the launcher reports a child process that cannot be spawned as a failed start', async () => {

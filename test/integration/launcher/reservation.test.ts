@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { lookAt, startOf } from '../../../src/services/local/processes.ts';
+import { inspectProcess, startOf } from '../../../src/services/local/processes.ts';
 import { holderNow, reserve } from '../../../src/services/local/reservation.ts';
 
 let folder: string;
@@ -67,21 +67,21 @@ describe('a reservation', () => {
 
 describe('a look at a process', () => {
   it('a process lookup gives the start time of a live process, and treats a zombie as gone', async () => {
-    const seen = lookAt(process.pid);
+    const seen = inspectProcess(process.pid);
     expect(seen).toMatchObject({ kind: 'alive', start: startOf(process.pid) });
     // A shell that never waits for its child leaves a zombie.
     const shell = spawn('sh', ['-c', 'true & echo $!; exec sleep 30'], { stdio: ['ignore', 'pipe', 'ignore'] });
     const pid = Number(await new Promise((resolve) => shell.stdout.once('data', (bytes) => resolve(String(bytes)))));
     try {
-      while (lookAt(pid).kind !== 'gone') await new Promise((resolve) => setImmediate(resolve));
-      expect(lookAt(shell.pid ?? 0).kind).toBe('alive');
+      while (inspectProcess(pid).kind !== 'gone') await new Promise((resolve) => setImmediate(resolve));
+      expect(inspectProcess(shell.pid ?? 0).kind).toBe('alive');
     } finally {
       shell.kill('SIGKILL');
     }
   });
 
   it('a process lookup falls back to ps on a system without /proc', () => {
-    expect(lookAt(process.pid, join(folder, 'no-proc'))).toMatchObject({ kind: 'alive', cwd: process.cwd() });
-    expect(lookAt(spawnSync('true').pid, join(folder, 'no-proc'))).toEqual({ kind: 'gone' });
+    expect(inspectProcess(process.pid, join(folder, 'no-proc'))).toMatchObject({ kind: 'alive', cwd: process.cwd() });
+    expect(inspectProcess(spawnSync('true').pid, join(folder, 'no-proc'))).toEqual({ kind: 'gone' });
   });
 });

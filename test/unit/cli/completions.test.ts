@@ -4,11 +4,11 @@ import { commands as all } from '../../../src/cli/commands.ts';
 import { addCommands, createProgram } from '../../../src/cli/program.ts';
 import { Frame } from '../../../src/cli/shared/frame.ts';
 import { Output } from '../../../src/cli/shared/output.ts';
+import { type CommandInfo, everyCommand } from '../../../src/cli/tools/command-info.ts';
 import { completionsFor, shells } from '../../../src/cli/tools/completions.ts';
-import { type CommandWords, everyCommand } from '../../../src/cli/tools/words.ts';
 
 const frame = new Frame({ out: new Output({ json: true }), shared: () => ({}), commands: all });
-let commands: CommandWords[] = [];
+let commands: CommandInfo[] = [];
 beforeAll(async () => {
   commands = await everyCommand(createProgram(), frame);
   // Every command is loaded, and with them nearly everything there is.

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { isExpired, nextLook } from '../../../src/domain/daemon/credential-life.ts';
-import { failed, isWanted, landed, unwanted } from '../../../src/domain/daemon/reload.ts';
+import { failed, isWanted, succeeded, unwanted } from '../../../src/domain/daemon/reload.ts';
 
 const HOUR = 3_600_000;
 
@@ -51,14 +51,14 @@ describe('a credential reload request', () => {
   const b = { ticket: '2', expected: 'B' };
 
   it('a reload request that arrives mid-reload succeeds if the expected credential is adopted', () => {
-    expect(landed({ asked: [], later: [a] }, 'A')).toEqual({
+    expect(succeeded({ asked: [], later: [a] }, 'A')).toEqual({
       answers: [{ ticket: '1', answer: { kind: 'adopted', fingerprint: 'A' } }],
       left: [],
     });
   });
 
   it('a reload request for another credential is refused, or waits for the next reload if it came late', () => {
-    expect(landed({ asked: [a, b], later: [b] }, 'A')).toEqual({
+    expect(succeeded({ asked: [a, b], later: [b] }, 'A')).toEqual({
       answers: [
         { ticket: '1', answer: { kind: 'adopted', fingerprint: 'A' } },
         { ticket: '2', answer: { kind: 'other', expected: 'B', found: 'A' } },

@@ -1,5 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { type FoundCredential, standingProfiles, whyStale, whyTorn } from '../../../src/domain/auth/credential-plan.ts';
+import {
+  type FoundCredential,
+  standingProfiles,
+  whyRenewPair,
+  whyStale,
+} from '../../../src/domain/auth/credential-plan.ts';
 import { permissionsOf } from '../../../src/domain/auth/permissions.ts';
 import type { Profile } from '../../../src/domain/auth/profiles.ts';
 import {
@@ -105,7 +110,7 @@ describe('a standing credential', () => {
 
   it('the observer and evictor credentials are stale together if either is outdated or the observer is missing', () => {
     const [watching, evicting] = [found(observer), found(evictor)];
-    const why = (pair: { observer: FoundCredential; evictor: FoundCredential }) => whyTorn(pair, asked);
+    const why = (pair: { observer: FoundCredential; evictor: FoundCredential }) => whyRenewPair(pair, asked);
     expect(why({ observer: watching, evictor: evicting })).toBeUndefined();
     expect(why({ observer: watching, evictor: { kind: 'missing' } })).toBeUndefined();
     expect(why({ observer: { kind: 'missing' }, evictor: evicting })).toBe('observer.creds: missing');

@@ -10,9 +10,9 @@ import {
   readRecord,
   recordText,
 } from '../../../src/domain/launcher/process-record.ts';
-import { causeOf, isAskedFor, restartWait } from '../../../src/domain/launcher/restart.ts';
+import { causeOf, isIntendedExit, restartWait } from '../../../src/domain/launcher/restart.ts';
 import { processRecord, recordPath } from '../../../src/services/local/process-record.ts';
-import { lookAt } from '../../../src/services/local/processes.ts';
+import { inspectProcess } from '../../../src/services/local/processes.ts';
 
 const START = '9f0c1a52-1111-4222-8333-444455556666 1234';
 const LATER = '9f0c1a52-1111-4222-8333-444455556666 9999';
@@ -76,7 +76,7 @@ describe('the record of a process', () => {
     const fields = [1, 17, 17, 0, -1, flags, ...Array.from({ length: 12 }, () => 0), 4711];
     writeFileSync(join(proc, '17', 'stat'), `17 (node (x)) S ${fields.join(' ')}`);
     writeFileSync(join(proc, '17', 'cmdline'), line);
-    const seen = lookAt(17, proc);
+    const seen = inspectProcess(17, proc);
     expect(seen.kind === 'alive' ? seen.argv : seen).toEqual(argv);
   });
 
@@ -152,12 +152,12 @@ describe('a command line', () => {
 describe('the exit of a process', () => {
   it('a process exit counts as requested after code 0, SIGTERM, SIGINT or a stop marker', () => {
     const end = { code: null, signal: null, asked: false };
-    expect(isAskedFor({ ...end, code: 0 })).toBe(true);
-    expect(isAskedFor({ ...end, signal: 'SIGTERM' })).toBe(true);
-    expect(isAskedFor({ ...end, signal: 'SIGINT' })).toBe(true);
-    expect(isAskedFor({ ...end, signal: 'SIGKILL', asked: true })).toBe(true);
+    expect(isIntendedExit({ ...end, code: 0 })).toBe(true);
+    expect(isIntendedExit({ ...end, signal: 'SIGTERM' })).toBe(true);
+    expect(isIntendedExit({ ...end, signal: 'SIGINT' })).toBe(true);
+    expect(isIntendedExit({ ...end, signal: 'SIGKILL', asked: true })).toBe(true);
     for (const bad of [{ code: 1 }, { signal: 'SIGKILL' }, { signal: 'SIGHUP' }, {}]) {
-      expect(isAskedFor({ ...end, ...bad })).toBe(false);
+      expect(isIntendedExit({ ...end, ...bad })).toBe(false);
     }
   });
 

@@ -6,7 +6,7 @@ import {
   cursorSchema,
   holderSet,
   remainingOf,
-  standingAt,
+  resumeProgress,
   withVerified,
 } from '../../../src/domain/manager/eviction.ts';
 
@@ -20,7 +20,7 @@ const names = fc.uniqueArray(
 it('an eviction resumes with exactly the unverified holders, in whatever order the others were verified', () => {
   const property = fc.property(names, fc.array(names), (set, rounds) => {
     const holders = holderSet(set);
-    let standing = standingAt({ ...freeze, holders }, link);
+    let standing = resumeProgress({ ...freeze, holders }, link);
     const gone = new Set<string>();
     for (const round of rounds) {
       const verified = round.filter((name) => remainingOf(standing).includes(name));
@@ -28,7 +28,7 @@ it('an eviction resumes with exactly the unverified holders, in whatever order t
       standing = withVerified(standing, verified, link);
       // Only the row outlives whoever does it.
       const cursor = cursorSchema.parse(JSON.parse(JSON.stringify(standing.cursor)));
-      standing = standingAt({ ...freeze, holders, cursor }, link);
+      standing = resumeProgress({ ...freeze, holders, cursor }, link);
       expect(remainingOf(standing)).toEqual(holders.filter((name) => !gone.has(name)));
     }
   });
@@ -39,9 +39,9 @@ it('an eviction never takes an unverified holder for verified after the set of h
   const property = fc.property(names, names, fc.nat(61), (before, after, many) => {
     const was = holderSet(before);
     const gone = was.slice(0, many);
-    const { cursor } = withVerified(standingAt({ ...freeze, holders: was }, link), gone, link);
+    const { cursor } = withVerified(resumeProgress({ ...freeze, holders: was }, link), gone, link);
     const holders = holderSet(after);
-    const left = remainingOf(standingAt({ ...freeze, holders, cursor }, link));
+    const left = remainingOf(resumeProgress({ ...freeze, holders, cursor }, link));
     expect(holders.filter((name) => !gone.includes(name)).every((name) => left.includes(name))).toBe(true);
   });
   fc.assert(property, { verbose: true });
@@ -49,15 +49,21 @@ it('an eviction never takes an unverified holder for verified after the set of h
 
 it('an eviction keeps its cursor when a holder is added after it, and restarts when one before it is gone', () => {
   const holders = ['m.a', 'm.b', 'm.c', 'm.d'];
-  const { cursor } = withVerified(standingAt({ ...freeze, holders }, link), ['m.a', 'm.b', 'm.d'], link);
+  const { cursor } = withVerified(resumeProgress({ ...freeze, holders }, link), ['m.a', 'm.b', 'm.d'], link);
   expect(cursor).toMatchObject({ through: 'm.b', count: 2, beyond: ['m.d'] });
-  expect(remainingOf(standingAt({ ...freeze, holders: [...holders, 'm.e'], cursor }, link))).toEqual(['m.c', 'm.e']);
-  expect(remainingOf(standingAt({ ...freeze, holders: ['m.b', 'm.c', 'm.d'], cursor }, link))).toEqual(['m.b', 'm.c']);
+  expect(remainingOf(resumeProgress({ ...freeze, holders: [...holders, 'm.e'], cursor }, link))).toEqual([
+    'm.c',
+    'm.e',
+  ]);
+  expect(remainingOf(resumeProgress({ ...freeze, holders: ['m.b', 'm.c', 'm.d'], cursor }, link))).toEqual([
+    'm.b',
+    'm.c',
+  ]);
 });
 
 it('an eviction cursor keeps at most 1024 names of holders that were verified out of order', () => {
   const holders = Array.from({ length: 5_000 }, (_, n) => `m.h${String(n).padStart(4, '0')}`);
-  const { cursor } = withVerified(standingAt({ ...freeze, holders }, link), holders.slice(1), link);
+  const { cursor } = withVerified(resumeProgress({ ...freeze, holders }, link), holders.slice(1), link);
   expect(cursor.count).toBe(0);
   expect(cursor.beyond).toHaveLength(1_024);
   const whole = withVerified({ holders, cursor }, holders.slice(0, 1), link);

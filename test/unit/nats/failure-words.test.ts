@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { type DriverFailure, wordsOfFailure } from '../../../src/services/nats/connection/driver-errors.ts';
+import { type DriverFailure, describeFailure } from '../../../src/services/nats/connection/driver-errors.ts';
 
 it.each<[DriverFailure | { kind: string; failure: DriverFailure } | { kind: string; why: string }, string]>([
   [{ kind: 'refused', code: 10012, message: 'error creating store' }, 'error creating store (10012)'],
@@ -9,5 +9,5 @@ it.each<[DriverFailure | { kind: string; failure: DriverFailure } | { kind: stri
   [{ kind: 'unexpected', message: 'broken' }, 'broken'],
   [{ kind: 'silent', why: 'the reading was given up' }, 'the reading was given up'],
 ])('a broker failure of the kind $kind is described in plain words', (failure, words) => {
-  expect(wordsOfFailure(failure)).toBe(words);
+  expect(describeFailure(failure)).toBe(words);
 });

@@ -4,7 +4,7 @@
  */
 import type { Stoppable } from '../../ports.ts';
 import type { Dial } from './connect.ts';
-import { type ConnectionNews, type ConnectionSetting, DaemonConnection } from './daemon-connection.ts';
+import { type ConnectionEvent, type ConnectionSetting, DaemonConnection } from './daemon-connection.ts';
 import { whyOf } from './driver-errors.ts';
 
 export type NextOutcome =
@@ -12,7 +12,7 @@ export type NextOutcome =
   | { kind: 'unreachable'; connection: number; at: number; why: string };
 
 /** How long a replaced connection may take to send what it still has. */
-const LAST_WORDS_MS = 1_000;
+const FLUSH_TIMEOUT_MS = 1_000;
 
 export class CurrentConnection {
   readonly #setting: ConnectionSetting;
@@ -20,9 +20,9 @@ export class CurrentConnection {
   #next: DaemonConnection | undefined;
   #count = 0;
   #closed = false;
-  #listener: ((news: ConnectionNews) => void) | undefined;
-  #unhear: () => void = () => {};
-  readonly #guests = new Map<(resident: DaemonConnection) => Stoppable, Stoppable>();
+  #listener: ((news: ConnectionEvent) => void) | undefined;
+  #unsubscribe: () => void = () => {};
+  readonly #companions = new Map<(resident: DaemonConnection) => Stoppable, Stoppable>();
 
   constructor(setting: ConnectionSetting) {
     this.#setting = setting;
@@ -66,13 +66,13 @@ export class CurrentConnection {
     if (next === undefined) return;
     this.#current = next;
     this.#next = undefined;
-    this.#unhear();
-    if (this.#listener !== undefined) this.#unhear = next.hear(this.#listener);
-    for (const [guest, stay] of this.#guests) {
+    this.#unsubscribe();
+    if (this.#listener !== undefined) this.#unsubscribe = next.hear(this.#listener);
+    for (const [guest, stay] of this.#companions) {
       void stay.stop();
-      this.#guests.set(guest, settled(guest, next));
+      this.#companions.set(guest, settled(guest, next));
     }
-    if (old !== undefined) void lastWords(old).finally(() => old.close());
+    if (old !== undefined) void flushBeforeClose(old).finally(() => old.close());
   }
 
   #leaveNext(): void {
@@ -81,24 +81,24 @@ export class CurrentConnection {
   }
 
   /** Reports events of the current connection, whichever that is. */
-  hear(listener: (news: ConnectionNews) => void): Stoppable {
+  hear(listener: (news: ConnectionEvent) => void): Stoppable {
     this.#listener = listener;
-    this.#unhear = this.current.hear(listener);
+    this.#unsubscribe = this.current.hear(listener);
     return {
       stop: async () => {
         this.#listener = undefined;
-        this.#unhear();
+        this.#unsubscribe();
       },
     };
   }
 
   /** Sets something up on the current connection, and again on each one that replaces it. */
   accompany(guest: (resident: DaemonConnection) => Stoppable): Stoppable {
-    this.#guests.set(guest, guest(this.current));
+    this.#companions.set(guest, guest(this.current));
     return {
       stop: async () => {
-        void this.#guests.get(guest)?.stop();
-        this.#guests.delete(guest);
+        void this.#companions.get(guest)?.stop();
+        this.#companions.delete(guest);
       },
     };
   }
@@ -120,10 +120,10 @@ function settled(guest: (resident: DaemonConnection) => Stoppable, resident: Dae
 }
 
 /** Sends what the old connection still has in its buffer, if it is up. */
-async function lastWords(old: DaemonConnection): Promise<void> {
+async function flushBeforeClose(old: DaemonConnection): Promise<void> {
   if (!old.isUp()) return;
   await Promise.race([
     old.connection.flush().catch(() => {}),
-    new Promise((resolve) => setTimeout(resolve, LAST_WORDS_MS).unref()),
+    new Promise((resolve) => setTimeout(resolve, FLUSH_TIMEOUT_MS).unref()),
   ]);
 }

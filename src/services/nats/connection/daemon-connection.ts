@@ -12,14 +12,14 @@ import { authenticatorOf, connectLasting, type Dial } from './connect.ts';
 import { watchOf } from './connection-watch.ts';
 import { parseDriverError } from './driver-errors.ts';
 
-export type ConnectionNews =
+export type ConnectionEvent =
   | { type: 'broker.disconnected'; connection: number; at: number }
   | { type: 'broker.reconnected'; connection: number }
   | { type: 'broker.closed'; connection: number; at: number }
   | { type: 'credential.expired'; connection: number; at: number };
 
 /** Decides which credential may be presented. */
-export interface Presenter {
+export interface CredentialProvider {
   /** @throws if the newest credential of this key has expired. */
   freshestOf(publicKey: string): Credential;
   /** Called when the broker rejected this credential as expired. */
@@ -31,25 +31,25 @@ export interface ConnectionSetting {
   readonly pingIntervalMs: number;
   readonly maxPingOut: number;
   /** Without it, the credential of the dial is always presented. */
-  readonly presenter?: Presenter;
+  readonly presenter?: CredentialProvider;
 }
 
 export class DaemonConnection {
   readonly number: number;
   readonly inboxPrefix: string;
   readonly #clock: Clock;
-  readonly #presenter: Presenter | undefined;
+  readonly #credentials: CredentialProvider | undefined;
   #connection: NatsConnection | undefined;
   #presented: Credential | undefined;
-  #listener: ((news: ConnectionNews) => void) | undefined;
+  #listener: ((news: ConnectionEvent) => void) | undefined;
   /** Events from the time when nobody listened. */
-  #unreported: ConnectionNews[] = [];
+  #unreported: ConnectionEvent[] = [];
 
   private constructor(dial: Dial, { clock, presenter }: ConnectionSetting, number: number) {
     this.number = number;
     this.inboxPrefix = dial.credential === undefined ? '_INBOX' : inboxPrefix(dial.credential.publicKey);
     this.#clock = clock;
-    this.#presenter = presenter;
+    this.#credentials = presenter;
   }
 
   /** Opens a connection that reconnects until it is closed. Rejects with the client's error. */
@@ -75,7 +75,7 @@ export class DaemonConnection {
   #authenticator(dialled: Credential): Authenticator {
     return authenticatorOf(() => {
       try {
-        this.#presented = this.#presenter?.freshestOf(dialled.publicKey) ?? dialled;
+        this.#presented = this.#credentials?.freshestOf(dialled.publicKey) ?? dialled;
         return this.#presented;
       } catch (error) {
         this.#tellNow('credential.expired');
@@ -89,7 +89,7 @@ export class DaemonConnection {
   }
 
   /** Reports all events from now on, after those that nobody has heard yet. */
-  hear(listener: (news: ConnectionNews) => void): () => void {
+  hear(listener: (news: ConnectionEvent) => void): () => void {
     this.#listener = listener;
     for (const news of this.#unreported.splice(0)) listener(news);
     return () => {
@@ -97,7 +97,7 @@ export class DaemonConnection {
     };
   }
 
-  #tell(news: ConnectionNews): void {
+  #tell(news: ConnectionEvent): void {
     if (this.#listener === undefined) this.#unreported.push(news);
     else this.#listener(news);
   }
@@ -113,7 +113,7 @@ export class DaemonConnection {
       reconnected: () => this.#tell({ type: 'broker.reconnected', connection: this.number }),
       error: (error) => {
         if (parseDriverError(error).kind !== 'expired') return;
-        if (this.#presented !== undefined) this.#presenter?.expired(this.#presented);
+        if (this.#presented !== undefined) this.#credentials?.expired(this.#presented);
         this.#tellNow('credential.expired');
       },
     });

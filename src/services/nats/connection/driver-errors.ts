@@ -18,9 +18,9 @@ export type DriverFailure =
   | { kind: 'unexpected'; message: string };
 
 /** Describes a failure to a person, with the broker's error code if there is one. */
-export function wordsOfFailure(failure: { readonly kind: string }): string {
+export function describeFailure(failure: { readonly kind: string }): string {
   const { kind, why, message = why, code, subject, operation, failure: inner } = { ...EMPTY, ...failure };
-  if (inner !== undefined) return wordsOfFailure(inner);
+  if (inner !== undefined) return describeFailure(inner);
   const words = WORDS[kind] ?? kind;
   if (subject !== undefined)
     return kind === 'denied' ? `${operation} on ${subject} was denied` : `${words} on ${subject}`;
@@ -37,8 +37,8 @@ const WORDS: Readonly<Record<string, string>> = {
 
 /** Tells a person why a connection or a request failed. */
 export const whyOf = (error: unknown): string =>
-  error instanceof Error && error.name === 'ConnectionError' ? error.message : wordsOfFailure(parseDriverError(error));
-interface Said {
+  error instanceof Error && error.name === 'ConnectionError' ? error.message : describeFailure(parseDriverError(error));
+interface FailureFields {
   readonly message?: string;
   /** The reason of a `silent` or `unanswered` outcome. */
   readonly why?: string;
@@ -48,7 +48,7 @@ interface Said {
   /** Set on an outcome that only wraps a failure of the broker. */
   readonly failure?: { readonly kind: string };
 }
-const EMPTY: Said = {};
+const EMPTY: FailureFields = {};
 
 /** A failed compare-and-set has one of these two codes. */
 export const CONFLICT_CODES: readonly number[] = [10071, 10164];

@@ -5,7 +5,7 @@ import { errorCatalogue, Plane3Error } from '../../../domain/errors/catalogue.ts
 
 /** An election takes up to 9 s, and may have to be repeated. */
 export const ELECTIONS_MS = 30_000;
-const AGAIN_MS = 250;
+const RETRY_MS = 250;
 
 /** How long to wait for elections: not at all on a single server. */
 export const electionsOn = ({ info }: NatsConnection): number => (info?.cluster === undefined ? 0 : ELECTIONS_MS);
@@ -16,7 +16,7 @@ export async function repeated<T>(
   work: () => Promise<T>,
   mayPass: (outcome: T) => boolean,
 ): Promise<T> {
-  for (const deadline = performance.now() + limitMs; ; await pause(AGAIN_MS)) {
+  for (const deadline = performance.now() + limitMs; ; await pause(RETRY_MS)) {
     const outcome = await work();
     if (performance.now() >= deadline || !mayPass(outcome)) return outcome;
   }

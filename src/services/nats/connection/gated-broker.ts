@@ -17,7 +17,7 @@ import {
   publishEach,
 } from '../streams/batch.ts';
 import { isLeaderless } from '../streams/leaderless.ts';
-import { parseDriverError, wordsOfFailure } from './driver-errors.ts';
+import { describeFailure, parseDriverError } from './driver-errors.ts';
 import { request } from './request.ts';
 
 const errorSchema = z.looseObject({ error: z.looseObject({ err_code: z.number(), description: z.string() }) });
@@ -25,7 +25,7 @@ const errorSchema = z.looseObject({ error: z.looseObject({ err_code: z.number(),
 /** Bytes of answers that may be on their way. The broker cuts a connection on which 64 MiB are pending. */
 const IN_FLIGHT_BYTES = 32 * 1024 * 1024;
 /** Requests in flight at a time. More would only wait in the broker until they time out. */
-const AT_ONCE = 32;
+const CONCURRENCY = 32;
 
 export class GatedBroker {
   #freeBytes = IN_FLIGHT_BYTES;
@@ -94,7 +94,7 @@ export class GatedBroker {
    * @param answerBytes How large the answer can be.
    */
   async inTurn<T>(work: () => Promise<T>, answerBytes = this.maxPayload): Promise<T> {
-    const bytes = Math.min(IN_FLIGHT_BYTES, Math.max(answerBytes, IN_FLIGHT_BYTES / AT_ONCE));
+    const bytes = Math.min(IN_FLIGHT_BYTES, Math.max(answerBytes, IN_FLIGHT_BYTES / CONCURRENCY));
     if (this.#turns.length === 0 && bytes <= this.#freeBytes) this.#freeBytes -= bytes;
     else await new Promise<void>((start) => this.#turns.push({ bytes, start }));
     try {
@@ -175,9 +175,9 @@ export function notStored(outcome: NotStored): Refused | Denied | Silent {
 }
 
 /** Tells a person why there is no answer. */
-export const wordsOf = (outcome: Refused | Silent): string =>
+export const describeOutcome = (outcome: Refused | Silent): string =>
   outcome.kind === 'silent' ? outcome.why : outcome.message;
 
 /** Turns a refusal or denial into `silent`, for ports that do not distinguish them. */
 export const silence = (outcome: Refused | Denied | Silent): Silent =>
-  outcome.kind === 'silent' ? outcome : { kind: 'silent', why: wordsOfFailure(outcome) };
+  outcome.kind === 'silent' ? outcome : { kind: 'silent', why: describeFailure(outcome) };

@@ -44,7 +44,7 @@ interface LeaseAsked {
 }
 
 /** Reads a lease row. */
-export async function lookAtLease(asked: LeaseAsked & { whose: 'delivery' | 'manager' }): Promise<Plane['lease']> {
+export async function probeLease(asked: LeaseAsked & { whose: 'delivery' | 'manager' }): Promise<Plane['lease']> {
   const { connection, publicKey, space, timeoutMs, whose } = asked;
   const gate = () => undefined;
   const broker = new GatedBroker({ connection, inboxPrefix: inboxPrefix(publicKey), gate, timeoutMs });
@@ -65,9 +65,9 @@ export async function lookAtLease(asked: LeaseAsked & { whose: 'delivery' | 'man
   }
 }
 
-export async function lookAtPlane(asked: LeaseAsked & { principal: string }): Promise<Plane> {
+export async function probePlane(asked: LeaseAsked & { principal: string }): Promise<Plane> {
   const { connection, space, principal, timeoutMs } = asked;
-  const lease = await lookAtLease({ ...asked, whose: 'delivery' });
+  const lease = await probeLease({ ...asked, whose: 'delivery' });
   if (lease.kind !== 'held') return { lease, answers: [] };
   const { incarnation } = lease;
   const answers = await askLiveness({ connection, space, principal, instance: incarnation, timeoutMs });
@@ -80,8 +80,8 @@ export async function lookAtPlane(asked: LeaseAsked & { principal: string }): Pr
 }
 
 /** The manager whose lease row says that it is ready. Undefined if there is none, or if that is unknown. */
-export async function lookAtManager(asked: LeaseAsked): Promise<{ incarnation: string } | undefined> {
-  const lease = await lookAtLease({ ...asked, whose: 'manager' });
+export async function probeManager(asked: LeaseAsked): Promise<{ incarnation: string } | undefined> {
+  const lease = await probeLease({ ...asked, whose: 'manager' });
   // A store that refuses writes also keeps an expired row, so the age is checked here.
   return lease.kind === 'held' && lease.ready && lease.ageMs <= MANAGER_TTL_MS
     ? { incarnation: lease.incarnation }

@@ -18,7 +18,7 @@ import type { GatedBroker } from '../connection/gated-broker.ts';
 import { StreamStore } from '../streams/stream-store.ts';
 
 /** State of the delivery lease. */
-export type LeaseSight =
+export type LeaseStatus =
   | { kind: 'ready'; incarnation: string }
   /** A daemon holds the lease but does not serve yet. */
   | { kind: 'not ready' }
@@ -36,7 +36,7 @@ export class PlaneRows {
     this.#channels = new StreamStore(broker, bucketStream(this.#bucket.channels));
   }
 
-  async lease(): Promise<LeaseSight> {
+  async lease(): Promise<LeaseStatus> {
     const found = await this.#lease.lastAlone(keySubject(this.#bucket.delivery, LEASE_KEY));
     if (found.kind === 'absent') return { kind: 'missing' };
     if (found.kind !== 'found') return { kind: 'unknown', why: found.kind === 'silent' ? found.why : found.kind };

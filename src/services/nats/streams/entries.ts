@@ -22,7 +22,7 @@ import { type GatedBroker, notStored, silence } from '../connection/gated-broker
 import type { EachOutcome, Outgoing } from './batch.ts';
 import type { Page } from './direct-get.ts';
 import { StreamStore } from './stream-store.ts';
-import { SIDE_BY_SIDE } from './write-fence.ts';
+import { MAX_PARALLEL } from './write-fence.ts';
 
 export function natsEntries({
   broker,
@@ -50,7 +50,7 @@ export function natsEntries({
     async storeAll({ entries }) {
       // Setting up a batch takes the broker longer than a few single messages. If only some of those are stored, their
       // ids make it safe to store all again, and no member's order depends on which.
-      const areFew = entries.length > 1 && entries.length <= SIDE_BY_SIDE && entries.every(hasId);
+      const areFew = entries.length > 1 && entries.length <= MAX_PARALLEL && entries.every(hasId);
       if (areFew && new Set(entries.map(({ key }) => key)).size === entries.length) {
         const each = await broker.each(entries.map(outgoing));
         return Array.isArray(each) ? together(each) : each;

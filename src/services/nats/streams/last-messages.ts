@@ -7,7 +7,7 @@ import type { GatedBroker } from '../connection/gated-broker.ts';
 import { collect, type Single } from './direct-get.ts';
 
 /** Subjects in one request. The broker allows 1024. */
-export const LASTS = 512;
+export const SUBJECTS_PER_REQUEST = 512;
 const ANSWER_BYTES = 1024 * 1024;
 /** Reads of a message before it counts as damaged. One may also fail because the message was replaced meanwhile. */
 export const READ_ATTEMPTS = 3;
@@ -22,7 +22,7 @@ export const damaged = (stream: string, subject: string): Refused => ({
 export const isDamaged = (read: Single): boolean => read.kind === 'refused' && read.code === DAMAGED;
 
 /**
- * An outcome for each of at most `LASTS` subjects. A damaged message does not hide the others.
+ * An outcome for each of at most `SUBJECTS_PER_REQUEST` subjects. A damaged message does not hide the others.
  * @returns `upTo`: a sequence that every replica that answered has reached.
  */
 export async function readLasts(

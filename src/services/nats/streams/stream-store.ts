@@ -7,7 +7,7 @@ import type { StoredMessage } from '../../../domain/wire/stored.ts';
 import type { Denied, Refused, Silent } from '../../ports.ts';
 import { type GatedBroker, silence } from '../connection/gated-broker.ts';
 import { collect, type Page, type Single, single } from './direct-get.ts';
-import { damaged, LASTS, READ_ATTEMPTS, readLasts } from './last-messages.ts';
+import { damaged, READ_ATTEMPTS, readLasts, SUBJECTS_PER_REQUEST } from './last-messages.ts';
 import { readByLeader } from './leader-reads.ts';
 
 /** Largest page in bytes. It limits what one lane holds in memory. */
@@ -18,7 +18,7 @@ const PAGE_BYTES = 4 * 1024 * 1024;
  */
 const SPARSE = 100;
 /** Single messages requested at a time. A result may exceed the page size by this many. */
-const AT_ONCE = 8;
+const CONCURRENCY = 8;
 /** Deletes in flight at a time. */
 const PIPELINE = 128;
 
@@ -131,8 +131,8 @@ export class StreamStore {
 
   /** Whether a replica may have a message on these filters in a range of sequences, readable or not. False is proven. */
   async holds(filters: readonly string[], range: { from: number; upTo?: number }): Promise<boolean | Silent> {
-    for (let at = 0; at < filters.length; at += LASTS) {
-      const part = filters.slice(at, at + LASTS);
+    for (let at = 0; at < filters.length; at += SUBJECTS_PER_REQUEST) {
+      const part = filters.slice(at, at + SUBJECTS_PER_REQUEST);
       const query = { multi_last: part, seq: range.from, up_to_seq: range.upTo, batch: 1, max_bytes: 1 };
       const read = await collect(this.#broker, this.stream, query);
       if (read.kind === 'silent') return read;
@@ -164,8 +164,8 @@ export class StreamStore {
     }
     const messages: StoredMessage[] = [];
     let [readTo, bytes] = [0, 0];
-    for (let from = 0; from < seqs.length && bytes < PAGE_BYTES; from += AT_ONCE) {
-      const part = seqs.slice(from, from + AT_ONCE);
+    for (let from = 0; from < seqs.length && bytes < PAGE_BYTES; from += CONCURRENCY) {
+      const part = seqs.slice(from, from + CONCURRENCY);
       for (const found of await Promise.all(part.map((seq) => this.#one(filter, seq)))) {
         if (found.kind === 'absent') continue;
         if (found.kind !== 'found') return silence(found);
@@ -207,8 +207,8 @@ export class StreamStore {
   async #askLasts(): Promise<void> {
     const asked = [...this.#asked];
     this.#asked = new Map();
-    for (let at = 0; at < asked.length; at += LASTS) {
-      const part = asked.slice(at, at + LASTS);
+    for (let at = 0; at < asked.length; at += SUBJECTS_PER_REQUEST) {
+      const part = asked.slice(at, at + SUBJECTS_PER_REQUEST);
       const waiting = part.flatMap(([, each]) => each);
       try {
         const outcome = await this.#lasts(part.map(([subject]) => subject));

@@ -3,7 +3,7 @@
  * the next one, so that the broker syncs to disk once for all of it.
  *
  * - Each group is stored completely or not at all.
- * - Up to `SIDE_BY_SIDE` groups of a single message are published in parallel instead: setting up a batch takes the
+ * - Up to `MAX_PARALLEL` groups of a single message are published in parallel instead: setting up a batch takes the
  *   broker as long as storing a dozen messages.
  * - When a batch is refused, its groups are tried one by one, so that one bad group does not affect the others.
  * - When a batch is not answered, the groups waiting behind it are not sent: their authorization is too old by then.
@@ -12,7 +12,7 @@ import { BATCH_BYTES } from '../../../domain/wire/batches.ts';
 import type { Denied, Refused, Silent, StoreOutcome } from '../../ports.ts';
 import { type GatedBroker, notStored } from '../connection/gated-broker.ts';
 import { BATCH_MAX, type Outgoing } from './batch.ts';
-import { SIDE_BY_SIDE } from './write-fence.ts';
+import { MAX_PARALLEL } from './write-fence.ts';
 
 interface Group {
   readonly messages: readonly Outgoing[];
@@ -21,7 +21,7 @@ interface Group {
   fail(error: unknown): void;
 }
 
-const UNSAID: StoreOutcome = { kind: 'silent', why: 'no outcome' };
+const NO_OUTCOME: StoreOutcome = { kind: 'silent', why: 'no outcome' };
 
 export class WriteBatcher {
   readonly #broker: Pick<GatedBroker, 'batch' | 'each'>;
@@ -71,9 +71,9 @@ export class WriteBatcher {
   }
 
   async #storeTogether(groups: readonly Group[]): Promise<void> {
-    const areFew = groups.length <= SIDE_BY_SIDE && groups.every(({ messages }) => messages.length === 1);
+    const areFew = groups.length <= MAX_PARALLEL && groups.every(({ messages }) => messages.length === 1);
     const outcomes = await (areFew ? this.#sideBySide(groups) : this.#inOneBatch(groups));
-    for (const [i, group] of groups.entries()) group.settle(outcomes[i] ?? UNSAID);
+    for (const [i, group] of groups.entries()) group.settle(outcomes[i] ?? NO_OUTCOME);
     const unanswered = outcomes.find(({ kind }) => kind === 'silent');
     if (unanswered !== undefined) for (const group of this.#waiting.splice(0)) group.settle(unanswered);
   }

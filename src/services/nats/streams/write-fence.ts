@@ -5,7 +5,7 @@
  * After it, nothing that was sent earlier and not answered can still be stored.
  *
  * Other messages may get into the stream too, for example one that an attacker steered there. A write then meets a
- * conflict, and is repeated after a new barrier. After `TURNS` conflicts in a row it is sent without an expected
+ * conflict, and is repeated after a new barrier. After `MAX_CONFLICTS` conflicts in a row it is sent without an expected
  * sequence, so that nobody can block hand-offs by writing a lot.
  */
 import { z } from 'zod';
@@ -17,9 +17,9 @@ import type { BatchOutcome, EachOutcome, NotStored, Outgoing } from './batch.ts'
  * Most messages that `each` sends in parallel. Each of them expects the sequence of the one before, so the barrier
  * takes this many sequences. With fewer, a delayed message could still find the sequence that it expects.
  */
-export const SIDE_BY_SIDE = 16;
+export const MAX_PARALLEL = 16;
 /** Conflicts in a row before a write is sent without an expected sequence. */
-const TURNS = 3;
+const MAX_CONFLICTS = 3;
 const doneSchema = z.looseObject({ success: z.boolean() });
 const STANDS = { kind: 'stands' } as const;
 type Stands = typeof STANDS;
@@ -58,7 +58,7 @@ export class WriteFence {
 
   async #take(): Promise<Turn> {
     const nothing = { subject: this.#subject, data: new Uint8Array() };
-    const outcome = await this.#broker.batch(Array.from({ length: SIDE_BY_SIDE }, () => nothing));
+    const outcome = await this.#broker.batch(Array.from({ length: MAX_PARALLEL }, () => nothing));
     if (outcome.kind === 'duplicate') return { kind: 'silent', why: 'no outcome' };
     if (outcome.kind !== 'stored') return outcome;
     this.#last = outcome.lastSeq;
@@ -78,13 +78,13 @@ export class WriteFence {
           this.#broker.batch(messages.map((message, n) => (n === 0 ? { ...message, ...behind(0) } : message))),
         (answer) => (answer.kind === 'stored' ? answer.lastSeq : 'unknown'),
       );
-      if (outcome.kind !== 'conflict' || turn > TURNS) return outcome;
+      if (outcome.kind !== 'conflict' || turn > MAX_CONFLICTS) return outcome;
     }
   }
 
-  /** Sends at most `SIDE_BY_SIDE` messages in parallel; the outcomes are in their order. */
+  /** Sends at most `MAX_PARALLEL` messages in parallel; the outcomes are in their order. */
   async each(messages: readonly Outgoing[]): Promise<EachOutcome[] | Silent> {
-    if (messages.length > SIDE_BY_SIDE) throw new Error(`${messages.length} messages side by side`);
+    if (messages.length > MAX_PARALLEL) throw new Error(`${messages.length} messages side by side`);
     const outcomes: EachOutcome[] = [];
     let left = messages.map((message, i) => ({ message, i }));
     for (let turn = 1; left.length > 0; turn++) {
@@ -101,7 +101,7 @@ export class WriteFence {
       );
       if (!Array.isArray(sent)) return sent;
       for (const [n, outcome] of sent.entries()) outcomes[left[n]?.i ?? 0] = outcome;
-      if (turn > TURNS) break;
+      if (turn > MAX_CONFLICTS) break;
       left = left.filter((_, n) => sent[n]?.kind === 'conflict');
       // By now their authorization is too old: whoever sent them has to ask again.
       const unanswered = sent.find(({ kind }) => kind === 'unanswered');
@@ -120,7 +120,7 @@ export class WriteFence {
     let after: number | 'unknown' = 'unknown';
     try {
       const answer = await work((n) =>
-        turn > TURNS || typeof before !== 'number' ? {} : { expectLastSeq: before + n },
+        turn > MAX_CONFLICTS || typeof before !== 'number' ? {} : { expectLastSeq: before + n },
       );
       after = last(answer);
       return answer;

@@ -1,12 +1,12 @@
 /** Asks the broker which connections an account has. The result is complete only if every known server has answered. */
 import { createInbox, type NatsConnection } from '@nats-io/nats-core';
-import type { ToldOfCluster } from '../../../domain/daemon/known-servers.ts';
+import type { ClusterInfo } from '../../../domain/daemon/known-servers.ts';
 import type { AccountScan, ScanResult, SweepNumbers } from '../../../domain/daemon/sweep.ts';
 import { readJson } from '../../../domain/wire/message.ts';
 import { connectionsSubject } from '../../../domain/wire/subjects.ts';
 
 /** A connection that may list the connections of an account. */
-export interface Observing {
+export interface ObserverConnection {
   readonly connection: NatsConnection;
   readonly inboxPrefix: string;
   /** Public key of the account. */
@@ -16,13 +16,13 @@ export interface Observing {
 const NO_RESPONDERS = 503;
 
 /** What the server told this connection about its cluster. */
-export function toldOfCluster(connection: NatsConnection): ToldOfCluster {
+export function clusterInfoOf(connection: NatsConnection): ClusterInfo {
   const { server_id: serverId = '', connect_urls: urls } = connection.info ?? {};
   return { address: connection.getServer(), serverId, urls };
 }
 
 export async function scanAccount<T>(
-  observing: Observing,
+  observing: ObserverConnection,
   scan: AccountScan<T>,
   numbers: Pick<SweepNumbers, 'settleMs' | 'capMs'>,
 ): Promise<ScanResult<T>> {
@@ -33,7 +33,7 @@ export async function scanAccount<T>(
 
 /** Asks every server for one page. Ends when all servers known to owe one have answered, or after `capMs`. */
 function askPage<T>(
-  { connection, inboxPrefix, account }: Observing,
+  { connection, inboxPrefix, account }: ObserverConnection,
   scan: AccountScan<T>,
   { settleMs, capMs }: Pick<SweepNumbers, 'settleMs' | 'capMs'>,
 ): Promise<void> {

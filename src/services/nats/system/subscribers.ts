@@ -3,7 +3,7 @@
  * connected proves nothing.
  */
 import { AccountScan, type ScanOf, sweepNumbers } from '../../../domain/daemon/sweep.ts';
-import { type Observing, scanAccount, toldOfCluster } from './account-scan.ts';
+import { clusterInfoOf, type ObserverConnection, scanAccount } from './account-scan.ts';
 
 export interface Subscriber {
   /** Public key of the connection's credential. */
@@ -23,8 +23,8 @@ const subscriptions: ScanOf<Seen> = {
 };
 
 /** Scans the account once, by the rules of the sweep (`src/domain/daemon/sweep.ts`). */
-export async function readSubscribers(observing: Observing): Promise<SubscribersRead> {
-  const { urls } = toldOfCluster(observing.connection);
+export async function readSubscribers(observing: ObserverConnection): Promise<SubscribersRead> {
+  const { urls } = clusterInfoOf(observing.connection);
   const scan = new AccountScan(sweepNumbers, { urls, expected: [] }, subscriptions);
   const result = await scanAccount(observing, scan, sweepNumbers);
   if (result.kind === 'incomplete') return { kind: 'incomplete', why: result.why };

@@ -31,7 +31,7 @@ import type { SecretStore } from '../../ports.ts';
 import type { Tally } from '../../tally.ts';
 import { connectOnce, type Dial } from '../connection/connect.ts';
 import { whyOf } from '../connection/driver-errors.ts';
-import { scanAccount, toldOfCluster } from './account-scan.ts';
+import { clusterInfoOf, scanAccount } from './account-scan.ts';
 
 export interface SweepSource {
   readonly store: Pick<SecretStore, 'read'>;
@@ -191,7 +191,7 @@ export class Sweeper {
 
   async #scan(opened: Opened): Promise<ScanResult> {
     this.#tally.add('sweep.scans');
-    const told = toldOfCluster(opened.connection);
+    const told = clusterInfoOf(opened.connection);
     const awaited = { urls: told.urls, expected: this.#servers.expect(told) };
     const scans = eachAccount(this.#source.accounts).map(async (account) => {
       const scan = AccountScan.ofPrincipals(sweepNumbers, awaited);

@@ -3,7 +3,7 @@ import { Command } from 'commander';
 import type { WordReader } from '../shared/flags.ts';
 import type { CommandEntry, Frame } from '../shared/frame.ts';
 
-export interface OptionWords {
+export interface OptionInfo {
   /** Such as `--tls`. Options without a long form are left out. */
   readonly long: string;
   readonly short?: string;
@@ -11,12 +11,12 @@ export interface OptionWords {
   /** The value that it needs: none, one of these words, a file, or anything. */
   readonly takes: 'nothing' | 'file' | 'anything' | readonly string[];
 }
-export interface CommandWords {
+export interface CommandInfo {
   /** Such as `['agent', 'add']`; empty for `cotal` itself. */
   readonly path: readonly string[];
   readonly about: string;
   readonly below: readonly { readonly name: string; readonly about: string }[];
-  readonly options: readonly OptionWords[];
+  readonly options: readonly OptionInfo[];
   /** The accepted words of its first argument, if they are limited. */
   readonly words: readonly string[];
   readonly command: Command;
@@ -28,13 +28,13 @@ const FILE = /<(?:file|dir)>/;
  * Describes `cotal` and all its commands. Leaves out `--help`, which all have, and lists the shared options only for
  * `cotal`.
  */
-export async function everyCommand(program: Command, frame: Frame): Promise<CommandWords[]> {
-  const found: CommandWords[] = [wordsOf([], program, frame.commands)];
+export async function everyCommand(program: Command, frame: Frame): Promise<CommandInfo[]> {
+  const found: CommandInfo[] = [infoOf([], program, frame.commands)];
   const walk = async (entries: readonly CommandEntry[], above: readonly string[]): Promise<void> => {
     for (const { name, summary, load, commands: below = [] } of entries) {
       const command = new Command(name).summary(summary).description(summary);
       (await load?.())?.define(command, frame);
-      found.push(wordsOf([...above, name], command, below));
+      found.push(infoOf([...above, name], command, below));
       await walk(below, [...above, name]);
     }
   };
@@ -42,7 +42,7 @@ export async function everyCommand(program: Command, frame: Frame): Promise<Comm
   return found;
 }
 
-function wordsOf(path: readonly string[], command: Command, below: readonly CommandEntry[]): CommandWords {
+function infoOf(path: readonly string[], command: Command, below: readonly CommandEntry[]): CommandInfo {
   const options = command.options.flatMap(
     ({ long, short, description, flags, hidden, argChoices, parseArg, required }) =>
       hidden || long == null
@@ -52,8 +52,9 @@ function wordsOf(path: readonly string[], command: Command, below: readonly Comm
               long,
               ...(short == null ? {} : { short }),
               about: description,
-              takes: argChoices ?? wordsIn(parseArg) ?? (FILE.test(flags) ? 'file' : required ? 'anything' : 'nothing'),
-            } satisfies OptionWords,
+              takes:
+                argChoices ?? choicesOf(parseArg) ?? (FILE.test(flags) ? 'file' : required ? 'anything' : 'nothing'),
+            } satisfies OptionInfo,
           ],
   );
   const [argument] = command.registeredArguments;
@@ -62,11 +63,11 @@ function wordsOf(path: readonly string[], command: Command, below: readonly Comm
     about: command.summary(),
     below: below.map(({ name, summary }) => ({ name, about: summary })),
     options,
-    words: argument?.argChoices ?? wordsIn(argument?.parseArg) ?? [],
+    words: argument?.argChoices ?? choicesOf(argument?.parseArg) ?? [],
     command,
   };
 }
 
 /** The accepted words, if this is a parser that lists them. */
-const wordsIn = (reader: unknown): readonly string[] | undefined =>
+const choicesOf = (reader: unknown): readonly string[] | undefined =>
   (reader as Partial<WordReader<string>> | undefined)?.words;

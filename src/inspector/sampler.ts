@@ -3,7 +3,7 @@
  * rate. Rare events are therefore always kept, however busy the process is, while frequent ones are sampled. This
  * bounds the cost of watching a busy process. While a viewer reads and the process is not busy, all are kept.
  */
-export interface ShareBounds {
+export interface SamplerLimits {
   /** Records per second, in total. */
   readonly perSecond: number;
   /** How many records of one kind are kept at once. A kind is a machine and an event type, or an effect. */
@@ -12,12 +12,12 @@ export interface ShareBounds {
   readonly perKind: number;
 }
 
-export const usualShare: ShareBounds = { perSecond: 500, burst: 20, perKind: 2 };
+export const defaultLimits: SamplerLimits = { perSecond: 500, burst: 20, perKind: 2 };
 
 /** XState puts the actor's id into these event types. All actors count as one kind. */
 const OF_ACTORS = ['xstate.done.actor', 'xstate.error.actor'];
 /** How many kinds are remembered. There are far fewer, unless event names are generated. */
-const MOST_KINDS = 2_000;
+const MAX_KINDS = 2_000;
 
 /** Records per second above which a process is busy, and by how many it may exceed that rate for a while. */
 const BUSY_RATE = 3_000;
@@ -28,10 +28,10 @@ interface Kind {
   at: number;
 }
 
-export class Share {
+export class Sampler {
   /** Whether a viewer reads the records. */
   isRead = false;
-  readonly #bounds: ShareBounds;
+  readonly #bounds: SamplerLimits;
   readonly #kinds = new Map<string, Map<string, Kind>>();
   #count = 0;
   #began = 0;
@@ -39,7 +39,7 @@ export class Share {
   #excess = 0;
   #lastAt = 0;
 
-  constructor(bounds: ShareBounds) {
+  constructor(bounds: SamplerLimits) {
     this.#bounds = bounds;
   }
 
@@ -73,7 +73,7 @@ export class Share {
   #kind(at: number, of: string, type: string): Kind {
     const known = this.#kinds.get(of)?.get(type);
     if (known !== undefined) return known;
-    if (this.#count >= MOST_KINDS) {
+    if (this.#count >= MAX_KINDS) {
       this.#kinds.clear();
       this.#count = 0;
     }
