@@ -78,7 +78,7 @@ afterAll(async () => {
 describe.each(applications)('$name', (application) => {
   const { name, turn } = application;
 
-  it('loses no post to a turn that fails, and in the next one replies and confirms unattended', async () => {
+  it(`${name} loses no post to a turn that fails, and in the next one replies and confirms unattended`, async () => {
     configure(application, true);
     await succeed(`cotal post team.plan 'ready?' --as alice --id ${name}; cotal post team.plan 'a note' --as alice`);
     const posts = [{ from: 'local.alice', text: 'ready?' }, { text: 'a note' }];
@@ -112,7 +112,7 @@ describe.each(applications)('$name', (application) => {
     await untilNothingPending();
   });
 
-  it('as a worker that starts later, answers a question once, although a run fails and the daemon is killed', async () => {
+  it(`${name} as a late worker answers a question once, although a run fails and the daemon is killed`, async () => {
     configure(application, false);
     const [line] = new RegExp(`^cotal work .* -- ${name} .*`, 'm').exec(page) ?? [];
     const question = `What is six times seven, ${name}?`;

@@ -28,7 +28,7 @@ afterAll(async () => {
 
 const errorOf = (ran: { last(): Record<string, unknown> }) => ran.last().error as { code: string; message: string };
 
-describe('the frame of every command', () => {
+describe('what all commands share: help, usage errors and exit codes', () => {
   it('cotal --help and --version print to stdout and exit 0', async () => {
     const help = await cotal.run('agent', 'add', '--help');
     expect([help.code, help.stderr]).toEqual([0, '']);

@@ -17,7 +17,7 @@ async function run(line: string): Promise<string> {
   return output;
 }
 
-describe('commands', () => {
+describe('input to commands', () => {
   it('cotal agent grant combines repeated --read flags; the running agent keeps its pending post and goes on', async () => {
     const [rep, boss] = [await mesh.member('rep', 'team.a'), await mesh.member('boss')];
     await boss.post({ channel: 'team.a', text: 'pending' });
@@ -92,7 +92,7 @@ describe('commands', () => {
   });
 });
 
-describe('libraries', () => {
+describe('input to the libraries', () => {
   const nested = (depth: number): unknown => JSON.parse(`${'{"a":'.repeat(depth)}1${'}'.repeat(depth)}`);
   const data = (value: unknown) => ({ parts: [{ kind: 'data', data: value }] });
 

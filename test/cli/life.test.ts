@@ -35,7 +35,7 @@ interface Told {
 }
 const okOf = ({ facts }: Told) => Object.fromEntries(facts.map(({ name, ok }) => [name, ok]));
 
-describe('a mesh over time', () => {
+describe('a mesh across signals, crashes and restarts', () => {
   it('Ctrl-C on a foreground up reaches only up, which then stops the daemon with SIGTERM', async () => {
     const up = ws.start(UP);
     await ws.said(up, 'the mesh of space main is up');

@@ -162,7 +162,7 @@ afterAll(async () => {
 
 describe.each(PARTS.map((part) => [part.consumer ?? part.stream, part] as const))('%s', (name, part) => {
   it.each(['down', 'running'])(
-    'after this stream or consumer is lost with the mesh %s, pending and later posts arrive and up reports losses',
+    `after ${name} is lost with the mesh %s, pending and later posts arrive and up reports losses`,
     async (when) => {
       const { stream, consumer } = part;
       const pending = await backlog();

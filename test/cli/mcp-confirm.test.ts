@@ -80,7 +80,7 @@ it.each([
   { name: 'instant', confirm: 'shown' },
   { name: 'held', confirm: 'explicit' },
 ])(
-  'an MCP client that cancels every answered call still advances, and sees no withdrawn post ($name)',
+  'an MCP client that cancels every answered call still advances, and sees no withdrawn post ($name, confirm: $confirm)',
   async ({ name, confirm }) => {
     const { reader } = await reading(name, 'p1', 'p2', 'p3', 'p4', 'p5');
     const { send, next } = await rawApplication(name, { confirm });

@@ -271,13 +271,13 @@ describe('cotal provider', () => {
   });
 
   it.each([
-    ['an address that is none', ['--url', 'ftp://x', '--node-id', 'n', '--agent', 'A'], 'link.address'],
+    ['an invalid address', ['--url', 'ftp://x', '--node-id', 'n', '--agent', 'A'], 'link.address'],
     ['a token in the address', ['--url', 'ws://x/?token=secret', '--node-id', 'n', '--agent', 'A'], 'link.address'],
-    ['a mapping that is none', ['--url', 'ws://x', '--node-id', 'n', '--map', 'Ann'], 'link.map'],
-    ['a principal that is none', ['--url', 'ws://x', '--node-id', 'n', '--map', 'Ann=ann'], 'name.principal'],
+    ['an invalid --map', ['--url', 'ws://x', '--node-id', 'n', '--map', 'Ann'], 'link.map'],
+    ['an invalid principal', ['--url', 'ws://x', '--node-id', 'n', '--map', 'Ann=ann'], 'name.principal'],
     ['no agent', ['--url', 'ws://x', '--node-id', 'n'], 'link.no-agents'],
     [
-      'the provider that is nobody’s',
+      'the reserved provider name "default"',
       ['--url', 'ws://x', '--node-id', 'n', '--agent', 'A', '--provider', 'default'],
       'link.name',
     ],

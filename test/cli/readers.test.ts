@@ -41,7 +41,7 @@ afterAll(async () => {
 it.each([
   ['bob', ['leave', 'bob', '--as', 'bob']],
   ['carol', ['agent', 'grant', 'carol', '--read', 'other']],
-])('the reader %s, at post 1 of 30, gets no further post after cotal %j', async (name, words) => {
+])('%s, who has read 1 of 30 posts, gets no further post after cotal %j', async (name, words) => {
   const reading = (await member(name, 30)).read();
   expect((await reading.next()).done).toBe(false);
   expect((await ws.run(words)).code).toBe(0);

@@ -43,7 +43,7 @@ const errorOf = (done: Ran) => done.last<{ error: { code: string; message: strin
 const read = async (...args: string[]) => (await ran(0, 'inbox', ...args)).json<Record<string, unknown>>();
 const textsOf = (posts: Record<string, unknown>[]) => posts.map(({ parts }) => (parts as { text: string }[])[0]?.text);
 
-describe('without a daemon', () => {
+describe('commands without a daemon', () => {
   it('without a daemon, join is live only and says why, post is queued, and pending is unknown rather than zero', async () => {
     const joined = await ran(0, 'join', 'team.cold', '--as', 'bob');
     expect(joined.last()).toMatchObject({
@@ -80,7 +80,7 @@ describe('without a daemon', () => {
   });
 });
 
-describe('with a daemon', () => {
+describe('commands with a daemon', () => {
   it('after cotal join and post, inbox prints the post once and confirms it', async () => {
     await serve();
     expect((await ran(0, 'join', 'team.one', '--as', 'bob')).last()).toMatchObject({ state: 'durable', generation: 1 });
@@ -275,7 +275,7 @@ describe('with a daemon', () => {
   });
 });
 
-describe('refusals', () => {
+describe('commands that are refused', () => {
   it('cotal join, post and history outside the grant exit 1, and name what was denied', async () => {
     await serve();
     expect(errorOf(await ran(1, 'join', 'other', '--as', 'bob')).code).toBe('join.refused');

@@ -150,6 +150,13 @@ const listeners: readonly { verb: string; listen(ports: Ports, lost: () => void)
   { verb: 'rails.serve', listen: ({ rails }, lost) => rails.serve({ bound() {}, request() {}, lost }) },
 ];
 
+const WHEN: Record<Trouble, string> = {
+  silent: 'the broker does not answer',
+  gated: 'the daemon’s lease gate is closed',
+  denied: 'the credential lacks the permission',
+  missing: 'its stream or bucket is missing',
+};
+
 /** What every method comes to in every trouble. */
 export function outcomesContract(on: () => Ground): void {
   describe.each(['silent', 'gated', 'denied', 'missing'] as const satisfies readonly Trouble[])(
@@ -157,7 +164,7 @@ export function outcomesContract(on: () => Ground): void {
     (trouble) => {
       const wanted = (call: Call): Told => (trouble === 'denied' || trouble === 'missing' ? call[trouble] : 'silent');
       it.each(calls.map((call) => [call.verb, wanted(call), call] as const))(
-        'the port call %s reports its failure as %s',
+        `the store call %s fails with the outcome "%s" when ${WHEN[trouble]}`,
         async (_verb, told, { call }) => {
           const ground = on();
           const outcome = await call(await ground.troubled(trouble, told), ground);

@@ -15,7 +15,7 @@ const bounds = { ...roomy, HOSTED_STORAGE_MS: '60000' };
 describe.each([
   ['Node.js', openInProcess],
   ['workerd', openWorkerd],
-])('on %s', (_, open) => {
+])('the hosted server on %s', (_, open) => {
   let site: Site;
   siteEach(
     () => open({ bounds }),

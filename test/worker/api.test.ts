@@ -24,7 +24,7 @@ const bounds = {
 describe.each([
   ['Node.js', openInProcess],
   ['workerd', openWorkerd],
-])('on %s', (_, open) => {
+])('the hosted server on %s', (_, open) => {
   let site: Site;
   siteEach(
     () => open({ bounds }),

@@ -22,7 +22,7 @@ const numbers = { inventoryMs: 600_000, deadMs: 600_000 };
 describe.each([
   ['Node.js', openInProcess],
   ['workerd', openWorkerd],
-])('on %s', { timeout: 2 * PATIENCE_MS }, (_, open) => {
+])('the hosted server on %s', { timeout: 2 * PATIENCE_MS }, (_, open) => {
   let site: Site;
   siteEach(
     () => open({ bounds }),

@@ -74,7 +74,7 @@ describe('the send endpoint of the Durable Object', () => {
 
 for (const [kind, open] of [
   ['the in-process server', openInProcess],
-  ['the object on workerd', openWorkerd],
+  ['the Durable Object on workerd', openWorkerd],
 ] as const)
   describe(`delivery over ${kind}`, () => {
     let stage: Stage;

@@ -65,12 +65,12 @@ describe('the provider link', () => {
   });
 
   it.each([
-    ['the suffix of the message', { message: 'taken (retry_after_ms=150)' }, 150, 160],
+    ['a delay in the error message', { message: 'taken (retry_after_ms=150)' }, 150, 160],
     ['zero', { retry_after_ms: 0 }, 10, 20],
-    ['less than nothing', { retry_after_ms: -1 }, 10, 20],
-    ['a million million', { retry_after_ms: 1e12 }, 10, 20],
+    ['a negative delay', { retry_after_ms: -1 }, 10, 20],
+    ['a delay of 10^12 ms', { retry_after_ms: 1e12 }, 10, 20],
     ['a text', { retry_after_ms: 'soon' }, 10, 20],
-    ['nothing', {}, 10, 20],
+    ['no delay', {}, 10, 20],
   ])(
     'the provider link follows a retry delay from the server only if it is valid: %s',
     async (_, more, least, most) => {
@@ -392,8 +392,8 @@ describe('the provider link', () => {
   });
 
   it.each([
-    ['two lines', 'nt_live_one\nnt_live_two'],
-    ['a letter that no header takes', 'nt_live_ł'],
+    ['two lines long', 'nt_live_one\nnt_live_two'],
+    ['not valid in an HTTP header', 'nt_live_ł'],
   ])('the provider link retries while its token is %s, and connects once the token is valid', async (_, unfit) => {
     let token = unfit;
     const link = linked({ token: () => token });

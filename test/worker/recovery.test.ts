@@ -20,7 +20,7 @@ const texts = (peer: Peer): string[] =>
 describe.each([
   ['Node.js', openInProcess],
   ['workerd', openWorkerd],
-])('on %s', (_, open) => {
+])('the hosted server on %s', (_, open) => {
   let site: Site;
   siteEach(
     () => open({ bounds }),

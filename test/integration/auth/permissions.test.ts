@@ -100,28 +100,27 @@ const facts = (): Facts => ({
   planeAccount: accountsOf(mesh.keys).plane,
   systemAccount: mesh.operator.system.publicKey,
 });
-const rows = (of: readonly Row[]) => of.map(([what, subjects]) => ({ what, subjects }));
 
 describe.each(PROFILES)('the credential %s', (name) => {
-  it.each(rows(TABLE[name].publish))('a credential may publish: $what', async ({ subjects }) => {
+  it.each(TABLE[name].publish)(`the broker allows the ${name} credential: %s`, async (_, subjects) => {
     expect([...(await deniedPublishes(of(name).connection, subjects(facts())))]).toEqual([]);
   });
 
-  it.each(rows(TABLE[name].subscribe))('a credential may subscribe: $what', async ({ subjects }) => {
+  it.each(TABLE[name].subscribe)(`the ${name} credential may subscribe to %s`, async (_, subjects) => {
     expect([...(await deniedSubscriptions(of(name).connection, subjects(facts())))]).toEqual([]);
   });
 
-  it.each(rows(TABLE[name].neverPublish))('a credential may not publish: $what', async ({ subjects }) => {
+  it.each(TABLE[name].neverPublish)(`the broker denies the ${name} credential: %s`, async (_, subjects) => {
     const all = subjects(facts());
     expect([...(await deniedPublishes(of(name).connection, all))].sort()).toEqual([...new Set(all)].sort());
   });
 
-  it.each(rows(TABLE[name].neverSubscribe))('a credential may not subscribe: $what', async ({ subjects }) => {
+  it.each(TABLE[name].neverSubscribe)(`the ${name} credential may not subscribe to %s`, async (_, subjects) => {
     const all = subjects(facts());
     expect([...(await deniedSubscriptions(of(name).connection, all))].sort()).toEqual([...new Set(all)].sort());
   });
 
-  it('a credential may subscribe to its own reply inbox, and no other profile may', async () => {
+  it(`the ${name} credential may subscribe to its own reply inbox, and no other may`, async () => {
     const { credential, connection } = of(name);
     const inbox = `${inboxPrefix(credential.publicKey)}.>`;
     expect([...(await deniedSubscriptions(connection, [inbox]))]).toEqual([]);
@@ -130,7 +129,7 @@ describe.each(PROFILES)('the credential %s', (name) => {
     }
   });
 
-  it('a credential has no permission that the permission table does not list', () => {
+  it(`the ${name} credential has no permission that the permission table does not list`, () => {
     const rights = permissionsOf(profileOf(name), of(name).credential.publicKey);
     const inTable = (of: readonly Row[]) => of.flatMap(([, subjects]) => subjects(facts()));
     const unknown = (lines: readonly string[], subjects: readonly string[]) =>
@@ -139,7 +138,7 @@ describe.each(PROFILES)('the credential %s', (name) => {
     expect(unknown(rights.subscribe, inTable(TABLE[name].subscribe))).toEqual([]);
   });
 
-  it('the broker allows a credential exactly what its permissions say, on the subjects of all profiles', async () => {
+  it(`the broker allows the ${name} credential exactly its permissions, on all profiles’ subjects`, async () => {
     const rights = permissionsOf(profileOf(name), of(name).credential.publicKey);
     const lists = PROFILES.map((each) => permissionsOf(profileOf(each), of(each).credential.publicKey));
     const published = [...new Set(lists.flatMap((list) => list.publish.map(under)))];
@@ -176,8 +175,8 @@ const asked = (stream: string): string[] => [
 ];
 
 // Last, because whoever may delete a stream does so here.
-describe.each(PROFILES)('the credential %s, of every stream and bucket', (name) => {
-  it('the broker allows a credential exactly the stream and bucket API calls that its permissions list', async () => {
+describe.each(PROFILES)('the credential %s on the API of every stream and bucket', (name) => {
+  it(`the broker allows the ${name} credential exactly the stream and bucket API calls that it lists`, async () => {
     const rights = permissionsOf(profileOf(name), of(name).credential.publicKey);
     const subjects = [...everyStream.flatMap(asked), ...BUCKETS.map((bucket) => kv(bucket, 'some.key'))];
     const denied = await deniedPublishes(of(name).connection, subjects);

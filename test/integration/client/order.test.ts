@@ -39,18 +39,21 @@ async function pending(count: number) {
 it.each([
   [24, [20]],
   [240, [20, 21, 100, 230]],
-])('%i posts surface in order at their first attempt, with a handler that is slow at %j', async (count, slow) => {
-  const { connect } = await pending(count);
-  // It has not joined, so no live post waits in it.
-  const bob = await connect();
-  const seen: string[] = [];
-  for await (const post of bob.read({ follow: true, limit: count })) {
-    seen.push(`${textOf(post)}/${post.attempt}`);
-    if (slow.includes(seen.length)) await new Promise((resolve) => setTimeout(resolve, 700));
-    await post.confirm();
-  }
-  expect(seen).toEqual(numbers(count).map((text) => `${text}/1`));
-});
+])(
+  '%i posts surface in order at their first attempt, with a handler that is slow at the posts %j',
+  async (count, slow) => {
+    const { connect } = await pending(count);
+    // It has not joined, so no live post waits in it.
+    const bob = await connect();
+    const seen: string[] = [];
+    for await (const post of bob.read({ follow: true, limit: count })) {
+      seen.push(`${textOf(post)}/${post.attempt}`);
+      if (slow.includes(seen.length)) await new Promise((resolve) => setTimeout(resolve, 700));
+      await post.confirm();
+    }
+    expect(seen).toEqual(numbers(count).map((text) => `${text}/1`));
+  },
+);
 
 it('a reader that waits gets the posts of a crashed one in order', async () => {
   const { connect, manager } = await pending(6);

@@ -114,7 +114,7 @@ describe('posting', () => {
   });
 });
 
-describe('the rail', () => {
+describe('the client’s requests to the daemon', () => {
   it('the client distinguishes a missing daemon (rail.silent) from a refused request (rail.refused)', async () => {
     const agent = await ground.connect(await ground.add('bob', { read: ['team.general'] }));
     await expect(agent.pendingCount()).rejects.toMatchObject({ code: 'rail.silent' });

@@ -45,7 +45,7 @@ describe.concurrent('a lease row', () => {
   it.for([
     ['of somebody else', row, 'local.delivery'],
     ['that is dated in the future', { ...row, since: future, acquiredAt: future }, 'local.delivery'],
-    ['that is no row', { holder: 7 }, '(an unreadable row)'],
+    ['that cannot be parsed', { holder: 7 }, '(an unreadable row)'],
   ] as const)(
     'a lease row %s blocks a daemon’s start until it expires, then a standby takes over',
     async ([, value, holder], context) => {
@@ -68,7 +68,7 @@ describe.concurrent('a lease row', () => {
   );
 });
 
-describe.concurrent('a bucket of the lease', () => {
+describe.concurrent('a misconfigured lease bucket', () => {
   const bucket = (mesh: Mesh) => bucketStream(buckets(mesh.space).delivery);
   /** The bucket as somebody else made it. */
   async function remade(mesh: Mesh, context: TestContext, change: Partial<StreamConfig>): Promise<void> {
@@ -81,10 +81,10 @@ describe.concurrent('a bucket of the lease', () => {
   }
 
   it.for([
-    ['never end', 0, 'its rows never end'],
-    ['end too late', 3_600_000, 'its rows end after 3600 s, and a lease lives 10 s'],
+    ['never expire', 0, 'its rows never end'],
+    ['expire too late', 3_600_000, 'its rows end after 3600 s, and a lease lives 10 s'],
     [
-      'end before their holder’s own fence',
+      'expire while their holder may still write',
       2_500,
       'its rows end after 2.5 s, and a holder goes by its lease for 2.5 s',
     ],

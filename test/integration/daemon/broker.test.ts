@@ -26,7 +26,7 @@ const process = ({ mesh, proxy, ends }: Ground, env: Record<string, string> = {}
   ends.push(() => daemon.kill());
   return daemon;
 };
-describe.concurrent('a broker', () => {
+describe.concurrent('a daemon whose broker fails', () => {
   it('the daemon exits with an error when a killed broker stays away past the outage limit', async (context) => {
     const ground = await open(context);
     const running = await serving(ground);
@@ -126,7 +126,7 @@ describe.concurrent('a broker', () => {
   });
 });
 
-describe.concurrent('a daemon that does not get to run', () => {
+describe.concurrent('a daemon whose process is stalled', () => {
   it('a daemon paused past the outage limit survives if its broker is up, also after a cut connection', async (context) => {
     const ground = await open(context);
     const bob = await Agent.add(ground.mesh, 'bob');

@@ -337,7 +337,7 @@ describe('reloadCreds', () => {
   });
 });
 
-describe('a start', () => {
+describe('a daemon’s start with a bad credential', () => {
   it.for([
     [
       'signed by a key that was rotated away',

@@ -13,7 +13,7 @@ import { until } from '../../support/until.ts';
 
 const CHANNEL = 'team.general';
 
-describe('entries', () => {
+describe('entries that are stored late', () => {
   const suite = deliverySuite({ env: { COTAL_DELIVERY_LANE_REST_MS: '200' } });
 
   it('an entry that the previous daemon stores late, between those of the current one, is still delivered', async () => {

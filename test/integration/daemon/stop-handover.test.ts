@@ -63,7 +63,7 @@ async function recorded(how: 'takes over' | 'leaves') {
   return { root, name, ...identity };
 }
 
-describe.each(['takes over', 'leaves'] as const)('a process that %s at that moment', (how) => {
+describe.each(['takes over', 'leaves'] as const)('a daemon process that %s during the lookup of its record', (how) => {
   it('stopping the daemon finds and ends a process whose record moves during the lookup', async () => {
     const { root, name, pid } = await recorded(how);
     const journal = new TestJournal();

@@ -61,35 +61,38 @@ describe.concurrent('a post reaches a member that was away', () => {
     'before removal',
     'after removal',
   ];
-  for (const broker of ['runs on', 'is restarted', 'is killed'] as const) {
-    it.for(points)(`the daemon dies %s and the broker ${broker}: nothing is lost`, async (killAt, test) => {
-      const { mesh, start, startOverDead, alice, bob } = await stage(test);
-      const dying = start({ killAt });
-      await dying.serving();
-      await until(() => bob.join(CHANNEL), dying.stderr);
-      for (const text of ['one', 'two', 'three']) await alice.post(CHANNEL, { text });
-      const read = killAt.endsWith('removal') ? await bob.read(3, 60_000) : [];
-      expect(await dying.exit, dying.stderr()).toBe('SIGKILL');
-      if (broker === 'is restarted') await mesh.restartBroker();
-      if (broker === 'is killed') {
-        await mesh.killBroker();
-        await mesh.startBroker();
-      }
-      const last = await startOverDead();
-      const seen = new Set(texts(read));
-      await until(
-        async () => {
-          for (const { text, message } of await bob.take(3, 1_000)) {
-            seen.add(text);
-            await message.ackAck();
-          }
-          return seen.size === 3 && (await bob.asked('pendingCount', {})).pending === 0;
-        },
-        async () => JSON.stringify([[...seen], await last.tally(), await bob.asked('pendingCount', {})]),
-        60_000,
-      );
-      expect([...seen].sort()).toEqual(['one', 'three', 'two']);
-    });
+  for (const broker of ['keeps running', 'is restarted', 'is killed'] as const) {
+    it.for(points)(
+      `no post is lost if the daemon is killed at its write step "%s" and the broker ${broker}`,
+      async (killAt, test) => {
+        const { mesh, start, startOverDead, alice, bob } = await stage(test);
+        const dying = start({ killAt });
+        await dying.serving();
+        await until(() => bob.join(CHANNEL), dying.stderr);
+        for (const text of ['one', 'two', 'three']) await alice.post(CHANNEL, { text });
+        const read = killAt.endsWith('removal') ? await bob.read(3, 60_000) : [];
+        expect(await dying.exit, dying.stderr()).toBe('SIGKILL');
+        if (broker === 'is restarted') await mesh.restartBroker();
+        if (broker === 'is killed') {
+          await mesh.killBroker();
+          await mesh.startBroker();
+        }
+        const last = await startOverDead();
+        const seen = new Set(texts(read));
+        await until(
+          async () => {
+            for (const { text, message } of await bob.take(3, 1_000)) {
+              seen.add(text);
+              await message.ackAck();
+            }
+            return seen.size === 3 && (await bob.asked('pendingCount', {})).pending === 0;
+          },
+          async () => JSON.stringify([[...seen], await last.tally(), await bob.asked('pendingCount', {})]),
+          60_000,
+        );
+        expect([...seen].sort()).toEqual(['one', 'three', 'two']);
+      },
+    );
   }
 
   it('a copy taken and not confirmed when the daemon dies surfaces once more, and is then gone', async (test) => {

@@ -216,9 +216,9 @@ describe('evictPrincipals', () => {
 
   it.each([
     ['nobody', [], 'principals: '],
-    ['257 of them', Array.from({ length: 257 }, (_, i) => `local.a${i}`), 'principals: '],
-    ['what is no principal', ['local'], 'principals.0: not a principal (owner.actor)'],
-    ['one of them twice', ['a.b', 'a.b'], 'a.b is named twice'],
+    ['257 principals', Array.from({ length: 257 }, (_, i) => `local.a${i}`), 'principals: '],
+    ['an invalid principal', ['local'], 'principals.0: not a principal (owner.actor)'],
+    ['a principal twice', ['a.b', 'a.b'], 'a.b is named twice'],
     ['the daemon itself', ['local.delivery'], 'local.delivery is this daemon itself'],
   ])('evictPrincipals refuses a list that names %s', async (_, principals, message) => {
     const answer = await ask('evictPrincipals', { principals });

@@ -11,7 +11,7 @@ import { until } from '../../support/until.ts';
 
 const CHANNEL = 'team.general';
 
-describe('trouble in the store and with members', () => {
+describe('a daemon with a faulty store or faulty members', () => {
   const suite = deliverySuite({
     env: {
       COTAL_DELIVERY_GIVE_UP_SPACING_MS: '20',

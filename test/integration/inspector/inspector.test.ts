@@ -110,7 +110,7 @@ const asked = (port: number, lines: string[]): Promise<string> =>
 
 const stepsOf = (frames: readonly Frame[]) => frames.filter((frame) => frame.type === '@xstate.snapshot');
 
-describe('who may look', () => {
+describe('access to the inspector', () => {
   it('the inspector refuses page, charts and socket without the right token', async () => {
     const { url, address, journal } = await inspectedProcess();
     const other = `http://127.0.0.1:${address.port}/${'A'.repeat(address.token.length)}/`;
@@ -350,7 +350,7 @@ describe('a viewer that reads nothing', () => {
   });
 });
 
-describe('a process', () => {
+describe('the inspector of a process', () => {
   it('a process has no inspector unless one was requested', () => {
     expect(
       watchProcess({

@@ -92,25 +92,28 @@ describe('the search for a nats-server', () => {
     [{ all_proxy: 'PROXY' }, true],
     [{ ALL_PROXY: 'socks5h://PROXY' }, false],
     [{ http_proxy: 'http://PROXY', NO_PROXY: 'example.com, 127.0.0.1' }, false],
-  ])('with %j, the nats-server download uses the proxy: %s', async (variables, isProxied) => {
-    const { name, archive, sha } = releaseFiles();
-    const releases = await serveRelease({ SHA256SUMS: `${sha}  ${name}\n`, [name]: archive });
-    const tunnels = [];
-    const proxy = createServer().on('connect', ({ url }, socket) => {
-      tunnels.push(`http://${url}`);
-      socket.write('HTTP/1.1 200 OK\r\n\r\n');
-      pipeline(socket, connect(Number(new URL(releases).port), '127.0.0.1'), socket, () => {});
-    });
-    await once(proxy.listen(0, '127.0.0.1'), 'listening');
-    onTestFinished(() => void proxy.close());
-    onTestFinished(() => void vi.unstubAllEnvs());
-    for (const key of Object.keys(process.env).filter((key) => /_proxy$/i.test(key))) vi.stubEnv(key, undefined);
-    for (const [key, value] of Object.entries(variables)) {
-      vi.stubEnv(key, value.replace('PROXY', `127.0.0.1:${proxy.address().port}`));
-    }
-    expect((await search({ sources: ['release'], releases })).source).toBe('release');
-    expect(tunnels).toEqual(isProxied ? [releases, releases] : []);
-  });
+  ])(
+    'the nats-server download follows the proxy variables %j (through the proxy: %s)',
+    async (variables, isProxied) => {
+      const { name, archive, sha } = releaseFiles();
+      const releases = await serveRelease({ SHA256SUMS: `${sha}  ${name}\n`, [name]: archive });
+      const tunnels = [];
+      const proxy = createServer().on('connect', ({ url }, socket) => {
+        tunnels.push(`http://${url}`);
+        socket.write('HTTP/1.1 200 OK\r\n\r\n');
+        pipeline(socket, connect(Number(new URL(releases).port), '127.0.0.1'), socket, () => {});
+      });
+      await once(proxy.listen(0, '127.0.0.1'), 'listening');
+      onTestFinished(() => void proxy.close());
+      onTestFinished(() => void vi.unstubAllEnvs());
+      for (const key of Object.keys(process.env).filter((key) => /_proxy$/i.test(key))) vi.stubEnv(key, undefined);
+      for (const [key, value] of Object.entries(variables)) {
+        vi.stubEnv(key, value.replace('PROXY', `127.0.0.1:${proxy.address().port}`));
+      }
+      expect((await search({ sources: ['release'], releases })).source).toBe('release');
+      expect(tunnels).toEqual(isProxied ? [releases, releases] : []);
+    },
+  );
 
   it('the nats-server search prefers a download to older installed binaries, and downloads only once', async () => {
     fakeServer('old', '2.15.0');

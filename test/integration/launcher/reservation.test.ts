@@ -14,7 +14,7 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 const MODULE = new URL('../../../src/services/local/reservation.ts', import.meta.url).href;
 
-describe('a reservation', () => {
+describe('a lock reservation', () => {
   it('a lock reservation has one holder, names its pid to others, and leaves no file once released', () => {
     const path = join(folder, 'lock');
     const first = reserve(path);
@@ -32,8 +32,8 @@ describe('a reservation', () => {
       'a pid that is another process by now',
       (path: string) => symlinkSync(`${process.pid} ffffffff-0000-0000-0000-000000000000 1`, path),
     ],
-    ['nobody that can be read', (path: string) => symlinkSync('rubbish', path)],
-    ['a file that is no reservation', (path: string) => writeFileSync(path, `${process.pid} -`)],
+    ['an unreadable owner', (path: string) => symlinkSync('rubbish', path)],
+    ['an unknown format', (path: string) => writeFileSync(path, `${process.pid} -`)],
   ])('a lock reservation of %s is taken over', (_, leave) => {
     const path = join(folder, 'lock');
     leave(path);
@@ -65,7 +65,7 @@ describe('a reservation', () => {
   });
 });
 
-describe('a look at a process', () => {
+describe('a process lookup', () => {
   it('a process lookup gives the start time of a live process, and treats a zombie as gone', async () => {
     const seen = inspectProcess(process.pid);
     expect(seen).toMatchObject({ kind: 'alive', start: startOf(process.pid) });

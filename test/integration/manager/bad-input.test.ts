@@ -59,7 +59,7 @@ const results = (give: (principals: string[]) => object) => (asked: Asked) => ({
   data: { results: give(asked.args.principals) },
 });
 
-describe('an answer to evictPrincipals that is', () => {
+describe('a bad reply to evictPrincipals', () => {
   it.each<[string, (asked: Asked, nth: number) => object | string | undefined, string]>([
     [
       'truncated',
@@ -118,7 +118,7 @@ describe('an answer to evictPrincipals that is', () => {
   });
 });
 
-describe('a responder', () => {
+describe('an unverified responder on the daemon’s rail', () => {
   it.each<[string, object, string]>([
     [
       'that is not the holder of the lease',
@@ -142,7 +142,7 @@ describe('a responder', () => {
   });
 });
 
-describe('a row', () => {
+describe('an unusable row in a gate repair', () => {
   it.each<[string, () => string, object, string]>([
     ['of the gate', () => gate, { state: 'ajar' }, 'the gate cannot be read'],
     ['of the ledger', () => endpointLedgerKey('manager', instance, 'Ux'), { state: 'lost' }, 'cannot be read'],

@@ -119,7 +119,7 @@ describe('eviction', () => {
       'cannot be read',
     ],
     [
-      'gone by an incomplete sweep',
+      'based on an incomplete connection scan',
       ({ args }) => ({
         ok: true,
         data: { results: args.principals.map((name) => ({ ...gone(name), scanComplete: false })) },
@@ -127,7 +127,7 @@ describe('eviction', () => {
       'contradicts itself about local.h0000',
     ],
     [
-      'a refusal: the daemon does not have the verb',
+      'a refusal by a daemon without that operation',
       () => ({ ok: false, error: { code: 'rail.unknown-op', message: 'evictPrincipals is not known' } }),
       'evictPrincipals is not known',
     ],
@@ -349,13 +349,16 @@ describe('gate repair', () => {
     ['wrong-op-kind', frozen({ op: { opId: 'op9', kind: 'takeover' } })],
     ['holder-unknown', frozen({ principal: undefined })],
     ['store', { state: 'ajar' }],
-  ])('gate repair refuses as %s and changes nothing', async (end, gate) => {
-    if (gate !== undefined) await stand.put(GATE, gate);
-    const before = await stand.row(GATE);
-    await fakeDaemon(mesh, provesAll);
-    expect(await repairGate(stand.ports, INSTANCE)).toMatchObject({ end });
-    expect(await stand.row(GATE)).toEqual(before);
-  });
+  ])(
+    'gate repair refuses a gate that it cannot repair with the reason "%s", and changes nothing',
+    async (end, gate) => {
+      if (gate !== undefined) await stand.put(GATE, gate);
+      const before = await stand.row(GATE);
+      await fakeDaemon(mesh, provesAll);
+      expect(await repairGate(stand.ports, INSTANCE)).toMatchObject({ end });
+      expect(await stand.row(GATE)).toEqual(before);
+    },
+  );
 
   it('gate repair is refused, and names the missing delivery lease, when no daemon answers', async () => {
     await stand.put(GATE, frozen());

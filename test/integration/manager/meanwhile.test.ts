@@ -60,8 +60,8 @@ function door(): { opened: Promise<void>; open(): void } {
 }
 
 it.each([
-  ['has revoked its key and not marked it', 'revoked'],
-  ['has marked its key revoked and evicts', 'marked'],
+  ['has revoked the key but not yet recorded that', 'revoked'],
+  ['has recorded the revocation and is evicting', 'marked'],
 ] as const)('a grant during a retirement that %s issues no credential', async (_, at) => {
   await suite.running.stop();
   const [reached, released] = [door(), door()];
@@ -196,7 +196,7 @@ it('a join that the daemon still carries out while its agent is retired leaves n
 
 it.each([
   ['leaves the successor alone', true],
-  ['does so when there is no successor', false],
+  ['needs no successor for that', false],
 ])('a retirement that another attempt has overtaken reports success, and %s', async (_, reused) => {
   const stand = await standOf(suite.mesh, patient);
   const first = await suite.mesh.addAgent({ name: 'bob', read: ['team.>'], post: [] });

@@ -153,7 +153,7 @@ it('the wait for the daemon’s rail ignores a reply that arrives after its atte
   expect(daemon.asked.length).toBeGreaterThan(1);
 });
 
-describe('the wait of 60 s over a real broker, a hundred times slower, with a clock that the test turns', () => {
+describe('the 60 s wait for a daemon, on a real broker with a fake clock', () => {
   const SLOWER = 100;
   const STEP_MS = 25;
 

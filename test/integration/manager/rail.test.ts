@@ -101,7 +101,7 @@ describe('attach', () => {
   });
 });
 
-describe('the gate', () => {
+describe('the registration gate', () => {
   it('reconcileGate on a serving manager changes neither an open nor a frozen gate, and gives the reason', async () => {
     const key = endpointGateKey(family.endpoint, family.instance);
     expect(await ask('reconcileGate')).toMatchObject({ ok: true, data: { end: 'not-frozen' } });

@@ -53,7 +53,7 @@ describe('provisioning a space', () => {
   });
 
   it.each([120e9, 7_200e9])(
-    'provisioning accepts the duplicate windows of 0.1.0, and the update changes only them (%i)',
+    'provisioning accepts the duplicate windows of 0.1.0, and the update changes only them (%i ns)',
     async (window) => {
       const { mesh, connection } = await begin();
       const { streams } = await jetstreamManager(connection, { checkAPI: false });

@@ -63,7 +63,7 @@ const applied = async (): Promise<string> => {
   return snapshot;
 };
 
-describe('the repair', () => {
+describe('the repair of agents bound to the provider "default"', () => {
   it('the repair’s dry run lists exactly the affected agents with their backlog, and writes nothing', async () => {
     const before = dumpOf(file);
     const { end, rows, report } = await run('dry-run');

@@ -8,7 +8,7 @@ import { until } from '../../support/until.ts';
 
 const CHANNEL = 'team.general';
 
-describe('nobody reads what they may not', () => {
+describe('read authorization', () => {
   const suite = deliverySuite({ env: { COTAL_DELIVERY_GIVE_UP_SPACING_MS: '20' } });
   const delivery = () => suite.mesh.connect('delivery');
 

@@ -8,7 +8,7 @@ import { until } from '../../support/until.ts';
 
 const CHANNEL = 'team.general';
 
-describe('ids', () => {
+describe('deduplication by the writer', () => {
   const suite = deliverySuite();
 
   it('two posts with the empty id both surface to a member that was away', async () => {

@@ -2,11 +2,11 @@ import { api, BUCKETS, direct, kv, kvStream, other, own, type Part } from './wor
 
 export const agent: Part = {
   publish: [
-    ['a post on a granted channel', () => ['cotal.main.chat.local.alice.team.general']],
-    ['its own rail', () => ['cotal.main.ctl.delivery.local.alice']],
-    ['its own presence', () => [kv('presence', 'local.alice')]],
+    ['posting to a granted channel', () => ['cotal.main.chat.local.alice.team.general']],
+    ['sending requests on its own rail', () => ['cotal.main.ctl.delivery.local.alice']],
+    ['writing its own presence row', () => [kv('presence', 'local.alice')]],
     [
-      'its own durable and its acks',
+      'pulling from its own consumer, and acknowledging',
       (facts) => [
         api(`CONSUMER.INFO.DLV_main.${own(facts)}`),
         api(`CONSUMER.MSG.NEXT.DLV_main.${own(facts)}`),
@@ -14,9 +14,12 @@ export const agent: Part = {
         `$JS.ACK._.hash.DLV_main.${own(facts)}.1.1.1.1.0`,
       ],
     ],
-    ['direct get of the lease row', () => [api(`DIRECT.GET.${kvStream('delivery')}.${kv('delivery', 'lease.0')}`)]],
     [
-      'direct get of channel rows',
+      'reading the lease row by direct get',
+      () => [api(`DIRECT.GET.${kvStream('delivery')}.${kv('delivery', 'lease.0')}`)],
+    ],
+    [
+      'reading channel rows by direct get',
       () => [
         api(`DIRECT.GET.${kvStream('channels')}.${kv('channels', 'team.general')}`),
         api(`DIRECT.GET.${kvStream('channels')}.${kv('channels', '=defaults')}`),
@@ -33,12 +36,12 @@ export const agent: Part = {
         'cotal.main.chat.local.bob.news.a.b',
       ],
     ],
-    ['replies to itself', () => ['cotal.main.ctl.delivery.local.alice.reply.>']],
+    ['replies to its own requests', () => ['cotal.main.ctl.delivery.local.alice.reply.>']],
   ],
   neverPublish: [
-    ['info of CHAT', () => [api('STREAM.INFO.CHAT_main')]],
+    ['reading the stream info of CHAT', () => [api('STREAM.INFO.CHAT_main')]],
     [
-      "a post on another channel, or under another's name",
+      "posting to another channel, or under another's name",
       () => [
         'cotal.main.chat.local.alice.team.other',
         'cotal.main.chat.local.alice.team',
@@ -46,7 +49,7 @@ export const agent: Part = {
       ],
     ],
     [
-      "another's rail, the admin rail, liveness",
+      "using another agent's rail, the admin rail or the liveness subject",
       () => [
         'cotal.main.ctl.delivery.local.bob',
         'cotal.main.ctl.delivery-admin.local.alice',
@@ -54,11 +57,11 @@ export const agent: Part = {
       ],
     ],
     [
-      'a reply on a rail',
+      'replying on a rail',
       () => ['cotal.main.ctl.delivery.local.alice.reply.x', 'cotal.main.ctl.delivery.local.bob.reply.x'],
     ],
     [
-      'entries and copies',
+      'publishing entries and copies',
       (facts) => ['cotal.main.dinbox.local.alice.u.team', `cotal.main.dlv.local.alice.${facts.alice.uid}.team`],
     ],
     [
@@ -72,11 +75,11 @@ export const agent: Part = {
         ]),
     ],
     [
-      'making its own durable anew, or deleting it',
+      'recreating or deleting its own consumer',
       (facts) => [api(`CONSUMER.CREATE.DLV_main.${own(facts)}`), api(`CONSUMER.DELETE.DLV_main.${own(facts)}`)],
     ],
     [
-      "another's durable",
+      "using another agent's consumer",
       (facts) => [
         api(`CONSUMER.INFO.DLV_main.${other(facts)}`),
         api(`CONSUMER.MSG.NEXT.DLV_main.${other(facts)}`),
@@ -95,9 +98,9 @@ export const agent: Part = {
           api(`STREAM.MSG.DELETE.${name}`),
         ]),
     ],
-    ['info of INBOX and DLV', () => [api('STREAM.INFO.INBOX_main'), api('STREAM.INFO.DLV_main')]],
+    ['reading the stream info of INBOX and DLV', () => [api('STREAM.INFO.INBOX_main'), api('STREAM.INFO.DLV_main')]],
     [
-      'rows other than its presence',
+      'writing rows other than its presence',
       () => [
         ...BUCKETS.filter((bucket) => bucket !== 'presence').map((bucket) => kv(bucket, 'local.alice')),
         kv('presence', 'local.bob'),
@@ -105,7 +108,7 @@ export const agent: Part = {
       ],
     ],
     [
-      'other rows by direct get',
+      'reading other rows by direct get',
       () => [
         ...direct(kvStream('acl')),
         ...direct(kvStream('members')),
@@ -114,7 +117,7 @@ export const agent: Part = {
       ],
     ],
     [
-      'timers',
+      'publishing to timer subjects',
       () => ['cotal.main.ept.e.i.1.t.schedule', 'cotal.main.ept.e.i.1.t.armed', 'cotal.main.ept.e.i.1.t.fire'],
     ],
   ],
@@ -128,6 +131,6 @@ export const agent: Part = {
       'entries and copies, its own included',
       () => ['cotal.main.dinbox.>', 'cotal.main.dlv.local.alice.>', 'cotal.main.dlv.>'],
     ],
-    ['events, rows, inboxes of others', () => ['$JS.EVENT.>', '$KV.>', '_INBOX.>', '>']],
+    ['broker events, rows, and the reply inboxes of others', () => ['$JS.EVENT.>', '$KV.>', '_INBOX.>', '>']],
   ],
 };

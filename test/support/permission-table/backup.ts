@@ -11,15 +11,21 @@ const whole = (stream: string) => [
 export const backup: Part = {
   publish: [
     ['saving and loading streams', () => ['CHAT_main', 'INBOX_main', 'EPT_REQ_main', ...KEYED].flatMap(whole)],
-    ['raising the format', () => ['INFO', 'UPDATE'].map((verb) => api(`STREAM.${verb}.${kvStream('delivery')}`))],
-    ['reading what changed meanwhile', () => KEYED.map(byLeader)],
-    ['storing that again', () => [...ROWS.map((bucket) => kv(bucket, 'a.b')), 'cotal.main.ept.flow.i1.3.pause.armed']],
+    [
+      "raising the store's format version",
+      () => ['INFO', 'UPDATE'].map((verb) => api(`STREAM.${verb}.${kvStream('delivery')}`)),
+    ],
+    ['reading what changed during a backup', () => KEYED.map(byLeader)],
+    [
+      'restoring what changed during a backup',
+      () => [...ROWS.map((bucket) => kv(bucket, 'a.b')), 'cotal.main.ept.flow.i1.3.pause.armed'],
+    ],
     ['storing parked and retried posts again', () => ['cotal.main.dinbox.=parked.local/bob/u1.1/team']],
   ],
   subscribe: [],
   neverPublish: [
-    ['other streams', () => ['DLV_main', 'CHAT_other', kvStream('manager')].flatMap(whole)],
-    ['posts and leases', () => ['cotal.main.chat.local.backup.team', kv('delivery', 'lease.0')]],
+    ['managing other streams', () => ['DLV_main', 'CHAT_other', kvStream('manager')].flatMap(whole)],
+    ['publishing posts and writing leases', () => ['cotal.main.chat.local.backup.team', kv('delivery', 'lease.0')]],
   ],
-  neverSubscribe: [['anything', () => ['cotal.main.>', '>']]],
+  neverSubscribe: [['any subject of the mesh', () => ['cotal.main.>', '>']]],
 };

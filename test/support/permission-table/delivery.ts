@@ -9,9 +9,9 @@ const READABLE = [
 
 export const delivery: Part = {
   publish: [
-    ['info of our streams', () => STREAMS.map((name) => api(`STREAM.INFO.${name}`))],
+    ["reading the info of the space's streams", () => STREAMS.map((name) => api(`STREAM.INFO.${name}`))],
     [
-      'the fanout consumer and its acks',
+      'using the fan-out consumer, and acknowledging',
       () => [
         api('CONSUMER.CREATE.CHAT_main.fanout'),
         api('CONSUMER.INFO.CHAT_main.fanout'),
@@ -22,7 +22,7 @@ export const delivery: Part = {
       ],
     ],
     [
-      'the timer consumer, its acks, and what is armed',
+      'using the timer consumer, and reading armed timers',
       () => [
         api('CONSUMER.CREATE.EPT_REQ_main.timerw_main'),
         api('CONSUMER.INFO.EPT_REQ_main.timerw_main'),
@@ -35,24 +35,24 @@ export const delivery: Part = {
       ],
     ],
     ['watching the buckets it reads', () => ['members', 'acl', 'lanes', 'channels', 'delivery'].flatMap(watching)],
-    ['direct get', () => READABLE.flatMap(direct)],
-    ['the same by the leader of a replicated stream', () => READABLE.map(byLeader)],
+    ['reading messages and rows by direct get', () => READABLE.flatMap(direct)],
+    ['reading from the leader of a replicated stream', () => READABLE.map(byLeader)],
     [
-      'purge and removal of entries and copies',
+      'purging and deleting entries and copies',
       () =>
         ['INBOX_main', 'DLV_main'].flatMap((name) => [api(`STREAM.PURGE.${name}`), api(`STREAM.MSG.DELETE.${name}`)]),
     ],
-    ["info of any member's durable", (facts) => [api(`CONSUMER.INFO.DLV_main.${own(facts)}`)]],
+    ["reading the info of any member's consumer", (facts) => [api(`CONSUMER.INFO.DLV_main.${own(facts)}`)]],
     [
-      'entries, copies, armed timers',
+      'publishing entries, copies and armed timers',
       () => ['cotal.main.dinbox.a.b.c.team', 'cotal.main.dlv.a.b.c.team', 'cotal.main.ept.e.i.1.t.armed'],
     ],
     [
-      'member rows, lane marks, the lease',
+      'writing member rows, lane marks and the lease',
       () => [kv('members', 'team/a.b.c'), kv('lanes', 'a.b.c'), kv('delivery', 'lease.0')],
     ],
     [
-      'replies',
+      'replying to rail requests',
       () => [
         'cotal.main.ctl.delivery.local.alice.reply.x',
         'cotal.main.ctl.delivery-admin.local.manager.reply.x',
@@ -63,23 +63,29 @@ export const delivery: Part = {
   ],
   subscribe: [
     [
-      'requests',
+      'rail requests',
       () => ['cotal.main.ctl.delivery.*.*', 'cotal.main.ctl.delivery-admin.*.*', 'cotal.main.live.delivery.*.*'],
     ],
     [
-      'confirmations and terminations',
+      "the broker's notices of confirmed and terminated copies",
       () => ['$JS.EVENT.METRIC.CONSUMER.ACK.DLV_main.>', '$JS.EVENT.ADVISORY.CONSUMER.MSG_TERMINATED.DLV_main.>'],
     ],
   ],
   neverPublish: [
-    ['a post', () => ['cotal.main.chat.local.alice.team', 'cotal.main.chat.local.delivery.team']],
-    ['a request', () => ['cotal.main.ctl.delivery.local.alice', 'cotal.main.ctl.delivery-admin.local.manager']],
-    ['a fired or requested timer', () => ['cotal.main.ept.e.i.1.t.fire', 'cotal.main.ept.e.i.1.t.schedule']],
+    ['publishing a post', () => ['cotal.main.chat.local.alice.team', 'cotal.main.chat.local.delivery.team']],
     [
-      'ACL, presence, channel, manager and auth rows',
+      'sending a rail request',
+      () => ['cotal.main.ctl.delivery.local.alice', 'cotal.main.ctl.delivery-admin.local.manager'],
+    ],
+    [
+      'publishing a fired timer or a timer request',
+      () => ['cotal.main.ept.e.i.1.t.fire', 'cotal.main.ept.e.i.1.t.schedule'],
+    ],
+    [
+      'writing ACL, presence, channel, manager and auth rows',
       () => ['acl', 'presence', 'channels', 'manager', 'auth'].map((bucket) => kv(bucket, 'a.b.c')),
     ],
-    ['any other row of the lease bucket', () => [kv('delivery', 'other')]],
+    ['writing any other row of the lease bucket', () => [kv('delivery', 'other')]],
     [
       'making, changing or deleting a stream',
       () =>
@@ -90,7 +96,7 @@ export const delivery: Part = {
         ]),
     ],
     [
-      'another consumer on CHAT than the fan-out writer',
+      "using any consumer on CHAT but the writer's",
       () => [
         api('CONSUMER.CREATE.CHAT_main.cu_1'),
         api('CONSUMER.CREATE.CHAT_main.cu_1.cotal.main.chat.any.any.team'),
@@ -102,7 +108,7 @@ export const delivery: Part = {
     ],
     ['purging CHAT', () => [api('STREAM.PURGE.CHAT_main'), api('STREAM.MSG.DELETE.CHAT_main')]],
     [
-      "making, pulling from or deleting a member's durable",
+      "creating, pulling from or deleting a member's consumer",
       (facts) => [
         api(`CONSUMER.CREATE.DLV_main.${own(facts)}`),
         api(`CONSUMER.MSG.NEXT.DLV_main.${own(facts)}`),
@@ -115,10 +121,10 @@ export const delivery: Part = {
       'reading the auth bucket',
       () => [api(`STREAM.MSG.GET.${kvStream('auth')}`), ...direct(kvStream('auth')), ...watching('auth')],
     ],
-    ['the system account', () => ['$SYS.REQ.CLAIMS.UPDATE', '$SYS.REQ.SERVER.X.KICK']],
+    ['sending system requests', () => ['$SYS.REQ.CLAIMS.UPDATE', '$SYS.REQ.SERVER.X.KICK']],
   ],
   neverSubscribe: [
     ['posts', () => ['cotal.main.chat.>', 'cotal.main.chat.*.*.team']],
-    ["replies to others, others' inboxes", () => ['cotal.main.ctl.delivery.local.alice.reply.>', '_INBOX.>', '>']],
+    ['replies to others, and their inboxes', () => ['cotal.main.ctl.delivery.local.alice.reply.>', '_INBOX.>', '>']],
   ],
 };

@@ -2,41 +2,44 @@ import { api, kv, kvStream, type Part } from './words.ts';
 
 const elsewhere: Part['neverPublish'] = [
   [
-    'rows of anything',
+    'writing rows of any bucket',
     () => ['auth', 'acl', 'members', 'lanes', 'manager', 'delivery'].map((bucket) => kv(bucket, 'a.b.c')),
   ],
-  ["the daemon's rails", () => ['delivery', 'delivery-admin'].map((rail) => `cotal.main.ctl.${rail}.local.operator`)],
-  ['posts', () => ['cotal.main.chat.local.operator.team']],
+  [
+    'sending requests to the daemon',
+    () => ['delivery', 'delivery-admin'].map((rail) => `cotal.main.ctl.${rail}.local.operator`),
+  ],
+  ['publishing posts', () => ['cotal.main.chat.local.operator.team']],
 ];
 
 export const serve: Part = {
-  publish: [['replies on the rail of the manager', () => ['cotal.main.ctl.manager.local.operator.reply.x']]],
+  publish: [["replying on the manager's rail", () => ['cotal.main.ctl.manager.local.operator.reply.x']]],
   subscribe: [['the rail of the manager', () => ['cotal.main.ctl.manager.*.*']]],
-  neverPublish: [['asking it', () => ['cotal.main.ctl.manager.local.operator']], ...elsewhere],
-  neverSubscribe: [['posts, other rails', () => ['cotal.main.chat.>', 'cotal.main.ctl.delivery-admin.*.*', '>']]],
+  neverPublish: [['sending requests to the manager', () => ['cotal.main.ctl.manager.local.operator']], ...elsewhere],
+  neverSubscribe: [['posts and other rails', () => ['cotal.main.chat.>', 'cotal.main.ctl.delivery-admin.*.*', '>']]],
 };
 
 export const operator: Part = {
   publish: [
-    ['asking the manager', () => ['cotal.main.ctl.manager.local.operator']],
-    ['whether there is one', () => [api(`DIRECT.GET.${kvStream('manager')}.${kv('manager', 'lease.0')}`)]],
+    ['sending requests to the manager', () => ['cotal.main.ctl.manager.local.operator']],
+    ['asking whether a manager runs', () => [api(`DIRECT.GET.${kvStream('manager')}.${kv('manager', 'lease.0')}`)]],
   ],
-  subscribe: [['replies to it', () => ['cotal.main.ctl.manager.local.operator.reply.>']]],
+  subscribe: [['replies to its own requests', () => ['cotal.main.ctl.manager.local.operator.reply.>']]],
   neverPublish: [
     [
-      "asking in another's name, answering",
+      "sending requests in another's name, and replying",
       () => ['cotal.main.ctl.manager.local.other', 'cotal.main.ctl.manager.local.operator.reply.x'],
     ],
     ...elsewhere,
   ],
   neverSubscribe: [
-    ['the rail itself', () => ['cotal.main.ctl.manager.*.*', 'cotal.main.ctl.manager.local.other.reply.>', '>']],
+    ["the manager's rail", () => ['cotal.main.ctl.manager.*.*', 'cotal.main.ctl.manager.local.other.reply.>', '>']],
   ],
 };
 
 export const session: Part = {
-  publish: [['whether the plane serves', () => ['cotal.main.live.delivery.local.session_a']]],
-  subscribe: [['the answer', () => ['cotal.main.live.delivery.local.session_a.reply.>']]],
-  neverPublish: [['the manager', () => ['cotal.main.ctl.manager.local.session_a']], ...elsewhere],
-  neverSubscribe: [['anything else', () => ['cotal.main.chat.>', 'cotal.main.ctl.manager.*.*', '>']]],
+  publish: [['asking whether the daemon serves', () => ['cotal.main.live.delivery.local.session_a']]],
+  subscribe: [['the answer to its liveness request', () => ['cotal.main.live.delivery.local.session_a.reply.>']]],
+  neverPublish: [['sending requests to the manager', () => ['cotal.main.ctl.manager.local.session_a']], ...elsewhere],
+  neverSubscribe: [['anything but its own replies', () => ['cotal.main.chat.>', 'cotal.main.ctl.manager.*.*', '>']]],
 };

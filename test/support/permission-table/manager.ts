@@ -3,67 +3,70 @@ import { api, direct, everyStream, kv, kvStream, own, type Part, watching } from
 export const manager: Part = {
   publish: [
     [
-      'its admin rail and liveness',
+      'sending requests on its admin rail, and liveness requests',
       () => ['cotal.main.ctl.delivery-admin.local.manager', 'cotal.main.live.delivery.local.manager'],
     ],
     [
-      'rows of auth, ACL, members, lanes, manager',
+      'writing auth, ACL, member, lane and manager rows',
       () => ['auth', 'acl', 'members', 'lanes', 'manager'].map((bucket) => kv(bucket, 'a.b.c')),
     ],
-    ['reading and watching those', () => ['auth', 'acl', 'members', 'lanes', 'manager'].flatMap(watching)],
     [
-      'direct get where the bucket has it',
+      'reading and watching the buckets that it writes',
+      () => ['auth', 'acl', 'members', 'lanes', 'manager'].flatMap(watching),
+    ],
+    [
+      'reading rows by direct get where the bucket supports it',
       () => ['acl', 'members', 'lanes', 'manager'].flatMap((bucket) => direct(kvStream(bucket))),
     ],
-    ['rows of auth by the leader', () => [api(`STREAM.MSG.GET.${kvStream('auth')}`)]],
+    ["reading auth rows from the stream's leader", () => [api(`STREAM.MSG.GET.${kvStream('auth')}`)]],
     [
-      'durables on DLV',
+      "managing members' consumers on DLV",
       (facts) => [
         api(`CONSUMER.CREATE.DLV_main.${own(facts)}.cotal.main.dlv.local.alice.${facts.alice.uid}.any`),
         api(`CONSUMER.INFO.DLV_main.${own(facts)}`),
         api(`CONSUMER.DELETE.DLV_main.${own(facts)}`),
       ],
     ],
-    ['the lease row', () => [api(`DIRECT.GET.${kvStream('delivery')}.${kv('delivery', 'lease.0')}`)]],
+    ["reading the daemon's lease row", () => [api(`DIRECT.GET.${kvStream('delivery')}.${kv('delivery', 'lease.0')}`)]],
     [
-      'frontiers of the streams',
+      'reading the last sequences of the streams',
       () => ['CHAT_main', 'INBOX_main', 'DLV_main'].map((name) => api(`STREAM.INFO.${name}`)),
     ],
   ],
   subscribe: [
     [
-      'replies of its rails',
+      'replies to its rail requests',
       () => ['cotal.main.ctl.delivery-admin.local.manager.reply.>', 'cotal.main.live.delivery.local.manager.reply.>'],
     ],
   ],
   neverPublish: [
-    ["a durable over everybody's copies", (facts) => [api(`CONSUMER.CREATE.DLV_main.${own(facts)}`)]],
+    ["creating a consumer over all members' copies", (facts) => [api(`CONSUMER.CREATE.DLV_main.${own(facts)}`)]],
     [
-      "another's admin rail, the agents' rail",
+      "using another's admin rail, or the agents' rail",
       () => ['cotal.main.ctl.delivery-admin.local.other', 'cotal.main.ctl.delivery.local.manager'],
     ],
     [
-      'posts, entries, copies',
+      'publishing posts, entries and copies',
       () => ['cotal.main.chat.local.manager.team', 'cotal.main.dinbox.a.b.c.team', 'cotal.main.dlv.a.b.c.team'],
     ],
     [
-      'content',
+      'reading stored messages',
       () => ['CHAT_main', 'INBOX_main', 'DLV_main'].flatMap((name) => [...direct(name), api(`STREAM.MSG.GET.${name}`)]),
     ],
     [
-      'purge and removal',
+      'purging streams and deleting messages',
       () => everyStream.flatMap((name) => [api(`STREAM.PURGE.${name}`), api(`STREAM.MSG.DELETE.${name}`)]),
     ],
     [
-      'pulling from a durable',
+      "pulling from a member's consumer",
       (facts) => [api(`CONSUMER.MSG.NEXT.DLV_main.${own(facts)}`), `$JS.ACK.DLV_main.${own(facts)}.1.1.1.1.0`],
     ],
     [
-      'the lease row, channels, presence',
+      "writing the daemon's lease row, channel rows or presence",
       () => [kv('delivery', 'lease.0'), kv('channels', 'team'), kv('presence', 'local.manager')],
     ],
     [
-      'streams',
+      'managing streams',
       () =>
         everyStream.flatMap((name) => [
           api(`STREAM.CREATE.${name}`),
@@ -74,7 +77,7 @@ export const manager: Part = {
   ],
   neverSubscribe: [
     [
-      'posts, rails, others',
+      'posts, rails, and replies to others',
       () => [
         'cotal.main.chat.>',
         'cotal.main.ctl.delivery-admin.*.*',

@@ -3,11 +3,11 @@ import { api, BUCKETS, direct, everyStream, kv, kvStream, type Part, watching } 
 export const provisioner: Part = {
   publish: [
     [
-      'making and looking at streams and buckets',
+      'creating and inspecting streams and buckets',
       () => everyStream.flatMap((name) => [api(`STREAM.CREATE.${name}`), api(`STREAM.INFO.${name}`)]),
     ],
     [
-      'the standing consumers',
+      'creating the standing consumers',
       () => [
         api('CONSUMER.CREATE.CHAT_main.fanout'),
         api('CONSUMER.INFO.CHAT_main.fanout'),
@@ -16,7 +16,7 @@ export const provisioner: Part = {
       ],
     ],
     [
-      'the channel registry',
+      'using the channel registry',
       () => [
         kv('channels', 'team.general'),
         kv('channels', '=defaults'),
@@ -37,7 +37,7 @@ export const provisioner: Part = {
         ]),
     ],
     [
-      'content',
+      'reading stored messages',
       () => [
         ...direct('CHAT_main'),
         ...direct('INBOX_main'),
@@ -47,11 +47,11 @@ export const provisioner: Part = {
       ],
     ],
     [
-      'rows of other buckets',
+      'writing rows of other buckets',
       () => BUCKETS.filter((bucket) => bucket !== 'channels').map((bucket) => kv(bucket, 'a.b.c')),
     ],
     [
-      'posts, entries, copies, rails',
+      'publishing posts, entries, copies and rail requests',
       () => [
         'cotal.main.chat.local.provisioner.team',
         'cotal.main.dinbox.a.b.c.team',
@@ -60,5 +60,5 @@ export const provisioner: Part = {
       ],
     ],
   ],
-  neverSubscribe: [['anything', () => ['cotal.main.>', '$JS.EVENT.>', '>']]],
+  neverSubscribe: [['any subject of the mesh', () => ['cotal.main.>', '$JS.EVENT.>', '>']]],
 };

@@ -3,14 +3,14 @@ import { api, BUCKETS, byLeader, direct, kv, type Part } from './words.ts';
 export const scheduler: Part = {
   publish: [
     ['asking for timers', () => ['cotal.main.ept.flow.i1.3.pause.schedule']],
-    ['looking at what is armed and has fired', () => [...direct('EPT_main'), byLeader('EPT_main')]],
-    ['how many requests wait', () => [api('STREAM.INFO.EPT_REQ_main'), api('STREAM.INFO.EPT_main')]],
+    ['reading which timers are armed and have fired', () => [...direct('EPT_main'), byLeader('EPT_main')]],
+    ['reading how many timer requests wait', () => [api('STREAM.INFO.EPT_REQ_main'), api('STREAM.INFO.EPT_main')]],
   ],
   subscribe: [],
   neverPublish: [
-    ['arming and firing', () => ['cotal.main.ept.flow.i1.3.pause.armed', 'cotal.main.ept.flow.i1.3.pause.fire']],
+    ['arming and firing timers', () => ['cotal.main.ept.flow.i1.3.pause.armed', 'cotal.main.ept.flow.i1.3.pause.fire']],
     [
-      'taking requests',
+      'pulling timer requests',
       () => [
         api('CONSUMER.CREATE.EPT_REQ_main.timerw_main'),
         api('CONSUMER.MSG.NEXT.EPT_REQ_main.timerw_main'),
@@ -18,9 +18,12 @@ export const scheduler: Part = {
         api('STREAM.MSG.DELETE.EPT_main'),
       ],
     ],
-    ['content', () => [...direct('CHAT_main'), ...direct('INBOX_main'), ...direct('DLV_main')]],
-    ['rows of buckets', () => BUCKETS.map((bucket) => kv(bucket, 'a.b.c'))],
-    ['posts and rails', () => ['cotal.main.chat.local.scheduler.team', 'cotal.main.ctl.delivery.local.scheduler']],
+    ['reading other stored messages', () => [...direct('CHAT_main'), ...direct('INBOX_main'), ...direct('DLV_main')]],
+    ['writing rows of buckets', () => BUCKETS.map((bucket) => kv(bucket, 'a.b.c'))],
+    [
+      'publishing posts and rail requests',
+      () => ['cotal.main.chat.local.scheduler.team', 'cotal.main.ctl.delivery.local.scheduler'],
+    ],
   ],
-  neverSubscribe: [['anything', () => ['cotal.main.>', '$JS.EVENT.>', '>']]],
+  neverSubscribe: [['any subject of the mesh', () => ['cotal.main.>', '$JS.EVENT.>', '>']]],
 };

@@ -12,7 +12,7 @@ export const storage: Part = {
       ],
     ],
     ['reading posts, entries and copies', () => POSTS.flatMap((stream) => [...direct(stream), byLeader(stream)])],
-    ['the limit of CHAT', () => [api('STREAM.UPDATE.CHAT_main')]],
+    ['setting the limit of CHAT', () => [api('STREAM.UPDATE.CHAT_main')]],
     [
       'removing posts and bodies',
       () => [api('STREAM.PURGE.CHAT_main'), api('STREAM.MSG.DELETE.CHAT_main'), api('STREAM.MSG.DELETE.INBOX_main')],
@@ -21,14 +21,17 @@ export const storage: Part = {
   subscribe: [],
   neverPublish: [
     [
-      'other streams',
+      'managing other streams',
       () =>
         ['INBOX_main', 'DLV_main', 'CHAT_other'].flatMap((of) => [
           api(`STREAM.UPDATE.${of}`),
           api(`STREAM.PURGE.${of}`),
         ]),
     ],
-    ['posts and rows', () => ['cotal.main.chat.local.storage.team', kv('members', 'a.b'), byLeader(kvStream('auth'))]],
+    [
+      'publishing posts and writing rows',
+      () => ['cotal.main.chat.local.storage.team', kv('members', 'a.b'), byLeader(kvStream('auth'))],
+    ],
   ],
-  neverSubscribe: [['anything', () => ['cotal.main.>', '>']]],
+  neverSubscribe: [['any subject of the mesh', () => ['cotal.main.>', '>']]],
 };

@@ -3,16 +3,16 @@ import type { Part } from './words.ts';
 export const observer: Part = {
   publish: [
     [
-      'connections of both accounts',
+      'listing the connections of both accounts',
       (facts) => [`$SYS.REQ.ACCOUNT.${facts.planeAccount}.CONNZ`, `$SYS.REQ.ACCOUNT.${facts.account}.CONNZ`],
     ],
-    ['when the certificates of the servers expire', () => ['$SYS.REQ.SERVER.PING.VARZ']],
+    ["asking when the servers' certificates expire", () => ['$SYS.REQ.SERVER.PING.VARZ']],
   ],
   subscribe: [],
   neverPublish: [
-    ['connections of another account', (facts) => [`$SYS.REQ.ACCOUNT.${facts.systemAccount}.CONNZ`]],
+    ['listing the connections of another account', (facts) => [`$SYS.REQ.ACCOUNT.${facts.systemAccount}.CONNZ`]],
     [
-      'kicking, claims, anything else of the server',
+      'disconnecting clients, updating claims, and other server commands',
       (facts) => [
         '$SYS.REQ.SERVER.X.KICK',
         '$SYS.REQ.CLAIMS.UPDATE',
@@ -26,11 +26,11 @@ export const observer: Part = {
 };
 
 export const evictor: Part = {
-  publish: [['kicking', () => ['$SYS.REQ.SERVER.X.KICK']]],
+  publish: [['disconnecting clients', () => ['$SYS.REQ.SERVER.X.KICK']]],
   subscribe: [],
   neverPublish: [
     [
-      'connections, claims, other commands of a server',
+      'listing connections, updating claims, and other server commands',
       (facts) => [
         `$SYS.REQ.ACCOUNT.${facts.account}.CONNZ`,
         '$SYS.REQ.CLAIMS.UPDATE',
@@ -44,13 +44,13 @@ export const evictor: Part = {
 
 export const claims: Part = {
   publish: [
-    ['a new account JWT', () => ['$SYS.REQ.CLAIMS.UPDATE']],
-    ['the JWT that a server has', (facts) => [`$SYS.REQ.ACCOUNT.${facts.account}.CLAIMS.LOOKUP`]],
+    ['uploading a new account JWT', () => ['$SYS.REQ.CLAIMS.UPDATE']],
+    ['reading the account JWT that a server has', (facts) => [`$SYS.REQ.ACCOUNT.${facts.account}.CLAIMS.LOOKUP`]],
   ],
   subscribe: [],
   neverPublish: [
     [
-      'deleting, listing, everything else',
+      'deleting or listing accounts, and other server commands',
       () => ['$SYS.REQ.CLAIMS.DELETE', '$SYS.REQ.CLAIMS.LIST', '$SYS.REQ.SERVER.X.KICK'],
     ],
   ],
@@ -58,20 +58,25 @@ export const claims: Part = {
 };
 
 export const peers: Part = {
-  publish: [['removing a node', () => ['$JS.API.SERVER.REMOVE']]],
+  publish: [['removing a node from the cluster', () => ['$JS.API.SERVER.REMOVE']]],
   subscribe: [],
   neverPublish: [
-    ['everything else', () => ['$JS.API.META.LEADER.STEPDOWN', '$SYS.REQ.CLAIMS.UPDATE', '$SYS.REQ.SERVER.X.KICK']],
+    [
+      'any server command but removing a node',
+      () => ['$JS.API.META.LEADER.STEPDOWN', '$SYS.REQ.CLAIMS.UPDATE', '$SYS.REQ.SERVER.X.KICK'],
+    ],
   ],
   neverSubscribe: [['events of the server', () => ['$SYS.>', '>']]],
 };
 
 export const health: Part = {
-  publish: [['how the stores of a server are', () => ['$SYS.REQ.SERVER.PING.HEALTHZ', '$SYS.REQ.SERVER.PING.JSZ']]],
+  publish: [
+    ["asking for the health of a server's stores", () => ['$SYS.REQ.SERVER.PING.HEALTHZ', '$SYS.REQ.SERVER.PING.JSZ']],
+  ],
   subscribe: [],
   neverPublish: [
     [
-      'connections, claims, accounts, what else a server tells or does',
+      'any server request but those about its stores',
       (facts) => [
         `$SYS.REQ.ACCOUNT.${facts.account}.CONNZ`,
         '$SYS.REQ.CLAIMS.UPDATE',

@@ -5,7 +5,7 @@ import { failed, isWanted, succeeded, unwanted } from '../../../src/domain/daemo
 
 const HOUR = 3_600_000;
 
-describe('a credential is looked at again', () => {
+describe('the schedule of credential checks', () => {
   it('a credential becomes due between 75 % of its life and its expiry, however late each timer fires', () => {
     const lives = fc.integer({ min: 20, max: 30 * 24 * 3600 });
     const late = fc.infiniteStream(fc.double({ min: 0, max: 1, noNaN: true }));

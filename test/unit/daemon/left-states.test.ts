@@ -9,7 +9,7 @@ import { until } from '../../support/until.ts';
 
 type News = { type: 'news.heard' } | { type: 'asked.again' };
 
-describe('a state that is left', () => {
+describe('the effects of a state that is exited', () => {
   it('a state’s listener is stopped when an effect invoked beside it fails', async () => {
     let tell: (fact: News) => void = () => {};
     let stopped = 0;
@@ -84,7 +84,7 @@ describe('a state that is left', () => {
   });
 });
 
-describe('a walk over a machine', () => {
+describe('the path explorer', () => {
   it('the path explorer fires only the events that a machine’s samples give', async () => {
     const entry = catalogue.find(({ name }) => name === 'broker-watch');
     const samples = entry === undefined ? undefined : await samplesFor(entry);

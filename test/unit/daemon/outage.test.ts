@@ -6,7 +6,7 @@ import { backOff } from '../../../src/domain/pacing.ts';
 import { StallRecorder } from '../../../src/services/local/clock.ts';
 import { until } from '../../support/until.ts';
 
-describe('an outage', () => {
+describe('a broker outage', () => {
   it.each([
     [14_999, 0, 1],
     [15_000, 0, 0],
@@ -23,7 +23,7 @@ describe('an outage', () => {
   });
 });
 
-describe('the stalls of an outage', () => {
+describe('process stalls during a broker outage', () => {
   const spans = fc.array(
     fc.tuple(fc.nat(100), fc.nat(30)).map(([from, length]) => ({ from, to: from + length })),
     { maxLength: 8 },
@@ -79,7 +79,7 @@ describe('back-off', () => {
   });
 });
 
-describe('the local fence', () => {
+describe('the lease’s local expiry fence', () => {
   const at = (monotonicMs: number, wallMs = monotonicMs) => ({ monotonicMs, wallMs });
   it('the lease fence expires by whichever of the monotonic and wall clocks has advanced more', () => {
     expect(fenceHolds(undefined, at(0), 25_000)).toBe(false);

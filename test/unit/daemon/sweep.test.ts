@@ -21,7 +21,7 @@ const scanned = (...pages: readonly (readonly unknown[])[]): ScanResult => {
 };
 const why = (result: ScanResult) => (result.kind === 'incomplete' ? result.why : 'complete');
 
-describe('a scan', () => {
+describe('a connection scan', () => {
   it('a connection scan is complete when every server has returned every page', () => {
     const result = scanned(
       [answer('s1', [1, 2, 3, 4], { total: 5 }), answer('s2', [1])],
@@ -48,9 +48,13 @@ describe('a scan', () => {
 
   it.each([
     ['nobody answers', [[]], 'no server answered'],
-    ['a server owes its second page', [[answer('s1', [1, 2, 3, 4], { total: 5 })], []], 'server s1 still owes a page'],
     [
-      'one of two servers owes its second page',
+      'a server does not send its second page',
+      [[answer('s1', [1, 2, 3, 4], { total: 5 })], []],
+      'server s1 still owes a page',
+    ],
+    [
+      'one of two servers does not send its second page',
       [
         [answer('s1', [1, 2, 3, 4], { total: 5 }), answer('s2', [1, 2, 3, 4], { total: 5 })],
         [answer('s1', [4, 5], { offset: 3, total: 5 })],
@@ -68,19 +72,19 @@ describe('a scan', () => {
     ['an answer cannot be read', [[{ server: { id: 's1' } }]], 'an answer of the broker cannot be read'],
     ['an answer is no JSON', [[undefined]], 'an answer of the broker cannot be read'],
     ['a page is cut short', [[answer('s1', [], { total: 3 })]], 'server s1 left a page empty'],
-    ['another page comes', [[answer('s1', [4], { offset: 3, total: 4 })]], 'server s1 answered for another page'],
+    ['the wrong page arrives', [[answer('s1', [4], { offset: 3, total: 4 })]], 'server s1 answered for another page'],
     [
       'connections end between two pages',
       [[answer('s1', [1, 2, 3, 4], { total: 9 })], [answer('s1', [6, 7, 8, 9], { offset: 3, total: 7 })]],
       'connections came and went on server s1 between two pages',
     ],
     [
-      'so many end between two pages that the next one begins after others that are still there',
+      'so many connections end between two pages that others are skipped',
       [[answer('s1', [1, 2, 3, 4], { total: 6 })], [answer('s1', [6], { offset: 3, total: 4 })]],
       'connections came and went on server s1 between two pages',
     ],
     [
-      'so many end between two pages that the next one is empty',
+      'so many connections end between two pages that the next is empty',
       [[answer('s1', [1, 2, 3, 4], { total: 5 })], [answer('s1', [], { offset: 3, total: 3 })]],
       'connections came and went on server s1 between two pages',
     ],
@@ -107,7 +111,7 @@ describe('a scan', () => {
   });
 });
 
-describe('what follows from a scan', () => {
+describe('the verdict of a connection scan', () => {
   const complete = scanned([answer('s1', [1, 2])]);
   const incomplete = scanned([answer('s1', [1, 2, 3, 4], { total: 9 })], []);
 

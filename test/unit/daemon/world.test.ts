@@ -24,7 +24,7 @@ async function faultsOf(seed: number, of: Parameters<typeof live>[1] = {}): Prom
   return world.wrong.length === 0 ? '' : [`seed ${seed}:`, ...world.wrong, '', ...world.story].join('\n');
 }
 
-describe('a world', () => {
+describe('a simulated mesh', () => {
   const only = process.env.WORLD_SEED;
   it.each(kept)(
     'a simulated mesh with the regression seed $seed loses, leaks and leaves behind nothing',

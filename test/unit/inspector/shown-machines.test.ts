@@ -8,7 +8,7 @@ import { samplesFor } from '../../support/paths/proved.ts';
 
 const isHidden = (field: string): boolean => (shownFields[field] ?? 'hidden') === 'hidden';
 
-describe('the review of what is shown of each machine', () => {
+describe('the context fields that the inspector shows', () => {
   it.each(catalogue)('the inspector lists exactly the context fields of $name as shown or hidden', async (entry) => {
     const review = contextReviews[entry.name];
     expect(review, `src/domain/inspector/machines.ts says nothing of "${entry.name}"`).toBeDefined();

@@ -90,7 +90,7 @@ const living = (ring: Ring) => ring.sessions.flatMap((session) => ring.liveActor
 const stepsOf = (records: readonly Seen[], session: string | undefined): Stepped[] =>
   records.filter((each) => each.kind === 'stepped' && each.session === session) as Stepped[];
 
-describe('the tap', () => {
+describe('the inspector’s tap on the actors', () => {
   it('the inspector’s tap records each actor’s start, events, transitions, effects, reports and end', async () => {
     const { ring, actor, records, failures } = watched();
     const child = () => living(ring).find(({ actor: { id } }) => id === 'lane.local.alice');

@@ -48,12 +48,12 @@ describe('the health of a store', () => {
   });
 
   it.each([
-    ['a server that is not known to tell', reply(OK, { ver: '2.13.9' })],
+    ['an answer from a server version that may not report faults', reply(OK, { ver: '2.13.9' })],
     [
       'an account that has no store yet',
       reply({ status: 'error', errors: [{ type: 'ACCOUNT', account: 'A', error: 'JetStream account "A" not found' }] }),
     ],
-    ['trouble that is no stream’s', reply({ status: 'unavailable', error: 'JetStream is not current' })],
+    ['an error that concerns no stream', reply({ status: 'unavailable', error: 'JetStream is not current' })],
     ['an answer of another shape', { error: { code: 400 } }],
     ['no answer', undefined],
   ])('the store’s health is unknown, not good, after %s', (_, answer) => {

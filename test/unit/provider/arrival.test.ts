@@ -50,9 +50,12 @@ describe('a frame that arrives at the provider plane', () => {
     ['a lone surrogate', { ...register, name: '\ud800' }],
     ['an unknown type', { v: 1, type: 'toString', id: 'r1' }],
     ['a negative ack', { v: 1, type: 'delivery.ack', id: 'r1', agent: 'a', up_to_seq: -1 }],
-    ['an ack past whole numbers', { v: 1, type: 'delivery.ack', id: 'r1', agent: 'a', up_to_seq: 2 ** 53 }],
-    ['a result with both ends', { v: 1, type: 'action.result', id: 'r1', invocation_id: 'x', output: 1, error: 'e' }],
-    ['a result with neither end', { v: 1, type: 'action.result', id: 'r1', invocation_id: 'x' }],
+    ['an ack beyond the safe integers', { v: 1, type: 'delivery.ack', id: 'r1', agent: 'a', up_to_seq: 2 ** 53 }],
+    [
+      'a result with both output and error',
+      { v: 1, type: 'action.result', id: 'r1', invocation_id: 'x', output: 1, error: 'e' },
+    ],
+    ['a result with neither output nor error', { v: 1, type: 'action.result', id: 'r1', invocation_id: 'x' }],
   ])('the provider plane refuses a frame with %s, and answers with the request’s id', (_, frame) => {
     expect(judge(JSON.stringify(frame))).toMatchObject({ outcome: 'refused', id: 'r1', code: 'invalid_message' });
   });

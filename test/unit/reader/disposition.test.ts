@@ -36,7 +36,7 @@ const unknown = { kind: 'unknown' };
 const withhold = { kind: 'withhold' };
 const retired = { kind: 'retired' };
 
-describe('the disposition of an entry', () => {
+describe('the decision to release, refuse or hold an entry', () => {
   it.each<[string, ReturnType<typeof entry>, AclState, MembershipState, object]>([
     ['inside its interval', entry(), grant(), member(), release],
     ['of a pending membership, inside its interval', entry(), grant(), member({ state: 'pending' }), release],

@@ -109,7 +109,7 @@ it.each<[what: string, happen: (serving: ServingPeriod, grant: () => void) => un
     ({ lanes }) => lanes.settled({ key, copySeq: 99, how: 'confirmed' }),
   ],
   ['a survey of everybody was made', ({ survey }) => survey.make({ all: true })],
-  ['the lane was let go for good', ({ laneStates }) => laneStates.drop(key)],
+  ['the lane was ended for good', ({ laneStates }) => laneStates.drop(key)],
 ])('an idle lane reads its state from the store again when %s', async (_what, happen) => {
   const { serving, read, grant } = await away(3);
   await happen(serving, () => grant(ann, ['ops']));

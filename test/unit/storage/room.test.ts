@@ -23,7 +23,7 @@ describe('sizes', () => {
   });
 });
 
-describe('the room of a store', () => {
+describe('the free space of a store', () => {
   it('the store’s default disk reserve grows with the size of the disk, within bounds', () => {
     const reserves = [16, 400, 4_000, 100_000].map((size) => defaultReserve({ free: 0, size: size * MIB }) / MIB);
     expect(reserves).toEqual([4, 64, 400, 1024]);

@@ -41,7 +41,7 @@ function seen() {
 const without = (...kinds: HistoryRecord['kind'][]) => story.filter(({ kind }) => !kinds.includes(kind));
 const charged = (history: readonly HistoryRecord[]) => judge(history).findings.map(({ charge }) => charge);
 
-describe('the checker', () => {
+describe('the fault-run checker', () => {
   it('the fault-run checker finds nothing in a correct run', () => {
     expect(judge(story)).toMatchObject({ clean: true, posts: 1, surfaced: 1, duplicates: 0 });
   });
@@ -176,7 +176,7 @@ describe('the checker', () => {
   });
 });
 
-describe('a script', () => {
+describe('a fault-run script', () => {
   const script = scriptOf({ seed: 11, minutes: 1, servers: 1, leaseTtlMs: 6_000 });
 
   it('a fault script is determined by its seed and survives a round trip through JSON', () => {

@@ -69,7 +69,7 @@ const header = fc.dictionary(
 const always = <T>(arbitrary: fc.Arbitrary<T>, holds: (value: T) => void): void =>
   fc.assert(fc.property(arbitrary, holds), { numRuns });
 
-describe('whatever comes from outside', () => {
+describe('parsers under random input', () => {
   it('any bytes on any subject are read as a valid post, or as poison with a reason', () => {
     always(fc.tuple(subject, body), ([on, data]) => {
       const read = readPost('main', on, data);

@@ -30,7 +30,7 @@ describe('a request', () => {
     ['a cursor of its own', 'durableJoin', { channel: 'ops', joinCursor: 5 }],
     ['a generation of 0', 'durableLeave', { channel: 'ops', generation: 0, lifecycleUid: uid }],
     ['a fractional generation', 'durableLeave', { channel: 'ops', generation: 1.5, lifecycleUid: uid }],
-    ['a uid that is none', 'listMemberships', { lifecycleUid: 'x' }],
+    ['an invalid uid', 'listMemberships', { lifecycleUid: 'x' }],
     ['a limit above 200', 'readHistory', { channel: 'ops', limit: 201 }],
     ['a limit of 0', 'readHistory', { channel: 'ops', limit: 0 }],
     ['args that are no object', 'readHistory', 'x'],
@@ -42,7 +42,7 @@ describe('a request', () => {
     ['nothing', undefined],
     ['null', null],
     ['a list', []],
-    ['an op that is no text', { op: 5, args: {} }],
+    ['an object whose op is not a string', { op: 5, args: {} }],
   ])('a rail request whose body is %s is refused', (_what, body) => {
     expect(refusal(readRequest('delivery', 'local.ann', body))).toMatch(/^rail\.bad-args/);
   });

@@ -10,107 +10,111 @@ import { brokersOn, posts } from './started.ts';
 
 const on = brokersOn();
 
-describe.concurrent.each(['Node.js', 'workerd'])('on %s', { timeout: 240_000 }, (runtime) => {
-  const started = on(runtime);
+describe.concurrent.each(['Node.js', 'workerd'])(
+  'relay brokers against the hosted server on %s',
+  { timeout: 240_000 },
+  (runtime) => {
+    const started = on(runtime);
 
-  it('a restarted relay broker recovers from a conflict with its own half-open connection without an operator', async (test) => {
-    const { site, proxy, broker, token } = await started(test);
-    proxy.strand();
-    await broker.stop('SIGKILL');
-    await site.post('into the dead socket');
-    await broker.start();
-    await broker.until(() => broker.log.includes('provider_instance_conflict'), 'the conflict');
-    await broker.spawn('w', token);
-    await site.post('during the conflict');
-    await broker.shown('w', 'during the conflict');
-    await site.post('after it');
-    expect(await broker.shown('w', 'after it')).toEqual(
-      posts('into the dead socket', 'during the conflict', 'after it'),
-    );
-    const providers = `SELECT provider_name AS name FROM agents WHERE workspace_id = ? AND location_type = 'via_node'
+    it('a restarted relay broker recovers from a conflict with its own half-open connection without an operator', async (test) => {
+      const { site, proxy, broker, token } = await started(test);
+      proxy.strand();
+      await broker.stop('SIGKILL');
+      await site.post('into the dead socket');
+      await broker.start();
+      await broker.until(() => broker.log.includes('provider_instance_conflict'), 'the conflict');
+      await broker.spawn('w', token);
+      await site.post('during the conflict');
+      await broker.shown('w', 'during the conflict');
+      await site.post('after it');
+      expect(await broker.shown('w', 'after it')).toEqual(
+        posts('into the dead socket', 'during the conflict', 'after it'),
+      );
+      const providers = `SELECT provider_name AS name FROM agents WHERE workspace_id = ? AND location_type = 'via_node'
       UNION SELECT name FROM node_providers WHERE workspace_id = ?`;
-    expect(await site.rows(providers, site.workspace, site.workspace)).toEqual([{ name: 'broker' }]);
-  });
+      expect(await site.rows(providers, site.workspace, site.workspace)).toEqual([{ name: 'broker' }]);
+    });
 
-  it.for(['12.4.1', '9.1.6'] as const)(
-    'relay broker %s sends and shows posts and direct messages, and can reuse a worker’s name',
-    async (version, test) => {
-      const { site, broker, token } = await started(test, version);
-      const peer = await site.bound();
-      await site.agent(peer, 'ann');
-      await site.api('POST', '/v1/channels/general/messages', { from: 'ann', text: 'grün 世界' });
-      await site.api('POST', '/v1/dm', { from: 'ann', to: 'w', text: 'for you' });
-      expect(await broker.shown('w', 'for you')).toEqual(['ann in #general: grün 世界', 'ann: for you']);
+    it.for(['12.4.1', '9.1.6'] as const)(
+      'relay broker %s sends and shows posts and direct messages, and can reuse a worker’s name',
+      async (version, test) => {
+        const { site, broker, token } = await started(test, version);
+        const peer = await site.bound();
+        await site.agent(peer, 'ann');
+        await site.api('POST', '/v1/channels/general/messages', { from: 'ann', text: 'grün 世界' });
+        await site.api('POST', '/v1/dm', { from: 'ann', to: 'w', text: 'for you' });
+        expect(await broker.shown('w', 'for you')).toEqual(['ann in #general: grün 世界', 'ann: for you']);
 
-      // 9.1.6 does not publish on a channel that one of its own workers is in.
-      await site.api('POST', '/v1/channels/engineering/join', { agent_name: 'ann' });
-      await broker.call('POST', '/api/send', { to: '#engineering', text: 'to all' });
-      await broker.call('POST', '/api/send', { to: 'ann', text: 'to ann' });
-      await site.api('POST', '/v1/dm', { to: 'ann', text: 'thanks' }, { authorization: `Bearer ${token}` });
-      await peer.delivered('ann', [1, 2, 3]);
-      peer.cut();
-      expect(peer.deliveries.map(({ payload }) => payload)).toEqual([
-        { type: 'message', data: { channel: 'engineering', from: 'desk', text: 'to all' } },
-        { type: 'message', data: { to: 'ann', from: 'desk', text: 'to ann' } },
-        { type: 'message', data: { to: 'ann', from: 'w', text: 'thanks' } },
-      ]);
+        // 9.1.6 does not publish on a channel that one of its own workers is in.
+        await site.api('POST', '/v1/channels/engineering/join', { agent_name: 'ann' });
+        await broker.call('POST', '/api/send', { to: '#engineering', text: 'to all' });
+        await broker.call('POST', '/api/send', { to: 'ann', text: 'to ann' });
+        await site.api('POST', '/v1/dm', { to: 'ann', text: 'thanks' }, { authorization: `Bearer ${token}` });
+        await peer.delivered('ann', [1, 2, 3]);
+        peer.cut();
+        expect(peer.deliveries.map(({ payload }) => payload)).toEqual([
+          { type: 'message', data: { channel: 'engineering', from: 'desk', text: 'to all' } },
+          { type: 'message', data: { to: 'ann', from: 'desk', text: 'to ann' } },
+          { type: 'message', data: { to: 'ann', from: 'w', text: 'thanks' } },
+        ]);
 
-      await broker.call('DELETE', '/api/spawned/w', {});
-      await site.post('between the two');
-      expect(await broker.spawn('w')).not.toBe(token);
-      await site.post('for the new one');
-      expect(await broker.shown('w', 'for the new one')).toEqual(posts('for the new one'));
-    },
-  );
-
-  it('a relay broker shows unacknowledged posts once and in order, across restarts of the server and the broker', async (test) => {
-    const { stage, site, proxy, broker, token, has, at } = await started(test);
-    await has('w', 'status', 'online');
-    proxy.hold('toBroker');
-    await site.post('shown, not acknowledged');
-    await broker.shown('w', 'shown, not acknowledged');
-    proxy.hold('toClient');
-    await site.post('lost on the way');
-    await stage.reset(at);
-    await site.post('queued');
-    proxy.drop();
-    await broker.shown('w', 'queued');
-    await has('w', 'delivery_ack_seq', 3);
-    expect(await broker.shown('w', 'queued')).toEqual(posts('shown, not acknowledged', 'lost on the way', 'queued'));
-
-    await broker.stop();
-    await site.post('missed');
-    await broker.start();
-    await broker.spawn('w', token);
-    await site.post('new');
-    expect(await broker.shown('w', 'new')).toEqual(posts('missed', 'new'));
-  });
-
-  it('a relay worker that was wrongly bound to the provider "default" gets its posts after the repair', async (test) => {
-    const { stage, site, proxy, broker } = await started(test);
-    await site.rows(
-      "UPDATE agents SET provider_name = 'default' WHERE workspace_id = ? AND name = 'w'",
-      site.workspace,
+        await broker.call('DELETE', '/api/spawned/w', {});
+        await site.post('between the two');
+        expect(await broker.spawn('w')).not.toBe(token);
+        await site.post('for the new one');
+        expect(await broker.shown('w', 'for the new one')).toEqual(posts('for the new one'));
+      },
     );
-    await broker.spawn('healthy');
-    for (const text of ['one', 'two']) await site.post(text);
-    await broker.shown('healthy', 'two');
-    expect(broker.record('w')).toEqual([]);
 
-    const batch = (statements: readonly Statement[]) => stage.sql(...statements);
-    const approver = { ask: async (wanted: string) => wanted };
-    const run = {
-      database: { read: batch, change: batch },
-      approver,
-      includeUsed: false,
-      now: null,
-      newId: randomUUID,
-    };
-    for (const step of ['snapshot', 'apply'] as const)
-      expect((await runRepair({ ...run, step, snapshot: undefined })).report.changed).toHaveLength(1);
-    // A reconnect spares the wait for the broker's next inventory.
-    proxy.cut();
-    await site.post('three');
-    expect(await broker.shown('w', 'three')).toEqual(posts('one', 'two', 'three'));
-  });
-});
+    it('a relay broker shows unacknowledged posts once and in order, across restarts of the server and the broker', async (test) => {
+      const { stage, site, proxy, broker, token, has, at } = await started(test);
+      await has('w', 'status', 'online');
+      proxy.hold('toBroker');
+      await site.post('shown, not acknowledged');
+      await broker.shown('w', 'shown, not acknowledged');
+      proxy.hold('toClient');
+      await site.post('lost on the way');
+      await stage.reset(at);
+      await site.post('queued');
+      proxy.drop();
+      await broker.shown('w', 'queued');
+      await has('w', 'delivery_ack_seq', 3);
+      expect(await broker.shown('w', 'queued')).toEqual(posts('shown, not acknowledged', 'lost on the way', 'queued'));
+
+      await broker.stop();
+      await site.post('missed');
+      await broker.start();
+      await broker.spawn('w', token);
+      await site.post('new');
+      expect(await broker.shown('w', 'new')).toEqual(posts('missed', 'new'));
+    });
+
+    it('a relay worker that was wrongly bound to the provider "default" gets its posts after the repair', async (test) => {
+      const { stage, site, proxy, broker } = await started(test);
+      await site.rows(
+        "UPDATE agents SET provider_name = 'default' WHERE workspace_id = ? AND name = 'w'",
+        site.workspace,
+      );
+      await broker.spawn('healthy');
+      for (const text of ['one', 'two']) await site.post(text);
+      await broker.shown('healthy', 'two');
+      expect(broker.record('w')).toEqual([]);
+
+      const batch = (statements: readonly Statement[]) => stage.sql(...statements);
+      const approver = { ask: async (wanted: string) => wanted };
+      const run = {
+        database: { read: batch, change: batch },
+        approver,
+        includeUsed: false,
+        now: null,
+        newId: randomUUID,
+      };
+      for (const step of ['snapshot', 'apply'] as const)
+        expect((await runRepair({ ...run, step, snapshot: undefined })).report.changed).toHaveLength(1);
+      // A reconnect spares the wait for the broker's next inventory.
+      proxy.cut();
+      await site.post('three');
+      expect(await broker.shown('w', 'three')).toEqual(posts('one', 'two', 'three'));
+    });
+  },
+);

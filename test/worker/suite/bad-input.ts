@@ -60,42 +60,54 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
     });
 
     it.each([
-      ['an unknown key', { type: 'agent.register', name: 'Eve', provider_name: 'default' }],
-      ['a null', { type: 'agent.register', name: null }],
-      ['a null that is accepted elsewhere', { type: 'agent.register', name: 'Eve', session_ref: null }],
-      ['a huge number', { type: 'delivery.ack', agent: 'Ann', up_to_seq: 1e300 }],
+      ['a frame with an unknown key', { type: 'agent.register', name: 'Eve', provider_name: 'default' }],
+      ['null as an agent’s name', { type: 'agent.register', name: null }],
+      ['null as a session_ref', { type: 'agent.register', name: 'Eve', session_ref: null }],
+      ['an ack of 1e300', { type: 'delivery.ack', agent: 'Ann', up_to_seq: 1e300 }],
       ['a negative ack', { type: 'delivery.ack', agent: 'Ann', up_to_seq: -1 }],
-      ['a fraction', { type: 'delivery.ack', agent: 'Ann', up_to_seq: 0.5 }],
+      ['a fractional ack', { type: 'delivery.ack', agent: 'Ann', up_to_seq: 0.5 }],
       ['a name of 129 bytes', { type: 'agent.register', name: 'x'.repeat(129) }],
       ['an empty name', { type: 'agent.register', name: '' }],
       ['a name with a NUL', { type: 'agent.register', name: 'a\u0000b' }],
       ['a string of half a MiB', { type: 'agent.register', name: 'x'.repeat(MIB / 2) }],
-      ['an unknown type', { type: 'agents.register', name: 'Eve' }],
-      ['a type of the prototype', { type: 'constructor' }],
-      ['a result with both ends', { type: 'action.result', invocation_id: 'i', output: 1, error: 1 }],
-    ])('the hosted server refuses %s with invalid_message and the id, and changes nothing', async (_, frame) => {
+      ['an unknown frame type', { type: 'agents.register', name: 'Eve' }],
+      ['the frame type "constructor"', { type: 'constructor' }],
+      ['a result with both output and error', { type: 'action.result', invocation_id: 'i', output: 1, error: 1 }],
+    ])('the hosted server refuses %s as invalid_message, and changes nothing', async (_, frame) => {
       const { peer, before } = await ready();
       expect(await peer.ask(frame)).toMatchObject({ type: 'error', ok: false, code: 'invalid_message' });
       await unchanged(before);
     });
 
     it.each([
-      ['an agent of another name under that id', { type: 'agent.deregister', name: 'Bob' }, 'agent_identity_mismatch'],
-      ['an agent that is not there', { type: 'agent.deregister', agent_id: 'agent_none' }, 'agent_not_found'],
-      ['a name that is taken here', { type: 'agent.register', name: 'Ann' }, 'agent_already_exists'],
+      [
+        'a deregistration whose name and id do not match',
+        { type: 'agent.deregister', name: 'Bob' },
+        'agent_identity_mismatch',
+      ],
+      [
+        'the deregistration of an unknown agent',
+        { type: 'agent.deregister', agent_id: 'agent_none' },
+        'agent_not_found',
+      ],
+      ['the registration of a name that is taken', { type: 'agent.register', name: 'Ann' }, 'agent_already_exists'],
       [
         'a recovery with another id',
         { type: 'agent.recover', name: 'Ann', expected_agent_id: 'x' },
         'agent_identity_mismatch',
       ],
-      ['a recovery of nobody', { type: 'agent.recover', name: 'Zoe', expected_agent_id: 'x' }, 'agent_not_found'],
+      [
+        'the recovery of an unknown agent',
+        { type: 'agent.recover', name: 'Zoe', expected_agent_id: 'x' },
+        'agent_not_found',
+      ],
       [
         'an ack for an agent that is not there',
         { type: 'delivery.ack', agent: 'Zoe', up_to_seq: 1 },
         'agent_not_found',
       ],
       [
-        'a result of no invocation',
+        'a result for an unknown invocation',
         { type: 'action.result', invocation_id: 'inv_x', output: 1 },
         'invocation_not_found',
       ],

@@ -88,7 +88,7 @@ const departed = async (site: Site, peer: Peer) => {
 };
 
 export function interruptedOver(name: string, open: () => Promise<Stage>): void {
-  describe(`${name}, interrupted`, () => {
+  describe(`interruptions of ${name}`, () => {
     let site: Site;
     siteEach(open, (made) => {
       site = made;
@@ -104,7 +104,7 @@ export function interruptedOver(name: string, open: () => Promise<Stage>): void 
 
 /** The alarm is the only one who wakes a node without sockets, also when it was at work as the node was cut. */
 export function sweptOver(name: string, open: () => Promise<Stage>): void {
-  describe(`${name}, interrupted`, () => {
+  describe(`interruptions of ${name}`, () => {
     let site: Site;
     siteEach(open, (made) => {
       site = made;
@@ -135,7 +135,7 @@ const STARTS_MS = 300_000;
 
 /** The same where a reset takes everything with it and is slow: a node stands at each of the steps, and all are cut at once. */
 export function interruptedTogetherOver(name: string, open: () => Promise<Stage>): void {
-  describe(`${name}, interrupted`, () => {
+  describe(`interruptions of ${name}`, () => {
     let stage: Stage;
     const parked = new Map<StepName, { readonly site: Site; readonly ann: string }>();
     beforeAll(async () => {

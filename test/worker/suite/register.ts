@@ -9,8 +9,12 @@ const roomyLines = (Object.keys(lines) as LineName[]).filter((title) => !bounded
 /** A line has short bounds only where it waits for them, so that a busy machine makes no healthy peer look silent. */
 const kinds = [
   // No line waits for this one, and some wait with a socket that has not registered yet.
-  { kind: 'short bounds', bounds: { ...divided, HOSTED_UNBOUND_MS: roomy.HOSTED_UNBOUND_MS }, titles: bounded },
-  { kind: 'roomy bounds', bounds: roomy, titles: roomyLines },
+  {
+    kind: 'with short time limits',
+    bounds: { ...divided, HOSTED_UNBOUND_MS: roomy.HOSTED_UNBOUND_MS },
+    titles: bounded,
+  },
+  { kind: 'with long time limits', bounds: roomy, titles: roomyLines },
 ];
 
 export function acceptanceOver(name: string, open: (options: StageOptions) => Promise<Stage>): void {

@@ -10,7 +10,7 @@ import { retried, stable, unboundFrames } from './acceptance.ts';
 
 /** Registrations whose database work fails, or loses its answer, or whose arbitration is lost while it was done. */
 export function troubledOver(name: string, open: () => Promise<Stage>): void {
-  describe(`${name}, with a database in trouble`, () => {
+  describe(`${name} with a failing database`, () => {
     let stage: Stage;
     let site: Site;
     siteEach(open, (made) => {
