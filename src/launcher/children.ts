@@ -1,9 +1,9 @@
 /**
  * Starts and watches the processes that `up` keeps running: `cotal deliver` and `cotal manager`, each in its own
- * session (U5).
+ * session.
  *
  * `spawn` checks for a stop mark before it starts a process and again right after it. `cotal down` writes the mark
- * first and looks for processes afterwards, so one of the two always notices the other (U3).
+ * first and looks for processes afterwards, so one of the two always notices the other.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';

@@ -89,8 +89,7 @@ export function stopper({ root, space, numbers, journal }: StopperOptions): Stop
 }
 
 /**
- * Checks the process again and signals it in the same turn of the event loop, so that nothing of ours runs in between
- * (S2).
+ * Checks the process again and signals it in the same turn of the event loop, so that nothing of ours runs in between.
  */
 function sendSignal(found: RecordedIdentity, signal: NodeJS.Signals): ReturnType<StopServices['signal']> {
   if (!isSame(found, inspectProcess(found.pid))) return { type: 'process.gone' };

@@ -1,12 +1,12 @@
 /**
- * The last check before an effect (D5). It is made immediately before each send, which is allowed only if the gate of
+ * The last check before an effect. It is made immediately before each send, which is allowed only if the gate of
  * the serving period is open, the local fence holds, and the connection is up.
  */
 import { fenceHolds, type Instant } from '../domain/daemon/lease.ts';
 import type { Clock } from './ports.ts';
 
 /**
- * The local fence. It holds for a limited time after the last successful renewal of the lease was sent (L4), and ends
+ * The local fence. It holds for a limited time after the last successful renewal of the lease was sent, and ends
  * before another daemon can take the lease.
  */
 export class Fence {

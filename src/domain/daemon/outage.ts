@@ -6,11 +6,11 @@ export interface Outage {
   readonly stalledMs: number;
 }
 
-/** Time until the broker counts as gone; it is gone at 0 or less. Stalls of this process do not count (B2). */
+/** Time until the broker counts as gone; it is gone at 0 or less. Stalls of this process do not count. */
 export const windowLeft = ({ elapsedMs, stalledMs }: Outage, windowMs: number): number =>
   windowMs - (elapsedMs - Math.min(stalledMs, elapsedMs));
 
-/** Time until the backstop, which ignores stalls (B3). */
+/** Time until the backstop, which ignores stalls. */
 export const backstopLeft = ({ elapsedMs }: Outage, backstopMs: number): number => backstopMs - elapsedMs;
 
 /** Total length of the spans within [from, to], counting overlaps once. */

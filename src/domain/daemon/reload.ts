@@ -1,5 +1,5 @@
 /**
- * Requested reloads of the daemon's credential, and how one flight answers everyone who waits for it (C3, C4, C5).
+ * Requested reloads of the daemon's credential, and how one flight answers everyone who waits for it.
  * Credentials are identified by their fingerprint, the SHA-256 of the JWT.
  */
 

@@ -1,7 +1,7 @@
 /**
  * When to believe the record of a running process. A record does not prove that the process is alive: it may have died
  * without removing the record, its pid may belong to another program, or the file may be incomplete. But a record is
- * rejected only on proof; if the system does not tell, it is believed (S5).
+ * rejected only on proof; if the system does not tell, it is believed.
  */
 
 export type RecordedProcess = 'delivery' | 'manager' | 'broker';
@@ -64,7 +64,7 @@ export function judgeRecord(
   return { kind: 'running', pid, start: start === UNKNOWN ? (seen.start ?? UNKNOWN) : start };
 }
 
-/** Whether a pid still belongs to the process that was found. Checked before every signal (S2). */
+/** Whether a pid still belongs to the process that was found. Checked before every signal. */
 export const isSame = (found: RecordedIdentity, seen: SeenProcess): boolean =>
   seen.kind === 'alive' && (found.start === UNKNOWN || seen.start === undefined || seen.start === found.start);
 

@@ -1,4 +1,4 @@
-/** When `up` restarts a process, and when the process stays stopped (U2, U3). */
+/** When `up` restarts a process, and when the process stays stopped. */
 
 export interface Exit {
   /** Null if a signal ended the process, or if the system does not tell. */

@@ -1,6 +1,6 @@
 /**
  * Decides whether a member may read a post now. The reader asks this for every entry, with rows that were read after
- * the entry was chosen (R3). If a row is unknown, nothing is handed off and nothing is removed.
+ * the entry was chosen. If a row is unknown, nothing is handed off and nothing is removed.
  */
 
 import { inInterval, isOpen } from '../registry/interval.ts';

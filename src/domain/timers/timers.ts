@@ -58,7 +58,7 @@ export type Judged =
   | { readonly kind: 'valid'; readonly name: TimerName; readonly timer: Timer }
   | { readonly kind: 'refused'; readonly reason: string };
 
-/** Whether a request may be armed (T2). */
+/** Whether a request may be armed. */
 export function judgeTimer(asked: {
   space: string;
   subject: string;

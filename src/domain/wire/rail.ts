@@ -247,7 +247,7 @@ export const adminOps = {
     }),
     data: z.object({ dropped: z.literal(true) }),
   },
-  /** Answers once the writer uses this revision of the channel row (M8). Added by plane3. */
+  /** Answers once the writer uses this revision of the channel row. Added by plane3. */
   channelSeen: {
     args: z.strictObject({ channel: z.string(), revision: sequenceSchema }),
     data: z.object({ seen: z.literal(true), class: z.enum(['durable', 'live']) }),

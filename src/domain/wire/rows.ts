@@ -43,8 +43,8 @@ export type InvalidPost = z.infer<typeof invalidPostSchema>;
 export const INVALID_NEWS_MS = 3_600_000;
 
 /**
- * Where the writer's consumer would have to start again, and which posts retention removed before they were copied
- * (F7): how many, since when, and between which sequences. `invalid`: the messages that were no valid posts.
+ * Where the writer's consumer would have to start again, and which posts retention removed before they were copied:
+ * how many, since when, and between which sequences. `invalid`: the messages that were no valid posts.
  */
 export const floorRowSchema = z.looseObject({
   floor: z.int().min(0),

@@ -1,5 +1,5 @@
 /**
- * Decides who gets an entry for a post. This is routing only and grants nothing (F2): the reader authorizes every entry
+ * Decides who gets an entry for a post. This is routing only and grants nothing: the reader authorizes every entry
  * again.
  */
 

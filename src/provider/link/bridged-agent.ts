@@ -112,7 +112,7 @@ export class BridgedAgent {
     this.#isWritten = false;
   }
 
-  /** Writes changed marks to disk. This must happen before they are acted upon (G2). */
+  /** Writes changed marks to disk. This must happen before they are acted upon. */
   keep(): void {
     if (this.#isWritten) return;
     const { held, settled } = this.#known;

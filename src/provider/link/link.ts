@@ -1,6 +1,6 @@
 /**
  * A provider link keeps one provider of a hosted node connected. It runs until it is stopped, or refused because it
- * cannot get a valid token; it recovers from every other problem. Its machine lists what it guarantees (H1 to H11). Its
+ * cannot get a valid token; it recovers from every other problem. Its machine lists what it guarantees. Its
  * sessions keep the cursors and confirmations.
  */
 import { createActor, type InspectionEvent } from 'xstate';

@@ -1,6 +1,6 @@
 /**
  * Keeps the delivery credential of this process. Everything that dials the broker asks here each time, so that it uses
- * the freshest credential (C6) and never an expired one (C1). A credential is expired by its own date, or if the broker
+ * the freshest credential and never an expired one. A credential is expired by its own date, or if the broker
  * has rejected it as expired.
  */
 import { accountOf } from '../../domain/auth/claims.ts';

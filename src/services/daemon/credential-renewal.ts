@@ -71,7 +71,7 @@ function adopted(answer: ReloadAnswer): DataOf<'reloadCreds'> {
 }
 
 /**
- * Tests a credential on a connection of its own, before the daemon uses it (C2). The broker must accept it and let it
+ * Tests a credential on a connection of its own, before the daemon uses it. The broker must accept it and let it
  * read pending entries, which only the daemon of this space may do. Writing the lease row is not tried; for that, the
  * permissions in the credential are checked.
  */

@@ -1,6 +1,6 @@
 /**
  * One serving period: everything that has effects, from the moment the lease is held until it is in doubt. A period is
- * opened and closed as a whole. Work that outlives it finds its gate closed (L3, D5). The next period reads everything
+ * opened and closed as a whole. Work that outlives it finds its gate closed. The next period reads everything
  * from the store again, except for posts that were delivered but not acknowledged, which it takes over.
  */
 
@@ -277,7 +277,7 @@ export class ServingPeriod {
     return answer;
   }
 
-  /** The messages of a retired lifecycle could not be removed: refuses the requests that wait for that (K4). */
+  /** The messages of a retired lifecycle could not be removed: refuses the requests that wait for that. */
   refuseReviews(member: string): void {
     this.#reviews.refuse(member, new Plane3Error('rail.not-removed', { member }));
   }

@@ -1,6 +1,6 @@
 /**
- * The steps of the daemon's start (D1). Each step keeps its result for the next ones, or throws an error that says what
- * is wrong. Nothing is written to the broker before the lease is held (D2).
+ * The steps of the daemon's start. Each step keeps its result for the next ones, or throws an error that says what
+ * is wrong. Nothing is written to the broker before the lease is held.
  */
 
 import { existsSync } from 'node:fs';
@@ -69,7 +69,7 @@ export class Start {
   get store(): SecretStore {
     return known(this.#store);
   }
-  /** How to connect to the broker with the freshest credential. Call it before every dial (C6). */
+  /** How to connect to the broker with the freshest credential. Call it before every dial. */
   dial(): Dial {
     return { ...this.broker, credential: this.keeper.freshest() };
   }

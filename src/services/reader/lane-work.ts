@@ -1,6 +1,6 @@
 /**
  * The work of the lanes. Each method is one effect of the lane machine and returns its facts. What is pending, handed
- * off and settled is read from the store (R1). A lane's state remembers only what the lane has done since.
+ * off and settled is read from the store. A lane's state remembers only what the lane has done since.
  */
 
 import { type Member, memberKey } from '../../domain/names.ts';

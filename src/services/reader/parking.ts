@@ -69,7 +69,7 @@ export async function parkPost(
   return withdrawn === undefined ? 'silent' : { parked: true };
 }
 
-/** A page of the parked posts, in the order in which they were parked. It has only what the member may read now (R3). */
+/** A page of the parked posts, in the order in which they were parked. It has only what the member may read now. */
 export async function listParked(
   ports: ParkingPorts,
   member: Member,

@@ -3,7 +3,7 @@
  * settled. This happens if the broker lost the end of the stream (full disk, failed machine) and assigned its sequences
  * again.
  *
- * The entry is still pending (R2), so it is handed off again before the old copy is removed. A crash in between leaves
+ * The entry is still pending, so it is handed off again before the old copy is removed. A crash in between leaves
  * two copies of one post, which the receiver treats as one.
  */
 import type { Member } from '../../domain/names.ts';

@@ -1,6 +1,6 @@
 /**
  * Shows a member its pending posts. The broker counts every delivery and moves a returned copy, so a look cannot be a
- * pull. It reads the entries, and judges them as a hand-off would (R3).
+ * pull. It reads the entries, and judges them as a hand-off would.
  */
 import { type Member, memberKey } from '../../domain/names.ts';
 import { planLane } from '../../domain/reader/lane-plan.ts';

@@ -1,5 +1,5 @@
 /**
- * Removes settled entries from INBOX (R2). There are two ways:
+ * Removes settled entries from INBOX. There are two ways:
  *
  * - One by one. Each removal is a write for the broker, with strict durability also a disk sync.
  * - With a purge, which removes everything of the member up to a sequence with one write. It is only possible where all

@@ -1,5 +1,5 @@
 /**
- * Finds the members that need a lane, with two requests for any backlog (R1, R8). It also checks the consumers of some
+ * Finds the members that need a lane, with two requests for any backlog. It also checks the consumers of some
  * members, in turn, for copies that they have passed over.
  */
 import type { Copies, Entries, Journal } from '../ports.ts';

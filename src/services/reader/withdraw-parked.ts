@@ -1,4 +1,4 @@
-/** Removes the parked posts that their member may no longer read (R3, R6). */
+/** Removes the parked posts that their member may no longer read. */
 import type { Member } from '../../domain/names.ts';
 import type { ParkedGroup } from '../../domain/wire/parked.ts';
 import type { Parked, Rows } from '../ports.ts';

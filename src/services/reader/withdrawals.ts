@@ -1,6 +1,6 @@
 /**
- * What a lane removes from the stores: settled entries (R2), everything of a retired lifecycle (R6), and copies and
- * entries that are no longer covered after a leave or a changed grant (R3).
+ * What a lane removes from the stores: settled entries, everything of a retired lifecycle, and copies and
+ * entries that are no longer covered after a leave or a changed grant.
  */
 import type { Member } from '../../domain/names.ts';
 import type { Copies, Entries, HeldCopy, Journal, Parked, Rows } from '../ports.ts';

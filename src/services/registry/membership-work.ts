@@ -58,7 +58,7 @@ export class MembershipWork {
       this.#ports.rows.acl({ member }),
     ]);
     if (row.kind === 'silent' || acl.kind === 'silent') return SILENT;
-    // If the write of this row was not answered, the writer may not know the row yet. It has to before a catch-up (M1).
+    // If the write of this row was not answered, the writer may not know the row yet. It has to before a catch-up.
     if (row.kind === 'row') this.#ports.index.applyMember(channel, member, row.row, row.revision);
     const reading: RowReading = {
       row: row.kind === 'row' ? row.row : row.kind === 'absent' ? null : row.kind,

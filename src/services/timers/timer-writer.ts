@@ -1,7 +1,7 @@
 /**
  * Arms timers. It pulls timer requests, stores each one by compare-and-set as a schedule of the broker, and
- * acknowledges it (T2, T3). The broker fires the timers. This runs on a connection of its own and ends with it; the
- * timer writer's machine then starts it again (T1, T4).
+ * acknowledges it. The broker fires the timers. This runs on a connection of its own and ends with it; the
+ * timer writer's machine then starts it again.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Msg, NatsConnection } from '@nats-io/nats-core';

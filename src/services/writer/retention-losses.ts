@@ -49,7 +49,7 @@ export class RetentionLosses {
   }
 
   /**
-   * The posts of the gaps that retention removed before they were copied (F7). Those that CHAT still has were delivered
+   * The posts of the gaps that retention removed before they were copied. Those that CHAT still has were delivered
    * to somebody else, and will be taken over.
    */
   async #lostInGaps(): Promise<Shortfall | undefined> {

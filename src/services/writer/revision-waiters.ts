@@ -1,4 +1,4 @@
-/** Lets requests wait until posts are routed with a certain revision of a channel's row (M8). */
+/** Lets requests wait until posts are routed with a certain revision of a channel's row. */
 
 interface Waiter {
   readonly revision: number;

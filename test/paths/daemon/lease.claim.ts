@@ -6,7 +6,7 @@ import type { Step } from '../../support/paths/seen.ts';
 type LeaseStep = Step<ContextFrom<typeof leaseMachine>>;
 const isStopping = ({ before }: LeaseStep) => before.is('Releasing') || before.is('Claiming.Unwanted');
 
-/** L1, L2 and standby: claiming, being ready, renewing. */
+/** Claiming the lease, standing by, being ready, and renewing. */
 export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = [
   {
     clause: 'L1',

@@ -5,7 +5,7 @@ import type { PathPromise } from '../../support/paths/samples.ts';
 const isMiss = (step) =>
   step.heard('write.unanswered', 'watch.lost') && !step.before.is('Doubtful') && step.after.is('Doubtful');
 
-/** L3: doubting. */
+/** What happens while the lease is in doubt. */
 export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = [
   {
     clause: 'L3',

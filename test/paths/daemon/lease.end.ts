@@ -8,7 +8,7 @@ const rivalReports = ['lease.taken', 'lease.refused', 'lease.waiting'];
 const isStopping = ({ before }: LeaseStep) => before.is('Releasing') || before.is('Claiming.Unwanted');
 const asks = ({ effects }: LeaseStep) => effects.some(({ kind }) => kind === 'start' || kind === 'arm');
 
-/** L5, L6 and L7: giving back, being refused, being taken over. */
+/** Releasing the lease, being refused, and being taken over. */
 export const ending: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = [
   {
     clause: 'L5',

@@ -1,4 +1,4 @@
-/** When a daemon says that it is ready (D1, L1): on its lease row, by which everybody outside goes, and to its own system. */
+/** When a daemon says that it is ready: on its lease row, by which everybody outside goes, and to its own system. */
 import { expect, it } from 'vitest';
 import { numbers } from '../../../src/domain/daemon/numbers.ts';
 import { startAlone } from '../../support/world/alone.ts';

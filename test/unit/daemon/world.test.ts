@@ -1,5 +1,5 @@
 /**
- * Random worlds (R1–R8, F1–F5, M1–M7, L3): whatever happens in whatever order, nothing is lost for a current member,
+ * Random worlds: whatever happens in whatever order, nothing is lost for a current member,
  * nothing surfaces outside of interval and ACL, and in the end everything is removed. A seed that fails is printed with its
  * story. The suite lives through the same ones every time; `WORLD_SEEDS=n` draws as many new ones as told, and
  * `WORLD_SEED=n` lives through one again.

@@ -1,4 +1,4 @@
-/** One reading of both stores for all members that wait for their place at a start (R1, R8): counted in messages read. */
+/** One reading of both stores for all members whose lanes recover at a start: counted in messages read. */
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createActor, forwardTo, setup } from 'xstate';
 import { numbers } from '../../../src/domain/daemon/numbers.ts';

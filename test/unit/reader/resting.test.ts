@@ -1,5 +1,5 @@
 /**
- * What a lane that rests leaves behind (R1, R8): work is counted, in messages read from the stores.
+ * What a lane that rests leaves behind: work is counted, in messages read from the stores.
  */
 import { expect, it, vi } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';

@@ -1,6 +1,6 @@
 /**
  * Holds the daemon's current connection and replaces it. The new one is opened first and the old one is used until
- * then, so a failed dial costs nothing (C2, C7).
+ * then, so a failed dial costs nothing.
  */
 import type { Stoppable } from '../../ports.ts';
 import type { Dial } from './connect.ts';

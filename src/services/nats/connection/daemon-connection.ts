@@ -1,7 +1,7 @@
 /**
- * A connection of the daemon that reconnects, and the only source of events about the broker (B1). Connections are
- * numbered, so that events of a replaced one can be recognized (B6). At every reconnect it presents the newest
- * credential of its key. It never presents an expired one (C1); instead it reports `credential.expired` and closes for
+ * A connection of the daemon that reconnects, and the only source of events about the broker. Connections are
+ * numbered, so that events of a replaced one can be recognized. At every reconnect it presents the newest
+ * credential of its key. It never presents an expired one; instead it reports `credential.expired` and closes for
  * good.
  */
 import type { Authenticator, NatsConnection } from '@nats-io/nats-core';

@@ -1,6 +1,6 @@
 /**
  * The broker behind a gate. Every publish, request and reply of the daemon's work goes through here, and the gate is
- * checked immediately before it is sent (D5). A closed gate, a missing answer and a lost connection are all reported as
+ * checked immediately before it is sent. A closed gate, a missing answer and a lost connection are all reported as
  * `silent`.
  */
 import type { Msg, NatsConnection } from '@nats-io/nats-core';

@@ -1,6 +1,6 @@
 /**
  * Checks from outside whether a daemon serves the space: the lease row must say that it is ready, and the holder of the
- * lease must answer a liveness request with `bound` (U1).
+ * lease must answer a liveness request with `bound`.
  */
 import type { NatsConnection } from '@nats-io/nats-core';
 import { inboxPrefix } from '../../../domain/auth/permissions.ts';
