@@ -4,9 +4,9 @@ import { the } from './element.js';
 import Panzoom from './panzoom.js';
 
 const viewport = the('viewport', HTMLElement);
-const place = the('chart', HTMLElement);
+const container = the('chart', HTMLElement);
 /** At scale 1 the whole diagram fits. */
-const view = Panzoom(place, { canvas: true, minScale: 1, maxScale: 16, step: 0.5 });
+const view = Panzoom(container, { canvas: true, minScale: 1, maxScale: 16, step: 0.5 });
 
 /** @type {Map<string | undefined, Promise<Element | undefined>>} */
 const charts = new Map();
@@ -28,29 +28,29 @@ export async function drawChart({ machine, states, from }) {
   if (machine !== undefined && !charts.has(machine)) charts.set(machine, load(machine));
   const chart = await charts.get(machine);
   if (wanted !== machine) return;
-  if (place.firstChild !== chart) {
-    place.replaceChildren(chart ?? '');
+  if (container.firstChild !== chart) {
+    container.replaceChildren(chart ?? '');
     view.reset({ animate: false });
   }
   const lit = states.flatMap(upward);
   const before = from.flatMap(upward);
   const entered = lit.filter((path) => !before.includes(path));
   const taken = before.flatMap((tail) => entered.map((head) => `${tail}->${head}`));
-  for (const group of place.querySelectorAll('g')) {
+  for (const group of container.querySelectorAll('g')) {
     const title = group.querySelector('title')?.textContent ?? '';
     group.classList.toggle('lit', lit.includes(title));
     group.classList.toggle('taken', taken.includes(title));
   }
-  const lines = place.querySelectorAll('.node.lit [font-style="italic"]');
+  const lines = container.querySelectorAll('.node.lit [font-style="italic"]');
   the('description', HTMLElement).textContent = [...lines].map(({ textContent }) => textContent).join(' ');
 }
 
 /** Centres the current state, at the size at which it was drawn. */
 function zoomToState() {
-  const state = place.querySelector('.node.lit');
+  const state = container.querySelector('.node.lit');
   if (!(state instanceof SVGGElement)) return;
-  const [all, box] = [place.getBoundingClientRect(), state.getBoundingClientRect()];
-  const scale = all.width / place.offsetWidth;
+  const [all, box] = [container.getBoundingClientRect(), state.getBoundingClientRect()];
+  const scale = all.width / container.offsetWidth;
   view.zoom((scale * state.getBBox().width) / box.width);
   view.pan(
     (all.left + all.right - box.left - box.right) / 2 / scale,

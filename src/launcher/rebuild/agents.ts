@@ -106,11 +106,11 @@ export async function restoreGrants(store: Store): Promise<string[]> {
 
 /** Those of the members that are active and have no consumer on DLV. */
 export async function withoutConsumer(store: Store, members: readonly Member[]): Promise<Member[]> {
-  const places = await Promise.all(
+  const consumers = await Promise.all(
     members.map(async (member) => must(await store.copies.consumerInfo({ member }), 'read', 'absent')),
   );
   const found: Member[] = [];
-  for (const member of members.filter((_, nth) => places[nth]?.kind === 'absent')) {
+  for (const member of members.filter((_, nth) => consumers[nth]?.kind === 'absent')) {
     const head = await readHead(store, headKey(principalOf(member)));
     if (head?.state === 'active' && head.lifecycleUid === member.uid) found.push(member);
   }

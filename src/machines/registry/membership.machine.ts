@@ -61,6 +61,7 @@ export interface MembershipInput {
 
 export interface MembershipContext extends MembershipInput {
   readonly asks: readonly Ask[];
+  /** How many requests were handled. */
   readonly met: number;
   readonly generation: number;
   readonly joinCursor: number;

@@ -36,6 +36,7 @@ export type RouteFact =
   | { type: 'round.routed'; posts: number; entries: number }
   /** Posts keep coming, and the next round would be small. */
   | { type: 'round.deferred' }
+  /** `met`: how many of the waiting posts this round handled. */
   | { type: 'round.empty'; met: number }
   | { type: 'broker.silent' };
 export type StoreFact =
