@@ -9,6 +9,7 @@ import type { Credential } from '../services/credential.ts';
 import { isTrouble } from './auth-rows.ts';
 import { activeRow, type Family, familyRows, markRevoked, rowKeyOf } from './bind-family.ts';
 import { bindRailWait } from './bind-rail.ts';
+import { askAs } from './per-actor.ts';
 import type { ManagerPorts } from './ports.ts';
 
 export interface AttachPorts extends ManagerPorts {
@@ -17,21 +18,24 @@ export interface AttachPorts extends ManagerPorts {
   readonly lifecycleUid: string;
   /** Signs the holder's credential. It is handed out only after its ledger row was written. */
   issue(of: { session: string; principal: string }): Promise<Credential>;
-  /** Receives the credential once its ledger row is stored. */
+  /** Not used: `attach` resolves with the credential. */
   issued(credential: Credential): void;
 }
 
 const sessionPrincipal = (session: string): string => `local.session_${session}`;
 
-export function bindAttach(ports: AttachPorts) {
+/** By attach actor. A credential is a secret, so it is in no context and no event. */
+const credentials = new WeakMap<object, Credential>();
+
+/** The credential that was made for an attach actor. It may be handed out once that actor is `Attached`. */
+export const credentialOf = (actor: object): Credential | undefined => credentials.get(actor);
+
+export function bindAttach(ports: Omit<AttachPorts, 'issued'>) {
   const { rows, family, numbers } = ports;
-  const ends = new Map<string, number>();
-  let issuer = 'unknown';
-  const issued = new Map<string, number>();
   return attachMachine.provide({
     actors: {
       railWait: bindRailWait(ports),
-      issueHolder: ask(async ({ session }, signal) => {
+      issueHolder: askAs(async ({ session }, signal, actor) => {
         const principal = sessionPrincipal(session);
         const gateKey = endpointGateKey(family.endpoint, family.instance);
         const gate = await rows.read({ key: gateKey, schema: gateSchema, signal });
@@ -47,9 +51,7 @@ export function bindAttach(ports: AttachPorts) {
         );
         if (isTaken) return { type: 'session.taken', principal };
         const credential = await ports.issue({ session, principal });
-        issuer = credential.claims.iss;
-        issued.set(credential.publicKey, credential.claims.iat);
-        if (credential.claims.exp !== undefined) ends.set(credential.publicKey, credential.claims.exp);
+        credentials.set(actor, credential);
         const key = rowKeyOf(family, credential.publicKey);
         const doubtful = (reason: string) =>
           ({ type: 'holder.doubtful', principal, credentialId: credential.publicKey, reason }) as const;
@@ -73,11 +75,13 @@ export function bindAttach(ports: AttachPorts) {
           if (isTrouble(now)) return now;
           return { type: 'store.refused', reason: 'the gate of the manager was frozen meanwhile: nothing is issued' };
         }
-        if (!signal.aborted) ports.issued(credential);
         return { type: 'holder.issued', principal, credentialId: credential.publicKey };
       }),
-      revokeHolder: ask(async ({ credentialId }, signal) => {
-        const pushed = await ports.revoke({ users: [credentialId], ends, issuers: [issuer], issued, signal });
+      revokeHolder: askAs(async ({ credentialId }, signal, actor) => {
+        const { iss = 'unknown', iat, exp } = credentials.get(actor)?.claims ?? {};
+        const byId = (value: number | undefined) => new Map(value === undefined ? [] : [[credentialId, value]]);
+        const users = [credentialId];
+        const pushed = await ports.revoke({ users, ends: byId(exp), issuers: [iss], issued: byId(iat), signal });
         if (pushed.type !== 'revoked') return pushed;
         return (await markRevoked(ports, family, [credentialId], signal)) ?? { type: 'holder.revoked' };
       }),

@@ -20,10 +20,10 @@ import {
 } from '../domain/manager/eviction.ts';
 import { evictionMachine, type Freeze } from '../machines/manager/eviction.machine.ts';
 import { familyMachine, type ListFact } from '../machines/manager/family.machine.ts';
-import { ask } from '../services/bind-effects.ts';
 import type { Credential } from '../services/credential.ts';
 import { eachOf, isTrouble } from './auth-rows.ts';
 import { bindRailWait } from './bind-rail.ts';
+import { askAs } from './per-actor.ts';
 import type { ManagerPorts } from './ports.ts';
 
 /** How many rows are read at a time. */
@@ -102,11 +102,11 @@ const link: Link = (digest, name) => createHash('sha256').update(`${digest}\n${n
 
 export function bindEviction(ports: Pick<ManagerPorts, 'rows' | 'line' | 'numbers'>) {
   const { rows, numbers } = ports;
-  let known: { revision: number; standing: EvictionProgress } | undefined;
+  const cursors = new WeakMap<object, { revision: number; standing: EvictionProgress }>();
   return evictionMachine.provide({
     actors: {
       railWait: bindRailWait(ports),
-      openCursor: ask(async (freeze, signal) => {
+      openCursor: askAs(async (freeze, signal, actor) => {
         const { opId, freezeToken } = freeze;
         const key = cursorKey(freeze.endpoint, freeze.instance);
         const read = await rows.read({ key, schema: cursorSchema, signal });
@@ -124,18 +124,19 @@ export function bindEviction(ports: Pick<ManagerPorts, 'rows' | 'line' | 'number
           if (written.type !== 'written') return written;
           revision = written.revision;
         }
-        known = { revision, standing };
+        cursors.set(actor, { revision, standing });
         const remaining = remainingOf(standing);
         return { type: 'cursor.opened', revision, remaining, verified: standing.holders.length - remaining.length };
       }),
-      recordVerified: ask(async ({ revision, verified, ...freeze }, signal) => {
+      recordVerified: askAs(async ({ revision, verified, ...freeze }, signal, actor) => {
+        const known = cursors.get(actor);
         if (known === undefined || known.revision !== revision) return { type: 'store.unanswered' };
         const standing = withVerified(known.standing, verified, link);
         const key = cursorKey(freeze.endpoint, freeze.instance);
         const written = await rows.write({ key, value: standing.cursor, expect: revision, signal });
         if (written.type === 'conflict') return { type: 'cursor.conflicted' };
         if (written.type !== 'written') return written;
-        known = { revision: written.revision, standing };
+        cursors.set(actor, { revision: written.revision, standing });
         return { type: 'cursor.recorded', revision: written.revision };
       }),
     },
@@ -143,24 +144,31 @@ export function bindEviction(ports: Pick<ManagerPorts, 'rows' | 'line' | 'number
   });
 }
 
+/** What the revocation of credentials needs to know of them. The maps are by credential id. */
+interface Revocable {
+  readonly ends: ReadonlyMap<string, number>;
+  readonly issuers: readonly string[];
+  readonly issued: ReadonlyMap<string, number>;
+}
+
 export function bindFamily(ports: ManagerPorts) {
-  /** When the listed credentials expire, by credential id. */
-  let ends: ReadonlyMap<string, number> = new Map();
-  let issuers: readonly string[] = [];
-  let issued: ReadonlyMap<string, number> = new Map();
+  const listed = new WeakMap<object, Revocable>();
   return familyMachine.provide({
     actors: {
       eviction: bindEviction(ports),
-      listFamily: ask(async (freeze, signal) => {
+      listFamily: askAs(async (freeze, signal, actor) => {
         const found = await familyRows(ports, freeze, signal);
         if (found.type !== 'rows') return found;
         const cleared = await clearedUpTo(ports, freeze, signal);
         if (typeof cleared !== 'number') return cleared;
-        ends = new Map([...found.rows].flatMap(([id, { exp }]) => (exp === null ? [] : [[id, exp] as const])));
+        const ends = new Map([...found.rows].flatMap(([id, { exp }]) => (exp === null ? [] : [[id, exp] as const])));
         const active = [...found.rows].filter(([, { state }]) => state !== 'revoked');
-        issuers = active.flatMap(([, { sourceChain }]) => (sourceChain.length > 0 ? sourceChain : 'unknown'));
+        const issuers = active.flatMap(([, { sourceChain }]) => (sourceChain.length > 0 ? sourceChain : 'unknown'));
         // The keys of a manager get credentials again; those of a retired agent never do.
-        issued = new Map(active.map(([id, { iat = 0 }]) => [id, freeze.endpoint === AGENT_FAMILY ? FOR_GOOD : iat]));
+        const issued = new Map(
+          active.map(([id, { iat = 0 }]) => [id, freeze.endpoint === AGENT_FAMILY ? FOR_GOOD : iat]),
+        );
+        listed.set(actor, { ends, issuers, issued });
         const isOpen = ({ state, revision }: KeptRow) => state !== 'revoked' || revision > cleared;
         return {
           type: 'family.listed',
@@ -168,9 +176,9 @@ export function bindFamily(ports: ManagerPorts) {
           credentials: active.map(([id]) => id),
         };
       }),
-      revokeFamily: ask(async ({ credentials, ...freeze }, signal) => {
+      revokeFamily: askAs(async ({ credentials, ...freeze }, signal, actor) => {
         if (credentials.length === 0) return { type: 'family.revoked' };
-        const pushed = await ports.revoke({ users: credentials, ends, issuers, issued, signal });
+        const pushed = await ports.revoke({ users: credentials, ...listed.get(actor), signal });
         if (pushed.type !== 'revoked') return pushed;
         return (await markRevoked(ports, freeze, credentials, signal)) ?? { type: 'family.revoked' };
       }),

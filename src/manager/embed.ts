@@ -19,8 +19,8 @@ import type { FamilyOutcome } from '../machines/manager/family.machine.ts';
 import type { RepairOutcome } from '../machines/manager/gate-repair.machine.ts';
 import type { RailWaitOutcome } from '../machines/manager/rail-wait.machine.ts';
 import type { RegistrationOutcome } from '../machines/manager/registration.machine.ts';
+import type { RetirementInput } from '../machines/manager/retirement.machine.ts';
 import type { ProofOutcome } from '../machines/manager/store-proof.machine.ts';
-import type { Credential } from '../services/credential.ts';
 import type { Journal, SecretStore } from '../services/ports.ts';
 import { type AttachPorts, bindAttach } from './bind-attach.ts';
 import { bindEviction, bindFamily, type Family } from './bind-family.ts';
@@ -31,8 +31,9 @@ import { bindRetirement } from './bind-retirement.ts';
 import { bindStoreLimit } from './bind-store-limit.ts';
 import type { EmbeddedPorts, ManagerPorts } from './ports.ts';
 import { ADMIN_RAIL } from './rail-line.ts';
-import { type Retired, retireWithKeys } from './retire.ts';
+import { type Retired, retireBy } from './retire.ts';
 import { type Cancellable, runToEnd } from './run.ts';
+import { type Attached, sessionOf } from './session.ts';
 import type { Workstation } from './workstation.ts';
 
 export { Plane3Error } from '../domain/errors/catalogue.ts';
@@ -57,7 +58,7 @@ export { revoker } from './revoker.ts';
 export type { ListedAgent } from './roster.ts';
 export { standingCredentials } from './standing.ts';
 export { openWorkstation, type Workstation, type WorkstationOptions } from './workstation.ts';
-export type { AttachPorts, Cancellable, EmbeddedPorts, ManagerPorts, RenewalPorts };
+export type { Attached, AttachPorts, Cancellable, EmbeddedPorts, ManagerPorts, RenewalPorts };
 
 const opId = (): string => randomBytes(12).toString('hex');
 export const railBounds = ({ numbers }: Pick<ManagerPorts, 'numbers'>, waitMs = numbers.railWaitMs) => ({
@@ -155,10 +156,8 @@ export function retire(
   { principal, waitMs }: { principal: string; waitMs?: number },
   cancel: Cancellable = {},
 ): Promise<Retired> {
-  const input = { principal, opId: opId(), by: ports.principal, ...clearingBounds(ports, waitMs) };
-  const run = () => runToEnd(bindRetirement(ports), input, cancel);
-  const { keyring } = ports;
-  return keyring === undefined ? run() : retireWithKeys({ ...ports, keyring }, { principal, ...cancel }, run);
+  const run = (input: RetirementInput) => runToEnd(bindRetirement(ports), input, cancel);
+  return retireBy(run, ports, { principal, ...clearingBounds(ports, waitMs) }, cancel);
 }
 
 /**
@@ -187,58 +186,16 @@ export function keepStoreLimit(
   return runToEnd(machine, undefined as never, cancel).finally(close) as Promise<never>;
 }
 
-export interface Attached {
-  readonly principal: string;
-  readonly credential: Credential;
-  /** Ends the session: revokes its holder, verifies that it is gone, and removes its row. */
-  end(): Promise<AttachOutcome>;
-}
-
 /**
  * Issues a credential for a session. If this is cancelled, anything already issued is revoked again.
  * @returns `refused` with the outcome if the session already has a holder or its row could not be written.
  */
-export function attach(
+export async function attach(
   ports: Omit<AttachPorts, 'issued'>,
   { session, waitMs }: { session: string; waitMs?: number },
-  { signal }: Cancellable = {},
+  cancel: Cancellable = {},
 ): Promise<Attached | { refused: AttachOutcome }> {
-  return new Promise((resolve, reject) => {
-    if (signal?.aborted === true) return reject(signal.reason);
-    let credential: Credential | undefined;
-    const machine = bindAttach({
-      ...ports,
-      issued: (issued) => {
-        credential = issued;
-      },
-    });
-    const input: AttachInput = { session, ...railBounds(ports, waitMs) };
-    const actor = createActor(machine, { input });
-    const ended = new Promise<AttachOutcome>((tell, fail) => {
-      actor.subscribe({
-        error: fail,
-        complete: () => tell(actor.getSnapshot().output ?? { type: 'attach.ended', end: 'failed', reason: '' }),
-      });
-    });
-    const cancel = () => {
-      actor.send({ type: 'session.ended' });
-      reject(signal?.reason);
-    };
-    signal?.addEventListener('abort', cancel, { once: true });
-    const following = actor.subscribe((snapshot) => {
-      if (!snapshot.matches('Attached') || credential === undefined) return;
-      following.unsubscribe();
-      signal?.removeEventListener('abort', cancel);
-      resolve({
-        principal: snapshot.context.principal,
-        credential,
-        end: () => {
-          actor.send({ type: 'session.ended' });
-          return ended;
-        },
-      });
-    });
-    ended.then((outcome) => resolve({ refused: outcome }), reject);
-    actor.start();
-  });
+  cancel.signal?.throwIfAborted();
+  const input: AttachInput = { session, ...railBounds(ports, waitMs) };
+  return sessionOf(createActor(bindAttach(ports), { input }).start(), cancel);
 }

@@ -2,38 +2,28 @@
 import { rmSync } from 'node:fs';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { agentCredsPath, credsPath, keepCreds, mint, openCreds } from '../services/local/mint.ts';
+import type { RetirementInput } from '../machines/manager/retirement.machine.ts';
+import { agentCredsPath, credsPath, keepCreds, openCreds } from '../services/local/mint.ts';
 import type { Journal } from '../services/ports.ts';
 import { addAgent, grantAgent } from './agents.ts';
-import { type Attached, attach, repairGate, retire } from './embed.ts';
+import { clearingBounds, railBounds } from './embed.ts';
 import { lifecycleOf } from './lifecycle.ts';
 import type { ManagerHandlers } from './manager-rail.ts';
-import type { EmbeddedPorts } from './ports.ts';
-import type { Workstation } from './workstation.ts';
+import { retireBy } from './retire.ts';
+import { type Attached, sessionOf } from './session.ts';
+import { asRoots, bindTasks, outcomeOf, type StartTask, type TaskServices } from './tasks.ts';
 
-export interface ManagerWork {
+export interface ManagerWork extends TaskServices {
   readonly root: string;
-  readonly space: string;
-  readonly family: { readonly endpoint: string; readonly instance: string };
-  readonly lifecycleUid: string;
   readonly incarnation: string;
-  readonly keys: Workstation['keys'];
-  readonly ports: EmbeddedPorts;
   /** The connection of the identity `goal_writer`, which writes the lifecycles of agents. */
   goals(): NatsConnection;
   readonly journal: Journal;
   processEpoch(): number;
   readonly mayRenew: () => boolean;
-  /** Whether the caller itself serves in this family. It cannot clear the family then. */
-  readonly serves: boolean;
+  /** Default: as roots, for a caller without a manager. */
+  readonly start?: StartTask;
 }
-
-/** Refuses to revoke, because a repair revokes and evicts the whole family before it opens the gate. */
-const keptOut: EmbeddedPorts['revoke'] = async () => ({
-  type: 'store.refused',
-  reason:
-    'the manager that was asked serves in this family and would evict itself: restart it, its start repairs the gate',
-});
 
 /**
  * Deletes the credential file of a retired agent. The name may have been reused, so a file of another lifecycle stays,
@@ -50,7 +40,7 @@ function forgetCreds(path: string, uid: string): void {
 }
 
 export function managerHandlers(of: ManagerWork): ManagerHandlers {
-  const { root, space, ports, keys } = of;
+  const { root, space, ports, start = asRoots(bindTasks(of)) } = of;
   const sessions = new Map<string, Attached>();
   const busy = new Set<string>();
   const sessionPath = (session: string): string => credsPath(root, space, `sessions/${session}`);
@@ -84,7 +74,8 @@ export function managerHandlers(of: ManagerWork): ManagerHandlers {
       return granted;
     },
     retire: async ({ principal }) => {
-      const { type: _, ...outcome } = await retire(ports, { principal });
+      const run = (input: RetirementInput) => outcomeOf(start({ kind: 'retirement', input }));
+      const { type: _, ...outcome } = await retireBy(run, ports, { principal, ...clearingBounds(ports) });
       if (outcome.end === 'retired' || outcome.end === 'already') {
         forgetCreds(agentCredsPath(of, principal), outcome.uid);
       }
@@ -92,16 +83,7 @@ export function managerHandlers(of: ManagerWork): ManagerHandlers {
     },
     attach: ({ session }) =>
       alone(session, async () => {
-        const attached = await attach(
-          {
-            ...ports,
-            family: of.family,
-            lifecycleUid: of.lifecycleUid,
-            issue: ({ principal }) =>
-              mint(keys, { profile: { profile: 'session', space, principal }, name: principal }),
-          },
-          { session },
-        );
+        const attached = await sessionOf(start({ kind: 'attach', input: { session, ...railBounds(ports) } }));
         if ('refused' in attached) {
           throw new Plane3Error('manager.session', { session, reason: attached.refused.reason });
         }
@@ -121,7 +103,8 @@ export function managerHandlers(of: ManagerWork): ManagerHandlers {
         return { session, end, reason };
       }),
     reconcileGate: async () => {
-      const { type: _, ...outcome } = await repairGate(of.serves ? { ...ports, revoke: keptOut } : ports, of.family);
+      const input = { ...of.family, ...clearingBounds(ports) };
+      const { type: _, ...outcome } = await outcomeOf(start({ kind: 'reconciliation', input }));
       return outcome;
     },
   };

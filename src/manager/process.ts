@@ -31,6 +31,7 @@ import { KeptIdentities } from './kept-identities.ts';
 import { serveManagerRail } from './manager-rail.ts';
 import { managerHandlers } from './manager-work.ts';
 import { standingCredentials } from './standing.ts';
+import { asChildren, bindTasks } from './tasks.ts';
 import { supplyOwnDaemon } from './waiting-daemon.ts';
 import { openWorkstation } from './workstation.ts';
 
@@ -120,19 +121,16 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
   }, OWN_RENEWAL_MS);
   own.unref();
 
+  const tasks = { space, family, lifecycleUid: identity.lifecycleUid, keys, ports, serves: true };
   const handlers = managerHandlers({
+    ...tasks,
     root,
-    space,
-    family,
-    lifecycleUid: identity.lifecycleUid,
     incarnation,
-    keys,
-    ports,
     goals: () => kept.get('goal_writer')?.connection ?? station.connection,
     journal,
     processEpoch: () => processEpoch,
     mayRenew: () => actor.getSnapshot().context.mayRenew,
-    serves: true,
+    start: asChildren(() => actor),
   });
   const standing = standingCredentials({ keys, space, store });
 
@@ -170,6 +168,7 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
         ...standing,
       }),
       storeLimit: storeLimit.machine,
+      ...bindTasks(tasks),
       openServices: ask(async (registered, signal) => {
         processEpoch = registered.processEpoch;
         try {
@@ -221,7 +220,7 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
     delays: { drain: numbers.drainMs },
   });
   const repair = { ...family, ...clearingBounds(ports) };
-  const actor = createActor(machine, {
+  const actor: ManagerProcess['actor'] = createActor(machine, {
     ...(options.inspect === undefined ? {} : { inspect: options.inspect }),
     input: {
       lease: { holder: ports.principal, incarnation, standby: options.standby === true },

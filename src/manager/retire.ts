@@ -2,17 +2,19 @@
  * What a retirement does with the keys of the workspace. Before the machine runs, there must be room for its
  * revocations. Afterwards nothing gets in under that name, whatever the ledger said, and keys that nobody has are dropped.
  */
+import { randomBytes } from 'node:crypto';
 import type { UserClaims } from '../domain/auth/claims.ts';
 import { readIdentity } from '../domain/client/agent-identity.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { headKey, headSchema, type LedgerRow } from '../domain/manager/auth-rows.ts';
 import { AGENT_FAMILY } from '../domain/manager/eviction.ts';
-import type { RetirementOutcome } from '../machines/manager/retirement.machine.ts';
+import type { RetirementInput, RetirementOutcome } from '../machines/manager/retirement.machine.ts';
 import { connectedAs, type Ledger, revokeAndDisconnect, straysAmong } from '../services/keys/strays.ts';
 import { agentFile } from '../services/local/agent-files.ts';
 import { admits } from '../services/local/auth-store.ts';
 import { agentCredsPath } from '../services/local/mint.ts';
 import { familyRows } from './bind-family.ts';
+import type { EmbeddedPorts } from './ports.ts';
 import type { Cancellable } from './run.ts';
 import { dropUnusedKeys, type KeyPorts, livingIssuers, makeRoomFor } from './signing-keys.ts';
 
@@ -21,8 +23,23 @@ export interface Retired extends RetirementOutcome {
   readonly shutOut?: number;
 }
 
-/** @throws Plane3Error `keys.full`; nothing was changed then. */
-export async function retireWithKeys(
+/**
+ * @param run Runs the retirement machine.
+ * @throws Plane3Error `keys.full`; nothing was changed then.
+ */
+export function retireBy(
+  run: (input: RetirementInput) => Promise<RetirementOutcome>,
+  ports: EmbeddedPorts,
+  asked: Omit<RetirementInput, 'opId' | 'by'>,
+  cancel: Cancellable = {},
+): Promise<Retired> {
+  const input = { ...asked, opId: randomBytes(12).toString('hex'), by: ports.principal };
+  const { keyring } = ports;
+  if (keyring === undefined) return run(input);
+  return retireWithKeys({ ...ports, keyring }, { principal: asked.principal, ...cancel }, () => run(input));
+}
+
+async function retireWithKeys(
   ports: KeyPorts & Ledger,
   { principal, signal }: { principal: string } & Cancellable,
   run: () => Promise<RetirementOutcome>,

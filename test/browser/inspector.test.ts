@@ -4,8 +4,13 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Browser, Page } from 'playwright-core';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { readAddress, urlOf } from '../../src/inspector/address.ts';
+import { watchProcess } from '../../src/inspector/watch.ts';
 import { CHROMIUM_MS, openChromium } from '../support/chromium.ts';
+import { startInProcess, TestJournal } from '../support/delivery/daemon.ts';
+import { servingManager } from '../support/manager/serving.ts';
+import { startMesh } from '../support/mesh.ts';
 import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
 
@@ -125,5 +130,29 @@ describe('the inspector in a browser', () => {
     expect(requests.filter((asked) => !asked.startsWith(new URL(url).origin))).toEqual([]);
     expect(complaints).toEqual([]);
     expect((await workstation.run(['down'])).code).toBe(0);
+  }, 240_000);
+
+  it('a page that is opened after a retirement shows it under its manager, with its family once it is chosen', async () => {
+    const mesh = await startMesh();
+    const name = { root: mesh.root, what: 'manager', space: mesh.space } as const;
+    vi.stubEnv('COTAL_HOME', mesh.root);
+    const daemon = await startInProcess(mesh);
+    const watch = watchProcess({ ...name, journal: new TestJournal(), inspect: 0 });
+    const manager = await servingManager(mesh, { inspect: watch?.inspect });
+    onTestFinished(async () => {
+      await manager.stop();
+      await Promise.all([watch?.close(), daemon.stop()]);
+      await mesh.dispose();
+      vi.unstubAllEnvs();
+    });
+    await manager.ask('provision', { name: 'bob', read: ['team.>'], post: [] });
+    await manager.ask('retire', { principal: 'local.bob' });
+
+    page = await openPage(urlOf(await until(() => readAddress(name), 'the address of the inspector')));
+    const below = (parent: string, child: string) =>
+      page.locator(`#tree button[data-actor="${parent}"] + ul > li > button[data-actor="${child}"]`);
+    await shows('retirement.local.bob.1', 'Retired');
+    await below('manager', 'retirement.local.bob.1').click();
+    await below('retirement.local.bob.1', 'family').getByText('Cleared').waitFor();
   }, 240_000);
 });

@@ -5,11 +5,25 @@
  *
  *   - `name`: an identifier, a number, a flag, or an object of listed fields
  *   - `fields`: only an object of listed fields, for example the input or the answer of an effect
+ *   - `verdict`: a daemon's reply, of which only `verdictFields` are shown
  *   - `map`: an object with identifiers as keys: members, rows, children
  *   - `text`: a sentence for people; anything that looks like a secret is removed
  *   - `hidden`: never shown: tokens, keys, bodies
  */
-export type Shown = 'name' | 'fields' | 'map' | 'text' | 'hidden';
+export type Shown = 'name' | 'fields' | 'verdict' | 'map' | 'text' | 'hidden';
+
+/** What machines decide by in a daemon's reply. A recording could not be replayed without them. */
+export const verdictFields: Readonly<Record<string, Shown>> = {
+  results: 'verdict',
+  principal: 'name',
+  kicked: 'name',
+  remaining: 'name',
+  verifiedGone: 'name',
+  scanComplete: 'name',
+  liveness: 'name',
+  adopted: 'name',
+  fingerprint: 'name',
+};
 
 export const shownFields: Readonly<Record<string, Shown>> = {
   // Every event.
@@ -210,6 +224,7 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   marks: 'name',
   processEpoch: 'name',
   mayRenew: 'name',
+  tasks: 'name',
   isOwn: 'name',
   fingerprint: 'name',
   offered: 'name',
@@ -221,6 +236,7 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   repair: 'fields',
   registration: 'fields',
   renewal: 'fields',
+  data: 'verdict',
   // Contains only shown fields; the challenge is not one of them.
   proof: 'fields',
 
@@ -262,7 +278,6 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   proofAttestation: 'hidden',
   challenge: 'hidden',
   signature: 'hidden',
-  data: 'hidden',
   body: 'hidden',
   msg: 'hidden',
   parts: 'hidden',

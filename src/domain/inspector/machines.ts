@@ -82,7 +82,10 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
 
   // Manager.
   manager: {
-    shown: [...['lease', 'proof', 'repair', 'registration', 'renewal', 'mayRenew', 'processEpoch', 'end', 'message']],
+    shown: [
+      ...['lease', 'proof', 'repair', 'registration', 'renewal', 'mayRenew', 'processEpoch', 'tasks'],
+      ...['end', 'message'],
+    ],
   },
   'name-wait': { shown: ['nameWaitMs', 'nameless', 'namelessSince'] },
   'rail-wait': {
@@ -123,7 +126,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   },
   attach: {
     shown: [...railed, 'principal', ...ended],
-    hidden: { session: 'a session is a capability', credentialId: holds },
+    hidden: { session: 'text of a client; the principal says which session it is', credentialId: holds },
   },
   renewal: {
     shown: [...railed, ...['retryMs', 'outcome', 'names', 'fingerprint', 'reason', 'waitMs', 'offered', 'passes']],

@@ -2,7 +2,7 @@
  * Makes the copy of a context or event that may be shown. It contains only listed fields and says how many were left
  * out. Long lists are cut and say how long they were.
  */
-import { type Shown, shownFields } from './fields.ts';
+import { type Shown, shownFields, verdictFields } from './fields.ts';
 
 export type ShownValue = null | boolean | number | string | ShownValue[] | { [field: string]: ShownValue };
 export interface ShownObject {
@@ -70,12 +70,12 @@ export function shownEvent(event: { readonly type: string }, bounds: ShowBounds 
   return { ...copyFields(event, bounds, 0), type: typeof event.type === 'string' ? shownName(event.type) : REDACTED };
 }
 
-function copyFields(value: object, bounds: ShowBounds, depth: number): ShownObject {
+function copyFields(value: object, bounds: ShowBounds, depth: number, listed = shownFields): ShownObject {
   const copy: ShownObject = {};
   let hidden = 0;
   for (const [field, inner] of Object.entries(value)) {
     if (inner === undefined) continue;
-    const kind = Object.hasOwn(shownFields, field) ? shownFields[field] : undefined;
+    const kind = Object.hasOwn(listed, field) ? listed[field] : undefined;
     const shown = kind === undefined || kind === 'hidden' ? undefined : copyAs(kind, inner, bounds, depth + 1);
     if (shown === undefined) hidden += 1;
     else copy[field] = shown;
@@ -88,7 +88,7 @@ type Kind = Exclude<Shown, 'hidden'>;
 
 /** Undefined if values of this type are not shown. */
 function copyAs(kind: Kind, value: unknown, bounds: ShowBounds, depth: number): ShownValue | undefined {
-  if (kind === 'fields' && (typeof value !== 'object' || value === null)) return undefined;
+  if ((kind === 'fields' || kind === 'verdict') && (typeof value !== 'object' || value === null)) return undefined;
   switch (typeof value) {
     case 'number':
       return Number.isFinite(value) ? value : null;
@@ -108,7 +108,8 @@ function copyAs(kind: Kind, value: unknown, bounds: ShowBounds, depth: number): 
   if (Array.isArray(value)) return copyList(kind, value, bounds, depth);
   const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype !== Object.prototype && prototype !== null) return undefined;
-  return kind === 'map' ? copyMap(value, bounds, depth) : copyFields(value, bounds, depth);
+  if (kind === 'map') return copyMap(value, bounds, depth);
+  return copyFields(value, bounds, depth, kind === 'verdict' ? verdictFields : shownFields);
 }
 
 function copyList(kind: Kind, list: readonly unknown[], bounds: ShowBounds, depth: number): ShownValue[] {

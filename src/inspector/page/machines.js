@@ -3,7 +3,7 @@
 import { drawChart } from './chart.js';
 import { make, the, update } from './element.js';
 import { History } from './history.js';
-import { drawTree } from './tree.js';
+import { drawTree, listsEnded } from './tree.js';
 import { withoutUids } from './words.js';
 
 /**
@@ -46,6 +46,9 @@ const followsMember = () => shown.chosen === undefined && shown.named.startsWith
 /** @param {Actor | undefined} actor */
 const isNamed = (actor) => (followsMember() ? actor?.id.startsWith(`${shown.named}.`) : actor?.machine === shown.named);
 
+/** @param {Actor} actor @param {number} now */
+const isListed = (actor, now) => history.lives(actor, now) || listsEnded(history);
+
 function draw() {
   const now = moment();
   history.isPaused = shown.moment !== undefined;
@@ -59,7 +62,7 @@ function draw() {
   const newest = history.steps.findLast(({ seq }) => seq <= now);
   element.when.textContent = newest === undefined ? '' : `#${now} ${clock(newest.at)}`;
   // If the filter matches no actor, it is meant for events: show the whole tree.
-  const fits = [...history.actors.values()].some((each) => history.lives(each, now) && wantedActor(each));
+  const fits = [...history.actors.values()].some((each) => isListed(each, now) && wantedActor(each));
   const wanted = fits ? wantedActor : () => true;
   drawTree(element.tree, { history, moment: now, chosen: actor?.session, wanted });
   drawSteps(now);

@@ -10,6 +10,34 @@ import { withoutUids } from './words.js';
 
 /** The number of children that are drawn for each actor; there may be many lanes and effects. */
 const MOST_CHILDREN = 200;
+/** The number of ended machines that stay listed under each actor. */
+const MOST_ENDED = 10;
+
+/**
+ * A manager's machines stay listed after their end, because a retirement is over before the page has drawn it.
+ * @param {History} history
+ */
+export const listsEnded = (history) => history.hello?.process === 'manager';
+
+/**
+ * Those below an ended machine appear when it is chosen.
+ * @param {History} history
+ * @param {number} moment
+ * @param {string | undefined} chosen
+ */
+function endedMachines(history, moment, chosen) {
+  if (!listsEnded(history)) return [];
+  const opened = new Set();
+  for (let at = chosen; at !== undefined; at = history.actors.get(at)?.parent) opened.add(at);
+  const ended = [...history.actors.values()].filter(({ machine, ended, parent = '' }) => {
+    const above = history.actors.get(parent);
+    if (machine === undefined || ended > moment || above === undefined) return false;
+    return history.lives(above, moment) || opened.has(parent);
+  });
+  return [...Map.groupBy(ended, ({ parent }) => parent).values()].flatMap((group) =>
+    group.filter(({ session }, n) => n >= group.length - MOST_ENDED || opened.has(session)),
+  );
+}
 
 /**
  * @param {Element} list
@@ -20,8 +48,9 @@ export function drawTree(list, { history, moment, chosen, wanted }) {
     (actor) =>
       history.lives(actor, moment) && (actor.machine !== undefined || [actor.parent, actor.session].includes(chosen)),
   );
-  const known = new Set(alive.map(({ session }) => session));
-  const children = Map.groupBy(alive, ({ parent = '' }) => (known.has(parent) ? parent : ''));
+  const listed = [...alive, ...endedMachines(history, moment, chosen)];
+  const known = new Set(listed.map(({ session }) => session));
+  const children = Map.groupBy(listed, ({ parent = '' }) => (known.has(parent) ? parent : ''));
   /** @param {Actor} actor @returns {boolean} */
   const isWanted = (actor) => wanted(actor) || (children.get(actor.session) ?? []).some(isWanted);
   /** @param {string} parent @returns {Element[]} */
@@ -43,7 +72,7 @@ export function drawTree(list, { history, moment, chosen, wanted }) {
   };
   /** @param {Actor} actor */
   const row = (actor) => {
-    const button = make('button');
+    const button = make('button', history.lives(actor, moment) ? '' : 'ended');
     const isMachine = actor.machine !== undefined;
     const standing = (history.at(actor, moment)?.states ?? []).join(' ∥ ');
     button.dataset.actor = actor.id;

@@ -8,9 +8,12 @@
  *   MG4  it renews credentials only if the store proof matched; otherwise it logs that and serves without renewal
  *   MG5  once another manager has taken the lease, the row is not touched again
  *   MG6  it keeps the limit of the store exactly while it serves
+ *   MG7  each retirement, session and reconciliation that is asked for is a child, a *task*. A task outlasts a doubt about
+ *        the lease, its failure does not end the manager, and nothing of it is kept once it has ended
+ *   MG8  when the manager begins to end, it stops its tasks and starts no more; the next request or manager continues them
  */
 
-import { assign, raise, sendTo, setup } from 'xstate';
+import { assign, enqueueActions, raise, sendTo, setup } from 'xstate';
 import { type LeaseInput, type LeaseReport, leaseMachine } from '../daemon/lease.machine.ts';
 import {
   answerOf,
@@ -22,9 +25,11 @@ import {
   raiseOutcome,
   toEffectFailed,
 } from '../effects.ts';
+import { type AttachInput, attachMachine } from './attach.machine.ts';
 import { type GateRepairInput, gateRepairMachine, type RepairOutcome } from './gate-repair.machine.ts';
 import { type RegistrationInput, type RegistrationOutcome, registrationMachine } from './registration.machine.ts';
 import { type RenewalInput, renewalMachine } from './renewal.machine.ts';
+import { type RetirementInput, retirementMachine } from './retirement.machine.ts';
 import { storeLimitMachine } from './store-limit.machine.ts';
 import { type ProofOutcome, type StoreProofInput, storeProofMachine } from './store-proof.machine.ts';
 
@@ -33,6 +38,13 @@ export type OpenFact = { type: 'services.open' } | { type: 'services.refused'; r
 export type RailHeard = { type: 'rail.bound' } | { type: 'rail.lost'; why: string };
 export type CloseFact = { type: 'services.closed' };
 export type LeaveFact = { type: 'broker.left' };
+
+export type Task =
+  | { kind: 'retirement'; input: RetirementInput }
+  | { kind: 'attach'; input: AttachInput }
+  | { kind: 'reconciliation'; input: GateRepairInput };
+/** `id`: of the child, by which the caller finds it and learns its outcome. */
+export type TaskAsked = { type: 'task.asked'; id: string } & Task;
 
 export type ManagerEnd =
   | 'stopped'
@@ -56,6 +68,8 @@ export interface ManagerInput {
 export interface ManagerContext extends ManagerInput {
   readonly mayRenew: boolean;
   readonly processEpoch: number;
+  /** The ids of the tasks that are running. */
+  readonly tasks: readonly string[];
   readonly end: ManagerEnd;
   readonly message: string;
 }
@@ -74,6 +88,7 @@ const manager = setup({
       | CloseFact
       | LeaveFact
       | RailHeard
+      | TaskAsked
       | EffectFailed
       | { type: 'stop.requested'; signal: string },
     input: {} as ManagerInput,
@@ -86,6 +101,9 @@ const manager = setup({
     registration: registrationMachine,
     renewal: renewalMachine,
     storeLimit: storeLimitMachine,
+    retirement: retirementMachine,
+    attach: attachMachine,
+    reconciliation: gateRepairMachine,
     openServices: promiseEffect<OpenFact, { processEpoch: number }>('openServices'),
     serveRail: callbackEffect<RailHeard, undefined>('serveRail'),
     closeServices: promiseEffect<CloseFact, undefined>('closeServices'),
@@ -97,6 +115,19 @@ const manager = setup({
     keepOwner: assign({ mayRenew: true }),
     keepEpoch: assign((_, { processEpoch }: { processEpoch: number }) => ({ processEpoch })),
     keepEnd: assign((_, of: { end: ManagerEnd; message: string }) => of),
+    startTask: enqueueActions(({ context, enqueue }, { id, kind, input }: TaskAsked) => {
+      // The types cannot tell that kind and input belong together.
+      enqueue.spawnChild(kind as 'attach', { id, input: input as AttachInput });
+      enqueue.assign({ tasks: [...context.tasks, id] });
+    }),
+    forgetTask: enqueueActions(({ context, enqueue }, { id }: { id: string }) => {
+      enqueue.stopChild(id);
+      enqueue.assign({ tasks: context.tasks.filter((task) => task !== id) });
+    }),
+    stopTasks: enqueueActions(({ context, enqueue }) => {
+      for (const id of context.tasks) enqueue.stopChild(id);
+      enqueue.assign({ tasks: [] });
+    }),
     toLease: sendTo(
       'lease',
       (_, event: { type: 'service.ready' | 'stop.requested' } | { type: 'doubt.raised'; why: string }) => event,
@@ -104,7 +135,7 @@ const manager = setup({
     tellProof: (_, _facts: { end: string; message: string }) => {},
     tellRepair: (_, _facts: { end: string; reason: string }) => {},
     tellRegistered: (_, _facts: { processEpoch: number; holders: number; requests: number }) => {},
-    tellServing: () => {},
+    tellServing: (_) => {},
     tellDoubt: (_, _facts: { why: string }) => {},
     tellStopping: (_, _facts: { signal: string }) => {},
   },
@@ -115,6 +146,8 @@ const manager = setup({
     isRegistered: (_, { end }: { end: string }) => end === 'registered',
     mayRenew: ({ context }) => context.mayRenew,
     isOfLease: (_, { effect }: { effect: string }) => effect === 'lease',
+    isTask: ({ context }, { id }: { id: string }) => context.tasks.includes(id),
+    isNewTask: ({ context }, { id }: { id: string }) => !context.tasks.includes(id),
   },
   delays: { railAgain: 1_000, drain: 2_000 },
 });
@@ -131,9 +164,23 @@ const rival = ({ holder, expiresInMs }: { holder: string; expiresInMs: number })
 const close = { id: 'closeServices', src: 'closeServices', ...raiseOutcome } as const;
 const ready = { type: 'toLease', params: { type: 'service.ready' } } as const;
 
+const child = ({ event }: { event: { actorId: string } }): { id: string } => ({ id: event.actorId });
+const taskEnded = { guard: { type: 'isTask', params: child }, actions: { type: 'forgetTask', params: child } };
+const taskEnds: Readonly<Record<never, never>> = {
+  'xstate.done.actor.*': taskEnded,
+  'xstate.error.actor.*': taskEnded,
+};
+
 export const managerMachine = manager.createMachine({
   id: 'manager',
-  context: ({ input }) => ({ ...input, mayRenew: false, processEpoch: 0, end: 'faulted', message: 'it has not ended' }),
+  context: ({ input }) => ({
+    ...input,
+    mayRenew: false,
+    processEpoch: 0,
+    tasks: [],
+    end: 'faulted',
+    message: 'it has not ended',
+  }),
   initial: 'Running',
   output: ({ context: { end, message } }) => ({ end, message }),
   on: { ...ignoreLateErrors },
@@ -149,7 +196,10 @@ export const managerMachine = manager.createMachine({
       states: {
         Up: {
           initial: 'Claiming',
+          exit: 'stopTasks',
           on: {
+            'task.asked': { guard: { type: 'isNewTask', params: fact }, actions: { type: 'startTask', params: fact } },
+            ...taskEnds,
             'lease.refused': failing('lease-refused', rival, ALONE),
             'lease.denied': failing(
               'lease-denied',

@@ -1,6 +1,6 @@
 import type { ContextFrom } from 'xstate';
 import { managerMachine } from '../../../src/machines/manager/manager.machine.ts';
-import { type PathPromise, samplesOf } from '../../support/paths/samples.ts';
+import { named, type PathPromise, samplesOf } from '../../support/paths/samples.ts';
 import { wait } from './family.samples.ts';
 
 type Context = ContextFrom<typeof managerMachine>;
@@ -24,6 +24,8 @@ const told = (step: { effects: readonly { kind: string }[] }, type: string): boo
   JSON.stringify(step.effects).includes(`"${type}"`);
 
 const RAILED = 'Running.Up.Railed';
+
+const TASKS = ['retirement.1', 'attach.2'];
 
 const promises: readonly PathPromise<Context>[] = [
   {
@@ -87,7 +89,12 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'MG2',
     says: 'an unexpected failure ends it as faulted, with the message',
-    when: (step) => step.heard('effect.failed') && step.before.begun && step.before.is('Running.Up') && !step.ignored,
+    when: (step) =>
+      step.heard('effect.failed') &&
+      step.before.begun &&
+      step.before.is('Running.Up') &&
+      !step.ignored &&
+      !TASKS.includes(step.from ?? ''),
     holds: (step) =>
       (step.after.is('Running.Ending') &&
         step.after.context.end === 'faulted' &&
@@ -205,6 +212,39 @@ const promises: readonly PathPromise<Context>[] = [
       !step.ignored,
     holds: (step) => !told(step, 'stop.requested') || 'it is',
   },
+  {
+    clause: 'MG7',
+    says: 'a task that is asked for starts once, as a child of that kind and with that input, unless the manager is ending',
+    when: (step) => step.heard('task.asked'),
+    holds: ({ before, after, fact, effects }) => {
+      const { id, kind: src, input } = fact;
+      const wanted = before.is('Running.Up') && !before.running(id) ? [{ kind: 'start', id, src, input }] : [];
+      const isAsWanted = JSON.stringify(effects) === JSON.stringify(wanted);
+      return (isAsWanted && JSON.stringify(before.value) === JSON.stringify(after.value)) || JSON.stringify(effects);
+    },
+  },
+  {
+    clause: 'MG7',
+    says: 'the context names exactly the tasks that are running',
+    when: () => true,
+    holds: ({ after }) =>
+      TASKS.every((id) => after.context.tasks.includes(id) === after.running(id)) || `${after.context.tasks}`,
+  },
+  {
+    clause: 'MG7',
+    says: 'the end or failure of a task removes that child, and changes nothing else',
+    when: (step) => TASKS.includes(step.from ?? ''),
+    holds: ({ before, after, from, effects }) =>
+      JSON.stringify([after.value, effects]) === JSON.stringify([before.value, [{ kind: 'stop', id: from }]]) ||
+      JSON.stringify(effects),
+  },
+  {
+    clause: 'MG8',
+    says: 'a task is stopped exactly when the manager begins to end',
+    when: (step) => TASKS.some((id) => step.before.running(id)) && !TASKS.includes(step.from ?? ''),
+    holds: ({ before, after }) =>
+      TASKS.every((id) => !before.running(id) || after.running(id) === after.is('Running.Up')) || 'it does otherwise',
+  },
 ];
 
 const proof = (end: string, message: string) => ({ type: 'proof.ended', end, message, ours: '/a', theirs: '/b' });
@@ -241,8 +281,22 @@ export const samples = samplesOf(managerMachine, {
     { type: 'rail.bound' },
     { type: 'rail.lost', why: 'the subscription ended' },
     { type: 'stop.requested', signal: 'SIGTERM' },
+    named('task.asked {retirement.1}', {
+      type: 'task.asked',
+      id: 'retirement.1',
+      kind: 'retirement',
+      input: { principal: 'local.bob', opId: 'op2', by: 'm.x', rail, batch: 256, wait },
+    }),
+    named('task.asked {attach.2}', {
+      type: 'task.asked',
+      id: 'attach.2',
+      kind: 'attach',
+      input: { session: 's1', rail, wait },
+    }),
   ],
+  spawned: TASKS,
   answers: {
+    'retirement.1': [{ type: 'retirement.ended', end: 'retired' }],
     storeProof: [
       proof('matched', 'the holder re-reads our store'),
       proof('mismatched', 'we write into /a, the daemon re-reads /b'),

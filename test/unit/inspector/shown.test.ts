@@ -89,6 +89,13 @@ describe('the catalogue of shown fields', () => {
       /token|jwt|seed|secret|cred|proof|challenge|signature|body|payload|parts|data|password/i.test(field),
     );
     // Made of shown fields and nothing else is as good: whatever it has to hide is no such field.
-    for (const field of suspicious) expect(['hidden', 'fields'], field).toContain(shownFields[field]);
+    for (const field of suspicious) expect(['hidden', 'fields', 'verdict'], field).toContain(shownFields[field]);
+  });
+
+  it("of a daemon's reply the inspector shows only the verdict", () => {
+    const result = { principal: 'local.bob', verifiedGone: true };
+    const data = { results: [{ ...result, note: 'a text', name: 'a-name' }], message: 'a text', id: 'an-id' };
+    expect(shownObject({ data }, whole)).toEqual({ data: { results: [result] } });
+    expect(shownObject({ data: 'a body' }, whole)).toEqual({});
   });
 });

@@ -1,0 +1,71 @@
+/** Retirements and sessions as children of a manager in this process, with a real daemon and broker. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { record } from '../../../src/inspector/recorder.ts';
+import { replay } from '../../../src/inspector/replay.ts';
+import { Tap } from '../../../src/inspector/tap.ts';
+import { agentCredsPath, openCreds } from '../../../src/services/local/mint.ts';
+import { startInProcess, TestJournal } from '../../support/delivery/daemon.ts';
+import { deliverySuite } from '../../support/delivery/suite.ts';
+import { servingManager } from '../../support/manager/serving.ts';
+import { until } from '../../support/until.ts';
+
+const suite = deliverySuite();
+const patterns = { read: ['team.>'], post: ['team.>'] };
+
+it('concurrent retirements and sessions each revoke their own credential, leave nothing in the manager, and replay', async () => {
+  const { root, space } = suite.mesh;
+  const [tap, file] = [new Tap(), join(root, 'manager.jsonl')];
+  const recording = record({ file, process: 'manager', space, journal: new TestJournal(), tap });
+  const manager = await servingManager(suite.mesh, { inspect: tap.inspect });
+  const names = ['ann', 'bob', 'cy'];
+  for (const name of names) await manager.ask('provision', { name, ...patterns });
+  const sessions = await Promise.all(['s1', 's2'].map((session) => manager.ask('attach', { session })));
+  const credentials = [
+    ...names.map((name) => agentCredsPath(suite.mesh, `local.${name}`)),
+    ...sessions.map(({ creds }) => String(creds)),
+  ].flatMap((path) => openCreds(path) ?? []);
+  expect(credentials).toHaveLength(5);
+  expect(manager.actor.getSnapshot().context.tasks).toEqual(['attach.1', 'attach.2']);
+
+  const outcomes = await Promise.all([
+    ...names.map((name) => manager.ask('retire', { principal: `local.${name}` })),
+    ...['s1', 's2'].map((session) => manager.ask('detach', { session })),
+  ]);
+  expect(outcomes.map(({ end }) => end)).toEqual(['retired', 'retired', 'retired', 'ended', 'ended']);
+  // A credential that only the check after a retirement shuts out was missed by the retirement itself.
+  expect(outcomes.filter(({ shutOut }) => shutOut !== undefined)).toEqual([]);
+  for (const credential of credentials) await expect(suite.mesh.connect(credential)).rejects.toThrow(/authoriz/i);
+  const { context, children } = manager.actor.getSnapshot();
+  expect([context.tasks, Object.keys(children).sort()]).toEqual([[], ['lease', 'renewal', 'serveRail', 'storeLimit']]);
+
+  await manager.stop();
+  await recording.stop();
+  const text = readFileSync(file, 'utf8');
+  expect(text.match(/"machine":"(retirement|attach)"/g)).toHaveLength(5);
+  expect(replay(file, text)).toMatchObject({ differences: [], unknown: [] });
+  expect(text).not.toMatch(/\bS[UAO][A-Z2-7]{50,}|eyJ[\w-]{10,}/);
+  for (const { publicKey } of credentials) expect(text).not.toContain(publicKey);
+});
+
+it('a manager that stops also stops its retirement, and the next manager completes it, even if asked twice', async () => {
+  const first = await servingManager(suite.mesh);
+  await first.ask('provision', { name: 'bob', ...patterns });
+  await suite.running.stop();
+  first.ask('retire', { principal: 'local.bob' }).catch(() => {});
+  const task = () => first.actor.getSnapshot().children['retirement.local.bob.1'];
+  await until(() => task()?.getSnapshot().matches({ Working: 'Clearing' }), 'the wait for the daemon');
+  const retirement = task();
+  expect(await first.stop()).toMatchObject({ end: 'stopped' });
+  expect(retirement?.getSnapshot().status).toBe('stopped');
+  expect(first.journal.told.filter(({ name }) => name === 'manager.rail-fault')).toEqual([]);
+
+  suite.running = await startInProcess(suite.mesh);
+  const next = await servingManager(suite.mesh);
+  const retire = async () => (await next.ask('retire', { principal: 'local.bob' })).end;
+  // One may find that the other wrote first.
+  expect(await Promise.all([retire(), retire()])).toEqual([expect.any(String), expect.any(String)]);
+  expect(['retired', 'already']).toContain(await retire());
+  await next.stop();
+});
