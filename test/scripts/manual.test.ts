@@ -25,7 +25,7 @@ it('no page for users names or links a file that the installed package lacks', (
         .filter((file) => !packed.includes(file.split('/')[0]))
         .map((file) => `${page}: ${file}`),
     );
-  expect(lacking.filter((each) => each !== 'docs/disk.md: test/cli/flood.test.ts')).toEqual([]);
+  expect(lacking).toEqual([]);
 });
 
 it('every link to a section of the manual names a heading of that page', () => {
