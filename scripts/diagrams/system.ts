@@ -1,6 +1,6 @@
-import type { Restart, Root, Supervised } from '../../src/machines/supervision.ts';
+import type { Program, Restart, Supervised } from '../../src/machines/supervision.ts';
 
-/** Draws the tree of actors from left to right: a box for each actor and a cluster for each process. */
+/** Draws the tree of actors from left to right: a cluster for each program, and in it a box for each kind of actor. */
 
 const restarts: Record<Restart, { readonly text: string; readonly color: string }> = {
   never: { text: 'the parent ends too', color: '#9b2226' },
@@ -19,7 +19,10 @@ function box(actor: Supervised, path: string, isMachine: boolean, order: number 
   return `"${path}" [label=<${number}<b>${plain(actor.name)}</b>${per}<br align="left"/>${about}<br align="left"/>>, style="rounded,filled${isMachine ? '' : ',dashed'}"]`;
 }
 
-function draw(actor: Supervised, path: string, machines: ReadonlySet<string>, order?: number): string[] {
+/** A machine that several others start has one box, with an arrow from each. */
+function draw(actor: Supervised, program: string, machines: ReadonlySet<string>, order?: number): string[] {
+  const idOf = ({ name, per = '' }: Supervised): string => `${program}/${name}/${per}`;
+  const path = idOf(actor);
   const children = actor.children ?? [];
   const ordered = children.filter(({ restart }) => restart !== 'per-item');
   return [
@@ -27,10 +30,10 @@ function draw(actor: Supervised, path: string, machines: ReadonlySet<string>, or
     // Graphviz fills a column from the bottom.
     ...[...children].reverse().flatMap((child) => {
       const { color } = restarts[child.restart];
-      const below = `${path}/${child.name}`;
+      const below = idOf(child);
       const style = child.restart === 'per-item' ? ', style=dashed' : '';
       return [
-        ...draw(child, below, machines, child.restart === 'per-item' ? undefined : ordered.indexOf(child) + 1),
+        ...draw(child, program, machines, child.restart === 'per-item' ? undefined : ordered.indexOf(child) + 1),
         `"${path}":e -> "${below}":w [color="${color}"${style}]`,
       ];
     }),
@@ -38,7 +41,7 @@ function draw(actor: Supervised, path: string, machines: ReadonlySet<string>, or
 }
 
 /** @param machines names of the machines in the catalogue; other actors get a dashed border */
-export function systemDot(roots: readonly Root[], machines: ReadonlySet<string>): string {
+export function systemDot(programs: readonly Program[], machines: ReadonlySet<string>): string {
   const legend = Object.values(restarts).map(
     ({ text, color }) => `<tr><td align="left"><font color="${color}">━━</font>  ${text}</td></tr>`,
   );
@@ -48,13 +51,13 @@ export function systemDot(roots: readonly Root[], machines: ReadonlySet<string>)
     'node [shape=box, style="rounded,filled", fillcolor="#ffffff", color="#1f2933", fontname="Helvetica", fontsize=12, margin="0.12,0.06"]',
     'edge [color="#7b8794", arrowsize=0.6, penwidth=1.4]',
     `"(legend)" [shape=plain, fillcolor="white", label=<<table border="0" cellspacing="2"><tr><td align="left"><b>when a child ends</b></td></tr>${legend.join('')}<tr><td align="left">numbers: the order of the start</td></tr><tr><td align="left">dashed box: not a state machine</td></tr></table>>]`,
-    ...[...roots]
+    ...[...programs]
       .reverse()
-      .map((root) =>
+      .map(({ name, roots }) =>
         [
-          `subgraph "cluster_${root.name}" {`,
-          `label=<<b>${plain(root.runsIn)}</b>>; labeljust=l; style="rounded,filled"; color="#cbd2d9"; fillcolor="#f7f9fb"; margin=12;`,
-          ...draw(root, root.name, machines),
+          `subgraph "cluster_${name}" {`,
+          `label=<<b>${plain(name)}</b>>; labeljust=l; style="rounded,filled"; color="#cbd2d9"; fillcolor="#f7f9fb"; margin=12;`,
+          ...new Set([...roots].reverse().flatMap((root) => draw(root, name, machines))),
           '}',
         ].join('\n'),
       ),

@@ -1,6 +1,6 @@
 /**
  * The tree of actors: who starts whom, in which order, and what happens when a child ends. `diagrams/system.svg` is
- * drawn from this data.
+ * drawn from this data, and a test compares it with the actors that run.
  */
 
 /** What a parent does when a child ends. */
@@ -26,131 +26,163 @@ export interface Supervised {
   readonly children?: readonly Supervised[];
 }
 
-/** The root of a tree of actors: a process, or an object in a hosted environment. */
-export interface Root extends Supervised {
-  readonly runsIn: string;
+/** A process, a library, or an object in a hosted environment. */
+export interface Program {
+  readonly name: string;
+  /** The actors without a parent. One that has its children listed elsewhere has the same ones here. */
+  readonly roots: readonly Supervised[];
 }
 
-export const supervision: readonly Root[] = [
+const each = (name: string, per: string, about: string, ...children: Supervised[]): Supervised => ({
+  ...{ name, restart: 'per-item', per, about },
+  ...(children.length > 0 && { children }),
+});
+const alone = ({ children: _, ...actor }: Supervised): Supervised => actor;
+
+const lease: Supervised = { name: 'lease', restart: 'never', about: 'only one process serves a space' };
+const nameWait = each('name-wait', 'first dial', 'waits until a host name resolves');
+const stop = each('stop', 'process', 'stops a process');
+const railWait = each('rail-wait', 'question', 'repeats a request until it is answered');
+const eviction = each('eviction', 'family', 'verifies that holders are gone', railWait);
+const family = each('family', 'freeze', 'revokes and evicts previous holders', eviction);
+const gateRepair = each('gate-repair', 'start or request', 'reopens an abandoned gate', railWait, family);
+const retirement = each('retirement', 'request', 'retires an agent', family);
+
+export const supervision: readonly Program[] = [
   {
-    name: 'system',
-    runsIn: 'the daemon process',
-    restart: 'never',
-    about: 'starts and ends the daemon',
-    children: [
-      { name: 'broker-watch', restart: 'never', about: 'decides when the broker is gone' },
-      { name: 'credential', restart: 'never', about: 'renews the daemon’s credential' },
+    name: 'cotal deliver, createDaemon',
+    roots: [
       {
-        name: 'daemon',
+        name: 'system',
         restart: 'never',
-        about: 'start, service and stop, in order',
+        about: 'starts and ends the daemon',
         children: [
-          { name: 'lease', restart: 'never', about: 'only one daemon serves a space' },
+          { name: 'broker-watch', restart: 'never', about: 'decides when the broker is gone' },
+          { name: 'credential', restart: 'never', about: 'renews the daemon’s credential' },
           {
-            name: 'registry',
-            restart: 'always',
-            about: 'runs the memberships that change',
+            name: 'daemon',
+            restart: 'never',
+            about: 'start, service and stop, in order',
             children: [
-              { name: 'membership', restart: 'per-item', per: 'row in transition', about: 'join, catch-up, leave' },
-            ],
-          },
-          { name: 'fanout', restart: 'always', about: 'turns posts into entries' },
-          {
-            name: 'reader',
-            restart: 'always',
-            about: 'runs lanes where something is pending',
-            children: [
-              { name: 'inventory', restart: 'always', about: 'reads the stores once for many lanes' },
+              lease,
               {
-                name: 'lane',
-                restart: 'per-item',
-                per: 'member',
-                about: 'turns entries into copies, until they are confirmed',
+                name: 'registry',
+                restart: 'always',
+                about: 'runs the memberships that change',
+                children: [
+                  { name: 'membership', restart: 'per-item', per: 'row in transition', about: 'join, catch-up, leave' },
+                ],
               },
+              { name: 'fanout', restart: 'always', about: 'turns posts into entries' },
+              {
+                name: 'reader',
+                restart: 'always',
+                about: 'runs lanes where something is pending',
+                children: [
+                  { name: 'inventory', restart: 'always', about: 'reads the stores once for many lanes' },
+                  {
+                    name: 'lane',
+                    restart: 'per-item',
+                    per: 'member',
+                    about: 'turns entries into copies, until they are confirmed',
+                  },
+                ],
+              },
+              { name: 'shared-lane', restart: 'always', about: 'serves all members that are up to date' },
+              { name: 'rails', restart: 'always', about: 'answers requests' },
             ],
           },
-          { name: 'shared-lane', restart: 'always', about: 'serves all members that are up to date' },
-          { name: 'rails', restart: 'always', about: 'answers requests' },
+          { name: 'timer-writer', restart: 'backoff', about: 'checkpoint timers' },
         ],
       },
-      { name: 'timer-writer', restart: 'backoff', about: 'checkpoint timers' },
     ],
   },
   {
-    name: 'manager',
-    runsIn: 'the manager process',
-    restart: 'never',
-    about: 'lifecycles and credentials',
-    children: [
-      { name: 'name-wait', restart: 'per-item', per: 'first dial', about: 'waits until a host name resolves' },
-      { name: 'rail-wait', restart: 'per-item', per: 'question', about: 'repeats a request until it is answered' },
-      { name: 'store-proof', restart: 'never', about: 'compares the credential stores' },
-      { name: 'gate-repair', restart: 'never', about: 'reopens an abandoned registration gate' },
-      { name: 'registration', restart: 'never', about: 'registers this instance' },
+    name: 'cotal manager',
+    roots: [
+      nameWait,
       {
-        name: 'family',
-        restart: 'per-item',
-        per: 'freeze',
-        about: 'revokes and evicts previous holders',
-        children: [{ name: 'eviction', restart: 'per-item', per: 'family', about: 'verifies that holders are gone' }],
+        name: 'manager',
+        restart: 'never',
+        about: 'lifecycles and credentials',
+        children: [
+          lease,
+          { name: 'store-proof', restart: 'never', about: 'compares the credential stores', children: [railWait] },
+          gateRepair,
+          { name: 'registration', restart: 'never', about: 'registers this instance', children: [family] },
+          { name: 'store-limit', restart: 'always', about: 'refuses posts before the store is full' },
+          { name: 'renewal', restart: 'always', about: 'signs standing credentials again', children: [railWait] },
+          retirement,
+          each('attach', 'session', 'the credential of a session', railWait),
+        ],
       },
-      { name: 'renewal', restart: 'always', about: 'signs standing credentials again' },
-      { name: 'store-limit', restart: 'always', about: 'refuses posts before the store is full' },
-      { name: 'retirement', restart: 'per-item', per: 'lifecycle', about: 'retires an agent' },
-      { name: 'attach', restart: 'per-item', per: 'session', about: 'the credential of a session' },
+      each('rail-wait', 'grant', 'tells the daemon of a changed grant'),
     ],
   },
+  { name: 'a command, while no manager serves', roots: [retirement, gateRepair, railWait].map(alone) },
   {
-    name: 'launcher',
-    runsIn: 'cotal up, in the foreground',
-    restart: 'never',
-    about: 'broker, daemon, manager',
-    children: [
+    name: 'cotal up',
+    roots: [
+      {
+        name: 'launcher',
+        restart: 'never',
+        about: 'broker, daemon, manager',
+        children: [{ name: 'child', restart: 'backoff', about: 'keeps a process running', children: [stop] }, stop],
+      },
       { name: 'restore', restart: 'never', about: 'loads the streams of a backup' },
       { name: 'rebuild', restart: 'never', about: 'brings back lost parts of the store' },
-      { name: 'child', restart: 'backoff', about: 'keeps a process running' },
-      { name: 'stop', restart: 'never', about: 'stops a process' },
+      each('stop', 'leftover process', 'before a rebuild, or after a move'),
     ],
   },
+  { name: 'cotal down', roots: [stop] },
+  { name: 'cotal adopt', roots: [{ name: 'adoption', restart: 'never', about: 'a workspace for a living space' }] },
   {
-    name: 'NodeDO',
-    runsIn: 'workerd',
-    restart: 'never',
-    about: 'a hosted node',
-    children: [
-      { name: 'provider-socket', restart: 'per-item', per: 'socket', about: 'what a socket may do' },
-      { name: 'provider-agent', restart: 'per-item', per: 'ready agent', about: 'readiness and replay on a socket' },
-      { name: 'reaper', restart: 'always', about: 'schedules the search for silent sockets' },
+    name: 'an agent',
+    roots: [
+      {
+        name: 'client',
+        restart: 'never',
+        about: 'opens and closes, in order',
+        children: [
+          { name: 'connection', restart: 'never', about: 'says when the broker can be relied on' },
+          { name: 'reading', restart: 'never', about: 'when copies are pulled and go back' },
+          {
+            name: 'durable-membership',
+            restart: 'per-item',
+            per: 'channel',
+            about: 'live first, durable when possible',
+          },
+        ],
+      },
+      each('question', 'ask', 'asks, and waits for a reply'),
     ],
   },
+  { name: 'cotal mcp, beside its agent', roots: [each('inbox-call', 'call', 'answer, cancel, confirm')] },
   {
-    name: 'door',
-    runsIn: 'any process, with --inspect or --http',
-    restart: 'per-item',
-    per: 'loopback port',
-    about: 'the port of inspector and metrics',
+    name: 'cotal work, beside its agent',
+    roots: [{ name: 'worker', restart: 'never', about: 'runs a command for each post' }],
   },
+  { name: 'cotal provider', roots: [nameWait, each('provider-link', 'hosted node', 'keeps a provider connected')] },
   {
-    name: 'provider-link',
-    runsIn: 'cotal provider',
-    restart: 'per-item',
-    per: 'hosted node',
-    about: 'keeps a provider connected',
-  },
-  { name: 'worker', runsIn: 'cotal work', restart: 'never', about: 'runs a command for each post' },
-  { name: 'adoption', runsIn: 'cotal adopt', restart: 'never', about: 'a workspace for a living space' },
-  { name: 'repair-run', runsIn: 'cotal repair', restart: 'never', about: 'one step of a repair' },
-  { name: 'inbox-call', runsIn: 'cotal mcp', restart: 'per-item', per: 'call', about: 'answer, cancel, confirm' },
-  { name: 'question', runsIn: 'an agent', restart: 'per-item', per: 'ask', about: 'asks, and waits for a reply' },
-  {
-    name: 'client',
-    runsIn: 'an agent',
-    restart: 'never',
-    about: 'opens and closes, in order',
-    children: [
-      { name: 'connection', restart: 'never', about: 'says when the broker can be relied on' },
-      { name: 'reading', restart: 'never', about: 'when copies are pulled and go back' },
-      { name: 'durable-membership', restart: 'per-item', per: 'channel', about: 'live first, durable when possible' },
+    name: 'workerd, cotal hosted serve',
+    roots: [
+      {
+        name: 'NodeDO',
+        restart: 'never',
+        about: 'a node; steps its machines itself',
+        children: [
+          { name: 'provider-socket', restart: 'per-item', per: 'socket', about: 'what a socket may do' },
+          {
+            name: 'provider-agent',
+            restart: 'per-item',
+            per: 'ready agent',
+            about: 'readiness and replay on a socket',
+          },
+          { name: 'reaper', restart: 'always', about: 'schedules the search for silent sockets' },
+        ],
+      },
     ],
   },
+  { name: 'cotal repair', roots: [{ name: 'repair-run', restart: 'never', about: 'one step of a repair' }] },
+  { name: 'any process, with --inspect or --http', roots: [each('door', 'port', 'the port of inspector and metrics')] },
 ];

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { catalogue } from '../../src/machines/catalogue.ts';
-import { type Supervised, supervision } from '../../src/machines/supervision.ts';
+import { drawnTree } from '../support/actor-tree.ts';
 import { unproved } from '../support/paths/proved.ts';
 import { filesWith } from '../support/scan.ts';
 
@@ -16,11 +16,15 @@ it('the catalogue check names a machine that has no samples or no machine file',
   expect(faults).toContain('the catalogue lists "ghost", which has no machine file');
 });
 
-it('every machine appears exactly once in the supervision tree', () => {
-  const names = ({ name, children = [] }: Supervised): string[] => [name, ...children.flatMap(names)];
-  const placed = supervision.flatMap(names);
-  expect(catalogue.map(({ name }) => name).filter((name) => !placed.includes(name))).toEqual([]);
-  expect(placed.filter((name, n) => placed.indexOf(name) !== n)).toEqual([]);
+it('every machine is drawn in the tree of actors, with exactly the machines that it can start below it', () => {
+  const drawn = drawnTree();
+  const declared = catalogue.flatMap(({ name, machine }) =>
+    Object.values(machine.implementations.actors).flatMap((child) => ('root' in child ? `${name} → ${child.id}` : [])),
+  );
+  expect(drawn.filter((line) => line.includes('→'))).toEqual([...new Set(declared)].sort());
+  expect(
+    catalogue.filter(({ name }) => !drawn.some((line) => line.endsWith(` ${name}`))).map(({ name }) => name),
+  ).toEqual([]);
 });
 
 it('no source file starts an actor from a stored snapshot, which would lose its timers', () => {

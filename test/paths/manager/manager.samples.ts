@@ -25,7 +25,8 @@ const told = (step: { effects: readonly { kind: string }[] }, type: string): boo
 
 const RAILED = 'Running.Up.Railed';
 
-const TASKS = ['retirement.1', 'attach.2'];
+/** One id for both kinds: each further one doubles the states. test/integration/manager/tasks.test.ts runs several. */
+const TASK = 'task.1';
 
 const promises: readonly PathPromise<Context>[] = [
   {
@@ -94,7 +95,7 @@ const promises: readonly PathPromise<Context>[] = [
       step.before.begun &&
       step.before.is('Running.Up') &&
       !step.ignored &&
-      !TASKS.includes(step.from ?? ''),
+      step.from !== TASK,
     holds: (step) =>
       (step.after.is('Running.Ending') &&
         step.after.context.end === 'faulted' &&
@@ -227,13 +228,12 @@ const promises: readonly PathPromise<Context>[] = [
     clause: 'MG7',
     says: 'the context names exactly the tasks that are running',
     when: () => true,
-    holds: ({ after }) =>
-      TASKS.every((id) => after.context.tasks.includes(id) === after.running(id)) || `${after.context.tasks}`,
+    holds: ({ after }) => after.context.tasks.join() === (after.running(TASK) ? TASK : '') || `${after.context.tasks}`,
   },
   {
     clause: 'MG7',
     says: 'the end or failure of a task removes that child, and changes nothing else',
-    when: (step) => TASKS.includes(step.from ?? ''),
+    when: (step) => step.from === TASK,
     holds: ({ before, after, from, effects }) =>
       JSON.stringify([after.value, effects]) === JSON.stringify([before.value, [{ kind: 'stop', id: from }]]) ||
       JSON.stringify(effects),
@@ -241,9 +241,8 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'MG8',
     says: 'a task is stopped exactly when the manager begins to end',
-    when: (step) => TASKS.some((id) => step.before.running(id)) && !TASKS.includes(step.from ?? ''),
-    holds: ({ before, after }) =>
-      TASKS.every((id) => !before.running(id) || after.running(id) === after.is('Running.Up')) || 'it does otherwise',
+    when: (step) => step.before.running(TASK) && step.from !== TASK,
+    holds: ({ after }) => after.running(TASK) === after.is('Running.Up') || 'it does otherwise',
   },
 ];
 
@@ -281,22 +280,22 @@ export const samples = samplesOf(managerMachine, {
     { type: 'rail.bound' },
     { type: 'rail.lost', why: 'the subscription ended' },
     { type: 'stop.requested', signal: 'SIGTERM' },
-    named('task.asked {retirement.1}', {
+    named('task.asked {retirement}', {
       type: 'task.asked',
-      id: 'retirement.1',
+      id: TASK,
       kind: 'retirement',
       input: { principal: 'local.bob', opId: 'op2', by: 'm.x', rail, batch: 256, wait },
     }),
-    named('task.asked {attach.2}', {
+    named('task.asked {attach}', {
       type: 'task.asked',
-      id: 'attach.2',
+      id: TASK,
       kind: 'attach',
       input: { session: 's1', rail, wait },
     }),
   ],
-  spawned: TASKS,
+  spawned: [TASK],
   answers: {
-    'retirement.1': [{ type: 'retirement.ended', end: 'retired' }],
+    [TASK]: [{ type: 'retirement.ended', end: 'retired' }],
     storeProof: [
       proof('matched', 'the holder re-reads our store'),
       proof('mismatched', 'we write into /a, the daemon re-reads /b'),

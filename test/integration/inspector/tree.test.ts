@@ -1,0 +1,184 @@
+/** Runs every program in this process, and compares the actors that start with those in diagrams/system.svg. */
+import { join } from 'node:path';
+import { jetstreamManager } from '@nats-io/jetstream';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { connectAgent } from '../../../src/client/client.ts';
+import { endpointGateKey } from '../../../src/domain/manager/auth-rows.ts';
+import { streams } from '../../../src/domain/wire/subjects.ts';
+import { watchProcess } from '../../../src/inspector/watch.ts';
+import { createUp, type UpOptions } from '../../../src/launcher/up.ts';
+import { McpInbox } from '../../../src/mcp/inbox.ts';
+import { LongPosts } from '../../../src/mcp/long-posts.ts';
+import { addHostedWorkspace, serveHosted } from '../../../src/provider/server/serve.ts';
+import { credsText } from '../../../src/services/credential.ts';
+import { spaceKeys } from '../../../src/services/local/auth-store.ts';
+import { managerIdentity } from '../../../src/services/local/manager-identity.ts';
+import { findMesh } from '../../../src/services/local/mesh-registry.ts';
+import { credsPath, keepCreds, mint, openCreds } from '../../../src/services/local/mint.ts';
+import { markStopped } from '../../../src/services/local/process-record.ts';
+import { work } from '../../../src/work/worker.ts';
+import { drawnTree, watchRunningTree } from '../../support/actor-tree.ts';
+import { joinDurably } from '../../support/agents.ts';
+import { registerMesh } from '../../support/cli.ts';
+import { cotalInProcess } from '../../support/cli-in-process.ts';
+import { startInProcess, TestJournal } from '../../support/delivery/daemon.ts';
+import { connectAsAnybody } from '../../support/lease-history.ts';
+import { servingManager } from '../../support/manager/serving.ts';
+import { standOf } from '../../support/manager/stand.ts';
+import { type Mesh, startMesh } from '../../support/mesh.ts';
+import { until } from '../../support/until.ts';
+import { Workstation } from '../../support/workstation.ts';
+
+const tree = watchRunningTree();
+const journal = new TestJournal();
+const patterns = { read: ['team.>'], post: ['team.>'] };
+const seen = (line: string) => until(() => tree.has(line), line, 60_000);
+
+async function cotal(root: string, words: string, stop?: AbortSignal): Promise<void> {
+  expect(await cotalInProcess(['--root', root, ...words.split(' ')], stop), words).toBe(0);
+}
+
+/** Its registration finds a gate that a dead manager has frozen, and its renewal a credential that is due. */
+async function runManager(mesh: Mesh): Promise<void> {
+  const { root, space, operator, keys } = mesh;
+  const stand = await standOf(mesh);
+  const gate = endpointGateKey('manager', (await managerIdentity(mesh)).instance);
+  const op = { opId: 'op0', kind: 'registration' };
+  await stand.put(gate, { state: 'frozen', generation: 1, processEpoch: 1, op, principal: 'local.dead' });
+  await stand.ports.close();
+  const path = credsPath(root, space, 'delivery');
+  const due = {
+    profile: { profile: 'delivery', space },
+    name: 'local.delivery',
+    pair: openCreds(path)?.pair,
+    lifeS: 1,
+  };
+  keepCreds(path, await mint({ operator, space: keys }, due));
+  const manager = await servingManager(mesh);
+  await until(() => manager.journal.told.find(({ name }) => name === 'manager.renewal'), 'the renewal');
+  for (const name of ['bob', 'eve', 'joe']) await manager.ask('provision', { name, ...patterns });
+  await manager.ask('grant', { principal: 'local.bob', read: ['team.>', 'news'] });
+  await manager.ask('retire', { principal: 'local.eve' });
+  await manager.ask('attach', { session: 's1' });
+  await manager.ask('detach', { session: 's1' });
+  await manager.ask('reconcileGate');
+  await manager.stop();
+}
+
+async function runAgents(mesh: Mesh): Promise<void> {
+  const creds = credsText((await mesh.addAgent({ name: 'ann', ...patterns })).credential);
+  const ann = await tree.during('an agent', async () => {
+    const agent = await connectAgent({ url: mesh.url, creds, timeoutMs: 30_000, journal });
+    await joinDurably(agent, 'team.plan');
+    await expect(agent.ask({ channel: 'team.plan', text: 'anybody?' }, { waitMs: 0 })).rejects.toThrow(/reply/);
+    return agent;
+  });
+  await tree.during('cotal mcp, beside its agent', async () => {
+    const transport = { watch: (_id, tell) => tell('answer.written') };
+    const longPosts = new LongPosts(() => {});
+    const inbox = new McpInbox({ withAgent: (run) => run(ann), transport, longPosts, isExplicit: false });
+    await inbox.read({ limit: 1, wait_seconds: 0 }, { id: 1, signal: new AbortController().signal });
+    await inbox.close();
+  });
+  await tree.during('cotal work, beside its agent', async () => {
+    const stop = new AbortController();
+    const working = work({ agent: ann, command: ['true'], stop: stop.signal, remaining: null });
+    stop.abort();
+    await working;
+  });
+  await ann.close();
+}
+
+async function runProviderPlane({ root }: Mesh): Promise<void> {
+  const db = join(root, 'hosted.db');
+  const { key } = await addHostedWorkspace({ db, name: 'acme' });
+  // A node steps its machines itself, without actors.
+  const look = ({ machine }) => tree.add(`workerd, cotal hosted serve: ${machine}`);
+  const server = await serveHosted({ db, port: 0, env: {}, journal, look });
+  const made = await fetch(`${server.url}/v1/nodes`, {
+    method: 'POST',
+    headers: { authorization: `Bearer ${key}` },
+    body: JSON.stringify({ node_id: 'n1', name: 'n1', kind: 'ws', role: 'broker', version: 'test' }),
+  });
+  vi.stubEnv('COTAL_NODE_TOKEN', (await made.json()).data.token);
+  await tree.during('cotal provider', async () => {
+    const stop = new AbortController();
+    const linked = cotal(root, `provider --url ${server.url} --node-id n1 --map Bob=local.bob`, stop.signal);
+    await Promise.race([linked, seen('workerd, cotal hosted serve: provider-agent')]);
+    stop.abort();
+    await linked;
+  });
+  await server.stop();
+  await tree.during('cotal repair', () => cotal(root, `repair default-provider --step dry-run --db ${db}`));
+}
+
+/** `cotal up` without a manager. Its daemon is marked as stopped as soon as it has a process, so it never serves. */
+function up(root: string, more: Partial<UpOptions> = {}) {
+  const asked = { space: 'main', open: false, tls: false, layout: {}, port: 0, durability: 'relaxed', manager: false };
+  const inspect = ({ snapshot }) => {
+    if (snapshot?.machine?.id === 'child' && snapshot.context.pid)
+      markStopped({ root, what: 'delivery', space: 'main' });
+  };
+  const quiet = { journal, progress: () => {}, onUp: () => {} };
+  return createUp({ root, asked, manager: false, isForeground: false, inspect, ...quiet, ...more });
+}
+
+async function runLauncher(): Promise<void> {
+  const [first, adopted, restored] = [new Workstation(), new Workstation(), new Workstation()];
+  onTestFinished(async () => void (await Promise.all([first, adopted, restored].map((each) => each.dispose()))));
+  const file = join(first.folder, 'main.backup');
+  vi.stubEnv('COTAL_HOME', first.home);
+  await tree.during('cotal up', () => up(first.root).run());
+  const place = { root: first.root, space: 'main' };
+  const url = findMesh(place)?.url;
+  await cotal(first.root, `backup ${file}`);
+  vi.stubEnv('COTAL_HOME', adopted.home);
+  await tree.during('cotal adopt', () => cotal(adopted.root, `adopt ${file} --server ${url}`));
+
+  vi.stubEnv('COTAL_HOME', first.home);
+  // A rebuild first stops the processes that write to the store.
+  const anybody = await connectAsAnybody({ url, keys: await spaceKeys({ ...place, create: false }) });
+  await (await jetstreamManager(anybody)).streams.delete(streams('main').dlv);
+  await anybody.close();
+  await tree.during('cotal up', () => up(first.root).run());
+  await tree.during('cotal down', () => cotal(first.root, 'down'));
+
+  vi.stubEnv('COTAL_HOME', restored.home);
+  await cotal(restored.root, `restore ${file}`);
+  await tree.during('cotal up', async () => {
+    const interrupt = () => {
+      launcher.stop('SIGINT');
+      return [];
+    };
+    const launcher = up(restored.root, { isForeground: true, wordsFor: interrupt });
+    await launcher.run();
+  });
+}
+
+it('every actor that a program starts has the parent that is drawn, and everything that is drawn runs', async () => {
+  const mesh = await startMesh();
+  const { root, space } = mesh;
+  onTestFinished(async () => {
+    tree.stop();
+    vi.unstubAllEnvs();
+    await mesh.dispose();
+  });
+  vi.stubEnv('COTAL_HOME', join(root, 'home'));
+  registerMesh(mesh, join(root, 'home'));
+
+  const daemon = await tree.during('cotal deliver, createDaemon', () => startInProcess(mesh));
+  await tree.during('cotal manager', () => runManager(mesh));
+  await tree.during('a command, while no manager serves', async () => {
+    for (const words of ['agent grant bob --read >', 'agent retire joe', 'reconcile-gate']) await cotal(root, words);
+  });
+  await runAgents(mesh);
+  await runProviderPlane(mesh);
+  await tree.during('any process, with --inspect or --http', async () => {
+    await watchProcess({ root, space, what: 'delivery', journal, inspect: 0 })?.close();
+  });
+  await seen('reader → lane');
+  await daemon.stop();
+  await runLauncher();
+
+  expect(tree.lines()).toEqual(drawnTree());
+}, 240_000);
