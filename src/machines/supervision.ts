@@ -45,7 +45,12 @@ const stop = each('stop', 'process', 'stops a process');
 const railWait = each('rail-wait', 'question', 'repeats a request until it is answered');
 const eviction = each('eviction', 'family', 'verifies that holders are gone', railWait);
 const family = each('family', 'freeze', 'revokes and evicts previous holders', eviction);
-const gateRepair = each('gate-repair', 'start or request', 'reopens an abandoned gate', railWait, family);
+const gateRepair: Supervised = {
+  name: 'gate-repair',
+  restart: 'never',
+  about: 'reopens an abandoned gate, also on request',
+  children: [railWait, family],
+};
 const retirement = each('retirement', 'request', 'retires an agent', family);
 
 export const supervision: readonly Program[] = [
