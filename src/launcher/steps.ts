@@ -1,6 +1,9 @@
 /** Runs a machine whose steps throw errors for people. The machine learns of a failure, and its caller gets the error. */
 import { type AnyStateMachine, createActor, type EventObject, toPromise } from 'xstate';
+import { messageOf } from '../domain/errors/catalogue.ts';
+import type { Unready } from '../machines/launcher/replacement.machine.ts';
 import { ask } from '../services/bind-effects.ts';
+import { isRetry } from '../services/nats/connection/elections.ts';
 
 export class Steps {
   #error: unknown;
@@ -21,6 +24,17 @@ export class Steps {
       await work(input);
       return { type: 'step.done' };
     });
+  }
+
+  /** An effect that the machine may repeat: an error of kind `retry` becomes the fact `step.unready`. */
+  attempt<Fact extends EventObject>(work: () => Promise<Fact>) {
+    return this.ask<Fact | Unready, undefined>(() =>
+      work().catch((error: unknown): Unready => {
+        if (!isRetry(error)) throw error;
+        this.#error = error;
+        return { type: 'step.unready', message: messageOf(error) };
+      }),
+    );
   }
 
   async run(machine: AnyStateMachine): Promise<void> {

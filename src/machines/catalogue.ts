@@ -16,6 +16,7 @@ import { adoptionMachine } from './launcher/adoption.machine.ts';
 import { childMachine } from './launcher/child.machine.ts';
 import { launcherMachine } from './launcher/launcher.machine.ts';
 import { rebuildMachine } from './launcher/rebuild.machine.ts';
+import { replacementMachine } from './launcher/replacement.machine.ts';
 import { restoreMachine } from './launcher/restore.machine.ts';
 import { stopMachine } from './launcher/stop.machine.ts';
 import { attachMachine } from './manager/attach.machine.ts';
@@ -77,7 +78,15 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
     storeLimitMachine,
     storeProofMachine,
   ],
-  launcher: [launcherMachine, childMachine, stopMachine, restoreMachine, rebuildMachine, adoptionMachine],
+  launcher: [
+    launcherMachine,
+    childMachine,
+    stopMachine,
+    restoreMachine,
+    rebuildMachine,
+    adoptionMachine,
+    replacementMachine,
+  ],
   provider: [providerLinkMachine, providerSocketMachine, providerAgentMachine, reaperMachine, repairRunMachine],
   mcp: [inboxCallMachine],
   inspector: [doorMachine],

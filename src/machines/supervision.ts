@@ -142,6 +142,10 @@ export const supervision: readonly Program[] = [
   { name: 'cotal down', roots: [stop] },
   { name: 'cotal adopt', roots: [{ name: 'adoption', restart: 'never', about: 'a workspace for a living space' }] },
   {
+    name: 'cotal cluster replace',
+    roots: [{ name: 'replacement', restart: 'never', about: 'a new node for a lost one' }],
+  },
+  {
     name: 'an agent',
     roots: [
       {

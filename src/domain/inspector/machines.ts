@@ -78,6 +78,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   stop: { shown: ['target', 'pid', 'start', 'end', 'message'] },
   restore: { shown: ['streams', 'reason'] },
   adoption: { shown: ['state', 'reason'] },
+  replacement: { shown: ['isDue', 'reason'] },
   rebuild: { shown: ['lost', 'reason'] },
 
   // Manager.

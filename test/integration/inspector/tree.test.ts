@@ -141,6 +141,9 @@ async function runLauncher(): Promise<void> {
   await (await jetstreamManager(anybody)).streams.delete(streams('main').dlv);
   await anybody.close();
   await tree.during('cotal up', () => up(first.root).run());
+  await tree.during('cotal cluster replace', async () => {
+    await expect(cotal(first.root, `cluster replace ${url} ${url}`)).rejects.toThrow('this mesh has no cluster');
+  });
   await tree.during('cotal down', () => cotal(first.root, 'down'));
 
   vi.stubEnv('COTAL_HOME', restored.home);

@@ -33,5 +33,5 @@ export async function patiently<T>(limitMs: number, work: () => Promise<T>, mayP
   return outcome.value;
 }
 
-const isRetry = (error: unknown): boolean =>
+export const isRetry = (error: unknown): boolean =>
   error instanceof Plane3Error && errorCatalogue[(error as Plane3Error).code].kind === 'retry';
