@@ -1,4 +1,4 @@
-/** Decides by the current rows what a member may still get. Nothing is cached. */
+/** Decides by the current rows what a member may still get. The broker is asked every time. */
 
 import { type Member, readMember } from '../../domain/names.ts';
 import { type Disposition, disposition, isMention, type MembershipState } from '../../domain/reader/disposition.ts';

@@ -1,6 +1,6 @@
 /**
- * The port `Rows`: the rows by which the daemon authorizes, and those that it writes. They are read from the broker
- * each time, never from a cache.
+ * The port `Rows`: the rows by which the daemon authorizes, and those that it writes. The broker is asked for every
+ * read: for the rows, or whether their bucket is unchanged (`../streams/kept-lasts.ts`).
  */
 
 import { type Member, memberKey, readMember } from '../../../domain/names.ts';
@@ -15,6 +15,7 @@ import {
   membershipIn,
   readAcl,
 } from '../../../domain/wire/rows.ts';
+import type { StoredMessage } from '../../../domain/wire/stored.ts';
 import { bucketStream, buckets, keySubject, memberRowKey } from '../../../domain/wire/subjects.ts';
 import type { Denied, Refused, Rows, Silent } from '../../ports.ts';
 import { type GatedBroker, silence } from '../connection/gated-broker.ts';
@@ -26,12 +27,22 @@ import { WriteBatcher } from '../streams/write-batcher.ts';
 const FLOOR_KEY = '=fanout';
 const encoder = new TextEncoder();
 
+/** Parses a message that the store has kept only once. */
+function onceEach<T>(parse: (message: StoredMessage) => T): (message: StoredMessage) => T {
+  const parsed = new WeakMap<StoredMessage, T>();
+  return (message) => {
+    const row = parsed.get(message) ?? parse(message);
+    parsed.set(message, row);
+    return row;
+  };
+}
+
 export function natsRows({ broker, space }: { broker: GatedBroker; space: string }): Rows {
   const bucket = buckets(space);
-  const store = (name: string) => new StreamStore(broker, bucketStream(name));
-  const acls = store(bucket.acl);
-  const members = store(bucket.members);
-  const lanes = store(bucket.lanes);
+  const acls = new StreamStore(broker, bucketStream(bucket.acl), { keepsLasts: true });
+  const members = new StreamStore(broker, bucketStream(bucket.members), { keepsLasts: true });
+  const lanes = new StreamStore(broker, bucketStream(bucket.lanes));
+  const [aclOnce, membershipOnce] = [onceEach(aclIn), onceEach(membershipIn)];
   const lanePress = new WriteBatcher(broker);
   const laneKey = (key: string) => keySubject(bucket.lanes, key);
 
@@ -47,7 +58,7 @@ export function natsRows({ broker, space }: { broker: GatedBroker; space: string
     const read = await readRow(acls, keySubject(bucket.acl, memberKey(member)));
     if (read.kind === 'silent') return read;
     if (read.kind === 'absent') return { kind: 'read', acl: readAcl(undefined), revision: 0 };
-    return { kind: 'read', acl: aclIn(read.message), revision: read.message.seq };
+    return { kind: 'read', acl: aclOnce(read.message), revision: read.message.seq };
   };
   const write = async (key: string, row: object): Promise<{ kind: 'stored' } | Refused | Denied | Silent> => {
     const outcome = await lanePress.store([{ subject: laneKey(key), data: encoder.encode(JSON.stringify(row)) }]);
@@ -77,7 +88,7 @@ export function natsRows({ broker, space }: { broker: GatedBroker; space: string
       const read = await readRow(members, keySubject(bucket.members, memberRowKey(channel, member)));
       if (read.kind === 'silent') return read;
       if (read.kind === 'absent') return { kind: 'absent', revision: 0 };
-      return { ...membershipIn(read.message), revision: read.message.seq };
+      return { ...membershipOnce(read.message), revision: read.message.seq };
     },
 
     async writeMembership({ channel, member, row, revision }) {

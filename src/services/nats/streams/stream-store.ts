@@ -7,6 +7,7 @@ import type { StoredMessage } from '../../../domain/wire/stored.ts';
 import type { Denied, Refused, Silent } from '../../ports.ts';
 import { type GatedBroker, silence } from '../connection/gated-broker.ts';
 import { collect, type Page, type Single, single } from './direct-get.ts';
+import { KeptLasts } from './kept-lasts.ts';
 import { damaged, READ_ATTEMPTS, readLasts, SUBJECTS_PER_REQUEST } from './last-messages.ts';
 import { readByLeader } from './leader-reads.ts';
 
@@ -31,9 +32,11 @@ const provesAbsence = ({ code, message }: Refused): boolean =>
 
 const infoSchema = z.object({
   total: z.number().optional(),
+  created: z.string().optional(),
   state: z.object({
     first_seq: z.number(),
     last_seq: z.number(),
+    last_ts: z.string().optional(),
     messages: z.number(),
     subjects: z.record(z.string(), z.number()).optional(),
   }),
@@ -69,9 +72,15 @@ export class StreamStore {
   /** Subjects whose last message was requested in this turn of the event loop, with the callers that wait for it. */
   #asked = new Map<string, Waiting[]>();
 
-  constructor(broker: GatedBroker, stream: string) {
+  readonly #kept: KeptLasts | undefined;
+
+  /** @param keepsLasts `last` does not fetch messages again while the leader says that the stream is unchanged. */
+  constructor(broker: GatedBroker, stream: string, { keepsLasts = false } = {}) {
     this.#broker = broker;
     this.stream = stream;
+    this.#kept = keepsLasts
+      ? new KeptLasts({ version: () => this.#version(), read: (subjects) => this.#lasts(subjects) })
+      : undefined;
   }
 
   /** Stream info from the leader. */
@@ -187,6 +196,14 @@ export class StreamStore {
     return message?.seq === seq ? { kind: 'found', message } : read;
   }
 
+  /** Differs after every write, removal or restore. */
+  async #version(): Promise<string | Silent> {
+    const info = await this.info();
+    if (info.kind !== 'reply') return silence(info);
+    const { created, state } = info.value;
+    return `${created} ${state.last_seq} ${state.last_ts} ${state.messages}`;
+  }
+
   async #replicated(): Promise<boolean | Silent> {
     if (this.#isReplicated !== undefined) return this.#isReplicated;
     const info = await this.info();
@@ -211,7 +228,8 @@ export class StreamStore {
       const part = asked.slice(at, at + SUBJECTS_PER_REQUEST);
       const waiting = part.flatMap(([, each]) => each);
       try {
-        const outcome = await this.#lasts(part.map(([subject]) => subject));
+        const subjects = part.map(([subject]) => subject);
+        const outcome = await (this.#kept?.read(subjects) ?? this.#lasts(subjects));
         for (const [subject, each] of part) for (const { settle } of each) settle(outcome(subject));
       } catch (error) {
         for (const { fail } of waiting) fail(error);
