@@ -6,25 +6,26 @@ import { memberKey } from '../../domain/names.ts';
 import type { ConfirmationFact } from '../../machines/reader/reader.machine.ts';
 import type { DeliveryServices } from '../daemon/period.ts';
 import type { Stoppable } from '../ports.ts';
-import type { LaneState } from './lane-state.ts';
+import { type LaneState, PAUSE_MS } from './lane-state.ts';
 
 /** All other confirmations are reported together after this time. */
 const BATCH_DELAY_MS = 250;
-/** After so many reports without a pause, the member's next copy is expected soon. */
-const BUSY_STREAK = 8;
-
-const streakOf = ({ lastReport: reported }: LaneState): number =>
-  performance.now() - reported.at < 2 * BATCH_DELAY_MS ? reported.times : 0;
 
 /** Whether more confirmations are likely to follow, so that one write can remove the entries of all. */
 const mayWait = (lane: LaneState | undefined, batch: number): boolean =>
-  lane !== undefined && lane.settled.length < batch && (lane.awaiting.size > 0 || streakOf(lane) >= BUSY_STREAK);
+  lane !== undefined && lane.settled.length < batch && (lane.awaiting.size > 0 || lane.isBusy);
+
+function noteSettled(lane: LaneState): void {
+  const now = performance.now();
+  if (now - lane.settledAt >= PAUSE_MS) lane.lastReport.times = 0;
+  lane.settledAt = now;
+}
 
 function takeUnreported(lane: LaneState | undefined): number {
   if (lane === undefined) return 0;
   const { unreported } = lane;
   lane.unreported = 0;
-  lane.lastReport = { at: performance.now(), times: streakOf(lane) + 1 };
+  lane.lastReport = { at: performance.now(), times: lane.lastReport.times + 1 };
   return unreported;
 }
 
@@ -37,10 +38,13 @@ export function watchConfirmations(
   let soon: NodeJS.Immediate | undefined;
   let timer: NodeJS.Timeout | undefined;
   const servedState = (key: string) => (sharedLane.serves(key) ? laneStates.resting(key) : laneStates.running(key));
-  /** A lane has a state for this wait. */
+  /** For the shared lane; a member's own lane has a state for this wait. */
   const isCollecting = (key: string): boolean => {
     const lane = sharedLane.serves(key) ? laneStates.resting(key) : undefined;
-    return lane !== undefined && lane.awaiting.size > 0 && performance.now() - lane.settledAt < numbers.removalDelayMs;
+    if (lane === undefined) return false;
+    const now = performance.now();
+    if (lane.awaiting.size > 0) return now - lane.settledAt < numbers.removalDelayMs;
+    return now - lane.settledAt < PAUSE_MS && now - lane.lastReport.at < numbers.removalDelayMs;
   };
   const report = (keys: Set<string>): void => {
     const reported = [...keys].filter((key) => keys !== later || !isCollecting(key));
@@ -63,7 +67,7 @@ export function watchConfirmations(
       const isKnown = lanes.settled({ key, copySeq: seq, how });
       tally.add('copies.settled', how);
       const lane = servedState(key);
-      if (lane !== undefined) lane.settledAt = performance.now();
+      if (lane !== undefined) noteSettled(lane);
       if (isKnown && mayWait(lane, Math.min(numbers.removalBatch, numbers.windowSize))) {
         if (later.size === 0) timer = setTimeout(report, BATCH_DELAY_MS, later);
         later.add(key);

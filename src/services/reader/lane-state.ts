@@ -17,6 +17,13 @@ export const NO_BATCH: Batch = { release: [], last: 0, withheld: [] };
 /** The size of a smaller copy is not remembered: it counts as this. */
 const SMALL_BYTES = 512;
 
+/** A member that confirms nothing for this long has paused. */
+export const PAUSE_MS = 500;
+/** After so many reports without a pause, the member's next copy is expected soon. */
+const BUSY_STREAK = 8;
+/** For how long after its last confirmation a member counts as busy: until its entries were removed. */
+const BUSY_MS = 4 * PAUSE_MS;
+
 export type HowSettled = 'confirmed' | 'terminated';
 
 export class LaneState {
@@ -34,7 +41,7 @@ export class LaneState {
   settled: number[] = [];
   /** Confirmations that the lane's machine has not counted yet. */
   unreported = 0;
-  /** When the machine was last told of some, and how often in a row without a pause. */
+  /** When the machine was last told of some, and how often since the member's last pause. */
   lastReport = { at: 0, times: 0 };
   /** The broker refused the shared lane's removal. That counts as the first attempt of the member's own lane. */
   isRemovalRefused = false;
@@ -84,6 +91,17 @@ export class LaneState {
   /** Whether the lane has handed off all that it can, of what the writer has stored. */
   get isDrained(): boolean {
     return this.upcoming.isComplete && this.upcoming.size === 0 && !this.isChoosing && this.batch === NO_BATCH;
+  }
+
+  /** Whether the member keeps up with a busy channel. Its settled entries are then collected although no copy is out. */
+  get isBusy(): boolean {
+    return this.lastReport.times >= BUSY_STREAK && performance.now() - this.settledAt < BUSY_MS;
+  }
+
+  /** The posts that a busy member has not confirmed, if all of them are handed off. The store also has settled ones. */
+  get pendingIfBusy(): number | undefined {
+    const isWhole = this.isDrained && this.mark.withheld === undefined && this.mark.givenUp === undefined;
+    return this.isBusy && isWhole ? this.awaiting.size : undefined;
   }
 
   /** The first sequence at which entries are withheld; `Infinity` if none are. */

@@ -106,10 +106,10 @@ export class LaneStates {
     return loan && new Promise((wake) => loan.waiting.push(wake));
   }
 
-  /** Entries that are no longer pending, and that the lane collects for one removal while other copies are out. */
+  /** Entries that are no longer pending, and that the lane collects for one removal. */
   settledOf(key: string): ReadonlySet<number> {
     const lane = this.known(key);
-    return new Set(lane !== undefined && lane.awaiting.size > 0 ? lane.settled : []);
+    return new Set(lane !== undefined && (lane.awaiting.size > 0 || lane.isBusy) ? lane.settled : []);
   }
 
   renew(key: string): LaneState {

@@ -122,7 +122,9 @@ async function owedOf(
   const settled = ports.laneStates.settledOf(key);
   const first = await ports.entries.page({ member, after: givenUp?.upTo ?? 0, limit: settled.size + 1 });
   if (first.kind === 'silent') return 'silent';
-  const oldest = first.entries.find(({ seq }) => !settled.has(seq)) ?? first.entries.at(-1);
+  // A removal may have overtaken the counts, or be on its way.
+  const known = ports.laneStates.known(key)?.pendingIfBusy;
+  const oldest = known === 0 ? undefined : (first.entries.find(({ seq }) => !settled.has(seq)) ?? first.entries.at(-1));
   const handedOff = held.counts.get(key) ?? 0;
   // A member that is away has a full window too, but has not read it.
   const consumer = handedOff >= ports.window ? await ports.copies.consumerInfo({ member }) : undefined;
@@ -130,7 +132,7 @@ async function owedOf(
   const isBlocked = consumer?.kind === 'read' && consumer.unconfirmed >= ports.window;
   const isBehind = shortfall !== undefined && (oldest?.entry?.seq ?? shortfall.lastSeq) < shortfall.lastSeq;
   return {
-    pending: Math.max(0, (owed.counts.get(key) ?? 0) - (givenUp?.count ?? 0) - settled.size),
+    pending: known ?? Math.max(0, (owed.counts.get(key) ?? 0) - (givenUp?.count ?? 0) - settled.size),
     handedOff,
     oldestAgeMs: oldest === undefined ? null : Math.max(0, ports.clock.now().wallMs - oldest.storedAt),
     givenUp: givenUp?.count ?? 0,

@@ -1,5 +1,8 @@
-import { expect, it, vi } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { numbers } from '../../../src/domain/daemon/numbers.ts';
 import { memberKey } from '../../../src/domain/names.ts';
+import { watchConfirmations } from '../../../src/services/reader/bind-confirmations.ts';
+import { owedTo } from '../../../src/services/reader/owed-answers.ts';
 import { bench, memberNamed } from '../../support/period.ts';
 
 const members = ['ann', 'bob', 'cat'].map(memberNamed);
@@ -108,4 +111,53 @@ it('the shared lane removes an entry whose confirmation overtakes the answer to 
     return stored;
   });
   expect([await step(), (await sharedLane.remove(1)).behind, await counted('entries')]).toEqual([[], [], [1, 2, 2]]);
+});
+
+/** Bob confirms a post every 100 ms, and has done so for long enough to count as busy. */
+async function busy() {
+  const world = await upToDate();
+  const { ports, laneStates, sharedLane } = world;
+  const hear = vi.spyOn(ports.copies, 'hearSettled');
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
+  onTestFinished(() => void vi.useRealTimers());
+  watchConfirmations({ ...world, period: () => world, numbers }, () => {});
+  const elapse = async (ms: number) => {
+    await new Promise(setImmediate);
+    vi.advanceTimersByTime(ms);
+    await sharedLane.remove(1);
+    return (await world.counted('entries'))[1];
+  };
+  const keepUp = async () => {
+    await world.post();
+    await world.step();
+    for (const seq of [...(laneStates.known(bob)?.awaiting.keys() ?? [])]) {
+      world.broker.dlv.remove(seq);
+      hear.mock.lastCall?.[0].settled({ member: members[1], seq, how: 'confirmed' });
+    }
+    return elapse(100);
+  };
+  for (let posts = 0; posts < 8; posts++) expect(await keepUp()).toBe(0);
+  const owed = () => owedTo({ ...ports, ...world, window: 256 }, members[1]);
+  return { ...world, elapse, keepUp, owed };
+}
+
+it('the shared lane removes the entries of a busy member once a second, and when it pauses', async () => {
+  const { keepUp, elapse } = await busy();
+  const left = [];
+  for (let posts = 0; posts < 12; posts++) left.push(await keepUp());
+  expect(left).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 0, 1, 2]);
+  expect([await elapse(750), await keepUp()]).toEqual([0, 0]);
+});
+
+it('the confirmed entries of a busy member are not pending while they are collected or removed', async () => {
+  const { keepUp, owed, post, step, ports, sharedLane } = await busy();
+  await keepUp();
+  expect([await keepUp(), await owed()]).toMatchObject([2, { pending: 0, oldestAgeMs: null }]);
+  await post();
+  expect(await owed()).toMatchObject({ pending: 1, handedOff: 0 });
+  await step();
+  vi.spyOn(ports.entries, 'purge').mockReturnValue(new Promise(() => {}));
+  sharedLane.take('copies.confirmed', [bob]);
+  void sharedLane.remove(1);
+  expect(await owed()).toMatchObject({ pending: 1, handedOff: 1 });
 });
