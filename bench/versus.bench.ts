@@ -9,7 +9,8 @@ import { median, rounded } from './figures.ts';
 import { heldBy } from './processes.ts';
 import { model, type Open, plain, plane3 } from './versus/systems.ts';
 
-const POSTS = 400;
+/** Posts of a run, by members. */
+const POSTS: Record<number, number> = { 10: 400, 100: 200 };
 const SINGLE_POSTS = 20;
 const PATIENCE_MS = 120_000;
 
@@ -64,7 +65,8 @@ async function compare(members: number, runs: number, { quick, say }: Asked): Pr
     while (turns.length < (quick ? 1 : runs)) {
       say(`${members} members, run ${turns.length + 1}`);
       const turn: Record<string, Figures> = {};
-      for (const [name, { run }] of contenders) turn[name] = await run(quick ? 4_000 / members : POSTS);
+      for (const [name, { run }] of contenders)
+        turn[name] = await run(quick ? 4_000 / members : Number(POSTS[members]));
       turns.push(turn);
     }
   } finally {
