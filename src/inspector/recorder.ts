@@ -4,7 +4,7 @@
  */
 import { createWriteStream, openSync } from 'node:fs';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import type { RecordedStep, RecordingHead } from '../domain/inspector/recording.ts';
+import { RECORDING_FORM, type RecordedStep, type RecordingHead } from '../domain/inspector/recording.ts';
 import { shownEvent, shownName, whole } from '../domain/inspector/show.ts';
 import { SECRET_FILE } from '../services/local/files.ts';
 import type { Journal, Stoppable } from '../services/ports.ts';
@@ -50,7 +50,7 @@ export function record(options: RecorderOptions): Stoppable {
   const stopHearing = tap.listen({ stepped: (step) => write(lineOf(step)) });
   stream.on('error', (error: NodeJS.ErrnoException) => void end(error.code ?? error.message));
   journal.tell('recording.began', { file });
-  write({ v: 1, process: name, space, at: Date.now() });
+  write({ v: 1, form: RECORDING_FORM, process: name, space, at: Date.now() });
   return { stop: () => end() };
 }
 

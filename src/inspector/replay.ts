@@ -13,7 +13,13 @@ import {
   fromCallback,
 } from 'xstate';
 import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
-import { headSchema, type RecordedStep, type RecordingHead, stepSchema } from '../domain/inspector/recording.ts';
+import {
+  CHILD_SINCE_FORM,
+  headSchema,
+  type RecordedStep,
+  type RecordingHead,
+  stepSchema,
+} from '../domain/inspector/recording.ts';
 import { catalogue } from '../machines/catalogue.ts';
 import { leavesOf } from './ring.ts';
 
@@ -88,7 +94,7 @@ export function replay(path: string, lines: string | Iterable<string>): Replay {
     const machine = machines.get(actor.name);
     if (machine === undefined) unknown.add(actor.name);
     else if (actor.difference !== undefined) actor.difference.rest++;
-    else differences.push(...advance(machine, actor, { line, step }));
+    else differences.push(...advance(machine, actor, { line, step, form: head.form ?? 2 }));
     if (actor.snapshot?.status === 'done') alive.delete(step.actor);
   }
   if (head === undefined) throw refuse(notHead);
@@ -99,14 +105,15 @@ export function replay(path: string, lines: string | Iterable<string>): Replay {
 function advance(
   machine: AnyStateMachine,
   actor: Replayed,
-  { line, step }: { line: number; step: RecordedStep },
+  { line, step, form }: { line: number; step: RecordedStep; form: number },
 ): Difference[] {
   const was = { to: step.to, asked: [...(step.asked ?? [])].sort(), said: step.said ?? [] };
   let now: Outcome;
   try {
     const { after, ...outcome } = take(machine, actor.snapshot, step);
+    const asked = outcome.asked.filter((id) => was.asked.includes(id) || (CHILD_SINCE_FORM.get(id) ?? 0) <= form);
     actor.snapshot = after;
-    now = after.status === 'error' ? failed(after.error) : outcome;
+    now = after.status === 'error' ? failed(after.error) : { ...outcome, asked };
   } catch (error) {
     now = failed(error);
   }

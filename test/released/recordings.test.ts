@@ -1,13 +1,17 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { replay } from '../../src/inspector/replay.ts';
-import { compared } from '../support/delivery/histories.ts';
 import { RELEASES, samplePath } from './samples.ts';
 
-it.each(RELEASES)('every step of a recording from release %s replays', (release) => {
-  const text = readFileSync(samplePath(`recording-${release}.jsonl`), 'utf8');
-  const { steps, differences, unknown } = replay(release, text);
+it.each([...RELEASES, 'manager-07c95f0'])('the released recording %s replays without a difference', (name) => {
+  const text = readFileSync(samplePath(`recording-${name}.jsonl`), 'utf8');
+  const { steps, differences, unknown } = replay(name, text);
   expect(steps).toBe(text.trim().split('\n').length - 1);
   expect(unknown).toEqual([]);
-  expect(differences.filter(({ machine }) => compared.has(machine))).toEqual([]);
+  expect(differences).toEqual([]);
+});
+
+it('a recording of the current form differs if it lacks a child that the form has', () => {
+  const text = readFileSync(samplePath('recording-07c95f0.jsonl'), 'utf8').replace('"v":1', '"v":1,"form":3');
+  expect(replay('x', text).differences).toMatchObject([{ now: { asked: expect.arrayContaining(['shared-lane']) } }]);
 });

@@ -4,9 +4,18 @@
  */
 import { z } from 'zod';
 
+/** The form that is written now. The first two forms have no number in their head. */
+export const RECORDING_FORM = 3;
+/** Children that only run beside the others, by the first form that has them. An earlier recording cannot start them. */
+export const CHILD_SINCE_FORM: ReadonlyMap<string, number> = new Map([
+  ['shared-lane', 3],
+  ['storeLimit', 3],
+]);
+
 const eventSchema = z.looseObject({ type: z.string() });
 export const headSchema = z.object({
   v: z.literal(1),
+  form: z.number().optional(),
   process: z.string(),
   space: z.string(),
   /** Milliseconds since the epoch. */
