@@ -6,21 +6,21 @@ import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
 import { credsText } from '../../src/services/credential.ts';
 import { writeAtomic } from '../../src/services/local/files.ts';
-import { groundOfEachTest, readAll, textOf } from '../support/agents.ts';
+import { fixtureOfEachTest, readAll, textOf } from '../support/agents.ts';
 import { until } from '../support/until.ts';
 
-const ground = groundOfEachTest();
+const fixture = fixtureOfEachTest();
 const example = fileURLToPath(new URL('../../examples/agent.ts', import.meta.url));
 
 it('examples/agent.ts joins, says that it is here, prints what is posted, and ends when it is stopped', async () => {
-  await ground.serve();
-  const [alice, bob] = [await ground.connect(await ground.add('alice')), await ground.add('bob')];
+  await fixture.serve();
+  const [alice, bob] = [await fixture.connect(await fixture.add('alice')), await fixture.add('bob')];
   await alice.join('team.general');
-  const creds = join(ground.mesh.root, 'bob.creds');
+  const creds = join(fixture.mesh.root, 'bob.creds');
   writeAtomic(creds, credsText(bob.credential), 0o600);
   const child = spawn(
     process.execPath,
-    ['--conditions=plane3-source', example, ground.mesh.url, creds, 'team.general'],
+    ['--conditions=plane3-source', example, fixture.mesh.url, creds, 'team.general'],
     {
       stdio: ['ignore', 'pipe', 'pipe'],
     },

@@ -1,6 +1,6 @@
 import { copiesContract } from './copies.contract.ts';
 import { entriesContract } from './entries.contract.ts';
-import type { Ground } from './ground.ts';
+import type { Fixture } from './fixture.ts';
 import { leaseRowsContract } from './lease-rows.contract.ts';
 import { outcomesContract } from './outcomes.contract.ts';
 import { postsContract } from './posts.contract.ts';
@@ -9,8 +9,8 @@ import { restartContract } from './restart.contract.ts';
 import { rowWatchContract } from './row-watch.contract.ts';
 import { rowsContract } from './rows.contract.ts';
 
-/** Every contract there is, over one ground. */
-export function keepsEveryContract(on: () => Ground): void {
+/** Every contract there is, over one fixture. */
+export function keepsEveryContract(on: () => Fixture): void {
   for (const contract of [
     postsContract,
     entriesContract,

@@ -5,20 +5,20 @@ import { readJson } from '../../src/domain/wire/message.ts';
 import { copiesOf } from '../../src/domain/wire/subjects.ts';
 import type { Copies, CopyToStore } from '../../src/services/ports.ts';
 import { until } from '../support/until.ts';
-import { type Ground, json, message, text } from './ground.ts';
+import { type Fixture, json, message, text } from './fixture.ts';
 
 /** The handed-off copies. */
-export function copiesContract(on: () => Ground): void {
+export function copiesContract(on: () => Fixture): void {
   describe('copies', () => {
     let copies: Copies;
-    let ground: Ground;
+    let fixture: Fixture;
     beforeAll(async () => {
-      ground = on();
-      copies = (await ground.ports()).copies;
+      fixture = on();
+      copies = (await fixture.ports()).copies;
     });
     const copyOf = (entrySeq: number, channel = 'ops', body?: string): CopyToStore => {
       const post = json(
-        message(ground.space, { from: 'local.sender', channel, ...(body === undefined ? {} : { body }) }),
+        message(fixture.space, { from: 'local.sender', channel, ...(body === undefined ? {} : { body }) }),
       );
       return { entrySeq, channel, data: encodeCopy(post, { channel, seq: entrySeq + 100, generation: 3 }) };
     };
@@ -44,21 +44,21 @@ export function copiesContract(on: () => Ground): void {
       );
 
     it('copies are stored together and held until they are confirmed, each with its entry and its post', async () => {
-      const ann = await ground.member();
+      const ann = await fixture.member();
       const last = await store(ann, copyOf(7), copyOf(8, 'dev'));
       expect(await held(ann)).toEqual([
         { seq: last - 1, channel: 'ops', generation: 3, post: 107, entrySeq: 7, bytes: expect.any(Number) },
         { seq: last, channel: 'dev', generation: 3, post: 108, entrySeq: 8, bytes: expect.any(Number) },
       ]);
-      const [first] = await ground.take(ann, 1);
+      const [first] = await fixture.take(ann, 1);
       expect(first?.seq).toBe(last - 1);
       expect(copySchema.parse(readJson(first?.data ?? new Uint8Array()))).toMatchObject({ channel: 'ops', seq: 107 });
-      await ground.confirm(ann, last - 1);
+      await fixture.confirm(ann, last - 1);
       expect((await held(ann)).map(({ seq }) => seq)).toEqual([last]);
     });
 
     it('the copies of all members are read in pages, each with its member, without barriers', async () => {
-      const [ann, bob] = [await ground.member(), await ground.member()];
+      const [ann, bob] = [await fixture.member(), await fixture.member()];
       const before = await store(ann, copyOf(6));
       await copies.barrier();
       await store(ann, copyOf(7));
@@ -79,7 +79,7 @@ export function copiesContract(on: () => Ground): void {
     });
 
     it('copies stored concurrently for several members get consecutive sequences for each member', async () => {
-      const members = await Promise.all([ground.member(), ground.member(), ground.member()]);
+      const members = await Promise.all([fixture.member(), fixture.member(), fixture.member()]);
       const lasts = await Promise.all(
         members.map((member, n) => store(member, ...Array.from({ length: n + 1 }, (_, i) => copyOf(i + 1)))),
       );
@@ -90,8 +90,8 @@ export function copiesContract(on: () => Ground): void {
     });
 
     it('a group of copies that is too large is refused without failing a concurrent group', async () => {
-      const [ann, bob] = [await ground.member(), await ground.member()];
-      const limit = (await ground.ports()).maxPayload();
+      const [ann, bob] = [await fixture.member(), await fixture.member()];
+      const limit = (await fixture.ports()).maxPayload();
       const [large, good] = await Promise.all([
         copies.storeAll({ member: ann, copies: [copyOf(1), copyOf(2, 'ops', 'x'.repeat(limit))] }),
         copies.storeAll({ member: bob, copies: [copyOf(1)] }),
@@ -102,23 +102,23 @@ export function copiesContract(on: () => Ground): void {
     });
 
     it('all 300 copies of a member are listed and counted', async () => {
-      const ann = await ground.member();
+      const ann = await fixture.member();
       await store(ann, ...Array.from({ length: 300 }, (_, n) => copyOf(n + 1)));
       expect(await held(ann)).toHaveLength(300);
       expect(await copies.counts({ member: ann })).toMatchObject({ counts: new Map([[memberKey(ann), 300]]) });
     });
 
     it('a member’s consumer reports its floor and its pending and unconfirmed copies, also after skipping one', async () => {
-      const ann = await ground.member();
+      const ann = await fixture.member();
       expect(await copies.consumerInfo({ member: ann })).toMatchObject({ kind: 'read', pending: 0, unconfirmed: 0 });
       const last = await store(ann, copyOf(1), copyOf(2));
       expect(await placeWith(ann, 2)).toMatchObject({ unconfirmed: 0 });
-      await ground.take(ann, 2);
+      await fixture.take(ann, 2);
       const place = await copies.consumerInfo({ member: ann });
       expect(place).toMatchObject({ kind: 'read', pending: 0, unconfirmed: 2 });
       expect(place.kind === 'read' && place.floor < last - 1).toBe(true);
-      await ground.confirm(ann, last - 1);
-      await ground.passOver(ann, [last]);
+      await fixture.confirm(ann, last - 1);
+      await fixture.passOver(ann, [last]);
       const next = await store(ann, copyOf(3));
       expect(await placeWith(ann, 1)).toEqual({ kind: 'read', floor: last, pending: 1, unconfirmed: 0 });
       expect((await held(ann)).map(({ seq }) => seq)).toEqual([last, next]);
@@ -128,14 +128,14 @@ export function copiesContract(on: () => Ground): void {
     });
 
     it('forged copies are listed without an entry, so that they can be withdrawn', async () => {
-      const [ann, bob] = [await ground.member(), await ground.member()];
-      const subject = copiesOf(ground.space, ann).replace('>', 'ops');
+      const [ann, bob] = [await fixture.member(), await fixture.member()];
+      const subject = copiesOf(fixture.space, ann).replace('>', 'ops');
       const own = { 'Plane3-Member': memberKey(ann), 'Plane3-Entry': '4', 'Cotal-Delivery-Frame': '1' };
       const good = copyOf(4);
-      await ground.steer({ subject, data: text('') });
-      await ground.steer({ subject, data: json({ type: 'io.nats.jetstream.api.v1' }), headers: own });
-      await ground.steer({ subject, data: good.data, headers: { ...own, 'Plane3-Member': memberKey(bob) } });
-      await ground.steer({ subject, data: good.data, headers: { ...own, 'Plane3-Entry': '0' } });
+      await fixture.steer({ subject, data: text('') });
+      await fixture.steer({ subject, data: json({ type: 'io.nats.jetstream.api.v1' }), headers: own });
+      await fixture.steer({ subject, data: good.data, headers: { ...own, 'Plane3-Member': memberKey(bob) } });
+      await fixture.steer({ subject, data: good.data, headers: { ...own, 'Plane3-Entry': '0' } });
       const all = await held(ann);
       expect(all.map(({ entrySeq, channel }) => [entrySeq, channel])).toEqual([
         [0, 'ops'],
@@ -148,21 +148,21 @@ export function copiesContract(on: () => Ground): void {
     });
 
     it('copies are removed by sequence, even if delivered or gone, and a later confirmation changes nothing', async () => {
-      const ann = await ground.member();
+      const ann = await fixture.member();
       const last = await store(ann, copyOf(1), copyOf(2), copyOf(3));
-      await ground.take(ann, 2);
+      await fixture.take(ann, 2);
       expect(await copies.remove({ seqs: [last - 2, last] })).toEqual({ kind: 'removed' });
       expect(await copies.remove({ seqs: [last - 2, last, 999_999_999] })).toEqual({ kind: 'removed' });
-      await ground.confirm(ann, last - 2);
+      await fixture.confirm(ann, last - 2);
       expect((await held(ann)).map(({ seq }) => seq)).toEqual([last - 1]);
-      await ground.confirm(ann, last - 1);
+      await fixture.confirm(ann, last - 1);
       expect(await copies.remove({ seqs: [last - 1] })).toEqual({ kind: 'removed' });
     });
 
     it('copies are purged by channel up to a sequence, delivered ones too, and none by a purge up to 0', async () => {
-      const ann = await ground.member();
+      const ann = await fixture.member();
       const last = await store(ann, copyOf(1), copyOf(2, 'dev'), copyOf(3), copyOf(4));
-      await ground.take(ann, 4);
+      await fixture.take(ann, 4);
       expect(await copies.purge({ member: ann, upTo: 0 })).toEqual({ kind: 'removed', count: 0 });
       expect(await copies.purge({ member: ann, channel: 'ops', upTo: last - 1 })).toEqual({
         kind: 'removed',
@@ -173,8 +173,8 @@ export function copiesContract(on: () => Ground): void {
     });
 
     it('copies on subjects that name no member are counted separately and can be removed', async () => {
-      const subject = `cotal.${ground.space}.dlv.local.x`;
-      await ground.steer({ subject, data: json({}) });
+      const subject = `cotal.${fixture.space}.dlv.local.x`;
+      await fixture.steer({ subject, data: json({}) });
       const counts = await copies.counts({});
       if (counts.kind !== 'read') throw new Error(JSON.stringify(counts));
       expect(counts.foreign).toContain(subject);
@@ -185,7 +185,7 @@ export function copiesContract(on: () => Ground): void {
     });
 
     it('each confirmed or terminated copy is reported by sequence, and a purged one at most once', async () => {
-      const [ann, bob] = [await ground.member(), await ground.member()];
+      const [ann, bob] = [await fixture.member(), await fixture.member()];
       const heard: string[] = [];
       let bound = false;
       const hearing = copies.hearSettled({
@@ -198,14 +198,14 @@ export function copiesContract(on: () => Ground): void {
       await until(() => bound, 'the subscription');
       const last = await store(ann, copyOf(1), copyOf(2), copyOf(3));
       const his = await store(bob, copyOf(1));
-      await ground.take(ann, 3);
-      await ground.take(bob, 1);
-      await ground.confirm(ann, last - 2);
+      await fixture.take(ann, 3);
+      await fixture.take(bob, 1);
+      await fixture.confirm(ann, last - 2);
       const purge = { member: ann, channel: 'ops', upTo: last - 1 };
       expect(await copies.purge(purge)).toEqual({ kind: 'removed', count: 1 });
-      await ground.confirm(ann, last - 1);
-      await ground.terminate(ann, last);
-      await ground.confirm(bob, his);
+      await fixture.confirm(ann, last - 1);
+      await fixture.terminate(ann, last);
+      await fixture.confirm(bob, his);
       const wanted = [
         `${memberKey(ann)} ${last - 2} confirmed`,
         `${memberKey(ann)} ${last} terminated`,

@@ -3,19 +3,19 @@ import { type Member, memberKey } from '../../src/domain/names.ts';
 import { MEMBER_HEADER, WRITER_HEADER } from '../../src/domain/wire/entry.ts';
 import { entriesOf } from '../../src/domain/wire/subjects.ts';
 import type { Entries } from '../../src/services/ports.ts';
-import { entryOf, freshChannel, type Ground, json, text } from './ground.ts';
+import { entryOf, type Fixture, freshChannel, json, text } from './fixture.ts';
 
 /** The pending entries. */
-export function entriesContract(on: () => Ground): void {
+export function entriesContract(on: () => Fixture): void {
   describe('entries', () => {
     let entries: Entries;
-    let ground: Ground;
+    let fixture: Fixture;
     beforeAll(async () => {
-      ground = on();
-      entries = (await ground.ports()).entries;
+      fixture = on();
+      entries = (await fixture.ports()).entries;
     });
     const of = (member: Member, seq: number, more: Partial<Parameters<typeof entryOf>[2]> = {}) =>
-      entryOf(ground.space, member, { channel: 'ops', seq, ...more });
+      entryOf(fixture.space, member, { channel: 'ops', seq, ...more });
     const store = async (...all: ReturnType<typeof of>[]) => {
       const outcome = await entries.storeAll({ entries: all });
       if (outcome.kind !== 'stored') throw new Error(JSON.stringify(outcome));
@@ -28,14 +28,14 @@ export function entriesContract(on: () => Ground): void {
     };
 
     it('a batch of entries is stored in order, ending at the sequence that is returned', async () => {
-      const [ann, bob] = [await ground.member(), await ground.member()];
+      const [ann, bob] = [await fixture.member(), await fixture.member()];
       const last = await store(of(ann, 1), of(bob, 1), of(ann, 2));
       expect(await seqsOf(ann)).toEqual([last - 2, last]);
       expect(await seqsOf(bob)).toEqual([last - 1]);
     });
 
     it('a batch of entries with one duplicate id stores nothing, while storing them singly adds the new ones', async () => {
-      const ann = await ground.member();
+      const ann = await fixture.member();
       await store(of(ann, 1, { id: `${memberKey(ann)}/1` }));
       const again = [of(ann, 2), of(ann, 1, { id: `${memberKey(ann)}/1` })];
       expect(await entries.storeAll({ entries: again })).toEqual({ kind: 'duplicate' });
@@ -47,7 +47,7 @@ export function entriesContract(on: () => Ground): void {
     });
 
     it('storing a round’s entries singly after a duplicate leaves each member exactly one', async () => {
-      const members = [await ground.member(), await ground.member(), await ground.member()];
+      const members = [await fixture.member(), await fixture.member(), await fixture.member()];
       const round = members.map((member) => of(member, 1, { id: `${memberKey(member)}/1` }));
       await store(...round.slice(1, 2));
       expect(await entries.storeAll({ entries: round })).toEqual({ kind: 'duplicate' });
@@ -56,21 +56,21 @@ export function entriesContract(on: () => Ground): void {
     });
 
     it('a batch of entries that has the same id twice is refused as a duplicate', async () => {
-      const ann = await ground.member();
+      const ann = await fixture.member();
       const twice = () => of(ann, 1, { id: `${memberKey(ann)}/twice` });
       expect(await entries.storeAll({ entries: [twice(), twice()] })).toEqual({ kind: 'duplicate' });
       expect(await seqsOf(ann)).toEqual([]);
     });
 
     it('entries without an id are never deduplicated', async () => {
-      const ann = await ground.member();
+      const ann = await fixture.member();
       await store(of(ann, 1, { id: null }), of(ann, 2, { id: null }));
       await store(of(ann, 1, { id: null }));
       expect(await seqsOf(ann)).toHaveLength(3);
     });
 
     it('an entry’s id is still a duplicate after the entry was removed', async () => {
-      const ann = await ground.member();
+      const ann = await fixture.member();
       const seq = await store(of(ann, 1, { id: `${memberKey(ann)}/gone` }));
       await entries.remove({ seqs: [seq] });
       expect(await entries.storeAll({ entries: [of(ann, 1, { id: `${memberKey(ann)}/gone` })] })).toEqual({
@@ -79,8 +79,8 @@ export function entriesContract(on: () => Ground): void {
     });
 
     it('an entry that is too large fails its whole batch, but only itself when entries are stored singly', async () => {
-      const ann = await ground.member();
-      const large = of(ann, 2, { body: 'x'.repeat((await ground.ports()).maxPayload()) });
+      const ann = await fixture.member();
+      const large = of(ann, 2, { body: 'x'.repeat((await fixture.ports()).maxPayload()) });
       expect(await entries.storeAll({ entries: [of(ann, 1), large] })).toMatchObject({
         kind: 'refused',
         code: '10054',
@@ -100,7 +100,7 @@ export function entriesContract(on: () => Ground): void {
     });
 
     it('the entries of all members are read in pages, each with its member', async () => {
-      const [ann, bob] = [await ground.member(), await ground.member()];
+      const [ann, bob] = [await fixture.member(), await fixture.member()];
       const last = await store(of(ann, 1), of(bob, 2), of(ann, 3), of(bob, 4));
       const page = await entries.pageOfAll({ after: last - 4, limit: 3 });
       expect(page).toMatchObject({ kind: 'read', more: true, upTo: last - 1 });
@@ -117,7 +117,7 @@ export function entriesContract(on: () => Ground): void {
     });
 
     it('a member’s entries are read in ascending pages above a sequence, with their posts unchanged', async () => {
-      const ann = await ground.member();
+      const ann = await fixture.member();
       const all = Array.from({ length: 7 }, (_, n) => of(ann, n + 1));
       const last = await store(...all);
       const first = last - 6;
@@ -140,7 +140,7 @@ export function entriesContract(on: () => Ground): void {
       ['close together', 1],
       ['far apart', 250],
     ])('entries that lie %s are read by sequence, without the removed ones', async (_how, between) => {
-      const [ann, bob] = [await ground.member(), await ground.member()];
+      const [ann, bob] = [await fixture.member(), await fixture.member()];
       const others = () => Array.from({ length: between }, (_, n) => of(bob, n + 1));
       const first = await store(of(ann, 1));
       await store(...others());
@@ -162,29 +162,29 @@ export function entriesContract(on: () => Ground): void {
     });
 
     it('reading entries by sequence reports reused sequences if one holds another member’s entry', async () => {
-      const [ann, bob] = [await ground.member(), await ground.member()];
+      const [ann, bob] = [await fixture.member(), await fixture.member()];
       const first = await store(of(ann, 1));
       const last = await store(...Array.from({ length: 250 }, (_, n) => of(bob, n + 1)));
       expect(await entries.at({ member: ann, seqs: [first, last] })).toEqual({ kind: 'given-anew' });
     });
 
     it('forged entries are read as foreign with a reason, and do not block a page', async () => {
-      const [ann, bob] = [await ground.member(), await ground.member()];
-      const { space } = ground;
+      const [ann, bob] = [await fixture.member(), await fixture.member()];
+      const { space } = fixture;
       const subject = entriesOf(space, ann).replace('>', 'ops');
       const ours = { [WRITER_HEADER]: 'i1', [MEMBER_HEADER]: memberKey(ann) };
       const good = of(ann, 5);
-      await ground.steer({ subject, data: good.data });
-      await ground.steer({
+      await fixture.steer({ subject, data: good.data });
+      await fixture.steer({
         subject,
         data: good.data,
         headers: { [WRITER_HEADER]: 'i1', [MEMBER_HEADER]: memberKey(bob) },
       });
-      await ground.steer({ subject, data: text('{"error":{"code":404}}'), headers: ours });
-      await ground.steer({ subject, data: text(''), headers: ours });
-      await ground.steer({ subject, data: text(''), headers: {} });
-      await ground.steer({ subject: `${subject}.x`, data: good.data, headers: ours });
-      await ground.steer({ subject: `${subject}$`, data: good.data, headers: ours });
+      await fixture.steer({ subject, data: text('{"error":{"code":404}}'), headers: ours });
+      await fixture.steer({ subject, data: text(''), headers: ours });
+      await fixture.steer({ subject, data: text(''), headers: {} });
+      await fixture.steer({ subject: `${subject}.x`, data: good.data, headers: ours });
+      await fixture.steer({ subject: `${subject}$`, data: good.data, headers: ours });
       const last = await store(good);
       const page = await entries.page({ member: ann, after: 0, limit: 100 });
       if (page.kind !== 'read') throw new Error(JSON.stringify(page));
@@ -204,7 +204,7 @@ export function entriesContract(on: () => Ground): void {
     });
 
     it('entries are removed by sequence, and a missing one counts as removed', async () => {
-      const ann = await ground.member();
+      const ann = await fixture.member();
       const last = await store(of(ann, 1), of(ann, 2), of(ann, 3));
       expect(await entries.remove({ seqs: [last - 1] })).toEqual({ kind: 'removed' });
       expect(await entries.remove({ seqs: [last - 1, last - 2, 999_999_999] })).toEqual({ kind: 'removed' });
@@ -215,7 +215,7 @@ export function entriesContract(on: () => Ground): void {
     });
 
     it('400 entries are removed in one call', async () => {
-      const ann = await ground.member();
+      const ann = await fixture.member();
       const last = await store(...Array.from({ length: 400 }, (_, n) => of(ann, n + 1)));
       const seqs = Array.from({ length: 400 }, (_, n) => last - n);
       expect(await entries.remove({ seqs })).toEqual({ kind: 'removed' });
@@ -223,7 +223,7 @@ export function entriesContract(on: () => Ground): void {
     });
 
     it('entries are purged by member and channel up to a sequence, and their number is returned', async () => {
-      const [ann, bob] = [await ground.member(), await ground.member()];
+      const [ann, bob] = [await fixture.member(), await fixture.member()];
       const last = await store(of(ann, 1), of(ann, 2, { channel: 'dev' }), of(bob, 1), of(ann, 3), of(ann, 4));
       expect(await entries.purge({ member: ann, channel: 'ops', upTo: last - 1 })).toEqual({
         kind: 'removed',
@@ -236,26 +236,26 @@ export function entriesContract(on: () => Ground): void {
     });
 
     it('a purge up to sequence 0 removes no entry', async () => {
-      const ann = await ground.member();
+      const ann = await fixture.member();
       await store(of(ann, 1), of(ann, 2));
       expect(await entries.purge({ member: ann, upTo: 0 })).toEqual({ kind: 'removed', count: 0 });
       expect(await seqsOf(ann)).toHaveLength(2);
     });
 
     it('purging a channel’s entries keeps those of its subchannels', async () => {
-      const ann = await ground.member();
+      const ann = await fixture.member();
       const last = await store(of(ann, 1), of(ann, 2, { channel: 'ops.night' }));
       expect(await entries.purge({ member: ann, channel: 'ops', upTo: last })).toEqual({ kind: 'removed', count: 1 });
       expect(await seqsOf(ann)).toEqual([last]);
     });
 
     it('entries are counted by member over all channels, with foreign subjects listed separately', async () => {
-      const [ann, bob] = [await ground.member(), await ground.member()];
+      const [ann, bob] = [await fixture.member(), await fixture.member()];
       const last = await store(of(ann, 1), of(ann, 2, { channel: freshChannel() }), of(bob, 1));
       const mine = await entries.counts({ member: ann });
       expect(mine).toEqual({ kind: 'read', counts: new Map([[memberKey(ann), 2]]), foreign: [], lastSeq: last });
-      const subject = `cotal.${ground.space}.dinbox.nobody`;
-      const foreignSeq = await ground.steer({ subject, data: json({}) });
+      const subject = `cotal.${fixture.space}.dinbox.nobody`;
+      const foreignSeq = await fixture.steer({ subject, data: json({}) });
       const all = await entries.counts({});
       if (all.kind !== 'read') throw new Error(JSON.stringify(all));
       expect([all.counts.get(memberKey(ann)), all.counts.get(memberKey(bob)), all.lastSeq]).toEqual([2, 1, foreignSeq]);
@@ -265,7 +265,7 @@ export function entriesContract(on: () => Ground): void {
     });
 
     it('a member without entries has no count and an empty page', async () => {
-      const ann = await ground.member();
+      const ann = await fixture.member();
       expect(await entries.counts({ member: ann })).toMatchObject({ kind: 'read', counts: new Map() });
       expect(await seqsOf(ann)).toEqual([]);
     });

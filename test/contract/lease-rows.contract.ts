@@ -3,16 +3,16 @@ import type { LeaseRow } from '../../src/domain/wire/rows.ts';
 import { LEASE_KEY } from '../../src/domain/wire/subjects.ts';
 import type { LeaseRows } from '../../src/services/ports.ts';
 import { until } from '../support/until.ts';
-import type { Ground } from './ground.ts';
+import type { Fixture } from './fixture.ts';
 
 /** The lease row. */
-export function leaseRowsContract(on: () => Ground): void {
+export function leaseRowsContract(on: () => Fixture): void {
   describe('the lease row', () => {
-    let ground: Ground;
+    let fixture: Fixture;
     let rows: LeaseRows;
     beforeAll(async () => {
-      ground = on();
-      rows = (await ground.ports()).leaseRows;
+      fixture = on();
+      rows = (await fixture.ports()).leaseRows;
     });
     const rowOf = (incarnation: string, ready = false): LeaseRow => ({
       holder: 'local.delivery',
@@ -66,14 +66,14 @@ export function leaseRowsContract(on: () => Ground): void {
     });
 
     it('an unreadable lease row cannot be claimed', async () => {
-      const revision = await ground.putRow({ bucket: 'delivery', key: LEASE_KEY, row: { holder: 5 } });
+      const revision = await fixture.putRow({ bucket: 'delivery', key: LEASE_KEY, row: { holder: 5 } });
       expect(await rows.read()).toMatchObject({ kind: 'unreadable', revision });
       expect(await rows.write({ row: rowOf('two'), revision: 0 })).toEqual({ kind: 'conflict' });
     });
 
     it('an expired lease row cannot be renewed, but can be claimed anew', async () => {
       const revision = await claim();
-      await ground.elapse(ground.leaseTtlMs);
+      await fixture.elapse(fixture.leaseTtlMs);
       await until(
         async () => (await rows.read()).kind === 'absent',
         () => rows.read(),
@@ -92,7 +92,7 @@ export function leaseRowsContract(on: () => Ground): void {
       });
       await until(() => heard.includes('bound'), 'the watch');
       const first = await claim('watched');
-      const broken = await ground.putRow({ bucket: 'delivery', key: LEASE_KEY, row: { holder: 5 } });
+      const broken = await fixture.putRow({ bucket: 'delivery', key: LEASE_KEY, row: { holder: 5 } });
       await until(
         () => heard.includes(`row unreadable ${broken}`),
         () => heard,
@@ -104,7 +104,7 @@ export function leaseRowsContract(on: () => Ground): void {
         () => heard,
       );
       const last = await claim('aged');
-      await ground.elapse(ground.leaseTtlMs);
+      await fixture.elapse(fixture.leaseTtlMs);
       await until(
         () => heard.at(-1) !== `row aged ${last}` && heard.at(-1)?.startsWith('gone'),
         () => heard,

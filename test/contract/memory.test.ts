@@ -1,8 +1,8 @@
 import { describe } from 'vitest';
 import { keepsEveryContract } from './contracts.ts';
-import { memoryGround } from './memory-ground.ts';
+import { memoryFixture } from './memory-fixture.ts';
 
 describe('the port contracts on the in-memory broker', () => {
-  const ground = memoryGround();
-  keepsEveryContract(() => ground);
+  const fixture = memoryFixture();
+  keepsEveryContract(() => fixture);
 });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { MemberRow } from '../../src/domain/wire/rows.ts';
 import { until } from '../support/until.ts';
-import { entryOf, type Ground, type Ports, type Told, type Trouble } from './ground.ts';
+import { entryOf, type Fixture, type Ports, type Told, type Trouble } from './fixture.ts';
 
 const member = { owner: 'local', actor: 'somebody', uid: 'o'.repeat(26) };
 const channel = 'ops';
@@ -27,7 +27,7 @@ const lease = {
 
 interface Call {
   readonly verb: string;
-  call(ports: Ports, ground: Ground): Promise<{ kind: string }>;
+  call(ports: Ports, fixture: Fixture): Promise<{ kind: string }>;
   /** What it comes to without any right. */
   readonly denied: Told;
   /** What it comes to where the store is not there. */
@@ -158,7 +158,7 @@ const WHEN: Record<Trouble, string> = {
 };
 
 /** What every method comes to in every trouble. */
-export function outcomesContract(on: () => Ground): void {
+export function outcomesContract(on: () => Fixture): void {
   describe.each(['silent', 'gated', 'denied', 'missing'] as const satisfies readonly Trouble[])(
     'a port call that fails (%s)',
     (trouble) => {
@@ -166,8 +166,8 @@ export function outcomesContract(on: () => Ground): void {
       it.each(calls.map((call) => [call.verb, wanted(call), call] as const))(
         `the store call %s fails with the outcome "%s" when ${WHEN[trouble]}`,
         async (_verb, told, { call }) => {
-          const ground = on();
-          const outcome = await call(await ground.troubled(trouble, told), ground);
+          const fixture = on();
+          const outcome = await call(await fixture.troubled(trouble, told), fixture);
           expect(outcome).toMatchObject({ kind: told });
           if (told === 'denied')
             expect(outcome).toMatchObject({ subject: expect.stringMatching(/./), operation: 'publish' });

@@ -2,22 +2,22 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { chatSubject } from '../../src/domain/wire/subjects.ts';
 import type { DeliveredPost, Posts, StoredPost } from '../../src/services/ports.ts';
 import { until } from '../support/until.ts';
-import { freshChannel, type Ground, json, message, text } from './ground.ts';
+import { type Fixture, freshChannel, json, message, text } from './fixture.ts';
 
 /** The posts, and the writer's place in them. */
-export function postsContract(on: () => Ground): void {
+export function postsContract(on: () => Fixture): void {
   describe('posts', () => {
     let posts: Posts;
-    let ground: Ground;
+    let fixture: Fixture;
     beforeAll(async () => {
-      ground = on();
-      posts = (await ground.ports()).posts;
+      fixture = on();
+      posts = (await fixture.ports()).posts;
     });
     const post = (channel: string, from = 'local.ann', id?: string) =>
-      ground.post({
+      fixture.post({
         from,
         channel,
-        data: json(message(ground.space, { from, channel, ...(id === undefined ? {} : { id }) })),
+        data: json(message(fixture.space, { from, channel, ...(id === undefined ? {} : { id }) })),
       });
     const listen = (over: Posts = posts, room: (got: DeliveredPost[]) => number = () => 256) => {
       const got: DeliveredPost[] = [];
@@ -56,7 +56,7 @@ export function postsContract(on: () => Ground): void {
       posts.settle({ posts: pull.got });
       const channel = freshChannel();
       const data = text('{"not":"a post"}');
-      const first = await ground.post({ from: 'local.ann', channel, data });
+      const first = await fixture.post({ from: 'local.ann', channel, data });
       const second = await post(channel);
       await until(
         () => pull.got.at(-1)?.seq === second,
@@ -65,7 +65,7 @@ export function postsContract(on: () => Ground): void {
       const [one, two] = pull.got.slice(-2);
       expect([one?.seq, two?.seq]).toEqual([first, second]);
       expect(Buffer.from(one?.data ?? []).toString()).toBe('{"not":"a post"}');
-      expect(one?.subject).toBe(chatSubject(ground.space, 'local.ann', channel));
+      expect(one?.subject).toBe(chatSubject(fixture.space, 'local.ann', channel));
       const floor = async () => {
         const read = await posts.consumerInfo();
         return read.kind === 'info' ? read.floor : -1;
@@ -137,7 +137,7 @@ export function postsContract(on: () => Ground): void {
     it('a pull of posts reports a deleted consumer, which is then recreated from the floor', async () => {
       const pull = listen();
       await until(async () => (await open()).position === (await frontier()), 'the pull');
-      await ground.deleteFanout();
+      await fixture.deleteFanout();
       await until(
         () => pull.lost.length > 0,
         () => pull.got.length,
@@ -161,7 +161,7 @@ export function postsContract(on: () => Ground): void {
 
     it('a pull of posts that finds no consumer reports that at once', async () => {
       const floor = await frontier();
-      await ground.deleteFanout();
+      await fixture.deleteFanout();
       const pull = listen();
       await until(() => pull.lost.length > 0, 'the loss');
       expect(pull.got).toEqual([]);
@@ -194,7 +194,7 @@ export function postsContract(on: () => Ground): void {
     it('a range read of a channel includes posts with an empty body', async () => {
       const channel = freshChannel();
       const first = await post(channel);
-      const empty = await ground.post({ from: 'local.bob', channel, data: text('') });
+      const empty = await fixture.post({ from: 'local.bob', channel, data: text('') });
       const last = await post(channel);
       const seqs: number[] = [];
       const read = await posts.range({ channel, after: first - 1, upTo: last }, async (page) => {
@@ -218,7 +218,7 @@ export function postsContract(on: () => Ground): void {
     it('a range read reports the first sequence from which retention has removed no post', async () => {
       const channel = freshChannel();
       const seqs: number[] = [];
-      for (let n = 0; n < ground.history + 2; n++) seqs.push(await post(channel, 'local.loud'));
+      for (let n = 0; n < fixture.history + 2; n++) seqs.push(await post(channel, 'local.loud'));
       const quiet = await post(channel, 'local.quiet');
       const got: number[] = [];
       const read = await posts.range({ channel, after: 0, upTo: quiet }, async (page) => {
@@ -228,8 +228,8 @@ export function postsContract(on: () => Ground): void {
       expect(read).toEqual({ kind: 'read', first: seqs[2] });
       expect(got).toEqual([...seqs.slice(2), quiet]);
       const full = await posts.fullSubjects();
-      expect(full.kind === 'read' && full.subjects).toContain(chatSubject(ground.space, 'local.loud', channel));
-      expect(full.kind === 'read' && full.subjects).not.toContain(chatSubject(ground.space, 'local.quiet', channel));
+      expect(full.kind === 'read' && full.subjects).toContain(chatSubject(fixture.space, 'local.loud', channel));
+      expect(full.kind === 'read' && full.subjects).not.toContain(chatSubject(fixture.space, 'local.quiet', channel));
     });
 
     it.each([
@@ -259,7 +259,7 @@ export function postsContract(on: () => Ground): void {
       const seqs = [];
       for (let n = 0; n < 40; n++) {
         const data = new Uint8Array([10, 300_000, 300_000, 10, 90_000, 10, 10][n % 7]);
-        seqs.push(await ground.post({ from: `local.p${n % 9}`, channel, data }));
+        seqs.push(await fixture.post({ from: `local.p${n % 9}`, channel, data }));
         if (n % 13 === 0) await Promise.all(Array.from({ length: 50 }, () => post(noise)));
       }
       for (const limit of [1, 2, 17, 200]) expect(await newest(channel, limit)).toEqual(seqs.slice(-limit).reverse());

@@ -1,20 +1,20 @@
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { RailRequest, Stoppable } from '../../src/services/ports.ts';
 import { until } from '../support/until.ts';
-import { type Ground, json, text } from './ground.ts';
+import { type Fixture, json, text } from './fixture.ts';
 
 /** The rails. */
-export function railsContract(on: () => Ground): void {
+export function railsContract(on: () => Fixture): void {
   describe('rails', () => {
-    let ground: Ground;
+    let fixture: Fixture;
     let serving: Stoppable | undefined;
     beforeAll(() => {
-      ground = on();
+      fixture = on();
     });
     afterEach(() => serving?.stop());
     const serve = async (answer: (request: RailRequest) => void) => {
       let bound = false;
-      const { rails } = await ground.ports();
+      const { rails } = await fixture.ports();
       serving = rails.serve({
         bound: () => {
           bound = true;
@@ -31,13 +31,13 @@ export function railsContract(on: () => Ground): void {
         data: { rail: request.rail, principal: request.principal, body: request.body },
       });
     const ask = (body: Uint8Array = json({ op: 'echo' })) =>
-      ground.request({ rail: 'delivery', principal: 'local.ann', body });
+      fixture.request({ rail: 'delivery', principal: 'local.ann', body });
 
     it.each(['delivery', 'delivery-admin'] as const)(
       'a request on the %s rail reaches its handler with the principal from its subject',
       async (rail) => {
         await serve(echo);
-        expect(await ground.request({ rail, principal: 'local.ann', body: json({ op: 'echo' }) })).toEqual({
+        expect(await fixture.request({ rail, principal: 'local.ann', body: json({ op: 'echo' }) })).toEqual({
           ok: true,
           data: { rail, principal: 'local.ann', body: { op: 'echo' } },
         });
@@ -61,20 +61,20 @@ export function railsContract(on: () => Ground): void {
         heard++;
         echo(request);
       });
-      const before = ground.journal.told('rail.dropped').length;
-      const steered = `cotal.${ground.space}.ctl.delivery-admin.local.bob.reply.1`;
+      const before = fixture.journal.told('rail.dropped').length;
+      const steered = `cotal.${fixture.space}.ctl.delivery-admin.local.bob.reply.1`;
       expect(
-        await ground.request({ rail: 'delivery-admin', principal: 'local.ann', body: json({}), reply: steered }),
+        await fixture.request({ rail: 'delivery-admin', principal: 'local.ann', body: json({}), reply: steered }),
       ).toBeUndefined();
       await until(
-        () => ground.journal.told('rail.dropped').length === before + 1,
-        () => ground.journal.events,
+        () => fixture.journal.told('rail.dropped').length === before + 1,
+        () => fixture.journal.events,
       );
       expect(heard).toBe(0);
     });
 
     it('a rail replaces a reply that is too large by a refusal that gives its size', async () => {
-      const limit = (await ground.ports()).maxPayload();
+      const limit = (await fixture.ports()).maxPayload();
       await serve((request) => request.reply('echo', { ok: true, data: 'x'.repeat(limit) }));
       expect(await ask()).toMatchObject({ ok: false, error: { code: 'rail.too-large', bytes: limit + 21, limit } });
     });
@@ -87,7 +87,7 @@ export function railsContract(on: () => Ground): void {
 
     it('a rail sends no reply once the gate is closed, even to a request in progress', async () => {
       let shut: string | undefined;
-      const { rails } = await ground.ports({ gate: () => shut });
+      const { rails } = await fixture.ports({ gate: () => shut });
       let bound = false;
       serving = rails.serve({
         bound: () => {

@@ -2,22 +2,22 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { memberKey } from '../../src/domain/names.ts';
 import { encodeCopy } from '../../src/domain/wire/copy.ts';
 import { until } from '../support/until.ts';
-import { entryOf, freshChannel, type Ground, json, message, type Ports } from './ground.ts';
+import { entryOf, type Fixture, freshChannel, json, message, type Ports } from './fixture.ts';
 
 /** What holds when the broker was restarted, twice, under connections that come back by themselves. */
-export function restartContract(on: () => Ground): void {
+export function restartContract(on: () => Fixture): void {
   describe('a broker that was restarted', () => {
-    let ground: Ground;
+    let fixture: Fixture;
     let ports: Ports;
     beforeAll(async () => {
-      ground = on();
-      ports = await ground.ports();
+      fixture = on();
+      ports = await fixture.ports();
     });
     const put = (channel: string) =>
-      ground.putRow({ bucket: 'channels', key: channel, row: { deliveryClass: 'live' } });
+      fixture.putRow({ bucket: 'channels', key: channel, row: { deliveryClass: 'live' } });
     const restartTwice = async () => {
-      await ground.restart();
-      await ground.restart();
+      await fixture.restart();
+      await fixture.restart();
       await until(
         async () => (await ports.posts.frontier()).kind === 'frontier',
         () => ports.posts.frontier(),
@@ -25,8 +25,8 @@ export function restartContract(on: () => Ground): void {
       await until(() => put(freshChannel()), 'the other connections');
     };
     const post = async (channel: string) => {
-      const data = json(message(ground.space, { from: 'local.ann', channel }));
-      return until(() => ground.post({ from: 'local.ann', channel, data }), 'the poster');
+      const data = json(message(fixture.space, { from: 'local.ann', channel }));
+      return until(() => fixture.post({ from: 'local.ann', channel, data }), 'the poster');
     };
     const news = () => {
       const heard = new Set<string>();
@@ -97,7 +97,7 @@ export function restartContract(on: () => Ground): void {
     });
 
     it('after a broker restart, the subscription to confirmations continues or reports its loss', async () => {
-      const ann = await ground.member();
+      const ann = await fixture.member();
       const heard: number[] = [];
       const lost: string[] = [];
       const hearing = ports.copies.hearSettled({
@@ -105,7 +105,7 @@ export function restartContract(on: () => Ground): void {
         settled: ({ seq }) => heard.push(seq),
         lost: (why) => lost.push(why),
       });
-      const data = encodeCopy(json(message(ground.space, { from: 'local.x', channel: 'ops' })), {
+      const data = encodeCopy(json(message(fixture.space, { from: 'local.x', channel: 'ops' })), {
         channel: 'ops',
         seq: 1,
         generation: 1,
@@ -113,8 +113,8 @@ export function restartContract(on: () => Ground): void {
       await restartTwice();
       const stored = await ports.copies.storeAll({ member: ann, copies: [{ entrySeq: 1, channel: 'ops', data }] });
       if (stored.kind !== 'stored') throw new Error(JSON.stringify(stored));
-      await until(async () => (await ground.take(ann, 1)).length > 0, 'the copy');
-      await ground.confirm(ann, stored.lastSeq);
+      await until(async () => (await fixture.take(ann, 1)).length > 0, 'the copy');
+      await fixture.confirm(ann, stored.lastSeq);
       await until(
         () => heard.includes(stored.lastSeq) || lost.length > 0,
         () => ({ heard, lost }),
@@ -123,9 +123,9 @@ export function restartContract(on: () => Ground): void {
     });
 
     it('a restarted broker keeps entries and marks, and deduplicates only the ids of entries that it still holds', async () => {
-      const ann = await ground.member();
+      const ann = await fixture.member();
       const entry = (id: string) =>
-        entryOf(ground.space, ann, { channel: 'ops', seq: 1, id: `${memberKey(ann)}/${id}` });
+        entryOf(fixture.space, ann, { channel: 'ops', seq: 1, id: `${memberKey(ann)}/${id}` });
       const stored = await ports.entries.storeAll({ entries: [entry('held'), entry('removed')] });
       if (stored.kind !== 'stored') throw new Error(JSON.stringify(stored));
       await ports.entries.remove({ seqs: [stored.lastSeq] });

@@ -4,7 +4,7 @@ import { memberRowKey } from '../../src/domain/wire/subjects.ts';
 import type { RowNews } from '../../src/services/ports.ts';
 import { collectGarbage } from '../support/garbage.ts';
 import { until } from '../support/until.ts';
-import { freshChannel, type Ground } from './ground.ts';
+import { type Fixture, freshChannel } from './fixture.ts';
 
 class News implements RowNews {
   readonly heard: string[] = [];
@@ -27,19 +27,19 @@ class News implements RowNews {
 }
 
 /** News of the rows that routing goes by. */
-export function rowWatchContract(on: () => Ground): void {
+export function rowWatchContract(on: () => Fixture): void {
   describe('the row watch', () => {
-    let ground: Ground;
+    let fixture: Fixture;
     beforeAll(() => {
-      ground = on();
+      fixture = on();
     });
     const follow = async (news: News) => {
-      const { rowWatch } = await ground.ports();
+      const { rowWatch } = await fixture.ports();
       const following = await rowWatch.follow(news);
       if (following.kind !== 'following') throw new Error(JSON.stringify(following));
       return following.watch;
     };
-    const put = (key: string, row: unknown) => ground.putRow({ bucket: 'channels', key, row });
+    const put = (key: string, row: unknown) => fixture.putRow({ bucket: 'channels', key, row });
 
     it('the row watch misses no row when the rows exceed the broker’s flow-control window', async () => {
       // A megabyte and a half, in rows that know a field of a later version.
@@ -55,7 +55,7 @@ export function rowWatchContract(on: () => Ground): void {
     });
 
     it('the row watch reports all existing rows before it is ready, then every change and deletion', async () => {
-      const ann = await ground.member();
+      const ann = await fixture.member();
       const channel = freshChannel();
       await put(channel, { deliveryClass: 'live' });
       const key = memberRowKey(channel, ann);
@@ -69,7 +69,7 @@ export function rowWatchContract(on: () => Ground): void {
         writerIdentity: 't',
         updatedAt: 1,
       };
-      await ground.putRow({ bucket: 'members', key, row });
+      await fixture.putRow({ bucket: 'members', key, row });
       const news = new News();
       const watch = await follow(news);
       expect(news.heard).toContain(`channel ${channel} live`);
@@ -77,11 +77,11 @@ export function rowWatchContract(on: () => Ground): void {
       expect(news.heard).toContain(`acl ${memberKey(ann)} grant`);
       await put(channel, undefined);
       await put('=defaults', { deliveryClass: 'durable' });
-      await ground.putRow({ bucket: 'members', key, row: { broken: true } });
+      await fixture.putRow({ bucket: 'members', key, row: { broken: true } });
       // A bucket keeps one value of a key: one that is replaced before it was sent is never told.
       await until(() => news.heard.includes(`unreadable ${channel} ${memberKey(ann)}`), 'the unreadable row');
-      await ground.putRow({ bucket: 'members', key, row: undefined });
-      await ground.putRow({ bucket: 'acl', key: memberKey(ann), row: { retired: true, retiredAt: 1, revision: 2 } });
+      await fixture.putRow({ bucket: 'members', key, row: undefined });
+      await fixture.putRow({ bucket: 'acl', key: memberKey(ann), row: { retired: true, retiredAt: 1, revision: 2 } });
       const wanted = [
         `channel ${channel} none`,
         'channel =defaults durable',
@@ -124,7 +124,7 @@ export function rowWatchContract(on: () => Ground): void {
       const news = new News();
       const watch = await follow(news);
       for (let i = 0; i < 20; i++) {
-        const ann = await ground.member();
+        const ann = await fixture.member();
         expect(await watch.caughtUp()).toEqual({ kind: 'told' });
         expect(news.heard).toContain(`acl ${memberKey(ann)} grant`);
       }
@@ -159,8 +159,8 @@ export function rowWatchContract(on: () => Ground): void {
     });
 
     it('the row watch ignores rows whose key is malformed', async () => {
-      await ground.putRow({ bucket: 'members', key: 'not-a-member-key', row: { x: 1 } });
-      await ground.putRow({ bucket: 'acl', key: 'no-member', row: { x: 1 } });
+      await fixture.putRow({ bucket: 'members', key: 'not-a-member-key', row: { x: 1 } });
+      await fixture.putRow({ bucket: 'acl', key: 'no-member', row: { x: 1 } });
       const news = new News();
       await (await follow(news)).stop();
       expect(news.heard.filter((line) => /not-a-member-key|no-member/.test(line))).toEqual([]);

@@ -18,7 +18,7 @@ import { type Mesh, type MeshOptions, startMesh } from './mesh.ts';
 import type { MeshSpace } from './mesh-space.ts';
 import { until } from './until.ts';
 
-export interface Ground {
+export interface Fixture {
   readonly mesh: Mesh;
   /** Starts the delivery daemon and waits until it serves. */
   serve(env?: Record<string, string>): Promise<InProcess>;
@@ -30,8 +30,8 @@ export interface Ground {
   setClass(channel: string, deliveryClass: DeliveryClass): Promise<void>;
 }
 
-/** A fresh ground for every test of the file. */
-export function groundOfEachTest(options: MeshOptions = {}): Ground {
+/** A fresh fixture for every test of the file. */
+export function fixtureOfEachTest(options: MeshOptions = {}): Fixture {
   let mesh: Mesh | undefined;
   let daemon: InProcess | undefined;
   let agents: Agent[] = [];

@@ -6,13 +6,13 @@ import { streams } from '../../../src/domain/wire/subjects.ts';
 import { credsText } from '../../../src/services/credential.ts';
 import { SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../../../src/services/local/files.ts';
 import { agentCredsPath } from '../../../src/services/local/mint.ts';
-import { connectAsAccount, groundOfEachTest, joinDurably, untilHandedOff } from '../../support/agents.ts';
+import { connectAsAccount, fixtureOfEachTest, joinDurably, untilHandedOff } from '../../support/agents.ts';
 import { cotalOf } from '../../support/cli.ts';
 import { until } from '../../support/until.ts';
 
-const ground = groundOfEachTest();
+const fixture = fixtureOfEachTest();
 const channel = 'team.ask';
-const agents = (...names: string[]) => Promise.all(names.map(async (name) => ground.connect(await ground.add(name))));
+const agents = (...names: string[]) => Promise.all(names.map(async (name) => fixture.connect(await fixture.add(name))));
 
 /** Resolves once the question is stored. */
 function asked(agent: Agent, id: string, waitMs = 60_000) {
@@ -23,7 +23,7 @@ function asked(agent: Agent, id: string, waitMs = 60_000) {
 }
 
 it('ask() works inside a read loop, ignores posts that are not its reply, and consumes no post', async () => {
-  await ground.serve();
+  await fixture.serve();
   const [alice, bob, carol] = await agents('alice', 'bob', 'carol');
   await joinDurably(alice, channel);
   await bob.post({ channel, text: 'older than the question', replyTo: 'q' });
@@ -42,11 +42,11 @@ it('ask() works inside a read loop, ignores posts that are not its reply, and co
 });
 
 it('a repeated ask() finds its reply among 600 posts and does not post again after the duplicate window', async () => {
-  await ground.serve();
+  await fixture.serve();
   const [alice, bob] = await agents('alice', 'bob');
-  const admin = await connectAsAccount(ground.mesh);
+  const admin = await connectAsAccount(fixture.mesh);
   const api = async (verb: string, body = {}) =>
-    (await admin.request(`$JS.API.STREAM.${verb}.${streams(ground.mesh.space).chat}`, JSON.stringify(body))).json();
+    (await admin.request(`$JS.API.STREAM.${verb}.${streams(fixture.mesh.space).chat}`, JSON.stringify(body))).json();
   await api('UPDATE', { ...(await api('INFO')).config, duplicate_window: 100_000_000 });
   await expect((await asked(alice, 'q', 0)).reply).rejects.toMatchObject({ code: 'ask.timeout', facts: { id: 'q' } });
   const noise = () => Promise.all(Array.from({ length: 300 }, () => bob.post({ channel, text: 'noise' })));
@@ -68,14 +68,14 @@ it('ask() gets a live reply without a daemon, and an earlier reply from history 
   expect(textOf(await live.reply)).toBe('yes');
   await expect((await asked(alice, 'q', 0)).reply).rejects.toThrow('may be in the history, but no delivery daemon');
   const again = await asked(alice, 'q');
-  await ground.serve();
+  await fixture.serve();
   expect(textOf(await again.reply)).toBe('yes');
 });
 
 it('ask() rejects unreadable channels and bad input, and ends on abort or when the client closes', async () => {
-  await ground.serve();
+  await fixture.serve();
   const [alice, bob] = await agents('alice', 'bob');
-  const deaf = await ground.connect(await ground.add('deaf', { read: ['team.other'] }));
+  const deaf = await fixture.connect(await fixture.add('deaf', { read: ['team.other'] }));
   const question = { channel, text: 'well?' };
   await expect(deaf.ask(question)).rejects.toMatchObject({ code: 'ask.denied' });
   await expect(deaf.thread(channel, 'q')).rejects.toMatchObject({ facts: { code: 'rail.not-readable' } });
@@ -100,14 +100,14 @@ it('ask() rejects unreadable channels and bad input, and ends on abort or when t
 });
 
 it('cotal ask exits 124 without a reply, and with the same id prints what cotal post has replied', async () => {
-  await ground.serve();
-  const added = [await ground.add('alice'), await ground.add('bob')];
+  await fixture.serve();
+  const added = [await fixture.add('alice'), await fixture.add('bob')];
   for (const { member, credential } of added) {
-    writeAtomic(agentCredsPath(ground.mesh, principalOf(member)), credsText(credential), SECRET_FILE, SECRET_FOLDER);
+    writeAtomic(agentCredsPath(fixture.mesh, principalOf(member)), credsText(credential), SECRET_FILE, SECRET_FOLDER);
   }
-  const alice = await ground.connect(added[0]);
+  const alice = await fixture.connect(added[0]);
   await joinDurably(alice, channel);
-  const cotal = cotalOf(ground.mesh);
+  const cotal = cotalOf(fixture.mesh);
   onTestFinished(() => cotal.dispose());
   const ask = ['ask', channel, 'well?', '--as', 'alice', '--id', 'q', '--context-id', 'c'];
   expect(await cotal.run(...ask, '--wait', '0')).toMatchObject({ code: 124, stdout: '' });

@@ -1,17 +1,17 @@
 import { describe, expect, it } from 'vitest';
 import type { Agent, Left } from '../../../src/client/client.ts';
 import { railSubjects } from '../../../src/domain/wire/subjects.ts';
-import { groundOfEachTest, joinDurably } from '../../support/agents.ts';
+import { fixtureOfEachTest, joinDurably } from '../../support/agents.ts';
 import { until } from '../../support/until.ts';
 
-const ground = groundOfEachTest();
+const fixture = fixtureOfEachTest();
 const CHANNEL = 'team.general';
 const CLOSED = { code: 'client.closed' };
 
 describe('a client that is closed', () => {
   it('a closed client rejects every call with client.closed, for joined and new channels alike', async () => {
-    await ground.serve();
-    const agent = await ground.connect(await ground.add('bob'));
+    await fixture.serve();
+    const agent = await fixture.connect(await fixture.add('bob'));
     await joinDurably(agent, CHANNEL);
     await agent.close();
     for (const channel of [CHANNEL, 'team.new']) {
@@ -27,11 +27,11 @@ describe('a client that is closed', () => {
 
   it('closing a client rejects its unanswered calls with client.closed', async () => {
     // It hears every question, and answers none.
-    const mute = await ground.mesh.connect('delivery');
+    const mute = await fixture.mesh.connect('delivery');
     let heard = 0;
     mute.subscribe(railSubjects('main', 'delivery'), { callback: () => void heard++ });
     await mute.flush();
-    const agent = await ground.connect(await ground.add('bob'), { timeoutMs: 60_000 });
+    const agent = await fixture.connect(await fixture.add('bob'), { timeoutMs: 60_000 });
     const calls = [
       agent.memberships(),
       agent.pendingCount(),
@@ -51,9 +51,9 @@ describe('a client that is closed', () => {
 
 describe('a leave', () => {
   it('a leave that is called from the onStanding callback is answered by the daemon', async () => {
-    await ground.serve();
+    await fixture.serve();
     const leaving = Promise.withResolvers<Left>();
-    const agent: Agent = await ground.connect(await ground.add('bob'), {
+    const agent: Agent = await fixture.connect(await fixture.add('bob'), {
       onStanding: ({ state }) => {
         if (state === 'durable') leaving.resolve(agent.leave(CHANNEL));
       },

@@ -7,28 +7,28 @@ import { COPY_ENTRY_HEADER, COPY_FRAME_HEADER, encodeCopy } from '../../../src/d
 import { MEMBER_HEADER } from '../../../src/domain/wire/entry.ts';
 import { copySubject, deliveryConsumer, streams } from '../../../src/domain/wire/subjects.ts';
 import type { AddedAgent } from '../../../src/manager/lifecycle.ts';
-import { freezeBroker, groundOfEachTest, joinDurably, readAll, textOf, untilHandedOff } from '../../support/agents.ts';
+import { fixtureOfEachTest, freezeBroker, joinDurably, readAll, textOf, untilHandedOff } from '../../support/agents.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import { until } from '../../support/until.ts';
 
-const ground = groundOfEachTest();
+const fixture = fixtureOfEachTest();
 
 /** Bob joined and went away; Alice posted so many. */
 async function owed(texts: readonly string[]) {
-  await ground.serve();
-  const [alice, bob] = [await ground.add('alice'), await ground.add('bob')];
-  const away = await ground.connect(bob);
+  await fixture.serve();
+  const [alice, bob] = [await fixture.add('alice'), await fixture.add('bob')];
+  const away = await fixture.connect(bob);
   await joinDurably(away, 'team.general');
   await away.close();
-  const sender = await ground.connect(alice);
+  const sender = await fixture.connect(alice);
   for (const text of texts) await sender.post({ channel: 'team.general', text });
-  const back = await ground.connect(bob);
+  const back = await fixture.connect(bob);
   await untilHandedOff(back, texts.length);
   return { bob, sender, back };
 }
 
 async function consumerOf(added: AddedAgent) {
-  const manager = await jetstreamManager(await ground.mesh.connect('manager'), { checkAPI: false });
+  const manager = await jetstreamManager(await fixture.mesh.connect('manager'), { checkAPI: false });
   return manager.consumers.info(streams('main').dlv, deliveryConsumer(added.member));
 }
 
@@ -36,11 +36,11 @@ describe('the inbox', () => {
   it('the client surfaces nothing again that was confirmed just before the broker was killed', async () => {
     const { bob, back } = await owed(['one', 'two', 'three']);
     for await (const post of back.read({ limit: 2 })) await post.confirm();
-    await ground.mesh.killBroker();
-    await ground.mesh.startBroker();
+    await fixture.mesh.killBroker();
+    await fixture.mesh.startBroker();
     const { num_pending } = await until(() => consumerOf(bob), 'the consumer is back');
     expect(num_pending).toBe(1);
-    expect((await readAll(await ground.connect(bob))).map(textOf)).toEqual(['three']);
+    expect((await readAll(await fixture.connect(bob))).map(textOf)).toEqual(['three']);
   });
 
   it('the client surfaces posts that a member missed while offline once, and confirming clears them', async () => {
@@ -56,7 +56,7 @@ describe('the inbox', () => {
   it('the client surfaces unconfirmed posts again at once to the next reader', async () => {
     const { bob, back } = await owed(['one', 'two']);
     for await (const post of back.read({ idleMs: 500 })) expect(textOf(post)).toMatch(/one|two/);
-    const again = await readAll(await ground.connect(bob), { idleMs: 500 });
+    const again = await readAll(await fixture.connect(bob), { idleMs: 500 });
     expect(again.map(textOf).sort()).toEqual(['one', 'two']);
     expect(again.every(({ redelivered }) => redelivered)).toBe(true);
   });
@@ -67,18 +67,18 @@ describe('the inbox', () => {
     for await (const post of back.read()) read.push(post);
     expect(read.map(textOf)).toEqual(['one', 'two']);
     for (const post of read) expect(await post.confirm()).toEqual({ kind: 'confirmed' });
-    expect(await readAll(await ground.connect(bob), { idleMs: 0 })).toEqual([]);
+    expect(await readAll(await fixture.connect(bob), { idleMs: 0 })).toEqual([]);
   });
 
   it('an unconfirmed live post surfaces again in the next read loop of the same client', async () => {
-    await ground.serve();
-    const [alice, bob] = [await ground.add('alice'), await ground.add('bob')];
-    const [sender, here] = [await ground.connect(alice), await ground.connect(bob)];
+    await fixture.serve();
+    const [alice, bob] = [await fixture.add('alice'), await fixture.add('bob')];
+    const [sender, here] = [await fixture.connect(alice), await fixture.connect(bob)];
     await joinDurably(here, 'team.general');
-    await ground.unserve();
+    await fixture.unserve();
     await sender.post({ channel: 'team.general', text: 'one' });
     for await (const post of here.read({ limit: 1, idleMs: 60_000 })) expect(post.source).toBe('live');
-    await ground.serve();
+    await fixture.serve();
     await untilHandedOff(here, 1);
     const again = await readAll(here, { idleMs: 500 });
     expect(again.map(textOf)).toEqual(['one']);
@@ -91,7 +91,7 @@ describe('the inbox', () => {
     expect([first, second].map((post) => post && textOf(post))).toEqual(['one', 'two']);
     const { delivered, num_ack_pending } = await consumerOf(bob);
     expect([delivered.consumer_seq, num_ack_pending]).toEqual([2, 0]);
-    const rest = await readAll(await ground.connect(bob), { idleMs: 0 });
+    const rest = await readAll(await fixture.connect(bob), { idleMs: 0 });
     expect(rest.map(textOf)).toEqual(['three', 'four', 'five']);
     expect(rest.every(({ redelivered }) => !redelivered)).toBe(true);
   });
@@ -106,15 +106,15 @@ describe('the inbox', () => {
     ).rejects.toThrow('the agent broke');
     const abort = new AbortController();
     for await (const _post of back.read({ follow: true, signal: abort.signal })) abort.abort();
-    const read = await readAll(await ground.connect(bob), { idleMs: 0 });
+    const read = await readAll(await fixture.connect(bob), { idleMs: 0 });
     expect(read.map(textOf).sort()).toEqual(['one', 'three', 'two']);
   });
 
   it('the client discards and counts messages that are not valid copies for its member', async () => {
     const { bob, back } = await owed(['genuine']);
     const journal = new TestJournal();
-    const victim = await ground.connect(bob, { journal });
-    const forger = await ground.mesh.connect('delivery');
+    const victim = await fixture.connect(bob, { journal });
+    const forger = await fixture.mesh.connect('delivery');
     const message = {
       id: 'f',
       ts: 1,
@@ -153,12 +153,12 @@ describe('the inbox', () => {
 
   it('confirm() reports a broker that does not answer, and the post does not surface a second time', async () => {
     const { bob } = await owed(['one']);
-    const agent = await ground.connect(bob, { timeoutMs: 2_000 });
+    const agent = await fixture.connect(bob, { timeoutMs: 2_000 });
     const reading = agent.read({ follow: true });
     const surfaced = (await reading.next()).value ?? undefined;
-    await freezeBroker(ground.mesh);
+    await freezeBroker(fixture.mesh);
     const outcome = await surfaced?.confirm();
-    ground.mesh.thaw();
+    fixture.mesh.thaw();
     expect(outcome).toMatchObject({ kind: 'unanswered' });
     await reading.return();
     expect(await readAll(agent, { idleMs: 500 })).toEqual([]);
@@ -179,7 +179,7 @@ describe('the inbox', () => {
       () => seen.includes('before'),
       () => seen,
     );
-    await ground.mesh.restartBroker();
+    await fixture.mesh.restartBroker();
     await until(async () => {
       const { seq } = await sender.post({ channel: 'team.general', text: 'after', id: 'after' });
       return (seq ?? 0) > 0;
@@ -211,13 +211,13 @@ describe('the inbox', () => {
       await back.close();
     }
     expect(seen).toEqual(['one']);
-    const beside = await ground.connect(bob);
+    const beside = await fixture.connect(bob);
     const reading = beside.read({ follow: true });
     expect((await reading.next()).done).toBe(false);
     await beside.close();
     await expect(beside.read().next()).rejects.toMatchObject({ code: 'client.closed' });
     expect(await reading.next()).toMatchObject({ done: true });
-    const rest = await readAll(await ground.connect(bob), { idleMs: 0 });
+    const rest = await readAll(await fixture.connect(bob), { idleMs: 0 });
     expect(rest.map(textOf).sort()).toEqual(['one', 'three', 'two']);
   });
 
@@ -228,16 +228,16 @@ describe('the inbox', () => {
     const confirming = first?.confirm();
     await back.close();
     expect(await confirming).toEqual({ kind: 'confirmed' });
-    expect((await readAll(await ground.connect(bob), { idleMs: 0 })).map(textOf)).toEqual(['two']);
+    expect((await readAll(await fixture.connect(bob), { idleMs: 0 })).map(textOf)).toEqual(['two']);
   });
 
   it('reading and connecting fail with client.no-durable when the agent’s consumer was deleted', async () => {
     const { bob, back } = await owed([]);
-    const manager = await jetstreamManager(await ground.mesh.connect('manager'), { checkAPI: false });
+    const manager = await jetstreamManager(await fixture.mesh.connect('manager'), { checkAPI: false });
     const refused = expect(back.read({ idleMs: 60_000 }).next()).rejects.toMatchObject({ code: 'client.no-durable' });
     await until(async () => (await consumerOf(bob)).num_waiting > 0, 'nobody pulls');
     await manager.consumers.delete(streams('main').dlv, deliveryConsumer(bob.member));
     await refused;
-    await expect(ground.connect(bob)).rejects.toMatchObject({ code: 'client.no-durable' });
+    await expect(fixture.connect(bob)).rejects.toMatchObject({ code: 'client.no-durable' });
   });
 });

@@ -3,10 +3,10 @@ import type { Msg } from '@nats-io/nats-core';
 import { describe, expect, it } from 'vitest';
 import type { MemberRow } from '../../../src/domain/wire/rows.ts';
 import { railSubjects } from '../../../src/domain/wire/subjects.ts';
-import { groundOfEachTest } from '../../support/agents.ts';
+import { fixtureOfEachTest } from '../../support/agents.ts';
 import { until } from '../../support/until.ts';
 
-const ground = groundOfEachTest();
+const fixture = fixtureOfEachTest();
 const CHANNEL = 'team.general';
 
 /**
@@ -26,7 +26,7 @@ class OwnDaemon {
   }
 
   async serve(): Promise<void> {
-    const connection = await ground.mesh.connect('delivery');
+    const connection = await fixture.mesh.connect('delivery');
     connection.subscribe(railSubjects('main', 'delivery'), { callback: (_, message) => void this.#hear(message) });
     await connection.flush();
   }
@@ -70,10 +70,10 @@ class OwnDaemon {
 
 describe('a leave', () => {
   const start = async () => {
-    const bob = await ground.add('bob');
+    const bob = await fixture.add('bob');
     const daemon = new OwnDaemon(bob.member.uid);
     await daemon.serve();
-    return { daemon, agent: await ground.connect(bob) };
+    return { daemon, agent: await fixture.connect(bob) };
   };
   const hasAsked = (daemon: OwnDaemon, op: string) =>
     until(
@@ -100,11 +100,11 @@ describe('a leave', () => {
   it('a leave is not undone by a join that was still to be sent', async () => {
     const { daemon, agent } = await start();
     await agent.join(CHANNEL);
-    await ground.setClass(CHANNEL, 'live');
+    await fixture.setClass(CHANNEL, 'live');
     await until(() => agent.standings()[0]?.state === 'live', 'the class is not noticed');
     const listing = Promise.withResolvers<void>();
     daemon.held = listing.promise;
-    await ground.setClass(CHANNEL, 'durable');
+    await fixture.setClass(CHANNEL, 'durable');
     await hasAsked(daemon, 'listMemberships');
     expect(await agent.leave(CHANNEL)).toEqual({ channel: CHANNEL, left: true, dropped: 0 });
     daemon.held = undefined;

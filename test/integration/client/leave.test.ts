@@ -1,20 +1,20 @@
 import { describe, expect, it } from 'vitest';
 import { buckets, memberRowKey } from '../../../src/domain/wire/subjects.ts';
 import { writeRow } from '../../../src/services/nats/rows/rows.ts';
-import { groundOfEachTest, joinDurably, readAll, textOf, untilHandedOff } from '../../support/agents.ts';
+import { fixtureOfEachTest, joinDurably, readAll, textOf, untilHandedOff } from '../../support/agents.ts';
 
-const ground = groundOfEachTest();
+const fixture = fixtureOfEachTest();
 const CHANNEL = 'team.general';
 
 describe('a leave', () => {
   it('after a leave, the client does not surface a live post that was still waiting for its copy', async () => {
-    await ground.serve();
-    const alice = await ground.connect(await ground.add('alice'));
-    const bob = await ground.connect(await ground.add('bob'), { preferDurableMs: 50 });
+    await fixture.serve();
+    const alice = await fixture.connect(await fixture.add('alice'));
+    const bob = await fixture.connect(await fixture.add('bob'), { preferDurableMs: 50 });
     await joinDurably(bob, CHANNEL);
     await joinDurably(bob, 'team.other');
     // Without a daemon no copy comes, and what is durable stays so.
-    await ground.unserve();
+    await fixture.unserve();
     await alice.post({ channel: CHANNEL, text: 'left' });
     // Bob's connection has it before it has the answer to this.
     await bob.post({ channel: CHANNEL, text: 'own' });
@@ -26,13 +26,13 @@ describe('a leave', () => {
   it.each(['answered', 'unanswered'])(
     'after an %s leave, the client surfaces none of the copies it had prefetched',
     async (how) => {
-      await ground.serve();
-      const [alice, added] = [await ground.connect(await ground.add('alice')), await ground.add('bob')];
-      await joinDurably(await ground.connect(added), CHANNEL);
+      await fixture.serve();
+      const [alice, added] = [await fixture.connect(await fixture.add('alice')), await fixture.add('bob')];
+      await joinDurably(await fixture.connect(added), CHANNEL);
       await Promise.all(Array.from({ length: 40 }, () => alice.post({ channel: CHANNEL, text: 'post' })));
-      const bob = await ground.connect(added);
+      const bob = await fixture.connect(added);
       await untilHandedOff(bob, 40);
-      if (how === 'unanswered') await ground.unserve();
+      if (how === 'unanswered') await fixture.unserve();
       let seen = 0;
       for await (const post of bob.read()) {
         await post.confirm();
@@ -43,15 +43,15 @@ describe('a leave', () => {
   );
 
   it('a leave reports failure, with the reason, when the membership row cannot be read', async () => {
-    await ground.serve();
-    const bob = await ground.add('bob');
-    await joinDurably(await ground.connect(bob), CHANNEL);
-    await ground.unserve();
-    const connection = await ground.mesh.connect('delivery');
-    const row = { connection, bucket: buckets(ground.mesh.space).members, key: memberRowKey(CHANNEL, bob.member) };
+    await fixture.serve();
+    const bob = await fixture.add('bob');
+    await joinDurably(await fixture.connect(bob), CHANNEL);
+    await fixture.unserve();
+    const connection = await fixture.mesh.connect('delivery');
+    const row = { connection, bucket: buckets(fixture.mesh.space).members, key: memberRowKey(CHANNEL, bob.member) };
     await writeRow({ ...row, value: { state: 'nonsense' } });
-    await ground.serve();
-    const again = await ground.connect(bob);
+    await fixture.serve();
+    const again = await fixture.connect(bob);
     expect(await again.leave(CHANNEL)).toEqual({
       channel: CHANNEL,
       left: false,
@@ -61,11 +61,11 @@ describe('a leave', () => {
   });
 
   it('after a leave, the client does not surface backfill that it had already requested', async () => {
-    await ground.serve();
-    const alice = await ground.connect(await ground.add('alice'));
+    await fixture.serve();
+    const alice = await fixture.connect(await fixture.add('alice'));
     for (const text of ['old one', 'old two']) await alice.post({ channel: CHANNEL, text });
     const joined = Promise.withResolvers<void>();
-    const bob = await ground.connect(await ground.add('bob'), {
+    const bob = await fixture.connect(await fixture.add('bob'), {
       onStanding: () => joined.resolve(),
     });
     const joining = bob.join(CHANNEL, { backfill: 10 });

@@ -3,19 +3,19 @@ import { describe, expect, it } from 'vitest';
 import type { Standing } from '../../../src/client/client.ts';
 import { railSubject, replyPrefix } from '../../../src/domain/wire/subjects.ts';
 import { TcpProxy } from '../../../src/torture/proxy.ts';
-import { DEFAULTS, groundOfEachTest, joinDurably, readAll, textOf, untilHandedOff } from '../../support/agents.ts';
+import { DEFAULTS, fixtureOfEachTest, joinDurably, readAll, textOf, untilHandedOff } from '../../support/agents.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import { until } from '../../support/until.ts';
 
-const ground = groundOfEachTest();
+const fixture = fixtureOfEachTest();
 const CHANNEL = 'team.general';
 
 describe('a membership', () => {
   it('a rejoin before the leave was answered starts a new generation of the membership', async () => {
-    await ground.serve();
-    const bob = await ground.add('bob');
-    const proxy = await TcpProxy.to(ground.mesh.url);
-    const agent = await ground.connect(bob, { url: proxy.url, timeoutMs: 2_000 });
+    await fixture.serve();
+    const bob = await fixture.add('bob');
+    const proxy = await TcpProxy.to(fixture.mesh.url);
+    const agent = await fixture.connect(bob, { url: proxy.url, timeoutMs: 2_000 });
     expect(await agent.join(CHANNEL)).toMatchObject({ state: 'durable', generation: 1 });
     proxy.hold('toClient');
     expect(await agent.leave(CHANNEL)).toMatchObject({ left: false });
@@ -34,8 +34,8 @@ describe('a membership', () => {
   it('a join without a daemon is live, reports why, and becomes durable once a daemon starts', async () => {
     const journal = new TestJournal();
     const standings: Standing[] = [];
-    const carol = await ground.add('carol');
-    const agent = await ground.connect(carol, { journal, onStanding: (standing) => standings.push(standing) });
+    const carol = await fixture.add('carol');
+    const agent = await fixture.connect(carol, { journal, onStanding: (standing) => standings.push(standing) });
     const joined = await agent.join(CHANNEL);
     expect(joined).toMatchObject({ channel: CHANNEL, state: 'live' });
     expect(joined.reason).toContain('no delivery daemon answers');
@@ -45,7 +45,7 @@ describe('a membership', () => {
       () => agent.standings(),
     );
     expect(journal.names()).toEqual(['client.plane-not-ready', 'client.unestablished']);
-    await ground.serve();
+    await fixture.serve();
     await until(
       () => agent.standings()[0]?.state === 'durable',
       () => agent.standings(),
@@ -56,8 +56,8 @@ describe('a membership', () => {
 
   it('a joined client receives posts live when no daemon runs', async () => {
     const [alice, bob] = [
-      await ground.connect(await ground.add('alice')),
-      await ground.connect(await ground.add('bob')),
+      await fixture.connect(await fixture.add('alice')),
+      await fixture.connect(await fixture.add('bob')),
     ];
     await bob.join(CHANNEL);
     const posted = await alice.post({ channel: CHANNEL, text: 'live' });
@@ -69,20 +69,20 @@ describe('a membership', () => {
 
   it('a client warns on connect when no daemon is ready, naming its consumer, the space and the cause', async () => {
     const journal = new TestJournal();
-    const bob = await ground.add('bob');
-    await ground.connect(bob, { journal });
+    const bob = await fixture.add('bob');
+    await fixture.connect(bob, { journal });
     expect(journal.lines()).toEqual([
       `! client: no delivery daemon is ready in space main (its lease is missing); posts for dlv_local-bob-${bob.member.uid} arrive once one is. If another plane serves this space, reconnect to that one: it re-binds the durable there`,
     ]);
-    await ground.serve();
+    await fixture.serve();
     const quiet = new TestJournal();
-    await ground.connect(bob, { journal: quiet });
+    await fixture.connect(bob, { journal: quiet });
     expect(quiet.lines()).toEqual([]);
   });
 
   it('a join outside the read grant or with a wildcard is rejected and creates no membership', async () => {
-    await ground.serve();
-    const agent = await ground.connect(await ground.add('bob', { read: ['team.general'] }));
+    await fixture.serve();
+    const agent = await fixture.connect(await fixture.add('bob', { read: ['team.general'] }));
     await expect(agent.join('other')).rejects.toMatchObject({ code: 'join.refused' });
     await expect(agent.join('team.*')).rejects.toMatchObject({ code: 'name.channel.wildcard' });
     expect(agent.standings().map(({ state }) => state)).toEqual(['left']);
@@ -90,10 +90,10 @@ describe('a membership', () => {
   });
 
   it('a connected member sees each post once, as its durable copy', async () => {
-    await ground.serve();
+    await fixture.serve();
     const [alice, bob] = [
-      await ground.connect(await ground.add('alice')),
-      await ground.connect(await ground.add('bob')),
+      await fixture.connect(await fixture.add('alice')),
+      await fixture.connect(await fixture.add('bob')),
     ];
     await joinDurably(bob, CHANNEL);
     for (const text of ['one', 'two', 'three']) await alice.post({ channel: CHANNEL, text });
@@ -108,9 +108,9 @@ describe('a membership', () => {
   });
 
   it('a connected member sees each post without an id once, as its durable copy', async () => {
-    await ground.serve();
-    const alice = await ground.connect(await ground.add('alice'));
-    const bob = await ground.connect(await ground.add('bob'));
+    await fixture.serve();
+    const alice = await fixture.connect(await fixture.add('alice'));
+    const bob = await fixture.connect(await fixture.add('bob'));
     await joinDurably(bob, CHANNEL);
     for (const text of ['a', 'b']) await alice.post({ channel: CHANNEL, text, id: '' });
     await untilHandedOff(bob, 2);
@@ -121,11 +121,11 @@ describe('a membership', () => {
   });
 
   it('a post that is too large for a copy surfaces live, also without an id and with preferDurableMs', async () => {
-    await ground.serve();
-    const stock = await ground.mesh.connect((await ground.add('alice')).credential);
-    const bob = await ground.connect(await ground.add('bob'), { preferDurableMs: 600_000 });
+    await fixture.serve();
+    const stock = await fixture.mesh.connect((await fixture.add('alice')).credential);
+    const bob = await fixture.connect(await fixture.add('bob'), { preferDurableMs: 600_000 });
     await joinDurably(bob, CHANNEL);
-    const [space, from] = [ground.mesh.space, { id: 'local.alice', name: 'alice' }];
+    const [space, from] = [fixture.mesh.space, { id: 'local.alice', name: 'alice' }];
     const text = 'x'.repeat(1_048_576 - 1_500);
     for (const id of ['', 'large']) {
       const post = { id, ts: 1, space, channel: CHANNEL, from, parts: [{ kind: 'text', text }] };
@@ -135,9 +135,9 @@ describe('a membership', () => {
   });
 
   it('with preferDurableMs, the client waits for the copy of a live post and surfaces it with its sequence', async () => {
-    await ground.serve();
-    const alice = await ground.connect(await ground.add('alice'));
-    const bob = await ground.connect(await ground.add('bob'), { preferDurableMs: 30_000 });
+    await fixture.serve();
+    const alice = await fixture.connect(await fixture.add('alice'));
+    const bob = await fixture.connect(await fixture.add('bob'), { preferDurableMs: 30_000 });
     await joinDurably(bob, CHANNEL);
     const reading = readAll(bob, { limit: 1, idleMs: 60_000 });
     const { seq } = await alice.post({ channel: CHANNEL, text: 'one' });
@@ -145,21 +145,21 @@ describe('a membership', () => {
   });
 
   it('a membership is unchanged by a repeated join, also after a join whose answer was lost', async () => {
-    await ground.serve();
-    const [alice, bob] = [await ground.add('alice'), await ground.add('bob')];
-    const raw = await ground.mesh.connect(bob.credential);
+    await fixture.serve();
+    const [alice, bob] = [await fixture.add('alice'), await fixture.add('bob')];
+    const raw = await fixture.mesh.connect(bob.credential);
     const subject = railSubject('main', 'delivery', bob.principal);
     // Nobody waits for this answer: it is lost.
     raw.publish(subject, JSON.stringify({ op: 'durableJoin', args: { channel: CHANNEL } }), {
       reply: `${replyPrefix(subject)}${nuid.next()}`,
     });
     await raw.flush();
-    const agent = await ground.connect(bob);
+    const agent = await fixture.connect(bob);
     await until(
       async () => (await agent.memberships()).some(({ state }) => state === 'active'),
       'the join is not there',
     );
-    const sender = await ground.connect(alice);
+    const sender = await fixture.connect(alice);
     await sender.post({ channel: CHANNEL, text: 'one' });
     const second = await agent.join(CHANNEL);
     const third = await agent.join(CHANNEL);
@@ -171,10 +171,10 @@ describe('a membership', () => {
   });
 
   it('a leave drops pending posts, including those already pulled, and history still has them', async () => {
-    await ground.serve();
+    await fixture.serve();
     const [alice, bob] = [
-      await ground.connect(await ground.add('alice')),
-      await ground.connect(await ground.add('bob')),
+      await fixture.connect(await fixture.add('alice')),
+      await fixture.connect(await fixture.add('bob')),
     ];
     await bob.join(CHANNEL);
     await bob.leave(CHANNEL);
@@ -195,31 +195,31 @@ describe('a membership', () => {
   });
 
   it('a leave closes a membership that an earlier process opened, and reports when there is none', async () => {
-    await ground.serve();
-    const bob = await ground.add('bob');
-    const first = await ground.connect(bob);
+    await fixture.serve();
+    const bob = await fixture.add('bob');
+    const first = await fixture.connect(bob);
     await first.join(CHANNEL);
     await first.close();
-    const second = await ground.connect(bob);
+    const second = await fixture.connect(bob);
     expect(await second.leave(CHANNEL)).toEqual({ channel: CHANNEL, left: true, dropped: 0 });
     expect(await second.memberships()).toMatchObject([{ channel: CHANNEL, state: 'left', generation: 1 }]);
     const nothing = { left: true, already: true, dropped: 0 };
     expect(await second.leave(CHANNEL)).toEqual({ channel: CHANNEL, ...nothing });
-    const third = await ground.connect(bob);
+    const third = await fixture.connect(bob);
     expect(await third.leave(CHANNEL)).toEqual({ channel: CHANNEL, ...nothing });
     expect(await third.leave('team.never')).toEqual({ channel: 'team.never', ...nothing });
   });
 
   it('a leave without a daemon reports failure, and the client completes it once a daemon starts', async () => {
-    await ground.serve();
-    const agent = await ground.connect(await ground.add('bob'));
+    await fixture.serve();
+    const agent = await fixture.connect(await fixture.add('bob'));
     await agent.join(CHANNEL);
-    await ground.unserve();
+    await fixture.unserve();
     const left = await agent.leave(CHANNEL);
     expect(left).toMatchObject({ left: false, dropped: 0 });
     expect(left.reason).toContain('no delivery daemon answers');
     expect(agent.standings()).toMatchObject([{ state: 'leaving' }]);
-    await ground.serve();
+    await fixture.serve();
     await until(
       () => agent.standings()[0]?.state === 'left',
       () => agent.standings(),
@@ -228,13 +228,13 @@ describe('a membership', () => {
   });
 
   it('a reconnecting client does not rejoin a channel that another process left with its identity', async () => {
-    await ground.serve();
-    const bob = await ground.add('bob');
-    const resident = await ground.connect(bob);
+    await fixture.serve();
+    const bob = await fixture.add('bob');
+    const resident = await fixture.connect(bob);
     await resident.join(CHANNEL);
-    const passing = await ground.connect(bob);
+    const passing = await fixture.connect(bob);
     await passing.leave(CHANNEL);
-    await ground.mesh.restartBroker();
+    await fixture.mesh.restartBroker();
     await until(
       () => resident.standings()[0]?.state === 'left',
       () => resident.standings(),
@@ -243,9 +243,9 @@ describe('a membership', () => {
   });
 
   it('join and leave still work after another process with the same identity has left or joined', async () => {
-    await ground.serve();
-    const bob = await ground.add('bob');
-    const [resident, passing] = [await ground.connect(bob), await ground.connect(bob)];
+    await fixture.serve();
+    const bob = await fixture.add('bob');
+    const [resident, passing] = [await fixture.connect(bob), await fixture.connect(bob)];
     await resident.join(CHANNEL);
     await passing.leave(CHANNEL);
     expect(await resident.join(CHANNEL)).toMatchObject({ state: 'durable', generation: 2 });
@@ -256,41 +256,41 @@ describe('a membership', () => {
   });
 
   it('a membership switches between live and durable when the class of its channel changes', async () => {
-    await ground.serve();
-    const agent = await ground.connect(await ground.add('bob'));
-    await ground.setClass(CHANNEL, 'live');
+    await fixture.serve();
+    const agent = await fixture.connect(await fixture.add('bob'));
+    await fixture.setClass(CHANNEL, 'live');
     expect(await agent.join(CHANNEL)).toMatchObject({
       state: 'live',
       reason: expect.stringContaining('channel is live'),
     });
-    await ground.setClass(CHANNEL, 'durable');
+    await fixture.setClass(CHANNEL, 'durable');
     await until(
       () => agent.standings()[0]?.state === 'durable',
       () => agent.standings(),
     );
-    await ground.setClass(CHANNEL, 'live');
+    await fixture.setClass(CHANNEL, 'live');
     await until(
       () => agent.standings()[0]?.state === 'live',
       () => agent.standings(),
     );
-    await ground.setClass(CHANNEL, 'durable');
+    await fixture.setClass(CHANNEL, 'durable');
     await until(
       () => agent.standings()[0]?.state === 'durable',
       () => agent.standings(),
     );
     // The defaults speak for channels without a row of their own.
-    await ground.setClass(DEFAULTS, 'live');
+    await fixture.setClass(DEFAULTS, 'live');
     expect(await agent.join('team.other')).toMatchObject({ state: 'live' });
   });
 
   it('backfilled posts are marked as backfill and are not delivered again as durable copies', async () => {
-    const [alice, bob] = [await ground.add('alice'), await ground.add('bob')];
-    const sender = await ground.connect(alice);
-    await ground.serve();
+    const [alice, bob] = [await fixture.add('alice'), await fixture.add('bob')];
+    const sender = await fixture.connect(alice);
+    await fixture.serve();
     for (const text of ['old one', 'old two']) await sender.post({ channel: CHANNEL, text });
     // Two respawns with the same identity: each has the history again, and can see that it is history.
     for (let respawn = 0; respawn < 2; respawn++) {
-      const agent = await ground.connect(bob);
+      const agent = await fixture.connect(bob);
       await joinDurably(agent, CHANNEL, { backfill: 10 });
       const read = await readAll(agent, { idleMs: 300 });
       expect(read.map((post) => [textOf(post), post.source, post.durable])).toEqual([
@@ -300,7 +300,7 @@ describe('a membership', () => {
       await agent.close();
     }
     await sender.post({ channel: CHANNEL, text: 'new' });
-    const agent = await ground.connect(bob);
+    const agent = await fixture.connect(bob);
     await untilHandedOff(agent, 1);
     const read = await readAll(agent, { idleMs: 0 });
     expect(read.map((post) => [textOf(post), post.source])).toEqual([['new', 'durable']]);

@@ -6,7 +6,7 @@ import type { Agent, AgentOptions } from '../../../src/client/client.ts';
 import { deliveryConsumer, streams } from '../../../src/domain/wire/subjects.ts';
 import {
   connectAsAccount,
-  groundOfEachTest,
+  fixtureOfEachTest,
   joinDurably,
   readAll,
   textOf,
@@ -14,25 +14,25 @@ import {
 } from '../../support/agents.ts';
 import { until } from '../../support/until.ts';
 
-const ground = groundOfEachTest();
+const fixture = fixtureOfEachTest();
 const channel = 'team.general';
 const idleMs = 60_000;
 const numbers = (to: number): string[] => Array.from({ length: to }, (_, n) => String(n + 1));
 
 /** Bob has so many pending posts. `events` are those that his reading has got. */
 async function pending(count: number) {
-  await ground.serve();
-  const [alice, added] = [await ground.connect(await ground.add('alice')), await ground.add('bob')];
+  await fixture.serve();
+  const [alice, added] = [await fixture.connect(await fixture.add('alice')), await fixture.add('bob')];
   const events: string[] = [];
   const inspect = (event: InspectionEvent): void => {
     if (event.type === '@xstate.event') events.push(event.event.type);
   };
-  const connect = (more: Partial<AgentOptions> = {}): Promise<Agent> => ground.connect(added, more);
+  const connect = (more: Partial<AgentOptions> = {}): Promise<Agent> => fixture.connect(added, more);
   const bob = await connect({ inspect });
   await joinDurably(bob, channel);
   for (const text of numbers(count)) await alice.post({ channel, text });
   await untilHandedOff(bob, count);
-  const manager = await jetstreamManager(await connectAsAccount(ground.mesh), { checkAPI: false });
+  const manager = await jetstreamManager(await connectAsAccount(fixture.mesh), { checkAPI: false });
   return { alice, bob, connect, events, manager };
 }
 

@@ -1,14 +1,17 @@
 /** Parked posts, through the library, on a daemon in this process. */
 import { expect, it } from 'vitest';
 import { type Agent, textOf as textIn } from '../../../src/client/client.ts';
-import { groundOfEachTest, joinDurably, readAll, textOf, untilHandedOff } from '../../support/agents.ts';
+import { fixtureOfEachTest, joinDurably, readAll, textOf, untilHandedOff } from '../../support/agents.ts';
 import { until } from '../../support/until.ts';
 
-const ground = groundOfEachTest();
+const fixture = fixtureOfEachTest();
 
 async function start() {
-  const { daemon } = await ground.serve();
-  const [alice, bob] = [await ground.connect(await ground.add('alice')), await ground.connect(await ground.add('bob'))];
+  const { daemon } = await fixture.serve();
+  const [alice, bob] = [
+    await fixture.connect(await fixture.add('alice')),
+    await fixture.connect(await fixture.add('bob')),
+  ];
   await joinDurably(bob, 'team.a');
   const post = (text: string, more = {}) => alice.post({ channel: 'team.a', text, ...more });
   return { daemon, bob, post };
@@ -35,8 +38,8 @@ it('more parked posts than a window holds block nothing, are not pending, and su
   expect(await daemon.exhibit.owed()).toMatchObject({ parked: 260 });
   expect(await daemon.exhibit.ranking('bob')).toMatchObject({ entries: 1, members: [{ pending: 1, parked: 260 }] });
   expect((await bob.peek()).items.map(({ msg }) => textIn(msg))).toEqual(['good']);
-  await ground.unserve();
-  await ground.serve();
+  await fixture.unserve();
+  await fixture.serve();
   expect((await readAll(bob, { limit: 1, idleMs: 30_000 })).map(textOf)).toEqual(['good']);
   expect(new Set((await parkedOf(bob)).map(({ msg }) => textIn(msg))).size).toBe(260);
 });
@@ -67,7 +70,7 @@ it('a parked post surfaces once more when it is retried, and never when it is dr
 
 it('the largest post is parked and retried whole, after its other member has confirmed it', async () => {
   const { daemon, bob, post } = await start();
-  const carol = await ground.connect(await ground.add('carol'));
+  const carol = await fixture.connect(await fixture.add('carol'));
   await joinDurably(carol, 'team.a');
   const text = 'x'.repeat(1_046_700);
   await post(text);
@@ -95,7 +98,7 @@ it('a leave removes and counts the parked posts of its channel, and a later join
 
 it('parking a live post, which has no copy, fails with park.no-copy', async () => {
   const { bob, post } = await start();
-  await ground.setClass('team.live', 'live');
+  await fixture.setClass('team.live', 'live');
   await bob.join('team.live');
   await post('passing', { channel: 'team.live' });
   const { posts } = await bob.take({ waitMs: 30_000 });

@@ -7,8 +7,8 @@ import { credsText } from '../../../src/services/credential.ts';
 import { readRow } from '../../../src/services/nats/rows/rows.ts';
 import {
   connectAsAccount,
+  fixtureOfEachTest,
   freezeBroker,
-  groundOfEachTest,
   readAll,
   textOf,
   untilHandedOff,
@@ -16,22 +16,22 @@ import {
 import { startMesh } from '../../support/mesh.ts';
 import { until } from '../../support/until.ts';
 
-const ground = groundOfEachTest();
+const fixture = fixtureOfEachTest();
 const CHANNEL = 'team.general';
 
 describe('posting', () => {
   it('post() reports the delivery of a post as durable, queued or live', async () => {
-    const alice = await ground.connect(await ground.add('alice'));
+    const alice = await fixture.connect(await fixture.add('alice'));
     expect((await alice.post({ channel: CHANNEL, text: 'no daemon' })).delivery).toBe('queued');
-    await ground.serve();
+    await fixture.serve();
     expect((await alice.post({ channel: CHANNEL, text: 'daemon' })).delivery).toBe('durable');
-    await ground.setClass('team.live', 'live');
+    await fixture.setClass('team.live', 'live');
     expect((await alice.post({ channel: 'team.live', text: 'live' })).delivery).toBe('live');
   });
 
   it('post() refuses a post that leaves no room for the envelope of a copy, unless it needs no copy', async () => {
-    const alice = await ground.connect(await ground.add('alice'));
-    await ground.setClass('team.live', 'live');
+    const alice = await fixture.connect(await fixture.add('alice'));
+    await fixture.setClass('team.live', 'live');
     const text = 'x'.repeat(1_048_576 - 1_500);
     const refusal = { code: 'post.refused', message: expect.stringMatching(/has 1047\d+ bytes.*leaves 10470\d+ for/) };
     await expect(alice.post({ channel: CHANNEL, text })).rejects.toMatchObject(refusal);
@@ -40,7 +40,7 @@ describe('posting', () => {
   });
 
   it('post() reports a repeated id as a duplicate, and never posts without an id', async () => {
-    const alice = await ground.connect(await ground.add('alice'));
+    const alice = await fixture.connect(await fixture.add('alice'));
     const first = await alice.post({ channel: CHANNEL, text: 'one', id: 'same' });
     const again = await alice.post({ channel: CHANNEL, text: 'one', id: 'same' });
     expect([first.duplicate, again]).toEqual([false, { ...first, duplicate: true }]);
@@ -54,16 +54,16 @@ describe('posting', () => {
   });
 
   it('the client keeps the format of its message ids, so that a repeat after an upgrade is recognized', async () => {
-    const added = await ground.add('alice');
-    const { seq } = await (await ground.connect(added)).post({ channel: CHANNEL, text: 'one', id: 'p1' });
-    const delivery = await ground.mesh.connect('delivery');
+    const added = await fixture.add('alice');
+    const { seq } = await (await fixture.connect(added)).post({ channel: CHANNEL, text: 'one', id: 'p1' });
+    const delivery = await fixture.mesh.connect('delivery');
     const stored = await delivery.request('$JS.API.DIRECT.GET.CHAT_main', JSON.stringify({ seq }), { timeout: 30_000 });
     const id = createHmac('sha256', added.credential.pair.seed).update('["local.alice","team.general","p1"]');
     expect(stored.headers?.get('Nats-Msg-Id')).toBe(id.digest('base64url').slice(0, 16));
   });
 
   it('a post that the broker denies fails with post.denied, and nothing is stored', async () => {
-    const alice = await ground.connect(await ground.add('alice', { post: ['team.general'] }));
+    const alice = await fixture.connect(await fixture.add('alice', { post: ['team.general'] }));
     await expect(alice.post({ channel: 'team.other', text: 'x' })).rejects.toMatchObject({
       code: 'post.denied',
       facts: { channel: 'team.other', subject: 'cotal.main.chat.local.alice.team.other' },
@@ -72,7 +72,7 @@ describe('posting', () => {
   });
 
   it('post() rejects a wildcard channel and empty, malformed or oversized content', async () => {
-    const alice = await ground.connect(await ground.add('alice'));
+    const alice = await fixture.connect(await fixture.add('alice'));
     await expect(alice.post({ channel: 'team.*', text: 'x' })).rejects.toMatchObject({ code: 'name.channel.wildcard' });
     await expect(alice.post({ channel: CHANNEL })).rejects.toMatchObject({ code: 'post.malformed' });
     await expect(alice.post({ channel: CHANNEL, text: '' })).rejects.toMatchObject({ code: 'post.malformed' });
@@ -84,21 +84,21 @@ describe('posting', () => {
   });
 
   it('a post that the broker does not answer fails with post.unanswered, and is safe to repeat with its id', async () => {
-    const alice = await ground.connect(await ground.add('alice'), { timeoutMs: 2_000 });
-    await freezeBroker(ground.mesh);
+    const alice = await fixture.connect(await fixture.add('alice'), { timeoutMs: 2_000 });
+    await freezeBroker(fixture.mesh);
     const lost = alice.post({ channel: CHANNEL, text: 'x', id: 'x' });
     await expect(lost).rejects.toMatchObject({ code: 'post.unanswered' });
-    ground.mesh.thaw();
+    fixture.mesh.thaw();
     expect(await alice.post({ channel: CHANNEL, text: 'x', id: 'x' })).toMatchObject({ seq: 1, duplicate: true });
   });
 
   it('a mention on a live channel surfaces once to an agent that was offline', async () => {
-    await ground.setClass('team.live', 'live');
-    const [alice, bob] = [await ground.connect(await ground.add('alice')), await ground.add('Bob')];
+    await fixture.setClass('team.live', 'live');
+    const [alice, bob] = [await fixture.connect(await fixture.add('alice')), await fixture.add('Bob')];
     // A daemon that starts has read every row; one that runs may meet the post before the rows.
-    await ground.serve();
+    await fixture.serve();
     await alice.post({ channel: 'team.live', text: 'hello', mentions: [' BOB ', 'bob'] });
-    const back = await ground.connect(bob);
+    const back = await fixture.connect(bob);
     await untilHandedOff(back, 1);
     const read = await readAll(back, { idleMs: 0 });
     expect(read.map(textOf)).toEqual(['hello']);
@@ -106,8 +106,8 @@ describe('posting', () => {
   });
 
   it('the client does not surface an agent’s own posts', async () => {
-    await ground.serve();
-    const alice = await ground.connect(await ground.add('alice'));
+    await fixture.serve();
+    const alice = await fixture.connect(await fixture.add('alice'));
     await alice.join(CHANNEL);
     await alice.post({ channel: CHANNEL, text: 'mine' });
     expect(await readAll(alice, { idleMs: 300 })).toEqual([]);
@@ -116,10 +116,10 @@ describe('posting', () => {
 
 describe('the client’s requests to the daemon', () => {
   it('the client distinguishes a missing daemon (rail.silent) from a refused request (rail.refused)', async () => {
-    const agent = await ground.connect(await ground.add('bob', { read: ['team.general'] }));
+    const agent = await fixture.connect(await fixture.add('bob', { read: ['team.general'] }));
     await expect(agent.pendingCount()).rejects.toMatchObject({ code: 'rail.silent' });
     await expect(agent.history(CHANNEL)).rejects.toMatchObject({ code: 'rail.silent' });
-    await ground.serve();
+    await fixture.serve();
     await expect(agent.history('secret')).rejects.toMatchObject({
       code: 'rail.refused',
       facts: { code: 'rail.not-readable' },
@@ -131,32 +131,32 @@ describe('the client’s requests to the daemon', () => {
 
 describe('connecting', () => {
   it('a client takes its identity from its credential, and rejects a credential that is not an agent’s', async () => {
-    const bob = await ground.add('bob');
-    const agent = await ground.connect(bob);
+    const bob = await fixture.add('bob');
+    const agent = await fixture.connect(bob);
     expect([agent.space, agent.principal, agent.member]).toEqual(['main', 'local.bob', bob.member]);
-    const manager = credsText(await ground.mesh.credsFor('manager'));
-    await expect(connectAgent({ url: ground.mesh.url, creds: manager })).rejects.toMatchObject({
+    const manager = credsText(await fixture.mesh.credsFor('manager'));
+    await expect(connectAgent({ url: fixture.mesh.url, creds: manager })).rejects.toMatchObject({
       code: 'client.credential',
     });
-    await expect(connectAgent({ url: ground.mesh.url, creds: 'nonsense' })).rejects.toMatchObject({
+    await expect(connectAgent({ url: fixture.mesh.url, creds: 'nonsense' })).rejects.toMatchObject({
       code: 'credential.unreadable',
     });
   });
 
   it('connecting to a stopped broker fails with broker.unreachable and its URL', async () => {
-    const bob = await ground.add('bob');
-    await ground.mesh.stopBroker();
-    await expect(ground.connect(bob)).rejects.toMatchObject({
+    const bob = await fixture.add('bob');
+    await fixture.mesh.stopBroker();
+    await expect(fixture.connect(bob)).rejects.toMatchObject({
       code: 'broker.unreachable',
-      facts: { url: ground.mesh.url },
+      facts: { url: fixture.mesh.url },
     });
-    await ground.mesh.startBroker();
+    await fixture.mesh.startBroker();
   });
 
   it('a client publishes its presence and status, and removes them when it closes', async () => {
-    const bob = await ground.add('bob');
-    const agent = await ground.connect(bob, { presence: { kind: 'agent' } });
-    const looking = await connectAsAccount(ground.mesh);
+    const bob = await fixture.add('bob');
+    const agent = await fixture.connect(bob, { presence: { kind: 'agent' } });
+    const looking = await connectAsAccount(fixture.mesh);
     const row = async () => {
       const read = await readRow({ connection: looking, bucket: buckets('main').presence, key: 'local.bob' });
       return read.kind === 'found' ? readJson(read.data) : read.kind;

@@ -8,24 +8,24 @@ import { memberConsumer } from '../../../src/domain/wire/layout.ts';
 import { buckets } from '../../../src/domain/wire/subjects.ts';
 import { credsText } from '../../../src/services/credential.ts';
 import { writeRow } from '../../../src/services/nats/rows/rows.ts';
-import { groundOfEachTest, joinDurably, readAll, textOf, untilHandedOff } from '../../support/agents.ts';
+import { fixtureOfEachTest, joinDurably, readAll, textOf, untilHandedOff } from '../../support/agents.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import { until } from '../../support/until.ts';
 
-const ground = groundOfEachTest();
+const fixture = fixtureOfEachTest();
 const channel = 'team.general';
 const idleMs = 60_000;
 const texts = (from: number, to: number) => Array.from({ length: to - from + 1 }, (_, n) => String(from + n));
 
 /** Bob has joined with the client `reader`. */
 async function joined({ ackWaitMs = 60_000 } = {}) {
-  await ground.serve();
-  const [alice, bob] = [await ground.connect(await ground.add('alice')), await ground.add('bob')];
-  const { consumers } = await jetstreamManager(await ground.mesh.connect('manager'), { checkAPI: false });
+  await fixture.serve();
+  const [alice, bob] = [await fixture.connect(await fixture.add('alice')), await fixture.add('bob')];
+  const { consumers } = await jetstreamManager(await fixture.mesh.connect('manager'), { checkAPI: false });
   const { stream, config } = memberConsumer('main', bob.member);
   await consumers.update(stream, config.durable_name, { ack_wait: ackWaitMs * 1_000_000 });
   const journal = new TestJournal();
-  const reader = await ground.connect(bob, { journal });
+  const reader = await fixture.connect(bob, { journal });
   await joinDurably(reader, channel);
   const send = async (from: number, to: number) => {
     for (const text of texts(from, to)) await alice.post({ channel, text });
@@ -51,33 +51,33 @@ describe('after a clean close', () => {
     expect((await readAll(reader, { limit: 140, idleMs })).map(textOf)).toEqual(texts(1, 140));
     await reader.close();
     await send(141, 141);
-    expect((await readAll(await ground.connect(bob), { limit: 1, idleMs })).map(textOf)).toEqual(['141']);
+    expect((await readAll(await fixture.connect(bob), { limit: 1, idleMs })).map(textOf)).toEqual(['141']);
   });
 
   it('after a clean close, no post is redelivered that was confirmed live while no daemon ran', async () => {
     const { bob, reader, send } = await joined();
-    await ground.unserve();
+    await fixture.unserve();
     await send(1, 5);
     const live = await readAll(reader, { limit: 3, idleMs });
     expect(live.map((post) => `${textOf(post)} ${post.source}`)).toEqual(['1 live', '2 live', '3 live']);
-    await ground.serve();
+    await fixture.serve();
     await untilHandedOff(reader, 5);
     await reader.close();
-    expect((await readAll(await ground.connect(bob), { idleMs: 0 })).map(textOf)).toEqual(['4', '5']);
+    expect((await readAll(await fixture.connect(bob), { idleMs: 0 })).map(textOf)).toEqual(['4', '5']);
   });
 
   it('a mention on a live channel surfaces in order and is not redelivered after a clean close', async () => {
     const { alice, bob, reader } = await joined();
-    await ground.unserve();
-    await ground.setClass('team.live', 'live');
-    await ground.serve();
+    await fixture.unserve();
+    await fixture.setClass('team.live', 'live');
+    await fixture.serve();
     await reader.join('team.live');
     for (const text of texts(1, 3))
       await alice.post({ channel: 'team.live', text, mentions: text === '2' ? ['bob'] : [] });
     await untilHandedOff(reader, 1);
     expect((await readAll(reader, { limit: 3, idleMs })).map(textOf)).toEqual(texts(1, 3));
     await reader.close();
-    expect(await readAll(await ground.connect(bob), { idleMs: 0 })).toEqual([]);
+    expect(await readAll(await fixture.connect(bob), { idleMs: 0 })).toEqual([]);
   });
 });
 
@@ -93,8 +93,8 @@ describe('a durable channel surfaces in order', () => {
       await send(1, 100);
       await untilHandedOff(reader, 100);
       await reader.close();
-      if (!daemon) await ground.unserve();
-      const back = await ground.connect(bob);
+      if (!daemon) await fixture.unserve();
+      const back = await fixture.connect(bob);
       await back.join(channel, { backfill });
       await send(101, 101);
       expect((await readAll(back, { limit: 101, idleMs })).map(textOf)).toEqual(texts(1, 101));
@@ -103,11 +103,11 @@ describe('a durable channel surfaces in order', () => {
 
   it('posts surface in order when live posts are still queued as the membership becomes durable', async () => {
     const { send } = await joined();
-    await ground.unserve();
-    const carol = await ground.connect(await ground.add('carol'));
+    await fixture.unserve();
+    const carol = await fixture.connect(await fixture.add('carol'));
     await carol.join(channel);
     await send(1, 3);
-    await ground.serve();
+    await fixture.serve();
     await joinDurably(carol, channel);
     await send(4, 6);
     expect((await readAll(carol, { limit: 6, idleMs })).map(textOf)).toEqual(texts(1, 6));
@@ -115,9 +115,9 @@ describe('a durable channel surfaces in order', () => {
 
   it('posts surface in order when the channel becomes live before the client has noticed', async () => {
     const { bob, send } = await joined();
-    const reader = await ground.connect(bob, { watch: { urgentMs: 600_000, calmMs: 600_000 } });
+    const reader = await fixture.connect(bob, { watch: { urgentMs: 600_000, calmMs: 600_000 } });
     await joinDurably(reader, channel);
-    await ground.setClass(channel, 'live');
+    await fixture.setClass(channel, 'live');
     await send(1, 3);
     expect((await readAll(reader, { limit: 3, idleMs })).map(textOf)).toEqual(texts(1, 3));
   });
@@ -135,7 +135,7 @@ describe('while the agent handles a post', () => {
     const next = loopOf(reader);
     for (let n = 1; n < at; n++) await (await next()).confirm();
     await next();
-    const other = await ground.connect(bob);
+    const other = await fixture.connect(bob);
     expect(await other.leave(channel)).toMatchObject({ left: true });
     await send(0, 0);
     await nothingComesTo(other);
@@ -150,8 +150,8 @@ describe('while the agent handles a post', () => {
   it('narrowing a grant discards the backfill that the client has not surfaced yet', async () => {
     const { alice, send } = await joined();
     await send(1, 30);
-    const carol = await ground.add('carol');
-    const reader = await ground.connect(carol);
+    const carol = await fixture.add('carol');
+    const reader = await fixture.connect(carol);
     await joinDurably(reader, 'team.other');
     await joinDurably(reader, channel, { backfill: 30 });
     const next = loopOf(reader);
@@ -163,16 +163,16 @@ describe('while the agent handles a post', () => {
       revision: 2,
       updatedAt: 1,
     };
-    const connection = await ground.mesh.connect('manager');
+    const connection = await fixture.mesh.connect('manager');
     await writeRow({ connection, bucket: buckets('main').acl, key: memberKey(carol.member), value });
-    await nothingComesTo(await ground.connect(carol));
+    await nothingComesTo(await fixture.connect(carol));
     await alice.post({ channel: 'team.other', text: 'other' });
     expect(textOf(await next())).toBe('other');
   });
 
   it('a second reader gets every post except those the first one holds, however many ack waits pass', async () => {
     const { bob, reader, send } = await joined({ ackWaitMs: 2_000 });
-    const second = await ground.connect(bob);
+    const second = await fixture.connect(bob);
     await joinDurably(second, channel);
     await send(1, 10);
     const next = loopOf(reader);
@@ -194,7 +194,7 @@ describe('a handler that throws', () => {
     await send(1, 5);
     const seen: string[] = [];
     while (seen.length < 7) {
-      const agent = await ground.connect(bob);
+      const agent = await fixture.connect(bob);
       for await (const post of agent.read({ follow: true, limit: 7 - seen.length })) {
         seen.push(`${textOf(post)}/${post.attempt}`);
         if (textOf(post) === '2') {
@@ -210,7 +210,7 @@ describe('a handler that throws', () => {
 
   it.each(['durable', 'live'])('retryLater surfaces a %s post again, and not before its delay', async (source) => {
     const { reader, send } = await joined();
-    if (source === 'live') await ground.unserve();
+    if (source === 'live') await fixture.unserve();
     await send(1, 1);
     const next = loopOf(reader);
     const post = await next();
@@ -224,7 +224,7 @@ describe('a handler that throws', () => {
 
 it('a live channel that always has a post waiting does not starve the copies', async () => {
   const { alice, reader, send } = await joined();
-  await ground.setClass('team.live', 'live');
+  await fixture.setClass('team.live', 'live');
   await reader.join('team.live');
   const chat = () => alice.post({ channel: 'team.live', text: 'chat' });
   for (let n = 0; n < 5; n++) await chat();
@@ -238,14 +238,14 @@ it('a live channel that always has a post waiting does not starve the copies', a
 it('a denied acknowledgement is reported with its subject', async () => {
   const { bob, send } = await joined();
   const { claims, pair } = bob.credential;
-  const { account, signing } = ground.mesh.keys;
+  const { account, signing } = fixture.mesh.keys;
   const rights = {
     ...(claims.nats as object),
     pub: { allow: [...(claims.nats.pub?.allow ?? [])], deny: ['$JS.ACK.>'] },
   };
   const jwt = await encodeUser(claims.name, pair, account, rights, { signer: signing });
   const journal = new TestJournal();
-  const next = loopOf(await ground.connect(bob, { creds: credsText({ jwt, pair }), journal }));
+  const next = loopOf(await fixture.connect(bob, { creds: credsText({ jwt, pair }), journal }));
   await send(1, 1);
   expect(await (await next()).confirm()).toEqual({ kind: 'unanswered', why: expect.stringContaining('$JS.ACK.') });
   expect(journal.count('client.ack-denied')).toBe(1);

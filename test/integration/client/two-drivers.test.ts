@@ -1,7 +1,7 @@
 /** A project that has another version of the NATS client gets nats-core twice: ours, and that of the transport. */
 import * as transport from '@nats-io/transport-node';
 import { expect, it, vi } from 'vitest';
-import { groundOfEachTest, joinDurably, readAll, textOf } from '../../support/agents.ts';
+import { fixtureOfEachTest, joinDurably, readAll, textOf } from '../../support/agents.ts';
 
 vi.mock('@nats-io/nats-core', async () => {
   const require = (await import('node:module')).createRequire(import.meta.url);
@@ -13,15 +13,18 @@ vi.mock('@nats-io/nats-core', async () => {
   return { ...second };
 });
 
-const ground = groundOfEachTest();
+const fixture = fixtureOfEachTest();
 const channel = 'team.general';
 
 it('with nats-core installed twice, live posts still surface and errors keep their codes', async () => {
   expect((await import('@nats-io/nats-core')).TimeoutError).not.toBe(transport.TimeoutError);
-  await ground.serve();
-  const [alice, bob] = [await ground.connect(await ground.add('alice')), await ground.connect(await ground.add('bob'))];
+  await fixture.serve();
+  const [alice, bob] = [
+    await fixture.connect(await fixture.add('alice')),
+    await fixture.connect(await fixture.add('bob')),
+  ];
   await joinDurably(bob, channel);
-  await ground.unserve();
+  await fixture.unserve();
   await alice.post({ channel, text: 'live' });
   expect((await readAll(bob, { limit: 1, idleMs: 30_000 })).map(textOf)).toEqual(['live']);
   await expect(bob.pendingCount()).rejects.toMatchObject({ code: 'rail.silent' });

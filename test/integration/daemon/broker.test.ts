@@ -8,7 +8,7 @@ import { startProcess } from '../../support/delivery/daemon.ts';
 import {
   BACKSTOP_MS,
   endsAsGone,
-  type Ground,
+  type Fixture,
   open,
   passed,
   QUICK,
@@ -21,70 +21,70 @@ import { until } from '../../support/until.ts';
 const PAST =
   '✗ delivery: broker connection unavailable past backstop (broker unreachable), exiting (coupled to the broker)';
 
-const process = ({ mesh, proxy, ends }: Ground, env: Record<string, string> = {}) => {
+const process = ({ mesh, proxy, ends }: Fixture, env: Record<string, string> = {}) => {
   const daemon = startProcess({ ...mesh, url: proxy.url }, { env: { ...QUICK, ...env, COTAL_HOME: mesh.root } });
   ends.push(() => daemon.kill());
   return daemon;
 };
 describe.concurrent('a daemon whose broker fails', () => {
   it('the daemon exits with an error when a killed broker stays away past the outage limit', async (context) => {
-    const ground = await open(context);
-    const running = await serving(ground);
+    const fixture = await open(context);
+    const running = await serving(fixture);
     const began = performance.now();
-    await ground.mesh.killBroker();
+    await fixture.mesh.killBroker();
     await endsAsGone(running, context, began);
   });
 
   it('the daemon exits with an error when a stopped broker stays away past the outage limit', async (context) => {
-    const ground = await open(context);
-    const running = await serving(ground);
+    const fixture = await open(context);
+    const running = await serving(fixture);
     const began = performance.now();
-    await ground.mesh.stopBroker();
+    await fixture.mesh.stopBroker();
     await endsAsGone(running, context, began);
   });
 
   it('the daemon resumes without logging an error when a killed broker returns within the outage limit', async (context) => {
-    const ground = await open(context);
-    const bob = await Agent.add(ground.mesh, 'bob');
-    const running = await serving(ground, { ...QUICK, COTAL_DELIVERY_BROKER_GONE_MS: '30000' });
-    await ground.mesh.killBroker();
+    const fixture = await open(context);
+    const bob = await Agent.add(fixture.mesh, 'bob');
+    const running = await serving(fixture, { ...QUICK, COTAL_DELIVERY_BROKER_GONE_MS: '30000' });
+    await fixture.mesh.killBroker();
     await until(
       () => !running.daemon.actor.getSnapshot().hasTag('serving'),
       () => running.state(),
     );
-    await ground.mesh.startBroker();
+    await fixture.mesh.startBroker();
     await running.started();
     context.expect((await bob.asked('pendingCount', {})).pending).toBe(0);
     context.expect(running.journal.lines().filter((line) => line.startsWith('✗'))).toEqual([]);
   });
 
   it('the daemon detects a frozen broker whose socket stays open, and exits after the outage limit', async (context) => {
-    const ground = await open(context);
-    const running = await serving(ground);
-    ground.mesh.freeze();
+    const fixture = await open(context);
+    const running = await serving(fixture);
+    fixture.mesh.freeze();
     await endsAsGone(running, context);
   });
 
   it('the daemon keeps delivering after a broker freeze that is shorter than the outage limit', async (context) => {
-    const ground = await open(context);
-    const [alice, bob] = [await Agent.add(ground.mesh, 'alice'), await Agent.add(ground.mesh, 'bob')];
-    const running = await serving(ground, { ...QUICK, COTAL_DELIVERY_BROKER_GONE_MS: '30000' });
+    const fixture = await open(context);
+    const [alice, bob] = [await Agent.add(fixture.mesh, 'alice'), await Agent.add(fixture.mesh, 'bob')];
+    const running = await serving(fixture, { ...QUICK, COTAL_DELIVERY_BROKER_GONE_MS: '30000' });
     await bob.join('team');
-    ground.mesh.freeze();
+    fixture.mesh.freeze();
     await passed(1_500);
-    ground.mesh.thaw();
+    fixture.mesh.thaw();
     await running.started();
     await alice.post('team', { text: 'after the freeze' });
     context.expect(texts(await bob.read(1, 10_000))).toEqual(['after the freeze']);
   });
 
   it('the daemon writes nothing to a foreign broker at its broker’s address, and exits after the outage limit', async (context) => {
-    const ground = await open(context);
-    const running = await serving(ground);
+    const fixture = await open(context);
+    const running = await serving(fixture);
     const other = await startMesh();
-    ground.ends.push(() => other.dispose());
-    ground.proxy.redirect(other.url);
-    ground.proxy.cut();
+    fixture.ends.push(() => other.dispose());
+    fixture.proxy.redirect(other.url);
+    fixture.proxy.cut();
     await endsAsGone(running, context);
     const inbox = await (await other.connect('delivery')).request(
       `$JS.API.STREAM.INFO.KV_cotal_delivery_${other.space}`,
@@ -93,32 +93,32 @@ describe.concurrent('a daemon whose broker fails', () => {
   });
 
   it('the daemon detects a link that passes no traffic, and exits after the outage limit', async (context) => {
-    const ground = await open(context);
-    const running = await serving(ground);
-    ground.proxy.hold('toBroker', 'toClient');
+    const fixture = await open(context);
+    const running = await serving(fixture);
+    fixture.proxy.hold('toBroker', 'toClient');
     await endsAsGone(running, context);
   });
 
   it('the daemon delivers and discards no entry after the link held back the broker’s replies for a while', async (context) => {
-    const ground = await open(context);
-    const [alice, bob] = [await Agent.add(ground.mesh, 'alice'), await Agent.add(ground.mesh, 'bob')];
-    const running = await serving(ground, { ...QUICK, COTAL_DELIVERY_BROKER_GONE_MS: '30000' });
+    const fixture = await open(context);
+    const [alice, bob] = [await Agent.add(fixture.mesh, 'alice'), await Agent.add(fixture.mesh, 'bob')];
+    const running = await serving(fixture, { ...QUICK, COTAL_DELIVERY_BROKER_GONE_MS: '30000' });
     await bob.join('team');
-    ground.proxy.hold('toClient');
+    fixture.proxy.hold('toClient');
     await alice.post('team', { text: 'meanwhile' });
     await passed(1_500);
-    ground.proxy.release();
+    fixture.proxy.release();
     context.expect(texts(await bob.read(1, 20_000))).toEqual(['meanwhile']);
     context.expect(running.daemon.tally.get('entries.retired')).toBe(0);
     context.expect(running.daemon.tally.get('entries.refused')).toBe(0);
   });
 
   it('with default timeouts, the daemon keeps serving over a link with a round trip of two seconds', async (context) => {
-    const ground = await open(context);
-    const [alice, bob] = [await Agent.add(ground.mesh, 'alice'), await Agent.add(ground.mesh, 'bob')];
-    const running = await serving(ground, {});
+    const fixture = await open(context);
+    const [alice, bob] = [await Agent.add(fixture.mesh, 'alice'), await Agent.add(fixture.mesh, 'bob')];
+    const running = await serving(fixture, {});
     await bob.join('team');
-    ground.proxy.slow(1_000);
+    fixture.proxy.slow(1_000);
     await alice.post('team', { text: 'slowly' });
     context.expect(texts(await bob.read(1, 60_000))).toEqual(['slowly']);
     context.expect(running.daemon.actor.getSnapshot().hasTag('serving')).toBe(true);
@@ -128,11 +128,11 @@ describe.concurrent('a daemon whose broker fails', () => {
 
 describe.concurrent('a daemon whose process is stalled', () => {
   it('a daemon paused past the outage limit survives if its broker is up, also after a cut connection', async (context) => {
-    const ground = await open(context);
-    const bob = await Agent.add(ground.mesh, 'bob');
-    const daemon = process(ground);
+    const fixture = await open(context);
+    const bob = await Agent.add(fixture.mesh, 'bob');
+    const daemon = process(fixture);
     await daemon.serving();
-    ground.proxy.cut();
+    fixture.proxy.cut();
     daemon.process.kill('SIGSTOP');
     await passed(WINDOW_MS + 1_000);
     daemon.process.kill('SIGCONT');
@@ -145,11 +145,11 @@ describe.concurrent('a daemon whose process is stalled', () => {
   });
 
   it('a daemon paused past the backstop timeout while its broker is gone exits 1 and logs why', async (context) => {
-    const ground = await open(context);
+    const fixture = await open(context);
     // The window leaves a busy machine the time to stop it within.
-    const daemon = process(ground, { COTAL_DELIVERY_BROKER_GONE_MS: '5000' });
+    const daemon = process(fixture, { COTAL_DELIVERY_BROKER_GONE_MS: '5000' });
     await daemon.serving();
-    await ground.mesh.killBroker();
+    await fixture.mesh.killBroker();
     await until(
       () => daemon.stderr().includes('the connection to the broker was lost'),
       () => daemon.stderr(),

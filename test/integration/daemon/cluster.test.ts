@@ -24,7 +24,7 @@ it('daemon and agents move to another server when one of three enters lame duck 
 }, async () => {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-lame-'));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  const ground = await TortureMesh.make({
+  const fixture = await TortureMesh.make({
     folder,
     servers: 3,
     durability: 'relaxed',
@@ -32,12 +32,12 @@ it('daemon and agents move to another server when one of three enters lame duck 
     ackWaitMs: 10_000,
     clientsMove: true,
   });
-  onTestFinished(() => ground.dispose());
-  const [lame] = ground.brokers.servers;
+  onTestFinished(() => fixture.dispose());
+  const [lame] = fixture.brokers.servers;
   if (lame === undefined) throw new Error('there is no server');
   const journal = new TestJournal();
-  const creds = await ground.deliveryCreds({ daemon: 'daemon' });
-  const { root } = ground;
+  const creds = await fixture.deliveryCreds({ daemon: 'daemon' });
+  const { root } = fixture;
   const daemon = createDaemon({ space: SPACE, root, server: lame.url, creds, journal, env: LEASE, signals: false });
   const ended = daemon.run();
   onTestFinished(async () => {
@@ -47,7 +47,7 @@ it('daemon and agents move to another server when one of three enters lame duck 
   const serves = () => daemon.actor.getSnapshot().hasTag('serving');
   const said = () => JSON.stringify(journal.told.slice(-8));
   const connected = async (name: string): Promise<Agent> => {
-    const { credential } = await ground.addAgent(name, { read: ['>'], post: ['>'] });
+    const { credential } = await fixture.addAgent(name, { read: ['>'], post: ['>'] });
     const agent = await connectAgent({ url: lame.url, creds: credsText(credential), preferDurableMs: PATIENCE_MS });
     onTestFinished(() => agent.close());
     return agent;

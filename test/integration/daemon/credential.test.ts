@@ -11,7 +11,7 @@ import { planeOf } from '../../../src/services/local/auth-store.ts';
 import { GatedBroker } from '../../../src/services/nats/connection/gated-broker.ts';
 import { askRail } from '../../../src/services/nats/rails/rail-client.ts';
 import { Agent, texts } from '../../support/delivery/agent.ts';
-import { type Ground, open } from '../../support/delivery/outage.ts';
+import { type Fixture, open } from '../../support/delivery/outage.ts';
 import { type Stored, startStored } from '../../support/delivery/stored.ts';
 import { type Mesh, startMesh } from '../../support/mesh.ts';
 import { until } from '../../support/until.ts';
@@ -29,7 +29,7 @@ const EXPIRED = '! delivery: credential expired, awaiting proved renewal';
 /** Long enough to start a daemon with, short enough to wait for its end. */
 const SHORT_S = 9;
 
-async function start({ mesh, proxy, ends }: Ground, credential: Credential, env: Record<string, string> = {}) {
+async function start({ mesh, proxy, ends }: Fixture, credential: Credential, env: Record<string, string> = {}) {
   const running = await startStored(mesh, { credential, server: proxy.url, env: { ...QUICK, ...env } });
   ends.push(() => running.stop());
   await running.started();
@@ -44,7 +44,7 @@ const passed = (credential: Credential, running: Stored) =>
     () => running.state(),
     SHORT_S * 1000 + 5_000,
   );
-const presentedAs = ({ callers }: Ground, credential: Credential) =>
+const presentedAs = ({ callers }: Fixture, credential: Credential) =>
   callers.presented.filter(({ jwt }) => jwt === credential.jwt);
 
 async function reload(mesh: Mesh, args: ArgsOf<'reloadCreds'>, timeoutMs = 10_000) {
@@ -74,28 +74,28 @@ async function forged(mesh: Mesh): Promise<Credential> {
 
 describe.concurrent('a credential that expires', () => {
   it('the daemon logs an expired credential, never presents it again, and resumes with a renewed one', async (test) => {
-    const ground = await open(test);
-    const [alice, bob] = [await Agent.add(ground.mesh, 'alice'), await Agent.add(ground.mesh, 'bob')];
-    const old = await short(ground.mesh);
-    const running = await start(ground, old);
+    const fixture = await open(test);
+    const [alice, bob] = [await Agent.add(fixture.mesh, 'alice'), await Agent.add(fixture.mesh, 'bob')];
+    const old = await short(fixture.mesh);
+    const running = await start(fixture, old);
     await bob.join('team');
     await until(
       () => running.journal.count('credential.expired') === 1,
       () => running.state(),
     );
-    const before = presentedAs(ground, old).length;
-    expect(presentedAs(ground, old).every(({ atMs }) => atMs < endOf(old))).toBe(true);
+    const before = presentedAs(fixture, old).length;
+    expect(presentedAs(fixture, old).every(({ atMs }) => atMs < endOf(old))).toBe(true);
     // The store still has the old one: it is looked at, and nothing is dialled.
     const told = running.journal.count('credential.not-renewed');
     await until(
       () => running.journal.count('credential.not-renewed') >= told + 2,
       () => running.state(),
     );
-    const renewed = await renewalOf(ground.mesh, old);
+    const renewed = await renewalOf(fixture.mesh, old);
     running.keep(renewed);
     await running.serving();
-    expect(presentedAs(ground, old)).toHaveLength(before);
-    expect(presentedAs(ground, renewed).map(({ name }) => name)).toEqual(
+    expect(presentedAs(fixture, old)).toHaveLength(before);
+    expect(presentedAs(fixture, renewed).map(({ name }) => name)).toEqual(
       expect.arrayContaining(['delivery-proof', 'delivery']),
     );
     expect(running.journal.lines().filter((line) => line === EXPIRED)).toHaveLength(1);
@@ -105,29 +105,29 @@ describe.concurrent('a credential that expires', () => {
   });
 
   it('the daemon accepts a credential with a different key after its own has expired', async (test) => {
-    const ground = await open(test);
-    const bob = await Agent.add(ground.mesh, 'bob');
-    const old = await short(ground.mesh);
-    const running = await start(ground, old);
+    const fixture = await open(test);
+    const bob = await Agent.add(fixture.mesh, 'bob');
+    const old = await short(fixture.mesh);
+    const running = await start(fixture, old);
     await until(
       () => running.journal.count('credential.expired') === 1,
       () => running.state(),
     );
-    running.keep(await ground.mesh.credsFor('delivery'));
+    running.keep(await fixture.mesh.credsFor('delivery'));
     await running.serving();
     expect((await bob.asked('pendingCount', {})).pending).toBe(0);
   });
 
   it('the daemon exits 1 and blames its expired credential when no renewal comes, even if the broker is gone', async (test) => {
-    const ground = await open(test);
-    const running = await start(ground, await short(ground.mesh), {
+    const fixture = await open(test);
+    const running = await start(fixture, await short(fixture.mesh), {
       COTAL_DELIVERY_BROKER_GONE_BACKSTOP_MS: '4000',
     });
     await until(
       () => running.journal.count('credential.expired') === 1,
       () => running.state(),
     );
-    await ground.mesh.killBroker();
+    await fixture.mesh.killBroker();
     expect(await running.ended).toMatchObject({ end: 'credential-lapsed', code: 1 });
     const lines = running.journal.lines();
     expect(lines).toContain('✗ delivery: credential expired without renewal');
@@ -135,32 +135,32 @@ describe.concurrent('a credential that expires', () => {
   });
 
   it('the daemon does not present a credential that expired during an outage, and waits for its renewal', async (test) => {
-    const ground = await open(test);
-    const old = await short(ground.mesh);
-    const running = await start(ground, old, { COTAL_DELIVERY_BROKER_GONE_MS: '20000' });
-    await ground.mesh.killBroker();
+    const fixture = await open(test);
+    const old = await short(fixture.mesh);
+    const running = await start(fixture, old, { COTAL_DELIVERY_BROKER_GONE_MS: '20000' });
+    await fixture.mesh.killBroker();
     await passed(old, running);
-    const before = presentedAs(ground, old).length;
-    await ground.mesh.startBroker();
+    const before = presentedAs(fixture, old).length;
+    await fixture.mesh.startBroker();
     await until(
       () => running.journal.count('credential.expired') === 1,
       () => running.state(),
     );
-    running.keep(await renewalOf(ground.mesh, old));
+    running.keep(await renewalOf(fixture.mesh, old));
     await running.serving();
-    expect(presentedAs(ground, old)).toHaveLength(before);
+    expect(presentedAs(fixture, old)).toHaveLength(before);
   });
 
   it('the daemon ends as broker-gone when it adopts a renewed credential but cannot reconnect', async (test) => {
-    const ground = await open(test);
-    const old = await short(ground.mesh);
-    const running = await start(ground, old);
+    const fixture = await open(test);
+    const old = await short(fixture.mesh);
+    const running = await start(fixture, old);
     await until(
       () => running.journal.count('credential.expired') === 1,
       () => running.state(),
     );
-    ground.callers.refuse('delivery');
-    running.keep(await renewalOf(ground.mesh, old));
+    fixture.callers.refuse('delivery');
+    running.keep(await renewalOf(fixture.mesh, old));
     expect(await running.ended).toMatchObject({ end: 'broker-gone', code: 1 });
     expect(
       running.journal
@@ -172,14 +172,14 @@ describe.concurrent('a credential that expires', () => {
 
 describe.concurrent('re-reading the credential at 75 % of its lifetime', () => {
   it('the daemon adopts a renewed credential before the old one expires, and keeps delivering', async (test) => {
-    const ground = await open(test);
-    const [alice, bob] = [await Agent.add(ground.mesh, 'alice'), await Agent.add(ground.mesh, 'bob')];
+    const fixture = await open(test);
+    const [alice, bob] = [await Agent.add(fixture.mesh, 'alice'), await Agent.add(fixture.mesh, 'bob')];
     // Long enough that also a busy machine has the last quarter of it to adopt the renewal in.
     const lifeS = 20;
-    const old = await ground.mesh.credsFor('delivery', { lifeS });
-    const running = await start(ground, old);
+    const old = await fixture.mesh.credsFor('delivery', { lifeS });
+    const running = await start(fixture, old);
     await bob.join('team');
-    const renewed = await renewalOf(ground.mesh, old);
+    const renewed = await renewalOf(fixture.mesh, old);
     running.keep(renewed);
     await until(
       () => running.journal.count('credential.adopted') === 1,
@@ -195,33 +195,33 @@ describe.concurrent('re-reading the credential at 75 % of its lifetime', () => {
   });
 
   it('the daemon logs a credential that was not renewed and re-reads it without opening a connection', async (test) => {
-    const ground = await open(test);
-    const running = await start(ground, await ground.mesh.credsFor('delivery', { lifeS: 14 }), {
+    const fixture = await open(test);
+    const running = await start(fixture, await fixture.mesh.credsFor('delivery', { lifeS: 14 }), {
       COTAL_DELIVERY_CREDENTIAL_RETRY_MS: '20',
       COTAL_DELIVERY_CREDENTIAL_RETRY_LIMIT_MS: '20',
     });
-    const { accepted } = ground.proxy;
+    const { accepted } = fixture.proxy;
     // Without the limit, the credential would expire before the ninth read.
     await until(
       () => running.journal.count('credential.not-renewed') >= 9,
       () => running.state(),
       30_000,
     );
-    expect(ground.proxy.accepted).toBe(accepted);
+    expect(fixture.proxy.accepted).toBe(accepted);
     expect(running.journal.lines()).toContain('! delivery: credential not renewed: it is still the same');
   });
 });
 
 describe('reloadCreds', () => {
   it('reloadCreds adopts the expected credential, answers, reconnects once, and the daemon keeps serving', async (test) => {
-    const ground = await open(test);
-    const bob = await Agent.add(ground.mesh, 'bob');
-    const old = await ground.mesh.credsFor('delivery');
-    const running = await start(ground, old);
-    const renewed = await renewalOf(ground.mesh, old);
+    const fixture = await open(test);
+    const bob = await Agent.add(fixture.mesh, 'bob');
+    const old = await fixture.mesh.credsFor('delivery');
+    const running = await start(fixture, old);
+    const renewed = await renewalOf(fixture.mesh, old);
     running.keep(renewed);
     const fingerprint = fingerprintOf(renewed.jwt);
-    expect(await reload(ground.mesh, { expected: fingerprint })).toEqual({
+    expect(await reload(fixture.mesh, { expected: fingerprint })).toEqual({
       kind: 'answered',
       data: { adopted: true, fingerprint },
     });
@@ -229,13 +229,13 @@ describe('reloadCreds', () => {
       () => running.daemon.actor.getSnapshot().context.connection === 2,
       () => running.state(),
     );
-    expect(presentedAs(ground, renewed).map(({ name }) => name)).toContain('delivery');
+    expect(presentedAs(fixture, renewed).map(({ name }) => name)).toContain('delivery');
     await running.started();
     expect((await bob.asked('pendingCount', {})).pending).toBe(0);
     // Again: it is the one in use.
-    const { accepted } = ground.proxy;
-    expect(await reload(ground.mesh, { expected: fingerprint })).toMatchObject({ data: { adopted: true } });
-    expect(ground.proxy.accepted).toBe(accepted);
+    const { accepted } = fixture.proxy;
+    expect(await reload(fixture.mesh, { expected: fingerprint })).toMatchObject({ data: { adopted: true } });
+    expect(fixture.proxy.accepted).toBe(accepted);
     expect(running.daemon.actor.getSnapshot().context.connection).toBe(2);
   });
 
@@ -264,12 +264,12 @@ describe('reloadCreds', () => {
       },
     ],
   ] as const)('reloadCreds refuses a credential and keeps the connection: %s', async ([, code, make], test) => {
-    const ground = await open(test);
-    const running = await start(ground, await ground.mesh.credsFor('delivery'));
-    const made: { kept: Credential | string | undefined; expected?: string } = await make(ground.mesh);
+    const fixture = await open(test);
+    const running = await start(fixture, await fixture.mesh.credsFor('delivery'));
+    const made: { kept: Credential | string | undefined; expected?: string } = await make(fixture.mesh);
     running.keep(made.kept);
     const expected = made.expected ?? fingerprintOf((made.kept as Credential).jwt);
-    expect(await reload(ground.mesh, { expected })).toMatchObject({ kind: 'refused', code });
+    expect(await reload(fixture.mesh, { expected })).toMatchObject({ kind: 'refused', code });
     expect(running.journal.count('credential.adopted')).toBe(0);
     expect(running.journal.count('daemon.quiesced')).toBe(0);
     expect(running.daemon.actor.getSnapshot().context.connection).toBe(1);
@@ -277,7 +277,7 @@ describe('reloadCreds', () => {
   });
 
   it('reloadCreds is refused until the daemon has finished starting', async (test) => {
-    const ground = await open(test);
+    const fixture = await open(test);
     let bind: (() => void) | undefined;
     const { api } = GatedBroker.prototype;
     const held = vi.spyOn(GatedBroker.prototype, 'api').mockImplementation(async function (
@@ -292,17 +292,17 @@ describe('reloadCreds', () => {
         });
       return api.call(this, subject, body, schema) as never;
     });
-    const old = await ground.mesh.credsFor('delivery');
-    const running = await startStored(ground.mesh, { credential: old, server: ground.proxy.url, env: QUICK });
-    ground.ends.push(() => running.stop());
+    const old = await fixture.mesh.credsFor('delivery');
+    const running = await startStored(fixture.mesh, { credential: old, server: fixture.proxy.url, env: QUICK });
+    fixture.ends.push(() => running.stop());
     await running.serving();
-    const renewed = await renewalOf(ground.mesh, old);
+    const renewed = await renewalOf(fixture.mesh, old);
     running.keep(renewed);
     const expected = fingerprintOf(renewed.jwt);
-    const refused = await reload(ground.mesh, { expected });
+    const refused = await reload(fixture.mesh, { expected });
     expect(refused).toMatchObject({ kind: 'refused', code: 'reload.starting' });
     expect(JSON.stringify(refused)).toContain('has not finished starting');
-    expect(presentedAs(ground, renewed)).toEqual([]);
+    expect(presentedAs(fixture, renewed)).toEqual([]);
     (
       await until(
         () => bind,
@@ -311,27 +311,27 @@ describe('reloadCreds', () => {
     )();
     held.mockRestore();
     await running.started();
-    expect(await reload(ground.mesh, { expected })).toMatchObject({ data: { adopted: true } });
+    expect(await reload(fixture.mesh, { expected })).toMatchObject({ data: { adopted: true } });
   });
 
   it('reloadCreds is refused before the caller times out when the secret store hangs, and works afterwards', async (test) => {
-    const ground = await open(test);
-    const running = await start(ground, await ground.mesh.credsFor('delivery'), {
+    const fixture = await open(test);
+    const running = await start(fixture, await fixture.mesh.credsFor('delivery'), {
       COTAL_DELIVERY_CREDENTIAL_FLIGHT_MS: '2500',
     });
     running.hang();
     const both = await Promise.all([
-      reload(ground.mesh, { expected: 'a'.repeat(64) }),
-      reload(ground.mesh, { expected: 'b'.repeat(64) }),
+      reload(fixture.mesh, { expected: 'a'.repeat(64) }),
+      reload(fixture.mesh, { expected: 'b'.repeat(64) }),
     ]);
     expect(both).toMatchObject([
       { kind: 'refused', code: 'reload.unusable' },
       { kind: 'refused', code: 'reload.unusable' },
     ]);
     running.unhang();
-    const renewed = await ground.mesh.credsFor('delivery');
+    const renewed = await fixture.mesh.credsFor('delivery');
     running.keep(renewed);
-    expect(await reload(ground.mesh, { expected: fingerprintOf(renewed.jwt) })).toMatchObject({
+    expect(await reload(fixture.mesh, { expected: fingerprintOf(renewed.jwt) })).toMatchObject({
       data: { adopted: true },
     });
   });
@@ -350,21 +350,21 @@ describe('a daemon’s start with a bad credential', () => {
   ] as const)(
     'a daemon with a credential %s fails to start, says why, and leaves no connection',
     async ([, make, message, dials], test) => {
-      const ground = await open(test);
-      const running = await startStored(ground.mesh, {
-        credential: await make(ground.mesh),
-        server: ground.proxy.url,
+      const fixture = await open(test);
+      const running = await startStored(fixture.mesh, {
+        credential: await make(fixture.mesh),
+        server: fixture.proxy.url,
         env: QUICK,
       });
       const end = await running.ended;
       expect(end).toMatchObject({ end: 'refused', code: 1 });
       expect(end.message).toContain(message);
-      expect(ground.proxy.accepted).toBe(dials);
+      expect(fixture.proxy.accepted).toBe(dials);
       await until(
-        () => ground.proxy.open === 0,
-        () => `${ground.proxy.open} connections are left`,
+        () => fixture.proxy.open === 0,
+        () => `${fixture.proxy.open} connections are left`,
       );
-      expect(end.message).not.toContain(credsText(await ground.mesh.credsFor('delivery')).slice(0, 40));
+      expect(end.message).not.toContain(credsText(await fixture.mesh.credsFor('delivery')).slice(0, 40));
     },
   );
 });

@@ -6,13 +6,13 @@ import { updateSpace } from '../../../src/launcher/update-space.ts';
 import { createDaemon } from '../../../src/main.ts';
 import { deleteRow, readRow, writeRow } from '../../../src/services/nats/rows/rows.ts';
 import { compareStore } from '../../../src/services/nats/streams/provision.ts';
-import { connectAsAccount, groundOfEachTest } from '../../support/agents.ts';
+import { connectAsAccount, fixtureOfEachTest } from '../../support/agents.ts';
 import { Agent } from '../../support/delivery/agent.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import { countIn } from '../../support/delivery/store.ts';
 import { until } from '../../support/until.ts';
 
-const ground = groundOfEachTest({ quota: 5 });
+const fixture = fixtureOfEachTest({ quota: 5 });
 const bucket = buckets('main').delivery;
 const OLD_ROW = {
   holder: 'local.delivery',
@@ -25,7 +25,7 @@ const OLD_ROW = {
 };
 
 async function released() {
-  const { mesh } = ground;
+  const { mesh } = fixture;
   const connection = await connectAsAccount(mesh);
   const { streams } = await jetstreamManager(connection, { checkAPI: false });
   await streams.update(bucketStream(bucket), {
@@ -68,13 +68,13 @@ it('the store format is not upgraded while an old daemon holds the lease, and af
   expect((await deleteRow(lease)).kind).toBe('stored');
   expect(await upgrade()).toEqual(['up.format-raised']);
   expect((await writeRow({ ...lease, value: OLD_ROW })).kind).not.toBe('stored');
-  await ground.serve();
+  await fixture.serve();
   expect((await readRow(lease)).kind).toBe('found');
 });
 
 it('the daemon stores shared post bodies only after the format upgrade, and keeps serving through it', async () => {
   const { connection, upgrade, alice, bob, carol, pending } = await released();
-  const { journal } = await ground.serve({ COTAL_DELIVERY_LEASE_RENEW_MS: '100' });
+  const { journal } = await fixture.serve({ COTAL_DELIVERY_LEASE_RENEW_MS: '100' });
   for (const member of [bob, carol]) await member.join('logs');
   const bodiesAfterPost = async () => {
     await alice.post('logs', { text: 'x'.repeat(5_000) });
@@ -93,19 +93,19 @@ it('the daemon stores shared post bodies only after the format upgrade, and keep
 it('after a store upgrade the quota applies only to later posts, and exactly, also within one round', async () => {
   const { upgrade, alice, bob, pending } = await released();
   const post = (count: number) => Promise.all(Array.from({ length: count }, () => alice.post('logs')));
-  await ground.serve();
+  await fixture.serve();
   await bob.join('logs');
   await post(7);
   await pending(7);
-  await ground.unserve();
+  await fixture.unserve();
   await post(2);
   expect(await upgrade()).toContain('up.quota-applies');
-  await ground.serve();
+  await fixture.serve();
   await bob.read(9);
   await pending(0);
-  await ground.unserve();
+  await fixture.unserve();
   const seqs = await post(20);
-  await ground.serve();
+  await fixture.serve();
   const told = await alice.asked('postRecipients', { channel: 'logs', seq: Math.max(...seqs) });
   expect(told).toMatchObject({ count: 0, overQuota: 1 });
   await until(
@@ -116,9 +116,9 @@ it('after a store upgrade the quota applies only to later posts, and exactly, al
 });
 
 it('a waiting standby daemon exits 1 when the store gets the format of a later release', async () => {
-  const { mesh } = ground;
+  const { mesh } = fixture;
   const { streams } = await jetstreamManager(await connectAsAccount(mesh), { checkAPI: false });
-  await ground.serve();
+  await fixture.serve();
   const journal = new TestJournal();
   const env = { COTAL_DELIVERY_STANDBY_PROBE_MS: '20' };
   const standby = createDaemon({

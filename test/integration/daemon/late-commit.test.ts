@@ -12,7 +12,7 @@ import { connectOnce } from '../../../src/services/nats/connection/connect.ts';
 import { GatedBroker } from '../../../src/services/nats/connection/gated-broker.ts';
 import { isEmpty, readBacklog } from '../../../src/torture/backlog.ts';
 import { SPACE, TortureMesh } from '../../../src/torture/mesh.ts';
-import { json, message } from '../../contract/ground.ts';
+import { json, message } from '../../contract/fixture.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import { until } from '../../support/until.ts';
 
@@ -24,28 +24,28 @@ it('the daemon delivers posts that a new cluster leader commits although their s
 }, async () => {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-late-'));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  const ground = await TortureMesh.make({
+  const fixture = await TortureMesh.make({
     folder,
     servers: 3,
     durability: 'strict',
     leaseTtlMs: 30_000,
     ackWaitMs: 4_000,
   });
-  onTestFinished(() => ground.dispose());
+  onTestFinished(() => fixture.dispose());
   const [alice, bob] = [
-    await ground.addAgent('alice', { read: [], post: ['>'] }),
-    await ground.addAgent('bob', { read: ['>'], post: [] }),
+    await fixture.addAgent('alice', { read: [], post: ['>'] }),
+    await fixture.addAgent('bob', { read: ['>'], post: [] }),
   ];
-  const connection = await ground.connect('everything');
+  const connection = await fixture.connect('everything');
   const api = await jetstreamManager(connection, { checkAPI: false });
   const chat = () => api.streams.info(streams(SPACE).chat);
-  const leaderOfChat = async () => ground.brokers.find(`${(await chat()).cluster?.leader}`.replace('-', '.'));
+  const leaderOfChat = async () => fixture.brokers.find(`${(await chat()).cluster?.leader}`.replace('-', '.'));
 
   const journal = new TestJournal();
   const said = () => journal.told.slice(-8);
-  const creds = await ground.deliveryCreds({ daemon: 'daemon' });
+  const creds = await fixture.deliveryCreds({ daemon: 'daemon' });
   const { url } = await until(leaderOfChat, 'CHAT has a leader', PATIENCE_MS);
-  const daemon = createDaemon({ space: SPACE, root: ground.root, server: url, creds, journal, signals: false });
+  const daemon = createDaemon({ space: SPACE, root: fixture.root, server: url, creds, journal, signals: false });
   const ended = daemon.run();
   onTestFinished(async () => {
     if (daemon.exhibit.alive()) daemon.stop();
@@ -57,7 +57,7 @@ it('the daemon delivers posts that a new cluster leader commits although their s
   await joining.close();
 
   const leader = await until(leaderOfChat, 'CHAT has a leader', PATIENCE_MS);
-  const followers = ground.brokers.servers.filter((server) => server !== leader);
+  const followers = fixture.brokers.servers.filter((server) => server !== leader);
   const sender = await connectOnce({ url: leader.url, name: 'alice', credential: alice.credential });
   onTestFinished(() => sender.close());
   await Promise.all(followers.map((server) => server.kill()));

@@ -20,15 +20,15 @@ it('a subscriber scan is incomplete while a cluster server is frozen, and comple
 }, async () => {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-silent-'));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  const ground = await TortureMesh.make({
+  const fixture = await TortureMesh.make({
     ...{ folder, servers: 3, durability: 'relaxed', leaseTtlMs: 10_000, ackWaitMs: 10_000 },
     clientsMove: true,
   });
-  onTestFinished(() => ground.dispose());
-  const [asked, , silent] = ground.brokers.servers;
+  onTestFinished(() => fixture.dispose());
+  const [asked, , silent] = fixture.brokers.servers;
   if (asked === undefined || silent === undefined) throw new Error('there are no servers');
-  const credential = readCreds(readFileSync(credsPath(ground.root, SPACE, 'observer'), 'utf8'), 'observer.creds');
-  const { credential: agent } = await ground.addAgent('alice', { read: ['>'], post: ['>'] });
+  const credential = readCreds(readFileSync(credsPath(fixture.root, SPACE, 'observer'), 'utf8'), 'observer.creds');
+  const { credential: agent } = await fixture.addAgent('alice', { read: ['>'], post: ['>'] });
   const account = accountOf(agent.claims);
   let last: SubscribersRead | undefined;
   /** Over a connection of its own, as every look is. */

@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, describe } from 'vitest';
 import { keepsEveryContract } from '../../contract/contracts.ts';
-import { type NatsGround, natsGround } from './nats-ground.ts';
+import { type NatsFixture, natsFixture } from './nats-fixture.ts';
 
 describe('the port contracts on a real NATS broker', () => {
-  let ground: NatsGround;
+  let fixture: NatsFixture;
   beforeAll(async () => {
-    ground = await natsGround();
+    fixture = await natsFixture();
   });
-  afterAll(() => ground?.dispose());
-  keepsEveryContract(() => ground);
+  afterAll(() => fixture?.dispose());
+  keepsEveryContract(() => fixture);
 });

@@ -1,12 +1,12 @@
 /** Large posts for members that are away: what the store holds, and what each kind of client gets when it comes back. */
 import { expect, it } from 'vitest';
 import { streams } from '../../../src/domain/wire/subjects.ts';
-import { connectAsAccount, groundOfEachTest, joinDurably, readAll, textOf } from '../../support/agents.ts';
+import { connectAsAccount, fixtureOfEachTest, joinDurably, readAll, textOf } from '../../support/agents.ts';
 import { Agent as StockAgent } from '../../support/delivery/agent.ts';
 import { countIn, owedTo } from '../../support/delivery/store.ts';
 import { until } from '../../support/until.ts';
 
-const ground = groundOfEachTest();
+const fixture = fixtureOfEachTest();
 const CHANNEL = 'team.logs';
 /** Three of these fit into the bound. */
 const textFor = (n: number) => `${n} `.padEnd(300_000, 'x');
@@ -16,16 +16,16 @@ const numberOf = (text: unknown) =>
 
 /** Bob and Carol joined with our client and went away; then Alice posted so many. */
 async function away(posts: number) {
-  await ground.serve();
-  const { mesh } = ground;
+  await fixture.serve();
+  const { mesh } = fixture;
   const [bob, carol] = [await StockAgent.add(mesh, 'bob'), await StockAgent.add(mesh, 'carol')];
-  const connect = (agent: StockAgent) => ground.connect(agent as never);
+  const connect = (agent: StockAgent) => fixture.connect(agent as never);
   for (const agent of [bob, carol]) {
     const client = await connect(agent);
     await joinDurably(client, CHANNEL);
     await client.close();
   }
-  const alice = await ground.connect(await ground.add('alice'));
+  const alice = await fixture.connect(await fixture.add('alice'));
   const post = async (which: number[]) => {
     for (const n of which) await alice.post({ channel: CHANNEL, text: textFor(n) });
   };
@@ -39,8 +39,8 @@ async function away(posts: number) {
       () => owedTo(mesh, store, member),
     );
   const restart = async () => {
-    await ground.unserve();
-    await ground.serve();
+    await fixture.unserve();
+    await fixture.serve();
   };
   await post(numbers(posts));
   for (const agent of [bob, carol]) await has(agent, posts, 3);
@@ -115,7 +115,7 @@ it('a leave frees an absent member’s copy limit for the posts of another chann
   const { bob, connect, has } = await away(4);
   const back = await connect(bob);
   await joinDurably(back, 'team.other');
-  await (await ground.connect(await ground.add('dave'))).post({ channel: 'team.other', text: textFor(0) });
+  await (await fixture.connect(await fixture.add('dave'))).post({ channel: 'team.other', text: textFor(0) });
   await has(bob, 5, 3);
   await back.leave(CHANNEL);
   await has(bob, 1, 1);

@@ -3,10 +3,10 @@ import { type Agent, textOf } from '../../../src/client/client.ts';
 import { memberKey } from '../../../src/domain/names.ts';
 import { buckets } from '../../../src/domain/wire/subjects.ts';
 import { writeRow } from '../../../src/services/nats/rows/rows.ts';
-import { groundOfEachTest, joinDurably, untilHandedOff } from '../../support/agents.ts';
+import { fixtureOfEachTest, joinDurably, untilHandedOff } from '../../support/agents.ts';
 import { until } from '../../support/until.ts';
 
-const ground = groundOfEachTest();
+const fixture = fixtureOfEachTest();
 
 /** The first word of each pending post, page by page. */
 async function pagesOf(agent: Agent): Promise<string[][]> {
@@ -20,9 +20,9 @@ async function pagesOf(agent: Agent): Promise<string[][]> {
 }
 
 it('peek returns pages that fit a reply, and only posts that the current grant allows', async () => {
-  await ground.serve();
-  const alice = await ground.connect(await ground.add('alice'));
-  const bob = await ground.connect(await ground.add('bob'));
+  await fixture.serve();
+  const alice = await fixture.connect(await fixture.add('alice'));
+  const bob = await fixture.connect(await fixture.add('bob'));
   for (const channel of ['team.a', 'team.b']) await joinDurably(bob, channel);
   for (const name of ['A', 'B', 'C']) await alice.post({ channel: 'team.a', text: `${name} ${'x'.repeat(400_000)}` });
   // The rest of the window. The entry behind it is judged by nobody until there is room.
@@ -40,7 +40,7 @@ it('peek returns pages that fit a reply, and only posts that the current grant a
     revision: 2,
     updatedAt: 1,
   };
-  const connection = await ground.mesh.connect('manager');
+  const connection = await fixture.mesh.connect('manager');
   await writeRow({ connection, bucket: buckets('main').acl, key: memberKey(bob.member), value });
   expect((await pagesOf(bob)).flat()).toEqual(pages.flat().slice(0, -1));
   expect(await alice.peek()).toEqual({ items: [], after: 0, more: false });
@@ -48,9 +48,9 @@ it('peek returns pages that fit a reply, and only posts that the current grant a
 });
 
 it('peek fills its pages with pending posts, skipping those confirmed behind a postponed one', async () => {
-  await ground.serve();
-  const alice = await ground.connect(await ground.add('alice'));
-  const bob = await ground.connect(await ground.add('bob'));
+  await fixture.serve();
+  const alice = await fixture.connect(await fixture.add('alice'));
+  const bob = await fixture.connect(await fixture.add('bob'));
   await joinDurably(bob, 'team.a');
   for (let n = 1; n <= 30; n++) await alice.post({ channel: 'team.a', text: `${n}` });
   await untilHandedOff(bob, 30);

@@ -16,7 +16,7 @@ export const QUICK = {
 };
 const GONE = '✗ delivery: broker connection unavailable (broker unreachable), exiting (coupled to the broker)';
 
-export interface Ground {
+export interface Fixture {
   readonly mesh: Mesh;
   readonly proxy: TcpProxy;
   /** Who came through the proxy. */
@@ -26,7 +26,7 @@ export interface Ground {
 }
 
 /** A mesh and a proxy to its broker; both are gone when the test is. */
-export async function open({ onTestFinished }: TestContext): Promise<Ground> {
+export async function open({ onTestFinished }: TestContext): Promise<Fixture> {
   const ends: (() => unknown)[] = [];
   onTestFinished(async () => {
     for (const end of ends.reverse()) await end();
@@ -40,7 +40,7 @@ export async function open({ onTestFinished }: TestContext): Promise<Ground> {
 }
 
 /** A daemon that serves through the proxy. */
-export async function serving({ mesh, proxy, ends }: Ground, env: Record<string, string> = QUICK): Promise<Stored> {
+export async function serving({ mesh, proxy, ends }: Fixture, env: Record<string, string> = QUICK): Promise<Stored> {
   const running = await startStored(mesh, { credential: await mesh.credsFor('delivery'), server: proxy.url, env });
   ends.push(() => running.stop());
   await running.started();

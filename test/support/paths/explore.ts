@@ -16,7 +16,7 @@ export interface Spot {
 }
 
 /** What a walk goes over. */
-interface Ground {
+interface Fixture {
   readonly bench: Bench;
   readonly samples: AnySamples;
   readonly anatomy: Anatomy;
@@ -46,7 +46,7 @@ export interface Beginning {
   readonly step: Step<never>;
 }
 
-export interface Exploration extends Ground {
+export interface Exploration extends Fixture {
   readonly shots: readonly Shot[];
   /** The first step of each run. */
   readonly beginnings: readonly Beginning[];
@@ -59,7 +59,7 @@ export interface Exploration extends Ground {
 
 const defaultLimit = 200_000;
 
-export function spotOf({ anatomy, samples, bench }: Ground, snapshot: AnyMachineSnapshot): Spot {
+export function spotOf({ anatomy, samples, bench }: Fixture, snapshot: AnyMachineSnapshot): Spot {
   const invoked = new Set(anatomy.invokes.map(({ id }) => id));
   const history = Object.fromEntries(
     Object.entries(snapshot.historyValue).map(([id, nodes]) => [
@@ -90,7 +90,7 @@ interface Taken {
 export type Witness = (step: Step<never>) => void;
 
 /** The machine as @xstate/graph walks over it: its own transition function, each step calculated once and kept. */
-function walkable({ bench, anatomy }: Ground, input: string, witness: Witness) {
+function walkable({ bench, anatomy }: Fixture, input: string, witness: Witness) {
   const known = new WeakMap<AnyMachineSnapshot, Map<AnyEventObject, Taken>>();
   const take = (before: AnyMachineSnapshot, event: AnyEventObject): Taken => {
     const from = known.get(before) ?? new Map<AnyEventObject, Taken>();
@@ -133,7 +133,7 @@ function keep<Key, Value>(known: Map<Key, Value>, key: Key, make: () => Value): 
 export function explore(machine: AnyStateMachine, samples: AnySamples, witness: Witness = () => {}): Exploration {
   const bench = benchOf(machine, samples.peers ?? []);
   const anatomy = anatomyOf(bench.machine);
-  const ground: Ground = { bench, samples, anatomy };
+  const fixture: Fixture = { bench, samples, anatomy };
   const shots = shotsOf(anatomy, samples);
   const byEvent = new Map(shots.map((shot) => [shot.event, shot]));
   const shotOf = (event: AnyEventObject): Shot => {
@@ -142,7 +142,7 @@ export function explore(machine: AnyStateMachine, samples: AnySamples, witness: 
     return shot;
   };
   const known = new Map<AnyMachineSnapshot, Spot>();
-  const spot = (snapshot: AnyMachineSnapshot) => keep(known, snapshot, () => spotOf(ground, snapshot));
+  const spot = (snapshot: AnyMachineSnapshot) => keep(known, snapshot, () => spotOf(fixture, snapshot));
   const spots = new Map<string, Spot>();
   const edges: Edge[] = [];
   const beginnings: Beginning[] = [];
@@ -153,7 +153,7 @@ export function explore(machine: AnyStateMachine, samples: AnySamples, witness: 
     const first = stepOf<never>(anatomy, input, move);
     witness(first);
     beginnings.push({ input, spot: spot(move.after), move, step: first });
-    const { logic, take } = walkable(ground, input, witness);
+    const { logic, take } = walkable(fixture, input, witness);
     const walked = walk(logic, {
       fromState: move.after,
       events: shots.map(({ event }) => event),
@@ -179,7 +179,7 @@ export function explore(machine: AnyStateMachine, samples: AnySamples, witness: 
       });
     }
   }
-  return { ...ground, shots, beginnings, spots: [...spots.values()], edges, routes, limitHit };
+  return { ...fixture, shots, beginnings, spots: [...spots.values()], edges, routes, limitHit };
 }
 
 export const routeKey = (input: string, { key }: Spot): string => `${input} ${key}`;

@@ -8,7 +8,7 @@ const message = (subject: string): Outgoing => ({ subject, data: new Uint8Array(
 const silent = { kind: 'silent', why: 'timeout' } as const;
 
 /** A stream with sequences, and a network that may keep what is sent. */
-function ground() {
+function fixture() {
   const stored: string[] = [];
   const kept: (() => void)[] = [];
   let seq = 0;
@@ -60,7 +60,7 @@ function ground() {
 const silentOne: BatchOutcome = { kind: 'unanswered', why: 'timeout' };
 
 it('the write fence writes only one barrier for consecutive writes', async () => {
-  const { fence, stored } = ground();
+  const { fence, stored } = fixture();
   expect(await fence.batch([message('a'), message('b')])).toMatchObject({ kind: 'stored', lastSeq: 18 });
   expect(await fence.each([message('c'), message('d')])).toEqual([
     { kind: 'stored', seq: 19 },
@@ -75,7 +75,7 @@ it.each([
   ['batch', (fence: WriteFence) => fence.batch([message('late'), message('later')])],
   ['messages', (fence: WriteFence) => fence.each([message('late'), message('later')])],
 ])('the write fence keeps out late writes (%s) that arrive after the next barrier', async (_what, send) => {
-  const { fence, stored, keep, pass, release } = ground();
+  const { fence, stored, keep, pass, release } = fixture();
   await fence.batch([message('a')]);
   keep();
   expect(await send(fence)).toEqual(silent);
@@ -87,7 +87,7 @@ it.each([
 });
 
 it('a late write that reaches the broker before the write fence’s next barrier is stored', async () => {
-  const { fence, stored, keep, release } = ground();
+  const { fence, stored, keep, release } = fixture();
   await fence.barrier();
   keep();
   await fence.batch([message('late')]);
@@ -97,7 +97,7 @@ it('a late write that reaches the broker before the write fence’s next barrier
 });
 
 it('the write fence reports a silent broker for every write while its barrier is unanswered', async () => {
-  const { fence, keep } = ground();
+  const { fence, keep } = fixture();
   keep();
   expect(await fence.barrier()).toEqual(silent);
   expect(await fence.batch([message('a')])).toEqual(silent);
@@ -105,7 +105,7 @@ it('the write fence reports a silent broker for every write while its barrier is
 });
 
 it('the write fence reports a denied barrier as a denial of each write', async () => {
-  const { fence, refusals } = ground();
+  const { fence, refusals } = fixture();
   const denied = { kind: 'denied', subject: 'barrier', operation: 'publish' } as const;
   refusals.push(denied, denied, denied);
   expect(await fence.batch([message('a')])).toEqual(denied);
@@ -114,7 +114,7 @@ it('the write fence reports a denied barrier as a denial of each write', async (
 });
 
 it('the write fence writes a new barrier and retries after somebody else wrote to the stream', async () => {
-  const { fence, stored, steer } = ground();
+  const { fence, stored, steer } = fixture();
   await fence.batch([message('a')]);
   steer();
   expect(await fence.batch([message('b')])).toMatchObject({ kind: 'stored' });
@@ -125,7 +125,7 @@ it('the write fence writes a new barrier and retries after somebody else wrote t
 });
 
 it('the write fence writes unfenced after three conflicts in a row, so that nobody can block it', async () => {
-  const { fence, refusals } = ground();
+  const { fence, refusals } = fixture();
   const conflict = { kind: 'conflict' } as const;
   // A turn is of sixteen messages, of which the first one decides.
   const turn = Array.from({ length: 16 }, (_, n) => ({ kind: 'stored', seq: n + 1 }) as const);
@@ -136,7 +136,7 @@ it('the write fence writes unfenced after three conflicts in a row, so that nobo
 });
 
 it('the write fence stores the other messages when the broker refuses one of them', async () => {
-  const { fence, refusals, stored } = ground();
+  const { fence, refusals, stored } = fixture();
   await fence.barrier();
   refusals.push({ kind: 'refused', code: 10_054, message: 'too large' });
   expect(await fence.each(['a', 'b', 'c'].map(message))).toMatchObject([
@@ -148,12 +148,12 @@ it('the write fence stores the other messages when the broker refuses one of the
 });
 
 it('the write fence throws on more parallel messages than its barrier has sequences', async () => {
-  const { fence } = ground();
+  const { fence } = fixture();
   await expect(fence.each(Array.from({ length: 17 }, () => message('a')))).rejects.toThrow('17 messages side by side');
 });
 
 it('the write fence does not resend a conflicting message if another one beside it was unanswered', async () => {
-  const { fence, stored, refusals } = ground();
+  const { fence, stored, refusals } = fixture();
   await fence.barrier();
   const unanswered = { kind: 'unanswered', why: 'timeout' } as const;
   refusals.push(unanswered, { kind: 'conflict' });

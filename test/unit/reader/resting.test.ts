@@ -22,24 +22,24 @@ const next = { channel: 'ops', seq: 99, id: 'p99' };
 
 /** Ann has this many copies that she did not confirm, and her lane rests. */
 async function away(copies: number, of: { window?: number } = {}) {
-  const ground = bench(of);
-  ground.grant(ann);
-  const serving = await ground.period();
+  const fixture = bench(of);
+  fixture.grant(ann);
+  const serving = await fixture.period();
   let posts = 0;
   const arrive = () =>
-    serving.entryWriter.store([ground.entry(ann, { channel: 'ops', seq: ++posts, id: `p${posts}` })]);
+    serving.entryWriter.store([fixture.entry(ann, { channel: 'ops', seq: ++posts, id: `p${posts}` })]);
   for (let i = 0; i < copies; i++) await arrive();
   await recovered(serving);
   await handOff(serving);
   serving.laneStates.rest(key);
-  const looks = [vi.spyOn(ground.broker.inbox, 'page'), vi.spyOn(ground.broker.dlv, 'page')];
+  const looks = [vi.spyOn(fixture.broker.inbox, 'page'), vi.spyOn(fixture.broker.dlv, 'page')];
   /** Messages that were read since the last time this was asked. */
   const read = () => {
     const count = looks.flatMap(({ mock }) => mock.results).reduce((sum, { value }) => sum + value.kept.length, 0);
     for (const look of looks) look.mockClear();
     return count;
   };
-  return { ...ground, serving, arrive, read };
+  return { ...fixture, serving, arrive, read };
 }
 
 async function recovered(serving: ServingPeriod) {
@@ -141,21 +141,21 @@ it('idle lanes remember their state only up to a shared limit of copies', () => 
   expect(laneStates.resume('b')?.awaiting.size).toBe(5);
 });
 
-it.each<[why: string, happen: (ground: Awaited<ReturnType<typeof away>>) => unknown, read: number]>([
+it.each<[why: string, happen: (fixture: Awaited<ReturnType<typeof away>>) => unknown, read: number]>([
   ['something else was stored before it', ({ broker, arrive }) => [broker.inbox.publish(FOREIGN), arrive()], 1],
   ['its sequence is unknown', ({ serving, entry }) => serving.entryWriter.storeEach([entry(ann, next)]), 1],
 ])('a resumed lane reads a new entry from the store when %s', async (_why, happen, messages) => {
-  const ground = await away(3);
-  await Promise.all([happen(ground)].flat());
-  await recovered(ground.serving);
-  await handOff(ground.serving);
-  expect(ground.read()).toBe(messages);
+  const fixture = await away(3);
+  await Promise.all([happen(fixture)].flat());
+  await recovered(fixture.serving);
+  await handOff(fixture.serving);
+  expect(fixture.read()).toBe(messages);
 });
 
 /** A lane with a full window of four rested, while this many posts came; then she confirms two. */
 async function drained(posts: number) {
-  const ground = await away(4, { window: 4 });
-  const { serving, arrive, broker, read } = ground;
+  const fixture = await away(4, { window: 4 });
+  const { serving, arrive, broker, read } = fixture;
   for (let i = 0; i < posts; i++) await arrive();
   const copies = () => broker.dlv.page({ filter: '>', after: 0, limit: 100 }).kept.map(({ seq }) => seq);
   const confirm = (count: number) => {
@@ -167,7 +167,7 @@ async function drained(posts: number) {
   confirm(2);
   await recovered(serving);
   read();
-  return { ...ground, confirm };
+  return { ...fixture, confirm };
 }
 
 it('a lane whose window was full reads the entries that arrived meanwhile by sequence, without a search', async () => {

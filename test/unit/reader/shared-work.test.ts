@@ -11,14 +11,14 @@ const [ann = '', bob = ''] = keys;
 
 /** Three members have one copy each, and their lanes have ended. */
 async function upToDate(of: Parameters<typeof bench>[0] = {}) {
-  const ground = bench(of);
-  for (const member of members) ground.grant(member);
-  const serving = await ground.period();
+  const fixture = bench(of);
+  for (const member of members) fixture.grant(member);
+  const serving = await fixture.period();
   const { lanes, laneStates, sharedLane, entryWriter } = serving;
   let seq = 0;
   const store = () => {
     seq++;
-    return entryWriter.store(members.map((member) => ground.entry(member, { channel: 'ops', seq, id: `p${seq}` })));
+    return entryWriter.store(members.map((member) => fixture.entry(member, { channel: 'ops', seq, id: `p${seq}` })));
   };
   await store();
   for (const key of keys) {
@@ -39,12 +39,12 @@ async function upToDate(of: Parameters<typeof bench>[0] = {}) {
   };
   const confirm = (key: string) => {
     for (const copySeq of [...(laneStates.known(key)?.awaiting.keys() ?? [])]) {
-      ground.broker.dlv.remove(copySeq);
+      fixture.broker.dlv.remove(copySeq);
       lanes.settled({ key, copySeq, how: 'confirmed' });
     }
     return sharedLane.take('copies.confirmed', [key]);
   };
-  return { ...ground, ...serving, post, finish, step, counted, confirm };
+  return { ...fixture, ...serving, post, finish, step, counted, confirm };
 }
 
 it('the shared lane hands off a post and removes its confirmed entry without starting a lane', async () => {

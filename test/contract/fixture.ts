@@ -1,6 +1,6 @@
 /**
  * What a contract stands on: ports over some broker, and the world beside the daemon. The suites of this folder run over
- * every ground there is: memory (`memory.test.ts`) and a real nats-server (`test/integration/nats/contract.test.ts`).
+ * every fixture there is: memory (`memory.test.ts`) and a real nats-server (`test/integration/nats/contract.test.ts`).
  */
 
 import { type Member, memberKey } from '../../src/domain/names.ts';
@@ -34,7 +34,7 @@ export interface Taken {
   readonly data: Uint8Array;
 }
 
-export interface Ground {
+export interface Fixture {
   readonly space: string;
   readonly journal: MemoryJournal;
   readonly tally: Tally;

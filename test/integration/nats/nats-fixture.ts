@@ -1,4 +1,4 @@
-/** A real nats-server as a ground of the contracts. */
+/** A real nats-server as a fixture of the contracts. */
 import { jetstream, jetstreamManager } from '@nats-io/jetstream';
 import { createInbox, headers, type NatsConnection } from '@nats-io/nats-core';
 import { inboxPrefix } from '../../../src/domain/auth/permissions.ts';
@@ -22,7 +22,7 @@ import { GatedBroker } from '../../../src/services/nats/connection/gated-broker.
 import { natsDeliveryPorts } from '../../../src/services/nats/delivery-ports.ts';
 import { natsLeaseRows } from '../../../src/services/nats/rows/lease-rows.ts';
 import { Tally } from '../../../src/services/tally.ts';
-import type { Ground, Ports } from '../../contract/ground.ts';
+import type { Fixture, Ports } from '../../contract/fixture.ts';
 import { passOver } from '../../support/delivery/store.ts';
 import { MemoryJournal } from '../../support/memory/journal.ts';
 import { type Mesh, startMesh } from '../../support/mesh.ts';
@@ -34,12 +34,12 @@ const SHORT_MS = 150;
 /** An answer of a rail that must not come has come by then. */
 const RAIL_MS = 5_000;
 
-export interface NatsGround extends Ground {
+export interface NatsFixture extends Fixture {
   readonly mesh: Mesh;
   dispose(): Promise<void>;
 }
 
-export async function natsGround(): Promise<NatsGround> {
+export async function natsFixture(): Promise<NatsFixture> {
   const space = 'main';
   const history = 200;
   const leaseTtlMs = 4_000;

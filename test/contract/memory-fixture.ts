@@ -1,4 +1,4 @@
-/** The memory broker as a ground. */
+/** The memory broker as a fixture. */
 import { type Member, memberKey } from '../../src/domain/names.ts';
 import { buckets, chatSubject, keySubject, railSubject } from '../../src/domain/wire/subjects.ts';
 import { Tally } from '../../src/services/tally.ts';
@@ -10,7 +10,7 @@ import { MemoryJournal } from '../support/memory/journal.ts';
 import { memoryLeaseRows } from '../support/memory/lease-rows.ts';
 import { encodeRow } from '../support/memory/rows.ts';
 import { Wire } from '../support/memory/wire.ts';
-import type { Ground, Ports, Trouble } from './ground.ts';
+import type { Fixture, Ports, Trouble } from './fixture.ts';
 
 /** Where a store is not there, its API says so; everything else is simply not answered. */
 const API = [
@@ -28,7 +28,7 @@ const API = [
   'copies.removeForeign',
 ];
 
-export function memoryGround(): Ground {
+export function memoryFixture(): Fixture {
   const space = 'main';
   const history = 200;
   const leaseTtlMs = 1_000;
@@ -60,7 +60,7 @@ export function memoryGround(): Ground {
     delivery: broker.lease,
   };
   const seqOf = (outcome: { kind: string; seq?: number }) => outcome.seq ?? 0;
-  const ground: Ground = {
+  const fixture: Fixture = {
     space,
     history,
     leaseTtlMs,
@@ -74,7 +74,7 @@ export function memoryGround(): Ground {
       const member: Member = { owner: 'local', actor, uid: actor.padEnd(26, 'u') };
       broker.deliveries.add(member);
       const row = { name: actor, allowSubscribe: allow, issuedAllowSubscribe: allow, revision: 1, updatedAt: 1 };
-      await ground.putRow({ bucket: 'acl', key: memberKey(member), row });
+      await fixture.putRow({ bucket: 'acl', key: memberKey(member), row });
       return member;
     },
     post: async ({ from, channel, data }) =>
@@ -112,5 +112,5 @@ export function memoryGround(): Ground {
     },
     elapse: async (ms) => clock.advance(ms),
   };
-  return ground;
+  return fixture;
 }
