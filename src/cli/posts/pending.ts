@@ -1,5 +1,5 @@
 /**
- * `cotal pending`: shows how many posts are pending for each agent. Without a daemon, or while it cannot copy posts,
+ * `cotal pending`: shows how many posts are pending for each agent. Without a daemon, or while it cannot fan out posts,
  * the number is unknown, which is not the same as zero.
  */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -27,7 +27,9 @@ export const define: Define = (command, frame) => {
         );
         return 1;
       }
-      const rows = read.members.map(({ member, ...owed }) => {
+      // The store still has entries of a busy member that has confirmed them all.
+      const listed = read.members.filter((owed) => principal !== undefined || hasAny(owed));
+      const rows = listed.map(({ member, ...owed }) => {
         const uid = member.slice(member.lastIndexOf('.') + 1);
         const owner = member.slice(0, member.lastIndexOf('.'));
         return {
@@ -42,6 +44,9 @@ export const define: Define = (command, frame) => {
   );
   examples(command, 'cotal pending', 'cotal pending bob --json');
 };
+
+const hasAny = ({ pending, givenUp, parked, shortfall }: Owed): boolean =>
+  pending + givenUp + (parked ?? 0) > 0 || shortfall !== undefined;
 
 type Read = { kind: 'read'; members: Owed[] } | { kind: 'unknown'; reason: string };
 
@@ -72,7 +77,7 @@ function textOf({
   blocked,
   parked,
 }: Omit<Owed, 'member'>): string {
-  const waiting = pending === handedOff ? '' : `, ${pending - handedOff} of them not handed off yet`;
+  const waiting = pending <= handedOff ? '' : `, ${pending - handedOff} of them not handed off yet`;
   const age = oldestAgeMs === null ? '' : `, the oldest for ${Math.round(oldestAgeMs / 1000)} s`;
   const given = givenUp === 0 ? '' : `; ${givenUp} kept until its permissions can be found`;
   const short = shortfall === undefined ? '' : `; ${shortfall.count} missed, because its quota was reached`;

@@ -136,7 +136,7 @@ export class ServingPeriod {
         'entries.arrived',
         members.filter((key) => !laneStates.isFull(key, setting.window)),
       );
-    const settled = (member: string) => this.laneStates.known(member)?.settled.length ?? 0;
+    const settled = (member: string) => this.laneStates.known(member)?.settledCount ?? 0;
     const grantsIndexed = async () => (await this.#watch?.caughtUp()) ?? NOT_FOLLOWED;
     this.#invalid = new InvalidPosts(setting);
     this.fanout = new FanoutWork(
@@ -157,7 +157,8 @@ export class ServingPeriod {
       const lane = this.laneStates.known(member);
       return lane?.heldBackBytes === undefined ? undefined : lane.awaiting.size;
     };
-    this.survey = new Survey({ ...shared, isRunning, passedOver, review, bodies, boundedAt });
+    const collected = (member: string) => (this.laneStates.known(member)?.isBusy === true ? settled(member) : 0);
+    this.survey = new Survey({ ...shared, isRunning, passedOver, review, bodies, boundedAt, collected });
     this.memberships = new MembershipWork({
       ...shared,
       entryWriter: this.entryWriter,

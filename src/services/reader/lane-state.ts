@@ -39,6 +39,8 @@ export class LaneState {
   refused: HeldCopy[] = [];
   /** INBOX sequences of settled entries, which have to be removed. */
   settled: number[] = [];
+  /** How many settled entries have left that list for a removal that is not answered yet. */
+  removing = 0;
   /** Confirmations that the lane's machine has not counted yet. */
   unreported = 0;
   /** When the machine was last told of some, and how often since the member's last pause. */
@@ -91,6 +93,11 @@ export class LaneState {
   /** Whether the lane has handed off all that it can, of what the writer has stored. */
   get isDrained(): boolean {
     return this.upcoming.isComplete && this.upcoming.size === 0 && !this.isChoosing && this.batch === NO_BATCH;
+  }
+
+  /** How many entries of the store only wait for their removal. */
+  get settledCount(): number {
+    return this.settled.length + this.removing;
   }
 
   /** Whether the member keeps up with a busy channel. Its settled entries are then collected although no copy is out. */

@@ -43,13 +43,17 @@ export async function removeSettled(
   function singly(seqs: number[]) {
     return seqs.length === 0 ? [] : [{ seqs, remove: () => entries.remove({ seqs }) }];
   }
+  lane.removing += lane.settled.length;
   lane.settled = [];
   for (const [i, { seqs, remove }] of steps.entries()) {
     const outcome = await remove();
     if (outcome.kind !== 'removed') {
-      lane.settled = [...steps.slice(i).flatMap((step) => step.seqs), ...lane.settled];
+      const left = steps.slice(i).flatMap((step) => step.seqs);
+      lane.removing -= left.length;
+      lane.settled = [...left, ...lane.settled];
       return outcome.kind === 'silent' ? 'silent' : 'failed';
     }
+    lane.removing -= seqs.length;
     owed.add(key, -seqs.length);
     tally.add('entries.settled', '', seqs.length);
   }

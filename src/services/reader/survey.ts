@@ -21,6 +21,8 @@ export interface SurveyPorts {
   readonly isRunning: (member: string) => boolean;
   /** How many copies the member has, if its lane holds further ones back for their size. */
   readonly boundedAt: (member: string) => number | undefined;
+  /** How many of a busy member's entries are settled, and wait to be removed together. */
+  readonly collected: (member: string) => number;
   readonly bodies: Pick<BodyCollector, 'survey'>;
   /** The member's consumer has passed over copies: the member's lane has to check them. */
   readonly passedOver: (member: string) => void;
@@ -69,7 +71,7 @@ export class Survey {
       const [entriesNow, copiesNow] = [owed.counts.get(key) ?? 0, held.counts.get(key) ?? 0];
       const counts = `${entriesNow}/${copiesNow}`;
       const isFull = (copiesNow >= window || copiesNow === this.#ports.boundedAt(key)) && entriesNow > copiesNow;
-      const isBehind = entriesNow !== copiesNow && !isFull;
+      const isBehind = entriesNow - this.#ports.collected(key) !== copiesNow && !isFull;
       if (isBehind) behind.add(key);
       const isKnown = this.#reportedCounts.get(key) === counts;
       const isSelected = all || (isBehind && this.#behind.has(key) && !isKnown);

@@ -1,9 +1,11 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { numbers } from '../../../src/domain/daemon/numbers.ts';
 import { memberKey } from '../../../src/domain/names.ts';
+import { buckets, chatSubject, keySubject, memberRowKey } from '../../../src/domain/wire/subjects.ts';
 import { watchConfirmations } from '../../../src/services/reader/bind-confirmations.ts';
 import { owedTo } from '../../../src/services/reader/owed-answers.ts';
-import { bench, memberNamed } from '../../support/period.ts';
+import { encodeRow } from '../../support/memory/rows.ts';
+import { bench, memberNamed, SPACE } from '../../support/period.ts';
 
 const members = ['ann', 'bob', 'cat'].map(memberNamed);
 const keys = members.map(memberKey);
@@ -160,4 +162,31 @@ it('the confirmed entries of a busy member are not pending while they are collec
   sharedLane.take('copies.confirmed', [bob]);
   void sharedLane.remove(1);
   expect(await owed()).toMatchObject({ pending: 1, handedOff: 1 });
+});
+
+it('confirmed entries do not count for the quota while they are being removed', async () => {
+  const { post, step, confirm, ports, sharedLane, fanout, broker } = await upToDate({ quota: 2 });
+  await post();
+  await step();
+  confirm(bob);
+  vi.spyOn(ports.entries, 'purge').mockReturnValue(new Promise(() => {}));
+  void sharedLane.remove(1);
+  const row = { channel: 'ops', owner: 'local.bob', lifecycleUid: members[1].uid, state: 'active', joinCursor: 0 };
+  broker.members.publish({
+    subject: keySubject(buckets(SPACE).members, memberRowKey('ops', members[1])),
+    data: encodeRow({ ...row, generation: 1, writerIdentity: 'w', updatedAt: 1 }),
+  });
+  await fanout.open();
+  const heard = new Promise((resolve) => fanout.subscribe({ waiting: resolve, lost: () => {} }));
+  broker.chat.publish({ subject: chatSubject(SPACE, 'local.ann', 'ops'), data: bench().post('local.ann', 'ops', 'x') });
+  await heard;
+  expect(await fanout.route()).toMatchObject({ posts: 1, entries: 1 });
+});
+
+it('the survey does not take the collected entries of a busy member for entries without a copy', async () => {
+  const { keepUp, survey } = await busy();
+  for (const collected of [1, 2]) {
+    expect(await keepUp()).toBe(collected);
+    expect(await survey.make({ all: false })).toEqual({ type: 'survey.made', members: [] });
+  }
 });
