@@ -124,7 +124,7 @@ export const supervision: readonly Program[] = [
       each('rail-wait', 'grant', 'tells the daemon of a changed grant'),
     ],
   },
-  { name: 'a command, while no manager serves', roots: [retirement, gateRepair, railWait].map(alone) },
+  { name: 'a command, on a cluster or while no manager serves', roots: [retirement, gateRepair, railWait].map(alone) },
   {
     name: 'cotal up',
     roots: [

@@ -16,9 +16,9 @@ export interface TestNode {
   kill(): Promise<void>;
   signal(signal: NodeJS.Signals): void;
 }
-type Place = Pick<TestNode, 'name' | 'url' | 'folder'>;
+type NodeFolder = Pick<TestNode, 'name' | 'url' | 'folder'>;
 
-export function nodeAt(node: Place): TestNode {
+export function nodeAt(node: NodeFolder): TestNode {
   let child: ChildProcess;
   return {
     ...node,
@@ -39,7 +39,7 @@ export async function startNodes(station: Workstation, words: readonly string[] 
   const addresses = (await freeNodePorts(count)).flatMap((port) => ['--node', `127.0.0.1:${port}`]);
   const init = await station.run(['cluster', 'init', ...addresses, '--out', 'nodes', '--json', ...words]);
   if (init.code !== 0) throw new Error(init.stdout + init.stderr);
-  const nodes = init.json<{ nodes: Place[] }>().nodes.map(nodeAt);
+  const nodes = init.json<{ nodes: NodeFolder[] }>().nodes.map(nodeAt);
   await Promise.all(nodes.map((node) => node.start()));
   return nodes;
 }

@@ -34,6 +34,7 @@ function endedMachines(history, moment, chosen) {
     if (machine === undefined || ended > moment || above === undefined) return false;
     return history.lives(above, moment) || opened.has(parent);
   });
+  ended.sort((a, b) => a.ended - b.ended);
   return [...Map.groupBy(ended, ({ parent }) => parent).values()].flatMap((group) =>
     group.filter(({ session }, n) => n >= group.length - MOST_ENDED || opened.has(session)),
   );

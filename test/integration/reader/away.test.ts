@@ -55,7 +55,7 @@ async function away(posts: number) {
   };
 }
 
-it('a returning member reads its whole backlog at once, its copies are limited again, and no body is left', async () => {
+it('a returning member gets all its large posts in one read, and the store keeps none after all have left', async () => {
   const { bob, carol, connect, post, has, restart, inInbox } = await away(40);
   expect(await inInbox('cotal.main.dinbox.=body')).toBe(40);
   await restart();

@@ -133,7 +133,7 @@ export const samples = samplesOf(readingMachine, {
     },
     {
       clause: 'I4',
-      says: 'it pulls again once the copies are returned or sorted, and after a pause',
+      says: 'it pulls again once fetched copies are back at the broker or put in order, and after a pause',
       when: (step) => (isAfterOrdering(step) && step.heard('copies.settled')) || step.elapsed === 'pullAgain',
       holds: ({ after }) => after.is(pulling) || 'it is stuck',
     },

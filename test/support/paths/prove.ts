@@ -41,7 +41,7 @@ export function provesPaths(name: string, samples: AnySamples): void {
       known = undefined;
     });
 
-    it(`${subject} is explored within the step limit, and its clamp hides nothing that a guard reads`, () => {
+    it(`${subject} can be explored completely, without merging states that its guards tell apart`, () => {
       expect(told([...unfinished(explored()), ...hidden(explored())])).toBe('');
     });
     it(`${subject} has a test sample for every event, invoke and timer, and no stale sample`, () => {
@@ -67,7 +67,7 @@ export function provesPaths(name: string, samples: AnySamples): void {
         expect(told(broken(explored(), promise))).toBe('');
       });
     }
-    it(`${subject} behaves as a running actor as its calculated transitions predict`, () => {
+    it(`${subject} takes the same transitions as a running actor as in the exploration`, () => {
       const all = explored();
       expect(told(routesOver(all).flatMap((route) => differences(all, route)))).toBe('');
     });

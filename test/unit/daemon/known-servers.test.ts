@@ -10,26 +10,28 @@ const urls = (count: number) => Array.from({ length: count }, (_, n) => `10.0.0.
 const here = { address: '10.0.0.1:4222', serverId: 'A' };
 
 describe('the servers that must answer a connection scan', () => {
-  it.each([
-    ['no server is known yet', undefined, [], [heard('A')], undefined],
-    ['a single server advertises no address', [], [], [heard('A')], undefined],
-    ['a server answers for each address', urls(2), [], [heard('A'), heard('B')], undefined],
-    ['more servers answer than there are addresses', urls(1), [], [heard('A'), heard('B')], undefined],
-    ['an address is advertised twice', [...urls(1), ...urls(1)], [], [heard('A')], undefined],
-    ['one of the addresses is silent', urls(3), [], [heard('A'), heard('B')], 'only 2 of 3 servers answered'],
-    ['a server has an address for each of its interfaces', urls(3), [], [heard('A', { host: '0.0.0.0' })], undefined],
-    ['a server does not say where it listens', urls(3), [], [{ ...heard('A'), host: undefined }], undefined],
-    ['a known server is silent', undefined, ['B', 'C'], [heard('A'), heard('B')], 'server C did not answer'],
+  it.each(
     [
-      'a known server is silent, and another listens on all interfaces',
-      urls(3),
-      ['C'],
-      [heard('A', { host: '::' })],
-      'server C did not answer',
-    ],
-    ['a known server is no longer among the addresses', urls(2), ['C'], [heard('A'), heard('B')], undefined],
-    ['a known server is back with another id', undefined, ['C'], [heard('C2', { name: 'C' })], undefined],
-  ])('a connection scan decides whether a server is missing when %s', (_, told, before, answered, why) => {
+      ['no server is known yet', undefined, [], [heard('A')], undefined],
+      ['a single server advertises no address', [], [], [heard('A')], undefined],
+      ['a server answers for each address', urls(2), [], [heard('A'), heard('B')], undefined],
+      ['more servers answer than there are addresses', urls(1), [], [heard('A'), heard('B')], undefined],
+      ['an address is advertised twice', [...urls(1), ...urls(1)], [], [heard('A')], undefined],
+      ['one of the addresses is silent', urls(3), [], [heard('A'), heard('B')], 'only 2 of 3 servers answered'],
+      ['a server has an address for each of its interfaces', urls(3), [], [heard('A', { host: '0.0.0.0' })], undefined],
+      ['a server does not say where it listens', urls(3), [], [{ ...heard('A'), host: undefined }], undefined],
+      ['a known server is silent', undefined, ['B', 'C'], [heard('A'), heard('B')], 'server C did not answer'],
+      [
+        'a known server is silent, and another listens on all interfaces',
+        urls(3),
+        ['C'],
+        [heard('A', { host: '::' })],
+        'server C did not answer',
+      ],
+      ['a known server is no longer among the addresses', urls(2), ['C'], [heard('A'), heard('B')], undefined],
+      ['a known server is back with another id', undefined, ['C'], [heard('C2', { name: 'C' })], undefined],
+    ].map((row) => [row[4] === undefined ? 'complete' : 'incomplete', ...row]),
+  )('a connection scan is %s when %s', (_is, _when, told, before, answered, why) => {
     const expected = before.map((id) => ({ id, name: id }));
     expect(silenceOf({ urls: told, expected, heard: answered })).toBe(why);
   });

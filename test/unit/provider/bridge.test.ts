@@ -390,7 +390,7 @@ describe('a bridged post', () => {
     [['hosted.>'], true],
     [['*.*.*'], true],
     [['>'], true],
-  ])('the bridge knows whether the read patterns %j cover any channel of a node', (patterns, isCovered) => {
+  ])('the read patterns %j allow reading a bridged channel of node n1: %s', (patterns, isCovered) => {
     expect(coverBridged(patterns, 'n1')).toBe(isCovered);
   });
 

@@ -13,9 +13,10 @@ describe('sizes', () => {
     ['20gb', 20e9],
     ['2Gi', 2 * GIB],
     ['4096', 4096],
-    ...['', '1,5G', '1.500G', '-1G', '10%', '1e9', 'G'].map((text) => [text, Number.NaN] as const),
-  ])('the size "%s" is parsed into bytes, or rejected if malformed', (text, bytes) =>
-    expect(readSize(text)).toBe(bytes),
+  ])('the size "%s" is parsed as %d bytes', (text, bytes) => expect(readSize(text)).toBe(bytes));
+
+  it.each(['', '1,5G', '1.500G', '-1G', '10%', '1e9', 'G'])('the size "%s" is rejected as malformed', (text) =>
+    expect(readSize(text)).toBe(Number.NaN),
   );
 
   it('a size is printed with at most three digits', () => {

@@ -52,19 +52,21 @@ describe('a request for a timer', () => {
 
 describe('the plan for a timer request', () => {
   const armed = (generation: number, deadline = 1_000) => ({ seq: 9, timer: { ...timer, generation, deadline } });
-  it.each([
-    ['none is stored', { armed: undefined, fired: undefined }, { kind: 'arm', expect: 0 }],
-    ['an older generation is armed', { armed: armed(1), fired: undefined }, { kind: 'arm', expect: 9 }],
+  it.each(
     [
-      'something unreadable is armed',
-      { armed: { seq: 9, timer: undefined }, fired: undefined },
-      { kind: 'arm', expect: 9 },
-    ],
-    ['the same one is armed', { armed: armed(2), fired: undefined }, { kind: 'settled', why: 'armed' }],
-    ['a newer one is armed', { armed: armed(3), fired: undefined }, { kind: 'settled', why: 'superseded' }],
-    ['the same one has fired', { armed: undefined, fired: { ...timer } }, { kind: 'settled', why: 'fired' }],
-    ['an older one has fired', { armed: undefined, fired: { ...timer, generation: 1 } }, { kind: 'arm', expect: 0 }],
-  ] as const)('the timer writer decides whether to arm a timer when %s', (_, standing, plan) => {
+      ['none is stored', { armed: undefined, fired: undefined }, { kind: 'arm', expect: 0 }],
+      ['an older generation is armed', { armed: armed(1), fired: undefined }, { kind: 'arm', expect: 9 }],
+      [
+        'something unreadable is armed',
+        { armed: { seq: 9, timer: undefined }, fired: undefined },
+        { kind: 'arm', expect: 9 },
+      ],
+      ['the same one is armed', { armed: armed(2), fired: undefined }, { kind: 'settled', why: 'armed' }],
+      ['a newer one is armed', { armed: armed(3), fired: undefined }, { kind: 'settled', why: 'superseded' }],
+      ['the same one has fired', { armed: undefined, fired: { ...timer } }, { kind: 'settled', why: 'fired' }],
+      ['an older one has fired', { armed: undefined, fired: { ...timer, generation: 1 } }, { kind: 'arm', expect: 0 }],
+    ].map((row) => [row[2].kind, ...row]),
+  )('the timer writer’s plan for a timer request is "%s" when %s', (_kind, _when, standing, plan) => {
     expect(planTimer(timer, standing)).toEqual(plan);
   });
 
