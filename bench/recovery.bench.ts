@@ -5,13 +5,15 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
+import { jetstreamManager } from '@nats-io/jetstream';
+import { bucketStream, buckets, keySubject } from '../src/domain/wire/subjects.ts';
 import type { Bench } from './bench.ts';
 import { CHECKOUT, startDaemon } from './child.ts';
 import { median, rounded } from './figures.ts';
 import { heldBy } from './processes.ts';
 import { placed } from './scale/backlog.ts';
 import { CHANNEL, copying } from './scale/copying.ts';
-import { addMembers, openSpace } from './space.ts';
+import { addMembers, type BenchSpace, connectAllowed, openSpace } from './space.ts';
 
 const RELEASE = '2cb570c';
 
@@ -21,6 +23,14 @@ function checkOutRelease(folder: string): string {
   execFileSync('tar', ['-x'], { cwd: folder, input });
   symlinkSync(join(CHECKOUT, 'node_modules'), join(folder, 'node_modules'));
   return folder;
+}
+
+/** A store of a later format keeps the release's daemon from taking the lease. */
+async function lowerFormat(space: BenchSpace): Promise<void> {
+  const { streams } = await jetstreamManager(await connectAllowed(space, ['$JS.API.>']), { checkAPI: false });
+  const bucket = buckets(space.mesh.space).delivery;
+  const released = { subjects: [keySubject(bucket, '>')], subject_transform: undefined };
+  await streams.update(bucketStream(bucket), released as never);
 }
 
 export const bench: Bench = {
@@ -34,6 +44,7 @@ export const bench: Bench = {
     };
     try {
       const checkout = checkOutRelease(join(space.mesh.root, RELEASE));
+      await lowerFormat(space);
       await addMembers(space, { channel: CHANNEL, count: members });
       const first = await startDaemon(space.mesh);
       await copying(space, first, { count: 100, members }).finally(first.stop);
