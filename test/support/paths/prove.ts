@@ -41,7 +41,7 @@ export function provesPaths(name: string, samples: AnySamples): void {
       known = undefined;
     });
 
-    it(`${subject} can be explored completely, without merging states that its guards tell apart`, () => {
+    it(`${subject} has few enough states to test all paths, and the tests skip no value that a guard reads`, () => {
       expect(told([...unfinished(explored()), ...hidden(explored())])).toBe('');
     });
     it(`${subject} has a test sample for every event, invoke and timer, and no stale sample`, () => {
@@ -67,7 +67,7 @@ export function provesPaths(name: string, samples: AnySamples): void {
         expect(told(broken(explored(), promise))).toBe('');
       });
     }
-    it(`${subject} takes the same transitions as a running actor as in the exploration`, () => {
+    it(`${subject} really runs through the states that its transition table predicts`, () => {
       const all = explored();
       expect(told(routesOver(all).flatMap((route) => differences(all, route)))).toBe('');
     });
