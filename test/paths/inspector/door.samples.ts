@@ -47,7 +47,7 @@ export const samples = samplesOf(doorMachine, {
     },
     {
       clause: 'I1',
-      says: 'opening the port resets the failures and is logged',
+      says: 'opening the inspector or metrics port is logged and resets the failure count',
       when: (step) => step.before.is('Keeping.Opening') && step.heard('door.opened'),
       holds: (step) =>
         (step.after.is('Keeping.Open') && step.after.context.failures === 0 && acted(step, 'tellOpened')) ||

@@ -25,13 +25,13 @@ export const samples = samplesOf(adoptionMachine, {
     },
     {
       clause: 'AD2',
-      says: "an empty workspace gets the backup's keys, a begun restore is abandoned, and existing keys are kept",
+      says: "the workspace gets the backup's keys if it has none or a restore was unfinished, and otherwise keeps its own",
       when: (step) => step.from === 'askServers' && step.heard('step.done'),
       holds: (step) => step.started(FIRST_WRITE[step.before.context.state]) !== undefined || 'another step follows',
     },
     {
       clause: 'AD3',
-      says: 'the revocations are merged as soon as the workspace has keys and settings',
+      says: "the servers' revocations are merged into the workspace as soon as it has keys and settings",
       when: (step) => String(step.from) in BEFORE_MERGE && step.heard('step.done'),
       holds: (step) => step.started(BEFORE_MERGE[step.from]) !== undefined || `after ${step.from}`,
     },

@@ -61,7 +61,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U1',
-    says: 'a process that does not serve in time is reported as unbound, and polling continues',
+    says: 'a process that does not serve in time is reported as not serving, and is still polled',
     when: (step) => step.elapsed === 'patience' && !step.ignored,
     holds: (step) =>
       ((step.after.is('Running.Unbound') || step.after.is('Restarting.Proving.Overdue')) &&
@@ -70,7 +70,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U1',
-    says: 'if a process whose state was reported exits, it is reported as lost at once, before the exit is explained',
+    says: 'the exit of a process that was already reported on is reported at once, before its cause is determined',
     when: (step) => lives(step.before) && !step.before.is('Launching.Proving') && step.heard('process.exited'),
     holds: (step) =>
       (step.reported('child.lost')?.pid === step.before.context.pid &&
@@ -109,14 +109,14 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U6',
-    says: 'an adopted process that fails before it has served is replaced, and the launch goes on',
+    says: 'a process that was found running and fails before it has served is replaced by a new one',
     when: (step) => failsAtFirst(step) && !step.before.context.isOwn,
     holds: (step) =>
       (step.started('lookForProcess') !== undefined && step.reported('child.failed') === undefined) || 'it gives up',
   },
   {
     clause: 'U6',
-    says: 'a process counts as started by this run exactly once this run has spawned one',
+    says: 'a process counts as started by this "cotal up" exactly once this command has spawned one',
     when: ({ after }) => after.is('Launching'),
     holds: (step) =>
       step.after.context.isOwn ===
@@ -124,13 +124,13 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U6',
-    says: 'a missing process is started',
+    says: 'a process is started if none is found running',
     when: (step) => step.heard('process.absent'),
     holds: (step) => spawns(step) || 'it is not started',
   },
   {
     clause: 'U6',
-    says: 'the first process that this run started is reported as such, with its pid',
+    says: 'the first process that this "cotal up" started is reported as started, with its pid',
     when: (step) => step.heard('process.spawned') && step.before.is('Launching.Spawning'),
     holds: (step) =>
       (step.reported('child.spawned')?.pid === step.fact.pid && step.reported('child.spawned')?.name === 'delivery') ||
@@ -138,7 +138,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U2',
-    says: 'the pid that it keeps is that of the latest process',
+    says: 'the remembered pid is that of the latest process',
     when: (step) => step.heard('process.spawned'),
     holds: ({ after, fact }) => (after.context.pid === fact.pid && lives(after)) || 'another one is watched',
   },
@@ -216,7 +216,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U3',
-    says: 'after a clean exit, SIGTERM, SIGINT or a stop mark, the process stays stopped',
+    says: 'after a clean exit, SIGTERM, SIGINT or a do-not-restart mark, the process stays stopped',
     when: (step) => explains(step) && step.heard('exit.explained') && wasAskedFor(step),
     holds: (step) =>
       (step.after.is('Stopped') && step.reported('child.stopped')?.cause === step.fact.cause && !asks(step)) ||
@@ -224,7 +224,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U3',
-    says: 'a stop mark that is found before or after spawning ends the child',
+    says: 'a do-not-restart mark that is found before or after spawning ends the supervision of the process',
     when: (step) => step.from === 'spawnProcess' && step.heard('process.marked'),
     holds: (step) =>
       (step.after.is('Stopped') && step.reported('child.stopped') !== undefined && !asks(step)) || 'it goes on',
@@ -246,7 +246,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U3',
-    says: 'while somebody else stops the process, it waits at most as long as a stop takes, then tries once more',
+    says: 'while another command stops the process, it waits for a limited time and then tries to stop it once more',
     when: (step) => step.heard('stop.ended') && step.fact.end === 'held' && !step.before.is('Dismissing.AskingLast'),
     holds: (step) =>
       (step.after.is('Dismissing.Resting') &&
@@ -268,7 +268,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U3',
-    says: 'a process that no stop could end is reported as left running, with the reason, and still watched',
+    says: 'a process that could not be stopped is reported as left running, with the reason, and still watched',
     when: (step) =>
       step.heard('stop.ended') &&
       (['survived', 'failed', 'needed'].includes(String(step.fact.end)) ||
@@ -283,7 +283,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U3',
-    says: 'after its end it requests nothing more',
+    says: 'once the supervision of a process has ended, no further action is started',
     when: ({ after }) => after.status === 'done',
     holds: (step) => !asks(step) || 'something was asked for',
   },

@@ -65,7 +65,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'up',
-    says: 'a refusal or an unexpected failure during the preparation stops what was started, and ends it with the reason',
+    says: 'if "up" is refused or fails while preparing, it stops what it started and ends with the reason',
     when: (step) => step.before.is('Preparing') && step.heard('up.refused', 'effect.failed'),
     holds: (step) => {
       const { end, message, help } = step.after.context;
@@ -82,7 +82,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U6',
-    says: 'a running broker is adopted: it is watched, and not stopped if the launch fails',
+    says: 'a broker that was already running is watched, and is not stopped if "up" fails',
     when: (step) => step.heard('broker.running'),
     holds: (step) =>
       (step.started('provision') !== undefined &&
@@ -92,7 +92,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U6',
-    says: 'a missing broker is started, and counts as started by this run from then on',
+    says: 'a missing broker is started, and counts as started by this "up" from then on',
     when: (step) => step.heard('broker.absent', 'broker.started'),
     holds: (step) =>
       (step.after.context.ours.includes('broker') &&
@@ -103,7 +103,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U6',
-    says: 'every child is started in the order of the list, and the broker is watched by its pid',
+    says: 'the child processes are started in their listed order, and the broker is watched by its pid',
     when: ({ before, after }) => !before.is('Running') && after.is('Running'),
     holds: (step) =>
       (same(
@@ -115,13 +115,13 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U6',
-    says: 'a process that a child has started counts as started by this run',
+    says: 'a newly spawned child process counts as started by this "up"',
     when: (step) => step.before.is('Running') && step.heard('child.spawned'),
     holds: ({ after, fact }) => after.context.ours.some((each) => each === fact.name) || 'it would be left behind',
   },
   {
     clause: 'U1',
-    says: 'the result is printed only after every child has reported its state',
+    says: '"up" prints its result only after the state of every child process is known',
     when: (step) => acted(step, 'tellUp'),
     holds: (step) =>
       step.after.context.children.every((each) => step.after.context.standing[each] !== undefined) ||
@@ -129,7 +129,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U1',
-    says: 'if a child that served has ended before the result was printed, its replacement is awaited',
+    says: 'if a serving child process ends before "up" has printed its result, "up" waits for its replacement',
     when: (step) =>
       isLaunching(step) &&
       step.heard('child.lost', 'child.serving', 'child.unbound', 'child.stopped') &&
@@ -154,7 +154,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U1',
-    says: 'the result is printed as soon as every child has reported its state, and a detached "up" ends with it',
+    says: '"up" prints its result as soon as the state of every child process is known, and then ends if detached',
     when: (step) =>
       (isLaunching(step) || !step.before.is('Running')) &&
       step.after.status === 'active' &&
@@ -172,7 +172,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U1',
-    says: 'it is healthy exactly while every child serves',
+    says: 'the mesh counts as healthy exactly while every child process serves',
     when: ({ after }) => after.is('Running.Up'),
     holds: (step) => step.after.tagged('healthy') === everyServes(step) || 'green over something that does not serve',
   },
@@ -194,7 +194,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U1',
-    says: 'a child that no stop could end is logged and does not count as serving',
+    says: 'a child process that could not be stopped is logged and does not count as serving',
     when: (step) => step.before.is('Running') && step.heard('child.left'),
     holds: (step) =>
       (acted(step, 'tellLeft') &&
@@ -203,7 +203,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U1',
-    says: 'a failed child ends it with the reason, after everything else that this run started was stopped',
+    says: 'a failed child process ends "up" with the reason, after everything else that it started was stopped',
     when: (step) => step.before.is('Running') && step.heard('child.failed'),
     holds: (step) =>
       (begins(step) &&
@@ -240,7 +240,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U5',
-    says: 'if the broker exits, the cause is logged and the same stop runs',
+    says: 'if the broker exits, the cause is logged and the other processes are stopped',
     when: (step) => step.before.is('Running') && step.heard('broker.exited'),
     holds: (step) =>
       (begins(step) &&
@@ -252,7 +252,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U5',
-    says: "the children's actors end before the stop begins, so nothing is restarted",
+    says: 'supervision of the child processes ends before they are stopped, so nothing is restarted',
     when: ({ before, after }) => before.is('Running') && !after.is('Running'),
     holds: (step) =>
       (['child.delivery', 'child.manager'] as const).every((id) => !step.after.running(id)) || 'they are restarted',
@@ -271,7 +271,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U4',
-    says: "after one process's stop has ended or failed, the next follows; a stop by somebody else is awaited",
+    says: 'the next process is stopped once stopping the previous one has ended or failed, also in another command',
     when: (step) => step.before.is('Stopping') && step.from === 'stop' && step.heard('stop.ended', 'effect.failed'),
     holds: (step) => {
       const { targets } = step.before.context;
@@ -288,14 +288,14 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U4',
-    says: 'the result of each stop is logged, except while it is still awaited',
+    says: 'the result of stopping each process is logged, except while another command is still stopping it',
     when: (step) => step.before.is('Stopping') && step.heard('stop.ended'),
     holds: (step) =>
       acted(step, 'tellStop') === !step.after.is('Stopping.Resting') || 'nobody is told, or of what has not ended',
   },
   {
     clause: 'U4',
-    says: "when somebody else's stop has ended or the wait is over, the same process is stopped again",
+    says: 'after waiting for another command that is stopping a process, "up" tries to stop that process again',
     when: (step) =>
       (step.before.is('Stopping.Resting') && step.heard('turn.free')) ||
       (step.elapsed === 'turnPatience' && !step.ignored),
@@ -327,7 +327,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U5',
-    says: 'the root is unlocked after everything was stopped, and then it ends',
+    says: '"up" unlocks the workspace after everything was stopped, and then ends',
     when: ({ before, after }) =>
       (after.is('Unlocking') && !before.is('Unlocking')) || (before.is('Unlocking') && after.is('Ended')),
     holds: (step) =>

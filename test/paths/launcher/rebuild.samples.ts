@@ -46,7 +46,7 @@ export const samples = samplesOf(rebuildMachine, {
     ...inOrder('RB2', BEFORE),
     {
       clause: 'RB3',
-      says: 'the first part that is still lost is refilled next, the writer after CHAT, and the consumers last',
+      says: "lost streams and buckets are refilled in a fixed order, and the members' consumers last",
       when: (step) => step.heard('step.done') && ['create', ...Object.values(REFILLS)].includes(String(step.from)),
       holds: (step) => {
         const left = step.before.context.lost.filter((part) => REFILLS[part] !== step.from);

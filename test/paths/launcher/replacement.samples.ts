@@ -20,13 +20,13 @@ export const samples = samplesOf(replacementMachine, {
   promises: [
     {
       clause: 'RP1',
-      says: 'the lost peer is removed exactly when a look at the cluster has found it removable',
+      says: 'the lost node is removed from the cluster exactly when a check has found that safe and needed',
       when: (step) => step.started('removePeer') !== undefined || step.heard('peer.removable'),
       holds: (step) => (step.started('removePeer') !== undefined && step.heard('peer.removable')) || step.fact.type,
     },
     {
       clause: 'RP2',
-      says: 'the new servers are saved exactly when the lost node is no peer any more',
+      says: 'the new server list is saved exactly when the lost node has left the cluster',
       when: (step) => !step.ignored,
       holds: (step) => {
         const isGone = step.heard('peer.absent') || (step.from === 'removePeer' && step.heard('step.done'));
@@ -44,13 +44,13 @@ export const samples = samplesOf(replacementMachine, {
     },
     {
       clause: 'RP3',
-      says: 'the end of a time limit is noted, and cuts off no request',
+      says: 'an expired time limit is remembered, and does not cut off a request in progress',
       when: (step) => LIMITS.includes(step.elapsed),
       holds: ({ after, effects }) => (after.context.isDue && effects.length === 0) || 'it does otherwise',
     },
     {
       clause: 'RP3',
-      says: 'each wait begins with its whole time',
+      says: 'the wait for the cluster and the wait for the replicas each start with their full time limit',
       when: (step) => ['checkNewNode', 'saveServers'].includes(step.from) && step.heard('step.done'),
       holds: (step) =>
         (!step.after.context.isDue && step.armed(LIMITS[step.from === 'checkNewNode' ? 0 : 1])) || 'it does not',

@@ -59,7 +59,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   },
   {
     clause: 'down',
-    says: 'a target that other running processes need is left alone, and they are named',
+    says: 'a process that other running processes need is not stopped, and they are named in the result',
     when: (step) => step.heard('dependants.running'),
     holds: (step) =>
       (!acts(step) && step.after.context.end === 'needed' && step.after.context.message === step.fact.names) ||
@@ -149,7 +149,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   },
   {
     clause: 'S3',
-    says: 'a process that survives SIGKILL is reported, and nothing of it is removed',
+    says: 'a process that survives SIGKILL is reported, and none of its files is removed',
     when: (step) => step.elapsed === 'stopConfirm' && !step.ignored,
     holds: (step) =>
       (step.after.is('Leaving') &&

@@ -11,7 +11,7 @@ const isGone = (data: unknown): boolean => JSON.stringify(data) === JSON.stringi
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'AT1',
-    says: "the session is attached exactly when its holder's credential was issued",
+    says: "a client's session counts as open exactly when its credential was issued",
     when: (step) => step.before.begun && step.after.is('Attached') !== step.before.is('Attached'),
     holds: (step) =>
       step.before.is('Attached') ||
@@ -20,7 +20,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'AT1',
-    says: 'if the session already has a holder, or the store refuses the row, it ends without a holder',
+    says: 'a session that already has a credential, or whose record the store refuses, gets no new credential',
     when: (step) => step.before.begun && step.before.is('Issuing') && step.after.is('Refused'),
     holds: (step) => {
       const { end, reason } = step.after.context;
@@ -31,7 +31,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'AT2',
-    says: 'the holder is evicted only after it was revoked',
+    says: "a session's client is disconnected only after its credential was revoked",
     when: (step) => step.started('railWait') !== undefined,
     holds: (step) => {
       const { op, args } = step.started('railWait') as { op: string; args: { principals: string[] } };
@@ -40,7 +40,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'AT2',
-    says: "the holder's row is removed only after an answer proved that the holder is gone",
+    says: "a session's record is removed only after the daemon confirmed that its client is disconnected",
     when: (step) => step.started('removeHolder') !== undefined,
     holds: (step) =>
       (step.heard('wait.answered') && isGone(step.fact.data) && step.started('removeHolder')?.credentialId === 'U1') ||
@@ -48,13 +48,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'AT2',
-    says: "it reports the session as ended only after the holder's row was removed",
+    says: "a client's session is reported as ended only after its record was removed",
     when: ({ after }) => after.status === 'done' && after.is('Ended'),
     holds: (step) => step.heard('holder.removed') || step.fact.type,
   },
   {
     clause: 'AT3',
-    says: 'if the session ended while the holder was being issued, the holder is revoked at once',
+    says: "if a client's session ends while its credential is being issued, the credential is revoked at once",
     when: (step) => step.before.begun && step.before.is('Issuing.Unwanted') && step.heard('holder.issued'),
     holds: (step) =>
       (step.after.is('Ending.Revoking') &&
@@ -64,14 +64,14 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'AT3',
-    says: 'when an attached session ends, its holder is revoked',
+    says: "when a client's open session ends, its credential is revoked",
     when: (step) => step.before.begun && step.before.is('Attached') && step.heard('session.ended'),
     holds: (step) =>
       (step.started('revokeHolder')?.principal === 'm.s' && step.after.context.end === 'ended') || 'it does not',
   },
   {
     clause: 'AT4',
-    says: 'if the holder is not proved gone, its row is kept and the result gives the reason',
+    says: "if a session's client is not proved disconnected, its record is kept and the result gives the reason",
     when: (step) => step.before.begun && step.before.is('Ending') && step.after.is('Kept'),
     holds: (step) => {
       const { end, reason } = step.after.context;
@@ -82,13 +82,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'AT4',
-    says: "an eviction answer that does not prove the holder gone ends it with the holder's row kept",
+    says: "a session's record is kept if the daemon's answer does not prove that the client is disconnected",
     when: (step) => step.heard('wait.answered') && !isGone(step.fact.data),
     holds: (step) => step.after.is('Kept') || 'it goes on',
   },
   {
     clause: 'AT4',
-    says: 'if the store does not answer, it starts again with the revocation after a pause',
+    says: 'if the store does not answer while a session is ended, the revocation is repeated after a pause',
     when: (step) =>
       (step.before.begun && step.before.is('Ending') && step.heard('store.unanswered')) || step.elapsed === 'askAgain',
     holds: (step) =>
@@ -98,7 +98,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'AT5',
-    says: 'a holder whose row may or may not be stored is revoked, whether or not the session still wants it',
+    says: "a session's credential is revoked if it is unknown whether its record was stored",
     when: (step) => step.heard('holder.doubtful'),
     holds: (step) => {
       const { principal, credentialId } = step.started('revokeHolder') ?? {};
@@ -107,14 +107,14 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'AT5',
-    says: "if it is unknown whether the holder's row was stored, the result is failed, with the reason",
+    says: 'opening a session fails with the reason if it is unknown whether its record was stored',
     when: (step) => step.heard('holder.doubtful'),
     holds: ({ after: { context }, fact }) =>
       (context.end === 'failed' && context.reason === fact.reason) || `${context.end}: ${context.reason}`,
   },
   {
     clause: 'AT5',
-    says: "the result is set before the holder is revoked, and changes only if the holder's row is kept",
+    says: "a session's result does not change while its credential is revoked, unless its record has to be kept",
     when: (step) => step.before.begun && step.before.is('Ending') && !step.after.is('Kept'),
     holds: ({ before: { context: was }, after: { context: is } }) =>
       (is.end === was.end && is.reason === was.reason) || `${is.end}: ${is.reason}`,

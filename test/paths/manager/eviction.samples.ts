@@ -12,7 +12,7 @@ const batchOf = ({ remaining, batch }: Context) => remaining.slice(0, batch);
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'E1',
-    says: 'a request is sent only after the progress cursor was read, or the previous result was recorded',
+    says: 'a request to disconnect clients is sent only after the saved progress was read or updated',
     when: (step) => step.started('railWait') !== undefined,
     holds: (step) =>
       (step.before.is('Opening') && step.heard('cursor.opened')) ||
@@ -21,7 +21,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E1',
-    says: 'a request names the first remaining holders, at most one batch',
+    says: 'a request to disconnect clients names the first remaining ones, at most one batch',
     when: (step) => step.started('railWait') !== undefined,
     holds: (step) => {
       const { op, args } = step.started('railWait') as { op: string; args: { principals: string[] } };
@@ -34,7 +34,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E1',
-    says: "holders that an answer proved gone are recorded at once, at the cursor's revision",
+    says: 'clients that are proved disconnected are saved as progress at once, at the last known revision',
     when: (step) => step.heard('wait.answered') && step.after.is('Recording'),
     holds: (step) => {
       const given = step.started('recordVerified') as { revision: number; verified: string[] } | undefined;
@@ -47,7 +47,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E1',
-    says: "holders recorded as gone are left out of later requests, and the cursor's new revision is used",
+    says: 'clients that were saved as disconnected are left out of later requests',
     when: (step) => step.heard('cursor.recorded'),
     holds: ({ before, after, fact }) => {
       const proved = before.context.judged.verified;
@@ -59,7 +59,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E2',
-    says: 'it starts by loading the progress cursor for its freeze and its holders',
+    says: 'disconnecting revoked clients starts by loading the progress that this operation has saved',
     when: (step) => step.started('openCursor') !== undefined,
     holds: (step) => {
       const given = step.started('openCursor') as { opId: string; freezeToken: string; holders: string[] };
@@ -70,7 +70,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E2',
-    says: 'the remaining holders and the revision are taken from the stored progress cursor',
+    says: 'the clients that remain to be disconnected are taken from the saved progress',
     when: (step) => step.heard('cursor.opened'),
     holds: ({ after, fact }) =>
       (after.context.remaining === fact.remaining &&
@@ -80,7 +80,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E2',
-    says: 'if the store does not answer, the cursor is read again after a pause',
+    says: 'if the store does not answer, the saved progress is read again after a pause',
     when: (step) => step.heard('store.unanswered') || step.elapsed === 'askAgain',
     holds: (step) =>
       step.elapsed === 'askAgain'
@@ -89,7 +89,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E3',
-    says: 'it ends as verified only if no holder remains to be evicted',
+    says: 'the result is "verified" only if no client remains to be disconnected',
     when: ({ after }) => after.status === 'done' && after.is('Verified'),
     holds: ({ after }) =>
       (after.context.remaining.length === 0 && after.context.end === 'verified' && after.context.reason === '') ||
@@ -97,13 +97,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E3',
-    says: 'if no holder remains at the start, it ends as verified without a request',
+    says: 'if no client has to be disconnected, the result is "verified" without a request',
     when: (step) => step.heard('cursor.opened') && (step.fact.remaining as string[]).length === 0,
     holds: (step) => (step.after.is('Verified') && step.started('railWait') === undefined) || 'it asks',
   },
   {
     clause: 'E3',
-    says: 'every result other than verified carries the reason',
+    says: 'every failure to disconnect the clients carries its reason',
     when: ({ after }) => after.status === 'done' && after.is('Unverified'),
     holds: (step) => {
       const { end, reason, judged } = step.after.context;
@@ -114,7 +114,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E3',
-    says: 'a refusal, no answer, a denial, an unreadable reply and an unexpected failure end it as unverified',
+    says: 'a request to disconnect clients that fails or gets no usable answer gives the result "unverified"',
     when: (step) =>
       step.heard(
         'wait.refused',
@@ -129,7 +129,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E3',
-    says: 'an answer is recorded before the eviction ends, unless it proves no holder gone',
+    says: 'clients that the daemon proved disconnected are saved as progress before the machine ends',
     when: (step) => step.heard('wait.answered'),
     holds: (step) => {
       const { judged, requests } = step.after.context;
@@ -139,21 +139,21 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E3',
-    says: 'if some holders are not proved gone after an answer was recorded, it ends and names them',
+    says: "if some clients are still not proved disconnected after the daemon's answer, it ends and names them",
     when: (step) => step.heard('cursor.recorded') && step.before.context.judged.why !== undefined,
     holds: ({ before, after }) =>
       (after.is('Unverified') && after.context.reason === before.context.judged.why) || 'it goes on',
   },
   {
     clause: 'E4',
-    says: 'a cursor of another freeze, or one that cannot be read, ends it, and nothing is written',
+    says: 'if the saved progress is unreadable or belongs to another operation, it ends without writing',
     when: (step) => step.heard('cursor.foreign', 'cursor.unreadable'),
     holds: (step) =>
       (step.after.is('Unverified') && step.effects.every(({ kind }) => kind !== 'start')) || 'it goes on',
   },
   {
     clause: 'E4',
-    says: 'if somebody else wrote the cursor, it ends as raced',
+    says: 'if another process wrote the saved progress, it ends with the result "raced"',
     when: (step) => step.heard('cursor.conflicted'),
     holds: (step) =>
       (step.after.is('Raced') && step.after.context.end === 'raced' && step.after.context.reason !== '') ||

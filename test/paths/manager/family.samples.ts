@@ -12,7 +12,7 @@ const FREEZE = { endpoint: 'manager', instance: 'i1', opId: 'op1', freezeToken: 
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'FA1',
-    says: 'eviction starts only after all credentials were revoked, with exactly the holders that were listed',
+    says: 'exactly the listed clients are disconnected, and only after all their credentials were revoked',
     when: (step) => step.started('eviction') !== undefined,
     holds: (step) => {
       const given = step.started('eviction') as { holders: string[]; freezeToken: string; opId: string; batch: number };
@@ -22,7 +22,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'FA1',
-    says: 'after listing the credentials, it revokes exactly those',
+    says: 'after listing the credentials of an agent or manager, it revokes exactly those',
     when: (step) => step.heard('family.listed'),
     holds: (step) => {
       const given = step.started('revokeFamily') as { credentials: string[] } | undefined;
@@ -31,7 +31,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'FA2',
-    says: 'it ends as cleared exactly if the eviction of all holders was verified',
+    says: 'it succeeds exactly if all clients with a revoked credential were proved disconnected',
     when: ({ after }) => after.status === 'done',
     holds: ({ after, fact, ...step }) => {
       const verified = step.heard('eviction.ended') && fact.end === 'verified';
@@ -40,7 +40,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'FA2',
-    says: 'a raced eviction ends it as raced; an unverified one ends it with its reason',
+    says: 'if disconnecting the clients meets a concurrent write or is not verified, it ends with that result',
     when: (step) => step.heard('eviction.ended') && step.fact.end !== 'verified',
     holds: ({ after, fact }) => {
       const end = fact.end === 'raced' ? 'raced' : 'unverified';
@@ -50,7 +50,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'FA3',
-    says: 'an unreadable row, a refusal and an unexpected failure end it with the reason, and start nothing',
+    says: 'an unreadable credential record, a refusal or an unexpected failure ends it at once with the reason',
     when: (step) => step.heard('row.unreadable', 'store.refused', 'effect.failed') && !step.ignored,
     holds: (step) => {
       const { end, reason } = step.after.context;

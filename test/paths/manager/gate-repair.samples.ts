@@ -11,7 +11,7 @@ const livenessOf = (data: unknown): unknown => (data as { liveness?: unknown } |
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'G1',
-    says: "credentials are revoked only after the gate's holder was proved gone, and for the freeze that was read",
+    says: 'credentials are revoked only after the manager that left the registration lock was proved gone',
     when: (step) => step.started('family') !== undefined,
     holds: (step) => {
       const { freezeToken, opId, instance } = step.started('family') as Record<string, string>;
@@ -21,7 +21,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G1',
-    says: 'the liveness check asks about the holder that the frozen gate names',
+    says: 'the liveness check asks about the manager that holds the registration lock',
     when: (step) => step.started('railWait') !== undefined,
     holds: (step) => {
       const { op, args } = step.started('railWait') as { op: string; args: { principal: string } };
@@ -30,7 +30,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G1',
-    says: 'a gate that no registration with a known holder froze is refused, with the specific reason',
+    says: "the repair is refused with the reason unless a known manager's registration holds the lock",
     when: (step) =>
       step.heard('gate.absent', 'gate.otherwise', 'gate.unreadable') ||
       (step.heard('freeze.seen') && step.fact.holder === '') ||
@@ -49,7 +49,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G1',
-    says: "the repair is refused with the specific reason if the gate's holder is connected or its state is unknown",
+    says: 'the repair is refused with the reason if the manager that holds the lock is or may be connected',
     when: (step) => step.heard('wait.answered') && livenessOf(step.fact.data) !== 'gone',
     holds: (step) => {
       const { end, reason } = step.after.context;
@@ -61,7 +61,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G1',
-    says: 'if liveness cannot be determined, it refuses with the reasons from the rail and the lease row',
+    says: 'if it cannot be determined whether the locking manager is alive, the repair is refused with the reasons',
     when: (step) =>
       step.heard(
         'wait.refused',
@@ -87,13 +87,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G1',
-    says: 'if no daemon answers the liveness check, the lease row is read',
+    says: "if no daemon answers whether the locking manager is alive, the daemon's lease is read",
     when: (step) => step.heard('wait.silent'),
     holds: (step) => (step.after.is('Working.Looking') && step.started('lookForHolder') !== undefined) || 'it is not',
   },
   {
     clause: 'G2',
-    says: 'if somebody else changed the gate meanwhile, the repair is refused as raced',
+    says: 'if another process changed the registration lock meanwhile, the repair is refused as "raced"',
     when: (step) =>
       step.heard('gate.raced') ||
       (step.heard('family.ended') && step.fact.end === 'raced') ||
@@ -106,7 +106,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G2',
-    says: 'the write that reopens the gate names the freeze that was read',
+    says: 'the write that releases the registration lock names the very lock that was read',
     when: (step) => step.started('openGate') !== undefined || step.started('lookAtRegistration') !== undefined,
     holds: (step) => {
       const given = (step.started('openGate') ?? step.started('lookAtRegistration')) as Record<string, unknown>;
@@ -115,20 +115,20 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G3',
-    says: 'the write that reopens the gate says whether the interrupted registration was committed',
+    says: 'the write that releases the registration lock says whether the interrupted registration was committed',
     when: (step) => step.heard('registration.seen'),
     holds: (step) => step.started('openGate')?.landed === step.fact.landed || 'it is not',
   },
   {
     clause: 'G3',
-    says: 'a write that reopened the gate is not repeated if only its answer was lost',
+    says: 'a write that released the registration lock is not repeated if only its answer was lost',
     when: (step) =>
       step.heard('gate.open') && step.fact.settled === step.before.context.opId && step.fact.settled !== '',
     holds: (step) => step.started('forgetCursor') !== undefined || 'it is refused',
   },
   {
     clause: 'G3',
-    says: 'it ends as completed if the interrupted registration was committed, otherwise as repaired',
+    says: 'the result is "completed" if the interrupted registration was committed, otherwise "repaired"',
     when: ({ after }) => after.status === 'done' && after.is('Repaired'),
     holds: (step) =>
       (step.heard('cursor.forgotten') &&
@@ -137,7 +137,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G4',
-    says: 'the registration is read, and the gate reopened, only after all holders were revoked and evicted',
+    says: "the registration lock is released only after the old manager's clients were revoked and disconnected",
     when: (step) => step.started('lookAtRegistration') !== undefined,
     holds: (step) =>
       (step.heard('family.ended') && step.fact.end === 'cleared' && step.after.context.holders === step.fact.holders) ||
@@ -145,7 +145,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G4',
-    says: 'an unverified eviction, a refusal and an unexpected failure leave the gate as it is, with the reason',
+    says: 'a repair that fails or cannot prove the old clients disconnected leaves the registration lock in place',
     when: (step) =>
       (step.heard('family.ended') && step.fact.end === 'unverified') ||
       (step.heard('store.refused', 'effect.failed') && !step.ignored),
@@ -158,7 +158,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G4',
-    says: 'if the store does not answer, it reads the gate again after a pause',
+    says: 'if the store does not answer, the registration lock is read again after a pause',
     when: (step) => step.heard('store.unanswered') || step.elapsed === 'askAgain',
     holds: (step) =>
       step.elapsed === 'askAgain'

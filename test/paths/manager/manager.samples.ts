@@ -31,7 +31,7 @@ const TASK = 'task.1';
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'MG1',
-    says: 'each step of the start follows the success of the previous one',
+    says: 'each startup step begins only after the previous one has succeeded',
     when: (step) => Object.keys(ORDER).some((id) => step.started(id) !== undefined),
     holds: (step) =>
       Object.entries(ORDER).every(([id, leads]) => step.started(id) === undefined || leads(step.fact)) ||
@@ -39,7 +39,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG1',
-    says: 'the lease is told that the service is ready once the rail is bound, and again if the lease was lost meanwhile',
+    says: 'the lease is marked ready once the manager listens for commands, and again after a lost lease is regained',
     when: (step) =>
       told(step, 'service.ready') ||
       (step.before.begun && step.before.is(`${RAILED}.Binding`) && step.heard('rail.bound')) ||
@@ -60,7 +60,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG1',
-    says: 'its services are opened with the epoch that the registration committed',
+    says: "the manager's services are opened with the number that its registration committed",
     when: (step) => step.started('openServices') !== undefined,
     holds: (step) => step.started('openServices')?.processEpoch === step.fact.processEpoch || 'another',
   },
@@ -80,7 +80,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG2',
-    says: 'if the gate stays frozen, the message has the reason and the command that repairs it',
+    says: "if an earlier manager's registration lock stays in place, the message has the reason and the repair command",
     when: (step) => step.heard('repair.ended') && step.after.is('Running.Ending'),
     holds: (step) => {
       const { message } = step.after.context;
@@ -104,7 +104,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG2',
-    says: 'the lease is asked to stop only after the services were closed',
+    says: "the manager's lease is given up only after its services were closed",
     when: (step) => told(step, 'stop.requested') && !step.heard('stop.requested'),
     holds: (step) => step.before.is('Running.Ending.Closing') || step.fact.type,
   },
@@ -136,7 +136,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG3',
-    says: 'the rail is bound when the services are open, when the lease is held again, and after a pause if it was lost',
+    says: 'it subscribes to commands when its services open, its lease is regained, or a lost subscription is retried',
     when: (step) =>
       step.started('serveRail') !== undefined ||
       step.heard('services.open') ||
@@ -157,7 +157,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG3',
-    says: 'a lost rail subscription makes it check the lease, and is bound again after a pause',
+    says: 'after losing its subscription to commands, it checks its lease and subscribes again after a pause',
     when: (step) =>
       (step.before.begun && step.before.is(RAILED) && step.heard('rail.lost')) || told(step, 'doubt.raised'),
     holds: (step) =>
@@ -182,13 +182,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG6',
-    says: 'it runs the store-limit machine exactly while it serves',
+    says: 'it keeps adjusting the size limit of CHAT exactly while it serves',
     when: () => true,
     holds: ({ after }) => after.running('storeLimit') === after.tagged('serving') || 'it does otherwise',
   },
   {
     clause: 'MG5',
-    says: 'if another manager has the lease, or writing it was denied, the row is not written again',
+    says: 'if another manager has the lease, or writing it was denied, the lease is not written again',
     when: (step) =>
       step.heard('lease.refused', 'lease.denied', 'lease.taken') && step.before.begun && step.before.is('Running.Up'),
     holds: (step) => {
@@ -215,7 +215,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG7',
-    says: 'a task that is asked for starts once, as a child of that kind and with that input, unless the manager is ending',
+    says: 'a requested background task is started once with its input, unless the manager is shutting down',
     when: (step) => step.heard('task.asked'),
     holds: ({ before, after, fact, effects }) => {
       const { id, kind: src, input } = fact;
@@ -226,13 +226,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG7',
-    says: 'the context names exactly the tasks that are running',
+    says: "the manager's list of background tasks names exactly those that are running",
     when: () => true,
     holds: ({ after }) => after.context.tasks.join() === (after.running(TASK) ? TASK : '') || `${after.context.tasks}`,
   },
   {
     clause: 'MG7',
-    says: 'the end or failure of a task removes that child, and changes nothing else',
+    says: 'a background task that ends or fails is removed, and nothing else changes',
     when: (step) => step.from === TASK,
     holds: ({ before, after, from, effects }) =>
       JSON.stringify([after.value, effects]) === JSON.stringify([before.value, [{ kind: 'stop', id: from }]]) ||
@@ -240,7 +240,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG8',
-    says: 'a task is stopped exactly when the manager begins to end',
+    says: 'background tasks are stopped exactly when the manager begins to shut down',
     when: (step) => step.before.running(TASK) && step.from !== TASK,
     holds: ({ after }) => after.running(TASK) === after.is('Running.Up') || 'it does otherwise',
   },

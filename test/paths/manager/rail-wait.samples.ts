@@ -15,7 +15,7 @@ const ENDS = {
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'W1',
-    says: 'the first request is sent at once, and the deadline starts with it',
+    says: 'the first request to the daemon is sent at once, and the deadline starts with it',
     when: ({ before }) => !before.begun,
     holds: (step) =>
       (step.started('askRail')?.since === null && step.armed('deadline')) || 'nothing is asked, or nothing bounds it',
@@ -29,7 +29,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'W1',
-    says: 'an unanswered attempt is counted, and its start time and remaining time are kept',
+    says: 'a request that the daemon did not answer is counted, and its start time and remaining time are kept',
     when: (step) => step.heard('rail.silent'),
     holds: ({ before, after, fact }) =>
       (after.context.attempts === before.context.attempts + 1 &&
@@ -39,13 +39,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'W1',
-    says: 'the next attempt gets the start time of the first',
+    says: 'a repeated request to the daemon carries the start time of the first attempt',
     when: (step) => step.elapsed === 'nextGap',
     holds: (step) => step.started('askRail')?.since === step.before.context.since || 'it counts anew',
   },
   {
     clause: 'W2',
-    says: 'after an unanswered attempt it pauses exactly if another one could still be answered in time',
+    says: 'an unanswered request is followed by a retry pause exactly if another could still be answered in time',
     when: (step) => step.heard('rail.silent'),
     holds: (step) => {
       const hasRoom = (step.fact.leftMs as number) >= 100;
@@ -57,19 +57,19 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'W3',
-    says: 'at the deadline it ends, whatever is in progress',
+    says: "waiting for the daemon's answer ends at the deadline, whatever is in progress",
     when: (step) => step.elapsed === 'deadline',
     holds: ({ after }) => (after.is('Silent') && after.status === 'done') || 'it goes on',
   },
   {
     clause: 'W3',
-    says: 'after its end nothing is requested',
+    says: 'no request is sent to the daemon after the wait has ended',
     when: ({ after }) => after.status === 'done',
     holds: (step) => (step.started('askRail') === undefined && !step.armed('nextGap')) || 'something follows',
   },
   {
     clause: 'W4',
-    says: 'an answer, a refusal, an unreadable reply, a denial and an unexpected failure end it at once, each with its own result',
+    says: 'every outcome of a request other than silence ends the wait at once, each with its own result',
     when: (step) => step.heard(...Object.keys(ENDS)) && !step.ignored,
     holds: (step) => {
       const [state, type] = ENDS[step.fact.type as keyof typeof ENDS];

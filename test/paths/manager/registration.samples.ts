@@ -11,13 +11,13 @@ const WRITES = ['freezeGate', 'commitRegistration', 'reopenGate'] as const;
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'RG1',
-    says: 'the new epoch is committed only after all earlier holders were revoked and evicted',
+    says: 'a new manager is registered only after the clients of earlier ones were revoked and disconnected',
     when: (step) => step.started('commitRegistration') !== undefined,
     holds: (step) => (step.heard('family.ended') && step.fact.end === 'cleared') || `on ${step.fact.type}`,
   },
   {
     clause: 'RG1',
-    says: 'the gate is reopened only after the commit, with the committed epoch',
+    says: 'the registration lock is released only after the commit, with the committed registration number',
     when: (step) => step.started('reopenGate') !== undefined,
     holds: (step) =>
       (step.heard('registration.committed') &&
@@ -26,7 +26,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG1',
-    says: 'it ends as registered only after the gate was reopened and the eviction cursor removed',
+    says: 'it ends as registered only after its lock was released and its saved progress removed',
     when: ({ after }) => after.status === 'done' && after.context.end === 'registered',
     holds: (step) =>
       (step.heard('cursor.forgotten') && step.after.is('Working') === false && step.after.is('Registered')) ||
@@ -34,7 +34,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG1',
-    says: 'the eviction cursor is removed only after this registration has reopened the gate',
+    says: 'the saved progress of disconnecting old clients is removed only after the registration lock was released',
     when: (step) => step.started('forgetCursor') !== undefined,
     holds: (step) =>
       (step.before.is('Working.Reopening') && step.heard('gate.written')) ||
@@ -43,7 +43,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG2',
-    says: 'every write names the revision that was read last',
+    says: 'every write to the store names the revision that was read last',
     when: (step) => WRITES.some((id) => step.started(id) !== undefined),
     holds: (step) =>
       WRITES.flatMap((id) => (step.started(id) as Given | undefined) ?? []).every(
@@ -52,7 +52,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG2',
-    says: "the gate's revision, generation and epoch are kept as they were read",
+    says: "the revision and the counters of the registration lock's record are remembered as they were read",
     when: (step) => step.heard('gate.open', 'gate.ours'),
     holds: ({ after: { context }, fact }) =>
       (context.revision === fact.revision &&
@@ -62,7 +62,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG2',
-    says: 'earlier holders are revoked and evicted under the freeze that this registration wrote',
+    says: 'clients of earlier managers are revoked and disconnected under the lock that this registration took',
     when: (step) => step.started('family') !== undefined,
     holds: (step) => {
       const { freezeToken, opId } = step.started('family') as { freezeToken: string; opId: string };
@@ -80,7 +80,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG3',
-    says: 'a gate that another operation froze is left as it is; the reason names its holder and the command that repairs it',
+    says: 'a lock that another operation holds is left alone, and the reason names its owner and the repair command',
     when: (step) => step.heard('gate.frozen'),
     holds: (step) => {
       const { end, reason } = step.after.context;
@@ -90,7 +90,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG4',
-    says: 'if the eviction is not verified, it ends with the reason',
+    says: 'if the clients of earlier managers are not proved disconnected, it ends with the reason',
     when: (step) => step.heard('family.ended') && step.fact.end === 'unverified',
     holds: (step) =>
       (step.after.is('Unverified') &&
@@ -108,7 +108,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG4',
-    says: 'a refusal, an unusable gate and an unexpected failure end it as failed, with the reason',
+    says: 'a refusal, an unusable lock record or an unexpected failure ends it as failed, with the reason',
     when: (step) => step.heard('store.refused', 'gate.unusable', 'effect.failed') && !step.ignored,
     holds: (step) => {
       const { end, reason } = step.after.context;
@@ -118,7 +118,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG5',
-    says: 'if the store does not answer, it reads the gate again after a pause',
+    says: 'if the store does not answer, the registration lock is read again after a pause',
     when: (step) => step.heard('store.unanswered') || step.elapsed === 'askAgain',
     holds: (step) =>
       step.elapsed === 'askAgain'

@@ -13,7 +13,7 @@ const isAdopted = (data: unknown, offered: string): boolean => {
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'RN1',
-    says: 'only credentials that are due are signed, and only with the renewal lease',
+    says: 'only credentials that are due for renewal are signed, and only while holding the renewal lock',
     when: (step) => step.started('signCredentials') !== undefined,
     holds: (step) =>
       (step.heard('renewal.ours') &&
@@ -23,7 +23,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN1',
-    says: 'the renewal lease is requested only if a credential is due or the daemon has yet to adopt one',
+    says: 'the renewal lock is requested only if a credential is due or the daemon has yet to load a renewed one',
     when: (step) => step.started('ownRenewal') !== undefined,
     holds: (step) =>
       step.heard('credentials.due') ||
@@ -32,7 +32,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN2',
-    says: 'the daemon is asked to adopt the credential that was just signed, by its fingerprint',
+    says: 'the daemon is asked to load the credential that was just signed, by its fingerprint',
     when: (step) => step.started('railWait') !== undefined,
     holds: (step) => {
       const { op, args } = step.started('railWait') as { op: string; args: { expected: string } };
@@ -44,7 +44,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN2',
-    says: "a credential is recorded as adopted only if the daemon's answer names its fingerprint",
+    says: "a credential is recorded as loaded by the daemon only if the daemon's answer names its fingerprint",
     when: (step) => step.heard('wait.answered'),
     holds: (step) => {
       const good = isAdopted(step.fact.data, step.before.context.offered);
@@ -57,7 +57,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN3',
-    says: 'a credential that the daemon did not adopt stays on offer, unless the store has a newer one',
+    says: 'a renewed credential that the daemon did not load stays on offer, unless the store has a newer one',
     when: (step) =>
       step.before.begun && step.before.context.offered !== '' && !step.heard('wait.answered', 'credentials.signed'),
     holds: (step) => {
@@ -69,7 +69,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN3',
-    says: 'if nothing else is due, an unadopted credential is offered again without a new signature',
+    says: 'if nothing else is due, a credential that the daemon did not load is offered again without a new signature',
     when: (step) => step.heard('renewal.ours') && step.before.context.names.length === 0,
     holds: (step) => step.started('railWait') !== undefined || 'it is signed',
   },

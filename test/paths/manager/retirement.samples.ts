@@ -24,13 +24,13 @@ const isSuccessor = (step: Step<Context>): boolean =>
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'RT1',
-    says: "the agent's data is removed only after its credentials were revoked and its connections evicted",
+    says: "a retired agent's data is removed only after its credentials were revoked and its connections closed",
     when: (step) => step.started('removeBelongings') !== undefined,
     holds: (step) => (step.heard('family.ended') && step.fact.end === 'cleared') || `on ${step.fact.type}`,
   },
   {
     clause: 'RT1',
-    says: 'the credentials to revoke are those of the lifecycle that is being retired, under its freeze',
+    says: "the credentials to revoke are those of the lifecycle that is being retired, under this retirement's lock",
     when: (step) => step.started('family') !== undefined,
     holds: (step) => {
       const given = step.started('family') as Record<string, string>;
@@ -53,7 +53,7 @@ const promises: readonly PathPromise<Context>[] = [
   ),
   {
     clause: 'RT2',
-    says: 'every write names the lifecycle and the revision of its head row',
+    says: "every write names the lifecycle and the revision of the agent's record",
     when: (step) => WRITES.some((id) => step.started(id) !== undefined),
     holds: (step) =>
       WRITES.flatMap((id) => (step.started(id) as Given | undefined) ?? []).every(
@@ -85,7 +85,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RT3',
-    says: "it ends as retired only after the lifecycle's head row was marked retired, now or earlier",
+    says: "it ends as retired only after the agent's record was marked retired, now or earlier",
     when: ({ after }) => after.status === 'done' && after.context.end === 'retired',
     holds: (step) =>
       (step.after.is('Retired') &&
@@ -114,14 +114,14 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RT5',
-    says: 'a retirement in progress continues with its own operation id',
+    says: 'an interrupted retirement is continued under its original operation id',
     when: (step) => step.heard('lifecycle.active', 'lifecycle.retiring') && !isSuccessor(step),
     holds: (step) =>
       step.started('markRetiring')?.opId === (step.fact.opId ?? step.before.context.opId) || 'under another',
   },
   {
     clause: 'RT5',
-    says: 'an unverified eviction, a concurrent write and any other failure end it with the reason',
+    says: 'a connection that is not proved closed, a concurrent write or any other failure ends it with the reason',
     when: (step) =>
       (step.heard('family.ended') && step.fact.end !== 'cleared') ||
       step.heard('lifecycle.raced', 'lifecycle.unreadable') ||

@@ -30,13 +30,13 @@ export const samples = samplesOf(storeLimitMachine, {
   promises: [
     {
       clause: 'SL1',
-      says: 'it measures the store at the start and after every pause',
+      says: "the store's disk usage is measured at the start and after every pause",
       when: (step) => !step.before.begun || step.elapsed !== undefined,
       holds: (step) => step.started('measureStore') !== undefined || 'nothing is measured',
     },
     {
       clause: 'SL1',
-      says: "after a measurement, the stream's limit is set exactly if that is due or the fill level has changed",
+      says: 'the size limit of CHAT is set exactly if a measurement finds it outdated or the fill level changed',
       when: (step) => step.heard('store.measured'),
       holds: (step) => {
         const { level, isTight } = step.after.context;
@@ -47,13 +47,13 @@ export const samples = samplesOf(storeLimitMachine, {
     },
     {
       clause: 'SL2',
-      says: "old posts are aged out after the stream's limit was set",
+      says: 'old posts are removed by age after the size limit of CHAT was set',
       when: (step) => step.heard('limit.set'),
       holds: (step) => step.started('ageHistory') !== undefined || 'it is not',
     },
     {
       clause: 'SL3',
-      says: 'a successful round clears the last failure; the next pause is short exactly if space is tight',
+      says: 'after a successful check of the store, the next pause is short exactly if disk space is tight',
       when: (step) => step.heard('history.aged'),
       holds: (step) =>
         (step.after.context.why === null && step.armed(step.before.context.isTight ? 'soon' : 'later')) ||
@@ -67,7 +67,7 @@ export const samples = samplesOf(storeLimitMachine, {
     },
     {
       clause: 'SL4',
-      says: 'a failure is followed by the long pause, and logged only if its reason differs from the last',
+      says: 'a failed check of the store is retried after the long pause, and logged only if its reason is new',
       when: hasFailed,
       holds: (step) =>
         (step.armed('later') &&

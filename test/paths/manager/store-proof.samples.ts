@@ -15,7 +15,7 @@ const FINALS: Readonly<Record<string, readonly string[]>> = {
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'SP1',
-    says: 'it starts by sending the challenge to the daemon',
+    says: 'it starts by challenging the daemon to prove that both read the same credential store',
     when: ({ before }) => !before.begun,
     holds: (step) => {
       const asked = step.started('railWait');
@@ -37,7 +37,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'SP1',
-    says: "it ends as matched only if the daemon's answer passed verification",
+    says: "the credential stores count as the same only if the daemon's answer passed verification",
     when: ({ after }) => after.status === 'done' && after.is('Matched'),
     holds: (step) => (step.heard('proof.matched') && step.from === 'verifyProof') || `said by ${step.fact.type}`,
   },
@@ -64,7 +64,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'SP3',
-    says: 'a refusal ends it as refused; an unreadable reply, a denial or a failure as undetermined',
+    says: 'the result is "refused" if the daemon refuses the challenge, and "undetermined" if the request fails',
     when: (step) =>
       step.heard(
         'wait.refused',
@@ -79,13 +79,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'SP4',
-    says: 'if no daemon answers the challenge, the lease row is read',
+    says: "if no daemon answers the challenge about its credential store, the daemon's lease is read",
     when: (step) => step.heard('wait.silent'),
     holds: (step) => step.started('lookForHolder') !== undefined || 'it is not looked for',
   },
   {
     clause: 'SP4',
-    says: 'it ends as no-daemon only if nobody holds the lease, and the message also says that nobody answered',
+    says: 'the result is "no-daemon" only if nobody holds the lease, and its message says that nobody answered',
     when: (step) => step.heard('holder.absent', 'holder.there', 'holder.unknown'),
     holds: (step) => {
       const { end, message } = step.after.context.outcome;

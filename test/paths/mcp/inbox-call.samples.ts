@@ -36,7 +36,7 @@ export const samples = samplesOf(inboxCallMachine, {
     },
     {
       clause: 'X1',
-      says: "the next call may start exactly when this one's posts are settled, or it was aborted while queued",
+      says: 'the next inbox call may start exactly when this one is done with its posts or was aborted while queued',
       when: ({ before }) => before.begun && !before.tagged('settled'),
       holds: (step) =>
         step.after.tagged('settled') ===
@@ -51,7 +51,7 @@ export const samples = samplesOf(inboxCallMachine, {
     },
     {
       clause: 'X2',
-      says: 'a call answers with whatever it fetched, unless it has posts and was aborted',
+      says: 'an inbox call returns what it fetched, unless it fetched posts and was aborted',
       when: ({ before }) => before.begun,
       holds: (step) => {
         const isShown = step.heard('posts.taken') && step.before.is('Taking.Wanted');
@@ -61,7 +61,7 @@ export const samples = samplesOf(inboxCallMachine, {
     },
     {
       clause: 'X2',
-      says: 'posts stay unseen exactly if no answer with them is written',
+      says: 'fetched posts stay unseen exactly if no answer that contains them is written to the MCP client',
       when: ({ before }) => before.begun,
       holds: ({ before, from, heard, started }) => {
         const isUnsent = from === 'takePosts' && !(heard('posts.taken') && before.is('Taking.Wanted'));
@@ -71,7 +71,7 @@ export const samples = samplesOf(inboxCallMachine, {
     },
     {
       clause: 'X3',
-      says: 'sent posts count as seen at once if the model confirms them, else after waiting for a cancellation',
+      says: 'returned posts count as seen at once with explicit confirmation, else after a wait for a cancellation',
       when: ({ before }) => before.begun,
       holds: ({ before, after, heard, elapsed, armed, started }) => {
         const isWritten = before.is('Writing') && heard('answer.written');
@@ -86,7 +86,7 @@ export const samples = samplesOf(inboxCallMachine, {
     },
     {
       clause: 'X3',
-      says: 'sent posts are marked as possibly unseen only by a cancellation right after the answer',
+      says: 'returned posts are marked as possibly unseen only if the call is cancelled right after its answer',
       when: ({ before }) => before.begun,
       holds: ({ before, heard, started }) =>
         (started('doubtPosts')?.outcome === 'crossed') === (before.is('Crossing') && heard('call.cancelled')) ||

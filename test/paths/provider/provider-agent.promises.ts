@@ -13,13 +13,13 @@ const isAlone = (step: AgentStep) => step.heard('row.alone') && step.before.is('
 export const promises: readonly PathPromise<AgentContext>[] = [
   {
     clause: 'R1',
-    says: 'an agent that is not ready ignores everything until its cursor was sent',
+    says: 'an agent ignores all events until its cursor (the position to resume from) was sent on the socket',
     when: (step) => step.before.is('NotReady') && !step.heard('cursor.sent'),
     holds: (step) => step.ignored || `changed by ${step.fact.type}`,
   },
   {
     clause: 'R1',
-    says: 'a ready agent stays ready until it is withdrawn, which is its end',
+    says: 'an agent stays ready for deliveries until it is withdrawn from the socket',
     when: ({ before }) => before.tagged('ready'),
     holds: (step) =>
       (step.heard('agent.withdrawn') ? step.after.status === 'done' : step.after.tagged('ready')) ||
@@ -27,7 +27,7 @@ export const promises: readonly PathPromise<AgentContext>[] = [
   },
   {
     clause: 'R1',
-    says: 'its tags match its state, so that the registry knows when to read a page for it',
+    says: "an agent's state tags match its state, so that its stored messages are read at the right time",
     when: () => true,
     holds: ({ after }) => {
       const either = (name: string) => after.is(`Ready.Replaying.${name}`) || after.is(`Ready.Draining.${name}`);
@@ -43,7 +43,7 @@ export const promises: readonly PathPromise<AgentContext>[] = [
   },
   {
     clause: 'R2',
-    says: 'the first cursor, and one that has skipped rows, starts a replay from there',
+    says: "an agent's first cursor, or one that skips messages, starts a replay of stored messages from there",
     when: startsReplay,
     holds: ({ after, fact }) =>
       (after.is('Ready.Replaying.Reading') &&
@@ -53,7 +53,7 @@ export const promises: readonly PathPromise<AgentContext>[] = [
   },
   {
     clause: 'R2',
-    says: 'only a first or skipping cursor starts a replay, and only an empty page ends one',
+    says: 'a replay of stored messages starts only with a first or skipping cursor, and ends only with an empty read',
     when: (step) => step.after.is('Ready') && !startsReplay(step) && !isEmpty(step),
     holds: ({ before, after }) =>
       (before.is('Ready.Replaying') === after.is('Ready.Replaying') && before.context.base === after.context.base) ||
@@ -61,13 +61,13 @@ export const promises: readonly PathPromise<AgentContext>[] = [
   },
   {
     clause: 'R3',
-    says: 'it becomes live exactly when a page is empty, or the offered row is the only one that it has missed',
+    says: 'an agent switches to live delivery exactly when no older stored message is waiting for it',
     when: ({ before }) => before.is('Ready') && !before.is('Ready.Live'),
     holds: (step) => step.after.is('Ready.Live') === (isEmpty(step) || isAlone(step)) || 'a row may overtake or wait',
   },
   {
     clause: 'R3',
-    says: 'a live agent goes back to reading stored rows exactly when one may be waiting',
+    says: 'an agent on live delivery goes back to reading stored messages exactly when one may be waiting',
     when: (step) => step.before.is('Ready.Live') && step.after.is('Ready') && !startsReplay(step),
     holds: (step) =>
       step.after.is('Ready.Draining') === step.heard('rows.queued', 'cursor.sent', 'window.filled') ||
@@ -90,7 +90,7 @@ export const promises: readonly PathPromise<AgentContext>[] = [
   },
   {
     clause: 'R5',
-    says: '`sent` is the highest row that is known to be written to the socket',
+    says: 'an agent\'s "sent" position is the highest sequence number known to be written to the socket',
     when: (step) => step.before.is('Ready') && !startsReplay(step),
     holds: (step) => {
       const written = step.heard('frames.written') ? Number(step.fact.seq) : 0;

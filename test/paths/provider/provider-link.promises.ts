@@ -22,7 +22,7 @@ const isReady = ({ before }: LinkStep) => before.is('Attempt.Ready');
 export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachine>>[] = [
   {
     clause: 'H1',
-    says: 'it is connected only after a register was accepted on an open socket',
+    says: 'the link counts as connected only after its registration was accepted on an open socket',
     when: ({ before, after }) => after.tagged('serving') && !before.tagged('serving'),
     holds: (step) =>
       (step.heard('register.accepted') &&
@@ -34,13 +34,13 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H1',
-    says: 'an accepted register makes it Ready',
+    says: 'an accepted registration puts the link into the state Ready',
     when: (step) => isUnregistered(step) && step.heard('register.accepted'),
     holds: ({ after }) => after.is('Attempt.Ready') || 'it is not',
   },
   {
     clause: 'H1',
-    says: 'an open socket alone is not a connection; the register is sent at once',
+    says: 'when the socket opens, the link sends its registration at once and does not yet count as connected',
     when: (step) => step.before.is('Attempt.Disconnected') && step.heard('transport.opened'),
     holds: ({ after, started, armed }) =>
       (after.is('Attempt.Unregistered.TransportConnected') &&
@@ -52,7 +52,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H2',
-    says: 'heartbeat and inventory are sent only in Ready',
+    says: 'heartbeats and the list of agents are sent only while the link is registered',
     when: (step) => step.started('sendHeartbeat') !== undefined || step.started('syncInventory') !== undefined,
     holds: ({ after }) => after.is('Attempt.Ready') || 'it is',
   },
@@ -77,7 +77,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H3',
-    says: 'in Ready, a deliver for an agent without a cursor is logged and changes nothing',
+    says: 'a delivery for an agent whose position is not yet known is logged and changes nothing',
     when: (step) => isReady(step) && step.heard('deliver.uncertified'),
     holds: (step) =>
       (step.after.is('Attempt.Ready') && told(step, 'tellUncertified')?.agentId === step.fact.agentId) ||
@@ -107,7 +107,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H5',
-    says: 'every failure ends the attempt, and is logged with its code and counted',
+    says: 'every failure ends the connection attempt, and is logged with its code and counted',
     when: failing,
     holds: (step) => {
       const facts = told(step, 'tellFailed') ?? told(step, 'tellRejected');
@@ -124,7 +124,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H5',
-    says: 'a closed socket, a failed write and an unexpected failure end the attempt with their own codes',
+    says: 'a closed socket, a failed write and an unexpected failure end the connection with their own error codes',
     when: (step) =>
       step.before.begun && step.before.is('Attempt') && step.heard('transport.closed', 'write.failed', 'effect.failed'),
     holds: (step) => {
@@ -150,7 +150,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H5',
-    says: 'a refused register is logged with the pause that the peer asked for, and never ends the link',
+    says: 'a refused registration is logged with the pause that the server asked for, and never ends the link',
     when: (step) => isUnregistered(step) && step.heard('register.refused'),
     holds: (step) =>
       (failing(step) &&
@@ -176,7 +176,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H6',
-    says: 'the backoff depends on the consecutive failures and on the delay that the peer last asked for',
+    says: 'the backoff depends on the consecutive failures and on the delay that the server last asked for',
     when: (step) => step.started('planRetry') !== undefined,
     holds: (step) => {
       const input = step.started('planRetry');
@@ -211,7 +211,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H6',
-    says: 'the failure count is reset only by an inventory reply that leaves no gap',
+    says: 'the failure count is reset only when the reply to the list of agents leaves no delivery missing',
     when: ({ before, after }) => before.begun && after.context.failures < before.context.failures,
     holds: (step) =>
       (step.heard('inventory.replied') && step.fact.gaps === 0 && step.after.context.failures === 0) ||
@@ -219,7 +219,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H6',
-    says: 'every inventory reply that leaves no gap resets the failure count',
+    says: 'every reply to the list of agents that leaves no delivery missing resets the failure count',
     when: (step) => isReady(step) && step.heard('inventory.replied') && step.fact.gaps === 0,
     holds: ({ after }) =>
       (after.context.failures === 0 &&
@@ -229,25 +229,25 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H7',
-    says: 'a peer that answers nothing for too long ends the session',
+    says: 'the connection is closed if the server answers nothing for too long',
     when: (step) => step.elapsed === 'deadAfter',
     holds: (step) => (failing(step) && step.after.context.failure?.code === 'no_reply') || 'it goes on',
   },
   {
     clause: 'H7',
-    says: 'the timer for a silent peer starts with Ready and with every reply, and with nothing else',
+    says: 'the timeout for a silent server starts only on registration and on each reply',
     when: (step) => step.armed('deadAfter'),
     holds: (step) => step.heard('register.accepted', 'reply.came') || `anew by ${step.fact.type}`,
   },
   {
     clause: 'H7',
-    says: 'every reply restarts the timer for a silent peer',
+    says: 'every reply restarts the timeout for a silent server',
     when: (step) => isReady(step) && step.heard('reply.came'),
     holds: (step) => step.armed('deadAfter') || 'it is not',
   },
   {
     clause: 'H8',
-    says: 'in Ready, the heartbeat, the inventory and the timer for a silent peer start at once',
+    says: 'once registered, the link starts its heartbeat, its list of agents and its silence timeout at once',
     when: (step) => step.after.is('Attempt.Ready') && !isReady(step),
     holds: (step) =>
       (step.started('sendHeartbeat') !== undefined &&
@@ -257,21 +257,21 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H8',
-    says: 'heartbeat and inventory are repeated at their intervals',
+    says: 'the heartbeat and the list of agents are sent again at their intervals',
     when: (step) => ['heartbeatEvery', 'inventoryEvery', 'inventoryAgain'].includes(step.elapsed ?? ''),
     holds: (step) =>
       step.started(step.elapsed === 'heartbeatEvery' ? 'sendHeartbeat' : 'syncInventory') !== undefined || 'it stops',
   },
   {
     clause: 'H8',
-    says: 'each heartbeat and each inventory request schedules the next one',
+    says: 'sending a heartbeat or the list of agents schedules the next one',
     when: (step) =>
       step.after.is('Attempt.Ready') && step.from !== undefined && step.heard('heartbeat.written', 'inventory.replied'),
     holds: (step) => step.armed(step.heard('heartbeat.written') ? 'heartbeatEvery' : 'inventoryEvery') || 'none is',
   },
   {
     clause: 'H8',
-    says: 'a refused inventory is logged and soon requested again, unless the peer no longer knows the provider',
+    says: 'a refused list of agents is logged and soon sent again, unless the server no longer knows the provider',
     when: (step) => isReady(step) && step.heard('inventory.refused'),
     holds: (step) =>
       step.fact.code === 'provider_not_registered'
@@ -283,7 +283,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H9',
-    says: 'after a 401 the attempt fails while the token may be read again; otherwise the link ends',
+    says: 'an HTTP 401 fails only the connection attempt while token retries remain, and otherwise ends the link',
     when: (step) => step.before.begun && step.before.is('Attempt.Disconnected') && step.heard('dial.unauthorized'),
     holds: (step) =>
       step.before.context.unauthorized < step.before.context.tokenRereads
@@ -338,7 +338,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H10',
-    says: 'a stop ends the link in every state, and nothing follows',
+    says: 'a stop request ends the link in every state, and no action follows',
     when: (step) => step.before.begun && step.before.status === 'active' && step.heard('stop.requested'),
     holds: (step) =>
       (step.after.is('Stopped') &&
@@ -350,13 +350,13 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H10',
-    says: 'only a stop ends it as stopped',
+    says: 'the link ends as stopped only on a stop request',
     when: ({ before, after }) => after.is('Stopped') && !(before.begun && before.is('Stopped')),
     holds: (step) => step.heard('stop.requested') || `stopped by ${step.fact.type}`,
   },
   {
     clause: 'H11',
-    says: 'a gap in the deliveries is logged, and an inventory is requested unless one is in progress or due',
+    says: 'a missing delivery is logged, and the list of agents is sent unless that is in progress or due',
     when: (step) => isReady(step) && step.heard('gap.met'),
     holds: (step) =>
       (step.after.is('Attempt.Ready') &&
@@ -366,7 +366,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H11',
-    says: 'a gap in the deliveries that an inventory reply does not close ends the session',
+    says: 'the connection is closed if a delivery is still missing after the reply to the list of agents',
     when: (step) => isReady(step) && step.heard('inventory.replied') && Number(step.fact.gaps) > 0,
     holds: (step) => (failing(step) && step.after.context.failure?.code === 'sequence_gap') || 'it is deaf for ever',
   },

@@ -14,14 +14,14 @@ const silence = ({ fact }: SocketStep) => Number(fact.at) - Number(fact.lastSeen
 export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'P1',
-    says: 'a socket becomes bound only by a register that was accepted on this very connection',
+    says: 'a socket counts as registered only after a registration was accepted on this very connection',
     when: ({ before, after }) => after.tagged('bound') && !before.tagged('bound'),
     holds: (step) =>
       (step.heard('register.accepted') && step.before.is('Unbound.Registering')) || `bound by ${step.fact.type}`,
   },
   {
     clause: 'P1',
-    says: 'a socket is bound to the provider and the mode of the accepted register',
+    says: 'a socket takes the provider and the mode of its accepted registration',
     when: (step) => step.heard('register.accepted') && !step.ignored,
     holds: ({ after, fact }) => {
       const mode = fact.mode === 'agent_scoped' ? 'Bound.AgentScoped' : 'Bound.Immediate';
@@ -33,13 +33,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'P1',
-    says: 'only a bound socket can get deliveries, and a bound one always has a provider',
+    says: 'only a registered socket can get deliveries, and it always has a provider',
     when: ({ after }) => after.tagged('deliverable') || after.tagged('bound'),
     holds: ({ after }) => (after.tagged('bound') && after.context.provider !== null) || 'it is bound to nobody',
   },
   {
     clause: 'P1',
-    says: 'an accepted register that was not requested binds nothing',
+    says: 'accepting a registration that the socket never requested does not register it',
     when: (step) => step.heard('register.accepted') && step.before.is('Unbound.Waiting'),
     holds: (step) => step.ignored || 'it is bound unasked',
   },
@@ -53,7 +53,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'P3',
-    says: 'after a failed register, nothing can be delivered on the socket',
+    says: 'after a failed registration, nothing can be delivered on the socket',
     when: (step) => step.heard('register.failed') && (step.before.tagged('bound') || step.before.is('Unbound')),
     holds: ({ before, after }) =>
       (!after.tagged('deliverable') &&
@@ -63,7 +63,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'P4',
-    says: 'the time when a register was requested is kept',
+    says: 'a socket remembers when its registration was requested',
     when: (step) => step.heard('register.asked') && !ended(step.before),
     holds: ({ before, after, fact }) =>
       (after.context.registerAskedAt === fact.at &&
@@ -73,7 +73,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'P4',
-    says: 'an unbound socket is reaped exactly when its time is over, but not while its register is within the deadline',
+    says: 'an unregistered socket is closed at its time limit, unless a pending registration still has time',
     when: (step) => step.heard('time.passed') && step.before.is('Unbound'),
     holds: (step) => {
       const { unboundMs, registerMs } = step.before.context.bounds;
@@ -84,7 +84,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'P5',
-    says: 'a bound socket is reaped exactly when its peer has been silent for the time limit',
+    says: 'a registered socket is closed exactly when its peer has been silent for the time limit',
     when: (step) => step.heard('time.passed') && step.before.tagged('bound'),
     holds: (step) =>
       step.after.is('Reaped') === silence(step) >= step.before.context.bounds.reapMs ||
@@ -98,7 +98,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'P6',
-    says: 'a newly registered connection supersedes this socket only if this one is bound',
+    says: 'a newly registered connection replaces an older socket only if that socket is registered',
     when: (step) => step.heard('challenger.accepted'),
     holds: ({ before, after, ignored }) =>
       (before.tagged('bound') ? after.is('Superseded') : ignored) || 'the wrong one is superseded',
@@ -112,7 +112,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'P6',
-    says: 'after its end nothing changes, and nothing is deliverable',
+    says: 'a socket that has ended never changes state and gets no deliveries',
     when: ({ before, after }) => ended(before) || ended(after),
     holds: (step) => {
       if (step.after.tagged('bound') || step.after.tagged('deliverable')) return 'it is deliverable';

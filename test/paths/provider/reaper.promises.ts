@@ -14,7 +14,7 @@ const wanted = (step: Step<Context>, news: number) =>
 export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'A1',
-    says: 'a new deadline sets the alarm to the earliest one',
+    says: 'a new deadline sets the cleanup alarm to the earliest known deadline',
     when: (step) => step.heard('deadline.known'),
     holds: (step) =>
       (dueAt(step) === wanted(step, Number(step.fact.due)) && (step.after.is('Armed') || step.before.is('Sweeping'))) ||
@@ -22,7 +22,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A1',
-    says: 'after a failed sweep the alarm is set to the retry, or to an earlier deadline',
+    says: 'after a failed cleanup, the alarm is set to the retry time or to an earlier deadline',
     when: (step) => step.heard('sweep.failed') && step.before.is('Sweeping'),
     holds: (step) =>
       (step.after.is('Armed') && dueAt(step) === wanted(step, Number(step.fact.at) + step.before.context.againMs)) ||
@@ -36,20 +36,20 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A2',
-    says: 'the alarm is never set to now or the past',
+    says: 'the cleanup alarm is never set to now or the past',
     when: (step) => step.after.context.dueAt !== step.before.context.dueAt && step.after.context.dueAt !== null,
     holds: (step) => dueAt(step) >= least(step) || 'it can spin',
   },
   {
     clause: 'A3',
-    says: 'if there is nothing to watch, there is no alarm',
+    says: 'no cleanup alarm is set while there is no deadline to watch',
     when: (step) => step.heard('sweep.ended') && step.fact.next === null && step.before.context.dueAt === null,
     holds: ({ after, before }) =>
       !before.is('Sweeping') || (after.is('Resting') && after.context.dueAt === null) || 'it ticks on',
   },
   {
     clause: 'A3',
-    says: 'after a sweep the alarm is set to the earliest known deadline',
+    says: 'after a cleanup, the alarm is set to the earliest known deadline',
     when: (step) => step.heard('sweep.ended') && step.before.is('Sweeping') && step.fact.next !== null,
     holds: (step) =>
       (step.after.is('Armed') && dueAt(step) === wanted(step, Number(step.fact.next))) || `armed for ${dueAt(step)}`,
@@ -62,19 +62,19 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A3',
-    says: 'when the alarm fires, a sweep starts and the alarm is cleared',
+    says: 'when the alarm fires, a cleanup starts and the alarm is cleared',
     when: (step) => step.heard('alarm.fired') && !step.before.is('Sweeping'),
     holds: ({ after }) => (after.is('Sweeping') && after.context.dueAt === null) || 'nobody sweeps',
   },
   {
     clause: 'A4',
-    says: 'a deadline that became known during a sweep is kept',
+    says: 'a deadline that became known during a cleanup is kept',
     when: (step) => step.heard('sweep.ended') && step.before.is('Sweeping') && step.before.context.dueAt !== null,
     holds: (step) => step.after.is('Armed') || 'it is lost',
   },
   {
     clause: 'A4',
-    says: 'only the alarm starts a sweep, and only its result ends it',
+    says: "only the alarm starts a cleanup, and only the cleanup's result ends it",
     when: ({ before, after }) => before.is('Sweeping') !== after.is('Sweeping'),
     holds: (step) =>
       step.heard(...(step.before.is('Sweeping') ? ['sweep.ended', 'sweep.failed'] : ['alarm.fired'])) ||

@@ -25,7 +25,7 @@ const refusedAs = ({ after }: Step<Context>, refusal: Context['refusal']) =>
 export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'X1',
-    says: 'rows are changed only right after an approval, and only by the requested step',
+    says: 'database rows are changed only right after the operator approved that apply or rollback',
     when: (step) => started(step, 'apply') || started(step, 'rollBack'),
     holds: (step) =>
       (step.heard('approval.given') &&
@@ -35,7 +35,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'X1',
-    says: 'the approval is requested for the step and the number of rows',
+    says: 'the request for approval names the action (apply or rollback) and the number of database rows',
     when: (step) => started(step, 'awaitApproval'),
     holds: (step) => {
       const asked = step.started('awaitApproval');
@@ -47,43 +47,43 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'X1',
-    says: 'the rows are counted for the requested step',
+    says: 'affected database rows are counted for the action that the operator asked for (apply or rollback)',
     when: (step) => started(step, 'countRows'),
     holds: (step) => step.started('countRows')?.step === step.before.context.step || 'another step',
   },
   {
     clause: 'X1',
-    says: 'without an approval the step is refused',
+    says: "applying or rolling back the database repair is refused without the operator's approval",
     when: (step) => step.heard('approval.withheld'),
     holds: (step) => refusedAs(step, 'not-approved'),
   },
   {
     clause: 'X2',
-    says: 'a dry run and a verification change no rows',
+    says: 'a dry run and a verification of the repair change no database rows',
     when: ({ before }) => before.context.step === 'dry-run' || before.context.step === 'verify',
     holds: (step) => !CHANGES.some((effect) => started(step, effect)) || 'it changes something',
   },
   {
     clause: 'X2',
-    says: 'a dry run is possible at any time',
+    says: 'a dry run is allowed at every stage of the database repair',
     when: (step) => found(step, 'dry-run', 'fresh', 'taken', 'applied', 'undone'),
     holds: (step) => started(step, 'survey') || 'it does not',
   },
   {
     clause: 'X3',
-    says: 'without a snapshot, apply, verify and rollback are refused',
+    says: 'the database repair cannot be applied, verified or rolled back without a snapshot',
     when: (step) => found(step, 'apply', 'fresh') || found(step, 'verify', 'fresh') || found(step, 'rollback', 'fresh'),
     holds: (step) => refusedAs(step, 'no-snapshot'),
   },
   {
     clause: 'X3',
-    says: 'before an apply, verify and rollback are refused',
+    says: 'verifying or rolling back the database repair is refused until it was applied',
     when: (step) => found(step, 'verify', 'taken') || found(step, 'rollback', 'taken'),
     holds: (step) => refusedAs(step, 'not-applied'),
   },
   {
     clause: 'X3',
-    says: 'after an apply, verify and rollback can be repeated',
+    says: 'once the database repair was applied, verifying it and rolling it back can be repeated',
     when: (step) => found(step, 'verify', 'applied', 'undone') || found(step, 'rollback', 'applied', 'undone'),
     holds: (step) => started(step, step.before.context.step === 'verify' ? 'verify' : 'countRows') || 'it is not',
   },
@@ -104,7 +104,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'X5',
-    says: 'any failure ends the run and names the effect',
+    says: 'any failure ends the database repair with a message that names the failed operation',
     when: (step) => step.heard('effect.failed'),
     holds: ({ after, fact }) =>
       (after.is('Failed') &&
@@ -114,7 +114,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'X5',
-    says: 'the result of the last effect is the result of the run, with the number of rows',
+    says: 'the database repair reports the outcome of its last operation, with the number of rows',
     when: (step) => step.heard(...(Object.keys(DONE) as (keyof typeof DONE)[])),
     holds: ({ after, fact }) => {
       const [state, end] = DONE[fact.type as keyof typeof DONE];
@@ -126,7 +126,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'X5',
-    says: 'no effect runs twice',
+    says: 'no operation of the database repair is repeated within one run',
     when: (step) => step.from !== undefined,
     holds: (step) => step.from === undefined || !started(step, step.from) || 'it is',
   },

@@ -60,20 +60,20 @@ export const samples = samplesOf(workerMachine, {
   promises: [
     {
       clause: 'J1',
-      says: 'the reply is posted exactly after a run that succeeded',
+      says: "a reply is posted exactly when the worker's command has succeeded",
       when: isFirstAsk,
       holds: (step) => starts(step, 'postReply') === step.heard('run.succeeded') || 'it is posted, or lost',
     },
     {
       clause: 'J1',
-      says: 'a post is confirmed exactly when its reply is stored or found',
+      says: 'a post is confirmed exactly when its reply was stored or turns out to exist already',
       when: isFirstAsk,
       holds: (step) =>
         starts(step, 'confirmPost') === step.heard('reply.settled', 'post.answered') || 'it is too early, or never',
     },
     {
       clause: 'J1',
-      says: 'a post is checked when it is taken and before each retry, and the check knows of earlier runs',
+      says: 'a post is checked before the command first runs for it and before each retry',
       when: (step) => step.heard('post.taken') || (step.elapsed === 'rest' && step.before.is('Resting')),
       holds: (step) =>
         (starts(step, 'checkPost') && step.started('checkPost')?.retries > 0 === step.before.is('Resting')) ||
@@ -81,7 +81,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J1',
-      says: 'the command runs exactly for a post that is due, unless the worker stops, and is told its attempt',
+      says: 'the command is started, with the attempt number, exactly when a post needs it and the worker is not stopping',
       when: () => true,
       holds: (step) =>
         step.started('runCommand')?.attempts ===
@@ -90,7 +90,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J2',
-      says: 'a post is released exactly when it is done or withdrawn, or the worker must end and nothing runs',
+      says: 'the worker lets go of a post exactly when it is done or withdrawn, or the worker ends with no command running',
       when: ({ before }) => before.begun && before.status === 'active' && !before.is('Releasing'),
       holds: (step) => {
         const { before } = step;
@@ -105,7 +105,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J2',
-      says: 'a post is taken at the start, after a pause, and after the last one unless the worker ends or pauses',
+      says: 'the worker takes a post exactly at its start, after a pause, or after the previous post if it goes on',
       when: () => true,
       holds: (step) => {
         const { isStopping, remaining, streak } = step.after.context;
@@ -153,7 +153,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J4',
-      says: 'posts that fail for good are counted as consecutive failures until one is confirmed',
+      says: 'the count of posts that failed in a row grows with each final failure, and a confirmed post resets it',
       when: ({ before }) => before.begun,
       holds: (step) => {
         const isConfirmed = step.from === 'confirmPost' && step.heard('post.settled');
@@ -170,7 +170,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J5',
-      says: 'a time-out, too much output or a stop sends TERM, with a deadline',
+      says: 'on a time-out, too much output or a stop request, the command gets SIGTERM and a deadline to exit',
       when: (step) =>
         step.before.is('Running') && (step.elapsed === 'timeout' || isStop(step) || step.heard('run.overflowed')),
       holds: (step) =>
@@ -186,7 +186,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J5',
-      says: "KILL is sent exactly if TERM did not end the command's process group",
+      says: "SIGKILL is sent exactly if SIGTERM did not end the command's process group",
       when: () => true,
       holds: (step) =>
         starts(step, 'killGroup') ===
@@ -203,7 +203,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J6',
-      says: 'it ends exactly when it has no post, and was stopped, has failed or is at its limit',
+      says: 'the worker ends exactly when it holds no post and was stopped, has failed or has reached its --limit',
       when: ({ before }) => before.begun && before.status === 'active',
       holds: (step) => {
         const { isStopping, remaining } = step.before.context;
