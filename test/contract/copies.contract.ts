@@ -57,7 +57,7 @@ export function copiesContract(on: () => Fixture): void {
       expect((await held(ann)).map(({ seq }) => seq)).toEqual([last]);
     });
 
-    it('the copies of all members are read in pages, each with its member, without barriers', async () => {
+    it('the copies of all members are read in pages, each with its member, skipping internal marker messages', async () => {
       const [ann, bob] = [await fixture.member(), await fixture.member()];
       const before = await store(ann, copyOf(6));
       await copies.barrier();
@@ -108,7 +108,7 @@ export function copiesContract(on: () => Fixture): void {
       expect(await copies.counts({ member: ann })).toMatchObject({ counts: new Map([[memberKey(ann), 300]]) });
     });
 
-    it('a member’s consumer reports its floor and its pending and unconfirmed copies, also after skipping one', async () => {
+    it('a member’s consumer reports its position and its counts of waiting and unconfirmed copies, also after a skip', async () => {
       const ann = await fixture.member();
       expect(await copies.consumerInfo({ member: ann })).toMatchObject({ kind: 'read', pending: 0, unconfirmed: 0 });
       const last = await store(ann, copyOf(1), copyOf(2));

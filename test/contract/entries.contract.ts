@@ -168,7 +168,7 @@ export function entriesContract(on: () => Fixture): void {
       expect(await entries.at({ member: ann, seqs: [first, last] })).toEqual({ kind: 'given-anew' });
     });
 
-    it('forged entries are read as foreign with a reason, and do not block a page', async () => {
+    it('forged entries are marked as invalid with a reason, and do not block reading the other entries', async () => {
       const [ann, bob] = [await fixture.member(), await fixture.member()];
       const { space } = fixture;
       const subject = entriesOf(space, ann).replace('>', 'ops');
@@ -249,7 +249,7 @@ export function entriesContract(on: () => Fixture): void {
       expect(await seqsOf(ann)).toEqual([last]);
     });
 
-    it('entries are counted by member over all channels, with foreign subjects listed separately', async () => {
+    it('entries are counted by member over all channels, and subjects that name no member are listed separately', async () => {
       const [ann, bob] = [await fixture.member(), await fixture.member()];
       const last = await store(of(ann, 1), of(ann, 2, { channel: freshChannel() }), of(bob, 1));
       const mine = await entries.counts({ member: ann });

@@ -34,7 +34,7 @@ export function leaseRowsContract(on: () => Fixture): void {
       if (read.kind === 'row' || read.kind === 'unreadable') await rows.remove({ revision: read.revision });
     });
 
-    it('the lease row is created once: a second daemon gets a conflict and can read the holder', async () => {
+    it('the lease row is created once: a second daemon gets a conflict and can read who has the lease', async () => {
       const revision = await claim();
       expect(await rows.write({ row: rowOf('two'), revision: 0 })).toEqual({ kind: 'conflict' });
       const read = await rows.read();

@@ -152,7 +152,7 @@ const listeners: readonly { verb: string; listen(ports: Ports, lost: () => void)
 
 const WHEN: Record<Trouble, string> = {
   silent: 'the broker does not answer',
-  gated: 'the daemon’s lease gate is closed',
+  gated: 'the daemon does not hold the lease',
   denied: 'the credential lacks the permission',
   missing: 'its stream or bucket is missing',
 };
@@ -164,7 +164,7 @@ export function outcomesContract(on: () => Fixture): void {
     (trouble) => {
       const wanted = (call: Call): Told => (trouble === 'denied' || trouble === 'missing' ? call[trouble] : 'silent');
       it.each(calls.map((call) => [call.verb, wanted(call), call] as const))(
-        `the store call %s fails with the outcome "%s" when ${WHEN[trouble]}`,
+        `the storage method %s() returns an error value (kind "%s") instead of throwing when ${WHEN[trouble]}`,
         async (_verb, told, { call }) => {
           const fixture = on();
           const outcome = await call(await fixture.troubled(trouble, told), fixture);
@@ -178,7 +178,7 @@ export function outcomesContract(on: () => Fixture): void {
 
   describe('a listener without permissions', () => {
     it.each(listeners.map((each) => [each.verb, each] as const))(
-      'the listener %s reports once that it is lost when it has no permissions',
+      'the subscription %s() reports its failure exactly once when the credential lacks the permission',
       async (_verb, { listen }) => {
         const ports = await on().troubled('denied');
         let lost = 0;

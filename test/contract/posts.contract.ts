@@ -50,7 +50,7 @@ export function postsContract(on: () => Fixture): void {
       expect([seq, await frontier()]).toEqual([before + 1, before + 1]);
     });
 
-    it('the writer’s consumer delivers posts in order and unchanged, and settling them raises its floor', async () => {
+    it('the writer’s consumer delivers posts in order and unchanged, and advances as they are acknowledged', async () => {
       const pull = listen();
       await until(async () => pull.got.at(-1)?.seq === (await frontier()), 'what is there');
       posts.settle({ posts: pull.got });
@@ -78,7 +78,7 @@ export function postsContract(on: () => Fixture): void {
       await pull.stop();
     });
 
-    it('an unsettled post is not delivered to the next pull, but can still be read and settled', async () => {
+    it('an unacknowledged post is not delivered to the writer’s next pull, but can still be read and acknowledged', async () => {
       const pull = listen();
       const owed = await post(freshChannel());
       await until(() => pull.got.some(({ seq }) => seq === owed), 'the post');
@@ -103,7 +103,7 @@ export function postsContract(on: () => Fixture): void {
       await again.stop();
     });
 
-    it('posts are pulled only while there is room, and again once some were settled', async () => {
+    it('the writer pulls posts only while its buffer has room, and again once some were acknowledged', async () => {
       let most = 2;
       const pull = listen(posts, (got) => most - got.length);
       const seqs: number[] = [];
@@ -134,7 +134,7 @@ export function postsContract(on: () => Fixture): void {
       await other.stop();
     });
 
-    it('a pull of posts reports a deleted consumer, which is then recreated from the floor', async () => {
+    it('a pull of posts reports a deleted consumer, which is then recreated after the last finished post', async () => {
       const pull = listen();
       await until(async () => (await open()).position === (await frontier()), 'the pull');
       await fixture.deleteFanout();

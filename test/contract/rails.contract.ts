@@ -34,7 +34,7 @@ export function railsContract(on: () => Fixture): void {
       fixture.request({ rail: 'delivery', principal: 'local.ann', body });
 
     it.each(['delivery', 'delivery-admin'] as const)(
-      'a request on the %s rail reaches its handler with the principal from its subject',
+      'a request on the %s rail reaches its handler with the sender that its subject names',
       async (rail) => {
         await serve(echo);
         expect(await fixture.request({ rail, principal: 'local.ann', body: json({ op: 'echo' }) })).toEqual({
@@ -85,7 +85,7 @@ export function railsContract(on: () => Fixture): void {
       expect(await ask()).toBeUndefined();
     });
 
-    it('a rail sends no reply once the gate is closed, even to a request in progress', async () => {
+    it('a rail sends no reply once the daemon no longer holds the lease, even to a request in progress', async () => {
       let shut: string | undefined;
       const { rails } = await fixture.ports({ gate: () => shut });
       let bound = false;

@@ -34,7 +34,7 @@ export function restartContract(on: () => Fixture): void {
       return { heard, lost, channel: (key: string) => void heard.add(key), member() {}, unreadable() {}, acl() {} };
     };
 
-    it('after a broker restart, a row watch continues or reports its loss, and a new one sees every row', async () => {
+    it('after a broker restart, a watch on key-value rows continues or reports its loss, and a new one sees every row', async () => {
       const first = news();
       const following = await ports.rowWatch.follow({ ...first, lost: (why) => first.lost.push(why) });
       expect(following.kind).toBe('following');
@@ -122,7 +122,7 @@ export function restartContract(on: () => Fixture): void {
       await hearing.stop();
     });
 
-    it('a restarted broker keeps entries and marks, and deduplicates only the ids of entries that it still holds', async () => {
+    it('a restarted broker keeps entries and the lanes’ saved positions, and deduplicates only the ids of entries that it still holds', async () => {
       const ann = await fixture.member();
       const entry = (id: string) =>
         entryOf(fixture.space, ann, { channel: 'ops', seq: 1, id: `${memberKey(ann)}/${id}` });

@@ -41,7 +41,7 @@ export function rowWatchContract(on: () => Fixture): void {
     };
     const put = (key: string, row: unknown) => fixture.putRow({ bucket: 'channels', key, row });
 
-    it('the row watch misses no row when the rows exceed the broker’s flow-control window', async () => {
+    it('the watch on key-value rows misses none when they exceed the broker’s flow-control window', async () => {
       // A megabyte and a half, in rows that know a field of a later version.
       const channels = Array.from({ length: 192 }, freshChannel);
       const row = { deliveryClass: 'live', note: 'x'.repeat(8_192) };
@@ -54,7 +54,7 @@ export function rowWatchContract(on: () => Fixture): void {
       await watch.stop();
     });
 
-    it('the row watch reports all existing rows before it is ready, then every change and deletion', async () => {
+    it('the watch on key-value rows reports all existing rows before it is ready, then every change and deletion', async () => {
       const ann = await fixture.member();
       const channel = freshChannel();
       await put(channel, { deliveryClass: 'live' });
@@ -99,7 +99,7 @@ export function rowWatchContract(on: () => Fixture): void {
       await watch.stop();
     });
 
-    it('the row watch reports all existing rows even while rows are written continuously', async () => {
+    it('the watch on key-value rows reports all existing rows even while rows are written continuously', async () => {
       const channels = Array.from({ length: 200 }, () => freshChannel());
       await Promise.all(channels.map((channel) => put(channel, { deliveryClass: 'live' })));
       let writing = true;
@@ -120,7 +120,7 @@ export function rowWatchContract(on: () => Fixture): void {
       }
     });
 
-    it('the row watch confirms when it has reported every earlier grant, but not after it is stopped', async () => {
+    it('the watch on key-value rows can confirm that it has reported all earlier permissions, unless it is stopped', async () => {
       const news = new News();
       const watch = await follow(news);
       for (let i = 0; i < 20; i++) {
@@ -132,7 +132,7 @@ export function rowWatchContract(on: () => Fixture): void {
       expect(await watch.caughtUp()).toMatchObject({ kind: 'silent' });
     });
 
-    it('the row watch does not retain the results of caughtUp in memory', async () => {
+    it('the watch on key-value rows does not retain the results of caughtUp in memory', async () => {
       const watch = await follow(new News());
       const answers: WeakRef<object>[] = [];
       for (let i = 0; i < 20; i++) answers.push(new WeakRef(await watch.caughtUp()));
@@ -144,7 +144,7 @@ export function rowWatchContract(on: () => Fixture): void {
       await watch.stop();
     });
 
-    it('a stopped row watch reports nothing more', async () => {
+    it('a stopped watch on key-value rows reports nothing more', async () => {
       const news = new News();
       const watch = await follow(news);
       await watch.stop();
@@ -158,7 +158,7 @@ export function rowWatchContract(on: () => Fixture): void {
       await another.stop();
     });
 
-    it('the row watch ignores rows whose key is malformed', async () => {
+    it('the watch on key-value rows ignores those whose key is malformed', async () => {
       await fixture.putRow({ bucket: 'members', key: 'not-a-member-key', row: { x: 1 } });
       await fixture.putRow({ bucket: 'acl', key: 'no-member', row: { x: 1 } });
       const news = new News();

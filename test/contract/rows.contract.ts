@@ -64,7 +64,7 @@ export function rowsContract(on: () => Fixture): void {
       expect(row).toEqual({ kind: 'absent', revision: 0 });
     });
 
-    it('a principal’s lifecycles are exactly those with a live grant', async () => {
+    it('listing an agent’s lifecycles returns exactly those that currently have permissions', async () => {
       const ann = await fixture.member();
       const principal = principalOf(ann);
       expect(await rows.lifecycles({ principal })).toMatchObject({ kind: 'read', members: [{ member: ann }] });
@@ -97,7 +97,7 @@ export function rowsContract(on: () => Fixture): void {
       expect(await rows.membership({ channel, member: ann })).toEqual({ kind: 'row', row: active, revision });
     });
 
-    it('a deleted membership row is absent at its marker’s revision, which a new write must name', async () => {
+    it('a deleted membership row reads as absent, and a new write must name the revision of the deletion', async () => {
       const ann = await fixture.member();
       const channel = freshChannel();
       const key = memberRowKey(channel, ann);
@@ -123,7 +123,7 @@ export function rowsContract(on: () => Fixture): void {
       expect(await rows.membership({ channel, member: ann })).toEqual({ kind: 'unreadable', revision });
     });
 
-    it('a lane’s mark is read back as written, and as zero if it is missing or unreadable', async () => {
+    it('a lane’s saved position is read back as written, and as zero if it is missing or unreadable', async () => {
       const ann = await fixture.member();
       const at = { member: ann };
       expect(await rows.mark(at)).toEqual({ kind: 'read', mark: { handedTo: 0 }, storedAt: 0 });
@@ -137,7 +137,7 @@ export function rowsContract(on: () => Fixture): void {
       expect(await rows.mark(at)).toMatchObject({ kind: 'read', mark: { handedTo: 0 } });
     });
 
-    it('a lane’s mark is timestamped no earlier than the entries stored before it', async () => {
+    it('a lane’s saved position is timestamped no earlier than the entries stored before it', async () => {
       const ann = await fixture.member();
       const { entries } = await fixture.ports();
       await entries.storeAll({ entries: [entryOf(fixture.space, ann, { channel: 'ops', seq: 1 })] });
@@ -148,14 +148,14 @@ export function rowsContract(on: () => Fixture): void {
       expect(page.entries.map(({ storedAt }) => storedAt <= mark.storedAt)).toEqual([true]);
     });
 
-    it('the marks of several lanes are written concurrently without mixing them up', async () => {
+    it('the saved positions of several lanes are written concurrently without mixing them up', async () => {
       const members = await Promise.all(Array.from({ length: 5 }, () => fixture.member()));
       await Promise.all(members.map((member, n) => rows.writeMark({ member, mark: { handedTo: n + 1 } })));
       const marks = await Promise.all(members.map((member) => rows.mark({ member })));
       expect(marks.map((read) => (read.kind === 'read' ? read.mark.handedTo : 0))).toEqual([1, 2, 3, 4, 5]);
     });
 
-    it('the writer’s row keeps its floor and the count of posts that retention removed before they were copied', async () => {
+    it('the writer’s saved state keeps its position and the count of posts that retention removed uncopied', async () => {
       expect(await rows.writeFloor({ floor: 17 })).toEqual({ kind: 'stored' });
       expect(await rows.floor()).toEqual({ kind: 'read', row: { floor: 17 } });
       const discarded = { since: 1, last: 2, count: 3, firstSeq: 4, lastSeq: 6 };

@@ -87,7 +87,7 @@ describe('the files generated from the catalogue of metrics', () => {
     expect([...asked].sort()).toEqual(Object.keys(metrics).sort());
   });
 
-  it('each tally count maps to its metric, and an unknown one to plane3_other_total', () => {
+  it('each internal counter of the daemon maps to its metric, and an unknown one to plane3_other_total', () => {
     expect(metricOf('posts.settled')).toEqual({ name: 'plane3_posts_total', labels: {} });
     expect(metricOf('copies.refused{10077}')).toEqual({
       name: 'plane3_copies_refused_total',

@@ -58,7 +58,7 @@ describe('the environment', () => {
     'NaN',
     'Infinity',
     '٣',
-  ])('the daemon refuses the setting value "%s" and names the variable and the value', (input) => {
+  ])('the daemon refuses "%s" for a numeric setting, because it is not a plain integer from 1 to 2^31 - 1', (input) => {
     const told = refusal({ COTAL_DELIVERY_LEASE_TTL_MS: input });
     expect(told).toMatch(/^config\.value .*COTAL_DELIVERY_LEASE_TTL_MS/);
     expect(told).toContain(`"${input}"`);
@@ -68,7 +68,7 @@ describe('the environment', () => {
     expect(readNumbers({ COTAL_DELIVERY_SURVEY_MS: '2147483647' }).surveyMs).toBe(2_147_483_647);
   });
 
-  it('the broker-gone backstop defaults to four times the broker-gone limit, and is never below it', () => {
+  it('the hard time limit for a broker outage defaults to four times the normal limit, and is never below it', () => {
     const read = (env: Record<string, string>) => readNumbers(env).brokerGoneBackstopMs;
     expect(read({ COTAL_DELIVERY_BROKER_GONE_MS: '20000' })).toBe(80_000);
     expect(read({ COTAL_DELIVERY_BROKER_GONE_MS: '20000', COTAL_DELIVERY_BROKER_GONE_BACKSTOP_MS: '5' })).toBe(20_000);

@@ -49,7 +49,7 @@ it('log rotation moves a full log aside, and a process that has it open keeps wr
   expect(statSync(`${path}.1`).mode & 0o777).toBe(0o600);
 });
 
-it('a custom journal that rejects causes one warning and still gets every event', async () => {
+it('a custom log handler whose promise rejects causes one warning and still gets every event', async () => {
   const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   onTestFinished(() => warned.mockRestore());
   const tell = vi.fn(() => Promise.reject(new Error('no room')));

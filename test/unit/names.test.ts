@@ -12,7 +12,7 @@ import {
 
 describe('names', () => {
   it.each(['', '.', 'a.', '.a', 'a..b', 'a b', 'a.*', 'a.>', 'ü', 'a'.repeat(4097)])(
-    'the channel name %j is refused and quoted in the error',
+    'the malformed channel name %j is refused and quoted in the error',
     (input) => {
       expect(() => parseChannel(input)).toThrow(`"${input}"`);
     },
@@ -28,7 +28,7 @@ describe('names', () => {
     expect(() => parseChannel('team..x')).toThrow('is not a valid channel');
   });
 
-  it.each(['>.a', 'a.>.b', 'a*', '**', '', 'a..b'])('the channel pattern %j is refused', (input) => {
+  it.each(['>.a', 'a.>.b', 'a*', '**', '', 'a..b'])('the channel pattern %j is refused as malformed', (input) => {
     expect(() => parsePattern(input)).toThrow(`"${input}"`);
   });
 
@@ -48,7 +48,7 @@ describe('names', () => {
   });
 
   it.each(['alice', 'local.', '.alice', 'local.al-ice', 'a.b.c', `local.${'x'.repeat(65)}`])(
-    'the principal %j is refused as invalid',
+    'the agent id %j is refused, because it is not a valid "owner.actor"',
     (input) => {
       expect(() => parsePrincipal(input)).toThrow('is not a valid principal');
     },

@@ -11,7 +11,7 @@ it.each([
   ['live', { state: 'live', reason: 'no daemon' }, 'joined team.plan live, durable backstop unestablished: no daemon'],
   ['live', { state: 'live', reason: LIVE_CHANNEL }, '✓ local.bob joined team.plan; it is a live channel'],
   ['joining', { state: 'joining', reason: 'the connection is down' }, 'is not subscribed to team.plan yet'],
-] as const)('cotal join describes a join whose state is %s', (_, standing, says) => {
+] as const)('cotal join prints the text that explains the join result "%s"', (_, standing, says) => {
   const text = textOf(out, 'local.bob', { channel: 'team.plan', ...standing }, false);
   expect(text).toContain(says);
   expect(text.includes('joined')).toBe(standing.state !== 'joining');

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { copyOf, post, receiverOf, uncopied } from '../../support/receiver.ts';
 
 describe('the receiver, when the caller confirms a post', () => {
-  it('the receiver confirms the copy of a post surfaced live only when the caller confirms the post', async () => {
+  it('the client confirms the copy of a post surfaced live only when the caller confirms the post', async () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerUncopied(uncopied(post('a')));
     const [live] = takeAll();
@@ -13,7 +13,7 @@ describe('the receiver, when the caller confirms a post', () => {
     expect(copy.confirmed).toBe(1);
   });
 
-  it('the receiver confirms a copy that arrives after its live post was confirmed, without surfacing it', async () => {
+  it('the client confirms a copy that arrives after its live post was confirmed, without surfacing it', async () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerUncopied(uncopied(post('a')));
     expect(await takeAll()[0]?.confirm()).toEqual({ kind: 'noted' });
@@ -22,7 +22,7 @@ describe('the receiver, when the caller confirms a post', () => {
     expect([takeAll(), copy.confirmed]).toEqual([[], 1]);
   });
 
-  it('the receiver confirms a redelivery after an unanswered confirmation, without surfacing it', async () => {
+  it('the client confirms a redelivery after an unanswered confirmation, without surfacing it', async () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerCopy(post('a'), copyOf(1, { answer: { kind: 'unanswered', why: 'timeout' } }));
     expect(await takeAll()[0]?.confirm()).toEqual({ kind: 'unanswered', why: 'timeout' });
@@ -32,7 +32,7 @@ describe('the receiver, when the caller confirms a post', () => {
   });
 
   it.each(['again', 'never again'])(
-    'the receiver eventually forgets a post whose confirmation was unanswered and that came %s',
+    'the client eventually forgets a post whose confirmation was unanswered and that came %s',
     async (comes) => {
       const { receiver, takeAll } = receiverOf({ remembered: 1 });
       receiver.offerCopy(post('a'), copyOf(1, { answer: { kind: 'unanswered', why: 'timeout' } }));
@@ -48,7 +48,7 @@ describe('the receiver, when the caller confirms a post', () => {
     },
   );
 
-  it('the receiver does not surface a queued redelivery of a post that the caller has confirmed', async () => {
+  it('the client does not surface a queued redelivery of a post that the caller has confirmed', async () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerCopy(post('a'), copyOf(1));
     const first = receiver.take('none');
@@ -58,7 +58,7 @@ describe('the receiver, when the caller confirms a post', () => {
     expect([takeAll(), again.confirmed]).toEqual([[], 1]);
   });
 
-  it('the receiver confirms the queued copy of a forgotten post when the caller confirms the original', async () => {
+  it('the client confirms the queued copy of a forgotten post when the caller confirms the original', async () => {
     const { receiver, takeAll } = receiverOf({ remembered: 1 });
     receiver.offerUncopied(uncopied(post('a')));
     const [first] = takeAll();
@@ -70,7 +70,7 @@ describe('the receiver, when the caller confirms a post', () => {
     expect([takeAll(), copy.confirmed]).toEqual([[], 1]);
   });
 
-  it('the receiver can still confirm a copy that it has given back to the broker', async () => {
+  it('the client can still confirm a copy that it has given back to the broker', async () => {
     const { receiver, takeAll } = receiverOf();
     const copy = copyOf(1);
     receiver.offerCopy(post('a'), copy);

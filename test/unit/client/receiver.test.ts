@@ -4,7 +4,7 @@ import type { Receiver } from '../../../src/client/receiver.ts';
 import { copyOf, post, receiverOf, uncopied } from '../../support/receiver.ts';
 
 describe('the receiver', () => {
-  it('the receiver surfaces a post once, whether it comes live, as history and as a copy, in any order', async () => {
+  it('the client surfaces a post once, whether it comes live, as history and as a copy, in any order', async () => {
     const ways = {
       live: (receiver: Receiver) => receiver.offerUncopied(uncopied(post('a'))),
       backfill: (receiver: Receiver) => receiver.offerUncopied(uncopied(post('a'), 101)),
@@ -25,14 +25,14 @@ describe('the receiver', () => {
     }
   });
 
-  it('the receiver surfaces a queued live post with the sequence of its copy once that arrives', () => {
+  it('the client surfaces a queued live post with the sequence of its copy once that arrives', () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerUncopied(uncopied(post('a')));
     receiver.offerCopy(post('a'), copyOf(1));
     expect(takeAll()).toMatchObject([{ seq: 101, durable: true, source: 'durable' }]);
   });
 
-  it('the receiver surfaces a redelivery of an unconfirmed copy again', async () => {
+  it('the client surfaces a redelivery of an unconfirmed copy again', async () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerCopy(post('a'), copyOf(1));
     takeAll();
@@ -44,7 +44,7 @@ describe('the receiver', () => {
     expect(again.confirmed).toBe(1);
   });
 
-  it('the receiver surfaces a redelivered copy of an unconfirmed live post again', () => {
+  it('the client surfaces a redelivered copy of an unconfirmed live post again', () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerUncopied(uncopied(post('a')));
     takeAll();
@@ -54,7 +54,7 @@ describe('the receiver', () => {
     expect(takeAll()).toMatchObject([{ durable: true, redelivered: true }]);
   });
 
-  it('the receiver surfaces the first copy of a live post that a finished reader left unconfirmed', async () => {
+  it('the client surfaces the first copy of a live post that a finished reader left unconfirmed', async () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerUncopied(uncopied(post('a')));
     receiver.offerUncopied(uncopied(post('b')));
@@ -69,14 +69,14 @@ describe('the receiver', () => {
     expect(copies.map(({ confirmed }) => confirmed)).toEqual([1, 1]);
   });
 
-  it('the receiver does not queue a redelivery while the first delivery is still queued', () => {
+  it('the client does not queue a redelivery while the first delivery is still queued', () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerCopy(post('a'), copyOf(1));
     receiver.offerCopy(post('a'), copyOf(1, { redelivered: true }));
     expect(takeAll()).toHaveLength(1);
   });
 
-  it('the receiver never merges posts without an id, but recognizes a redelivered copy by its sequence', async () => {
+  it('the client never merges posts without an id, but recognizes a redelivered copy by its sequence', async () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerCopy(post(''), copyOf(1));
     receiver.offerCopy(post(''), copyOf(2));
@@ -90,7 +90,7 @@ describe('the receiver', () => {
     expect([takeAll(), again.confirmed]).toEqual([[], 1]);
   });
 
-  it('the receiver surfaces a new copy without an id that reuses the sequence of a confirmed one', async () => {
+  it('the client surfaces a new copy without an id that reuses the sequence of a confirmed one', async () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerCopy(post(''), copyOf(1, { seq: 7 }));
     await receiver.take('none')?.confirm();
@@ -103,7 +103,7 @@ describe('the receiver', () => {
     ['text', { parts: [{ kind: 'text' as const, text: 'RED' }] }],
     ['time', { ts: 2 }],
     ['sequence only', {}],
-  ])('the receiver surfaces a post once that reuses an earlier id with another %s', async (_, change) => {
+  ])('the client surfaces a post once that reuses an earlier id with another %s', async (_, change) => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerCopy(post('a'), copyOf(1));
     await receiver.take('none')?.confirm();
@@ -118,7 +118,7 @@ describe('the receiver', () => {
     expect(takeAll()).toEqual([]);
   });
 
-  it('the receiver treats a live post with the same id and text as a retry, for two hours', () => {
+  it('the client treats a live post with the same id and text as a retry, for two hours', () => {
     const now = vi.spyOn(performance, 'now').mockReturnValue(1);
     onTestFinished(() => now.mockRestore());
     const { receiver, takeAll } = receiverOf();
@@ -131,7 +131,7 @@ describe('the receiver', () => {
     expect([hear(3), hear(4)]).toEqual([[3], []]);
   });
 
-  it('the receiver repeats only those live posts that it has forgotten when their copies arrive', async () => {
+  it('the client repeats only those live posts that it has forgotten when their copies arrive', async () => {
     const { receiver, live, takeAll } = receiverOf({ remembered: 10_000 });
     const ids = Array.from({ length: 10_100 }, (_, n) => String(n));
     for (const id of ids) {
@@ -151,7 +151,7 @@ describe('the receiver', () => {
   });
 
   it.each([-20_000, 20_000])(
-    'the receiver orders a live post and a copy by arrival, with a sender’s clock off by %i ms',
+    'the client orders a live post and a copy by arrival, with a sender’s clock off by %i ms',
     (off) => {
       const { receiver, live, takeAll } = receiverOf();
       const from = (id: string, ts: number) => ({ ...post(id, { from: `local.${id}` }), ts });
@@ -171,7 +171,7 @@ describe('the receiver', () => {
     },
   );
 
-  it('the receiver treats the same id from another sender or channel as another post', () => {
+  it('the client treats the same id from another sender or channel as another post', () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerUncopied(uncopied(post('a')));
     receiver.offerUncopied(uncopied(post('a', { from: 'local.bob' })));
@@ -179,7 +179,7 @@ describe('the receiver', () => {
     expect(takeAll()).toHaveLength(3);
   });
 
-  it('the receiver gives back every copy that was not confirmed, taken or not, and keeps live posts', async () => {
+  it('the client gives back every copy that was not confirmed, taken or not, and keeps live posts', async () => {
     const { receiver, takeAll } = receiverOf();
     const [confirmed, taken, waiting] = [copyOf(1), copyOf(2), copyOf(3)];
     receiver.offerCopy(post('a'), confirmed);
@@ -195,7 +195,7 @@ describe('the receiver', () => {
     expect(takeAll().map(({ message }) => message.id)).toEqual(['c']);
   });
 
-  it('the receiver gives back a copy during a leave, and surfaces it if it is redelivered afterwards', () => {
+  it('the client gives back a copy during a leave, and surfaces it if it is redelivered afterwards', () => {
     let isLeaving = true;
     const { receiver, takeAll } = receiverOf({ isLeaving: ({ generation }) => isLeaving && generation === 1 });
     const left = copyOf(1, { generation: 1 });
@@ -208,7 +208,7 @@ describe('the receiver', () => {
     expect(takeAll()).toMatchObject([{ message: { id: 'a' }, attempt: 1 }]);
   });
 
-  it('dropping a channel’s live posts from the receiver keeps its copies and other channels’ posts', () => {
+  it('dropping a channel’s queued live posts keeps its copies and other channels’ posts', () => {
     const { receiver, live, seen, takeAll } = receiverOf({ waitingLive: 2 });
     receiver.offerUncopied(uncopied(post('a')));
     receiver.offerUncopied(uncopied(post('b'), 7));
@@ -221,7 +221,7 @@ describe('the receiver', () => {
     expect(seen.dropped).toBe(0);
   });
 
-  it('the receiver remembers a bounded number of posts, however many come', () => {
+  it('the client remembers a bounded number of posts, however many come', () => {
     const { receiver, takeAll } = receiverOf({ remembered: 10 });
     for (let n = 0; n < 1_000; n++) {
       receiver.offerUncopied(uncopied(post(`p${n}`)));
@@ -233,7 +233,7 @@ describe('the receiver', () => {
     expect(takeAll()).toHaveLength(1);
   });
 
-  it('the receiver drops the oldest live posts when its queue is full, but never a copy', () => {
+  it('the client drops the oldest live posts when its queue is full, but never a copy', () => {
     const { receiver, seen, takeAll } = receiverOf({ waitingLive: 2 });
     receiver.offerCopy(post('copy'), copyOf(1));
     for (const id of ['a', 'b', 'c']) receiver.offerUncopied(uncopied(post(id)));
@@ -241,7 +241,7 @@ describe('the receiver', () => {
     expect(takeAll().map(({ message }) => message.id)).toEqual(['copy', 'b', 'c']);
   });
 
-  it('in random histories, the receiver surfaces every copy at least once and never after its confirmation', async () => {
+  it('in random histories, the client surfaces every copy at least once and never after its confirmation', async () => {
     type Act = { kind: 'live' | 'copy' | 'take' | 'giveBack'; id: number };
     const act = fc.record<Act>({
       kind: fc.constantFrom('live', 'copy', 'take', 'giveBack'),

@@ -10,7 +10,7 @@ it.each([
   ['after a turn of the event loop', 'ops', () => new Promise(setImmediate), 'live'],
   ['after 50 ms in the same turn', 'ops', () => void vi.advanceTimersByTime(50), 'live'],
 ])(
-  'the client reuses a channel’s class lookup only within a burst: next post %s',
+  'the client caches whether a channel is durable only within a burst of posts to it: next post %s',
   async (_, channel, between, tier) => {
     const classOf = vi.fn().mockResolvedValueOnce('durable').mockResolvedValue('live');
     const tiers = new Tiers({ lease: async () => ({ kind: 'missing' }), classOf });

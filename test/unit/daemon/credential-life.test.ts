@@ -6,7 +6,7 @@ import { failed, isWanted, succeeded, unwanted } from '../../../src/domain/daemo
 const HOUR = 3_600_000;
 
 describe('the schedule of credential checks', () => {
-  it('a credential becomes due between 75 % of its life and its expiry, however late each timer fires', () => {
+  it('a credential becomes due for renewal between 75 % of its life and its expiry, however late each timer fires', () => {
     const lives = fc.integer({ min: 20, max: 30 * 24 * 3600 });
     const late = fc.infiniteStream(fc.double({ min: 0, max: 1, noNaN: true }));
     const property = fc.property(lives, late, fc.nat(), (lifeS, lateness, iat) => {
@@ -22,13 +22,13 @@ describe('the schedule of credential checks', () => {
     fc.assert(property, { verbose: true });
   });
 
-  it('a credential is due at once past 75 % of its life, after its expiry, or if it expires before its issue', () => {
+  it('a credential is due for renewal at once past 75 % of its life, after its expiry, or if it expires before its issue', () => {
     expect(nextLook({ iat: 0, exp: 100 }, 75_000)).toEqual({ isDue: true, waitMs: 0 });
     expect(nextLook({ iat: 0, exp: 100 }, 500_000).isDue).toBe(true);
     expect(nextLook({ iat: 100, exp: 50 }, 90_000).isDue).toBe(true);
   });
 
-  it('a credential without an expiry is never due, but is still checked periodically', () => {
+  it('a credential without an expiry is never due for renewal, but is still checked periodically', () => {
     const { isDue, waitMs } = nextLook({ iat: 0 }, 50 * HOUR);
     expect(isDue).toBe(false);
     expect(waitMs).toBeGreaterThan(0);
@@ -50,14 +50,14 @@ describe('a credential reload request', () => {
   const a = { ticket: '1', expected: 'A' };
   const b = { ticket: '2', expected: 'B' };
 
-  it('a reload request that arrives mid-reload succeeds if the expected credential is adopted', () => {
+  it('a credential reload request that arrives mid-reload succeeds if the expected credential is adopted', () => {
     expect(succeeded({ asked: [], later: [a] }, 'A')).toEqual({
       answers: [{ ticket: '1', answer: { kind: 'adopted', fingerprint: 'A' } }],
       left: [],
     });
   });
 
-  it('a reload request for another credential is refused, or waits for the next reload if it came late', () => {
+  it('a credential reload request for another credential is refused, or waits for the next reload if it came late', () => {
     expect(succeeded({ asked: [a, b], later: [b] }, 'A')).toEqual({
       answers: [
         { ticket: '1', answer: { kind: 'adopted', fingerprint: 'A' } },
@@ -67,7 +67,7 @@ describe('a credential reload request', () => {
     });
   });
 
-  it('a reload request is answered with the cause of a failure, or with the unexpected credential found', () => {
+  it('a credential reload request is answered with the cause of a failure, or with the unexpected credential found', () => {
     const answer = { kind: 'unusable', why: 'it is missing' } as const;
     expect(failed({ asked: [a], later: [b] }, answer)).toEqual({ answers: [{ ticket: '1', answer }], left: [b] });
     expect(unwanted({ asked: [a], later: [] }, 'B').answers).toEqual([
@@ -75,7 +75,7 @@ describe('a credential reload request', () => {
     ]);
   });
 
-  it('a reload adopts only a credential that some request expects, or any if there is no request', () => {
+  it('a credential reload adopts only a credential that some request expects, or any if there is no request', () => {
     expect(isWanted({ asked: [] }, 'A')).toBe(true);
     expect(isWanted({ asked: [a, b] }, 'B')).toBe(true);
     expect(isWanted({ asked: [a] }, 'B')).toBe(false);

@@ -17,12 +17,12 @@ describe('the servers that must answer a connection scan', () => {
       ['a server answers for each address', urls(2), [], [heard('A'), heard('B')], undefined],
       ['more servers answer than there are addresses', urls(1), [], [heard('A'), heard('B')], undefined],
       ['an address is advertised twice', [...urls(1), ...urls(1)], [], [heard('A')], undefined],
-      ['one of the addresses is silent', urls(3), [], [heard('A'), heard('B')], 'only 2 of 3 servers answered'],
+      ['one of the addresses does not answer', urls(3), [], [heard('A'), heard('B')], 'only 2 of 3 servers answered'],
       ['a server has an address for each of its interfaces', urls(3), [], [heard('A', { host: '0.0.0.0' })], undefined],
       ['a server does not say where it listens', urls(3), [], [{ ...heard('A'), host: undefined }], undefined],
-      ['a known server is silent', undefined, ['B', 'C'], [heard('A'), heard('B')], 'server C did not answer'],
+      ['a known server does not answer', undefined, ['B', 'C'], [heard('A'), heard('B')], 'server C did not answer'],
       [
-        'a known server is silent, and another listens on all interfaces',
+        'a known server does not answer, and another listens on all interfaces',
         urls(3),
         ['C'],
         [heard('A', { host: '::' })],
@@ -31,7 +31,7 @@ describe('the servers that must answer a connection scan', () => {
       ['a known server is no longer among the addresses', urls(2), ['C'], [heard('A'), heard('B')], undefined],
       ['a known server is back with another id', undefined, ['C'], [heard('C2', { name: 'C' })], undefined],
     ].map((row) => [row[4] === undefined ? 'complete' : 'incomplete', ...row]),
-  )('a connection scan is %s when %s', (_is, _when, told, before, answered, why) => {
+  )('a scan of the broker’s client connections is %s when %s', (_is, _when, told, before, answered, why) => {
     const expected = before.map((id) => ({ id, name: id }));
     expect(silenceOf({ urls: told, expected, heard: answered })).toBe(why);
   });
@@ -40,7 +40,7 @@ describe('the servers that must answer a connection scan', () => {
 describe('the servers known from earlier scans', () => {
   const ids = (known: KnownServers, at = here) => known.expect(at).map(({ id }) => id);
 
-  it('a connection scan expects an answer from a server for a minute after its last one', () => {
+  it('a scan of the broker’s client connections expects an answer from a server for a minute after its last one', () => {
     let nowMs = 0;
     const known = new KnownServers(() => nowMs);
     expect(ids(known)).toEqual([]);
@@ -53,14 +53,14 @@ describe('the servers known from earlier scans', () => {
     expect(ids(known)).toEqual(['A']);
   });
 
-  it('a connection scan stops expecting a server’s old id when it returns with a new one', () => {
+  it('a scan of the broker’s client connections stops expecting a server’s old id when it returns with a new one', () => {
     const known = new KnownServers(() => 0);
     known.keep([heard('A', { name: 'one' }), heard('C', { name: 'three' })]);
     known.keep([heard('C2', { name: 'three' })]);
     expect(ids(known)).toEqual(['A', 'C2']);
   });
 
-  it('a connection scan stops expecting an unnamed server when another takes its address, but not a named one', () => {
+  it('a scan of the broker’s client connections stops expecting an unnamed server when another takes its address, but not a named one', () => {
     const known = new KnownServers(() => 0);
     expect(ids(known)).toEqual([]);
     known.keep([heard('A'), heard('C')]);

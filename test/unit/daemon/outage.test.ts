@@ -18,7 +18,7 @@ describe('a broker outage', () => {
       expect(windowLeft({ elapsedMs, stalledMs }, 15_000)).toBe(left);
     },
   );
-  it('the broker-gone backstop counts all elapsed time, including process stalls', () => {
+  it('the hard time limit for a broker outage counts all elapsed time, including process stalls', () => {
     expect(backstopLeft({ elapsedMs: 60_000, stalledMs: 59_000 }, 60_000)).toBe(0);
   });
 });
@@ -81,7 +81,7 @@ describe('back-off', () => {
 
 describe('the lease’s local expiry fence', () => {
   const at = (monotonicMs: number, wallMs = monotonicMs) => ({ monotonicMs, wallMs });
-  it('the lease fence expires by whichever of the monotonic and wall clocks has advanced more', () => {
+  it('the daemon’s own deadline for its lease expires by whichever of the monotonic and wall clocks has advanced more', () => {
     expect(fenceHolds(undefined, at(0), 25_000)).toBe(false);
     expect(fenceHolds(at(0), at(24_999), 25_000)).toBe(true);
     expect(fenceHolds(at(0), at(25_000), 25_000)).toBe(false);

@@ -69,7 +69,7 @@ it('a leave is not undone by a join that came before it', async () => {
   expect(listed).toMatchObject({ memberships: [{ generation: 1, state: 'left' }] });
 });
 
-it('a join that a serving period did not get to is not carried out by the next one', async () => {
+it('a join still queued when the daemon stops serving is not carried out when it serves again', async () => {
   const { grant, ask, faults, lose, bind, wait } = await serving();
   grant();
   const release = faults.hold('rows.lifecycles', 1);
@@ -81,7 +81,7 @@ it('a join that a serving period did not get to is not carried out by the next o
   expect([joined, await ask('listMemberships', { lifecycleUid })]).toEqual([[], [{ memberships: [], unreadable: [] }]]);
 });
 
-it('a leave is answered while posts cannot be copied, and nothing of them is left when they can', async () => {
+it('a leave is answered while posts cannot be copied, and those posts are not pending once copying resumes', async () => {
   const { broker, daemon, grant, ask, faults, wait } = await serving();
   grant();
   await ask('durableJoin', { channel: 'ops' });
@@ -131,7 +131,7 @@ it('a leave is answered though the lane that had to withdraw the copies for it f
   expect(left).toEqual([{ left: true, dropped: 0 }]);
 });
 
-it('a reauthorization without an ACL row is answered once the row exists, though its lane has ended', async () => {
+it('a request to recheck a member’s permissions is answered once they are stored, though its lane has ended', async () => {
   const { grant, ask, wait } = await serving();
   const answered = await ask('reauthorize', { principal: 'local.bob', lifecycleUid });
   await wait(numbers.laneRestMs);

@@ -31,7 +31,7 @@ it('a daemon that loses its subscription to requests logs that and is not ready 
   expect(await ready()).toEqual([true, true]);
 });
 
-it('a daemon denied its subscription to requests logs that and retries within the same serving period', async () => {
+it('a daemon denied its subscription to requests logs that and retries without a restart', async () => {
   const { daemon, faults, ready, bind, wait, told } = await startAlone({ denied: 'rails.serve' });
   await bind();
   await wait(250);
@@ -79,7 +79,7 @@ it('a daemon that cannot reopen its consumer reports the number of waiting posts
   expect(daemon.serving?.fanout.uncopied).toBeUndefined();
 });
 
-it('a daemon refused its subscription to confirmations logs each refusal and retries in the same serving period', async () => {
+it('a daemon refused its subscription to confirmations logs each refusal and retries without a restart', async () => {
   const { ready, bind, wait, told } = await startAlone({ refusals: 2 });
   await bind();
   await wait(1_000);

@@ -16,7 +16,7 @@ it('a daemon that stops during a slow lease renewal reads the row again and rele
   expect([(await row()).kind, daemon.actor.getSnapshot().status]).toEqual(['absent', 'done']);
 });
 
-it('a stopping daemon gives up releasing its lease to a silent broker before the grace period ends', async () => {
+it('a stopping daemon gives up releasing its lease to an unresponsive broker before the grace period ends', async () => {
   const { daemon, faults, bind, wait } = await startAlone();
   await bind();
   faults.hold('leaseRows.*');

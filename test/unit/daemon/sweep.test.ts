@@ -22,7 +22,7 @@ const scanned = (...pages: readonly (readonly unknown[])[]): ScanResult => {
 const why = (result: ScanResult) => (result.kind === 'incomplete' ? result.why : 'complete');
 
 describe('a connection scan', () => {
-  it('a connection scan is complete when every server has returned every page', () => {
+  it('a scan of the broker’s client connections is complete when every server has returned every page', () => {
     const result = scanned(
       [answer('s1', [1, 2, 3, 4], { total: 5 }), answer('s2', [1])],
       [answer('s1', [4, 5], { offset: 3, total: 5 })],
@@ -38,7 +38,7 @@ describe('a connection scan', () => {
     ]);
   });
 
-  it('a connection scan asks for the next page with an overlap', () => {
+  it('a scan of the broker’s client connections asks for the next page with an overlap', () => {
     const scan = AccountScan.ofPrincipals(numbers, NOBODY);
     expect(scan.question()).toEqual({ auth: true, subscriptions: false, offset: 0, limit: 4 });
     scan.take(answer('s1', [1, 2, 3, 4], { total: 9 }));
@@ -102,11 +102,11 @@ describe('a connection scan', () => {
       [[{ server: { id: 's1' }, data: { offset: 0, total: 1, connections: [{ cid: 7 }] } }]],
       'connection 7 of server s1 does not say whose it is',
     ],
-  ])('a connection scan is incomplete, with its reason, when %s', (_, pages, reason) => {
+  ])('a scan of the broker’s client connections is incomplete, with its reason, when %s', (_, pages, reason) => {
     expect(why(scanned(...pages))).toBe(reason);
   });
 
-  it('a connection scan of an account without connections is complete', () => {
+  it('a scan of the broker’s client connections of an account without connections is complete', () => {
     expect(scanned([answer('s1', [])])).toEqual({ kind: 'complete', connections: [] });
   });
 });
@@ -115,14 +115,14 @@ describe('the verdict of a connection scan', () => {
   const complete = scanned([answer('s1', [1, 2])]);
   const incomplete = scanned([answer('s1', [1, 2, 3, 4], { total: 9 })], []);
 
-  it('a principal is live if any connection scan saw it, and gone only after a complete scan', () => {
+  it('an agent counts as connected if any scan of the broker saw it, and as gone only after a complete scan', () => {
     expect(livenessIn(complete, 'local.c1')).toEqual({ liveness: 'live' });
     expect(livenessIn(complete, 'local.c9')).toEqual({ liveness: 'gone' });
     expect(livenessIn(incomplete, 'local.c1')).toEqual({ liveness: 'live' });
     expect(livenessIn(incomplete, 'local.c9')).toEqual({ liveness: 'unknown', note: 'server s1 still owes a page' });
   });
 
-  it('eviction results keep the order of the principals, and verify only absence from a complete scan', () => {
+  it('disconnecting agents by force reports on each in order, as verified only if a complete scan lacks it', () => {
     const last = complete;
     const results = evictionResults(['local.c9', 'local.c2'], {
       last,

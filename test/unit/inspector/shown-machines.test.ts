@@ -9,24 +9,27 @@ import { samplesFor } from '../../support/paths/proved.ts';
 const isHidden = (field: string): boolean => (shownFields[field] ?? 'hidden') === 'hidden';
 
 describe('the context fields that the inspector shows', () => {
-  it.each(catalogue)('the inspector lists exactly the context fields of $name as shown or hidden', async (entry) => {
-    const review = contextReviews[entry.name];
-    expect(review, `src/domain/inspector/machines.ts says nothing of "${entry.name}"`).toBeDefined();
-    if (review === undefined) return;
-    const samples = await samplesFor(entry);
-    const contexts = Object.values(samples?.inputs ?? {}).map(
-      (input) => initialTransition(entry.machine, input)[0].context as object,
-    );
-    expect(contexts.length).toBeGreaterThan(0);
-    const fields = [...new Set(contexts.flatMap((context) => Object.keys(context)))];
-    const hidden = Object.keys(review.hidden ?? {});
-    expect([...review.shown, ...hidden].sort()).toEqual(fields.sort());
-    expect(review.shown.filter(isHidden), 'said to be shown, and hidden in fields.ts').toEqual([]);
-    expect(
-      hidden.filter((field) => !isHidden(field)),
-      'said to be hidden, and shown in fields.ts',
-    ).toEqual([]);
-  });
+  it.each(catalogue)(
+    'the inspector declares every context field of the machine $name, and no other, as shown or hidden',
+    async (entry) => {
+      const review = contextReviews[entry.name];
+      expect(review, `src/domain/inspector/machines.ts says nothing of "${entry.name}"`).toBeDefined();
+      if (review === undefined) return;
+      const samples = await samplesFor(entry);
+      const contexts = Object.values(samples?.inputs ?? {}).map(
+        (input) => initialTransition(entry.machine, input)[0].context as object,
+      );
+      expect(contexts.length).toBeGreaterThan(0);
+      const fields = [...new Set(contexts.flatMap((context) => Object.keys(context)))];
+      const hidden = Object.keys(review.hidden ?? {});
+      expect([...review.shown, ...hidden].sort()).toEqual(fields.sort());
+      expect(review.shown.filter(isHidden), 'said to be shown, and hidden in fields.ts').toEqual([]);
+      expect(
+        hidden.filter((field) => !isHidden(field)),
+        'said to be hidden, and shown in fields.ts',
+      ).toEqual([]);
+    },
+  );
 
   it('the inspector’s field lists cover exactly the machines of the catalogue', () => {
     expect(Object.keys(contextReviews).sort()).toEqual(catalogue.map(({ name }) => name).sort());

@@ -92,7 +92,7 @@ describe('the catalogue of shown fields', () => {
     for (const field of suspicious) expect(['hidden', 'fields', 'verdict'], field).toContain(shownFields[field]);
   });
 
-  it("of a daemon's reply the inspector shows only the verdict", () => {
+  it("the inspector shows only the verdict of a daemon's reply", () => {
     const result = { principal: 'local.bob', verifiedGone: true };
     const data = { results: [{ ...result, note: 'a text', name: 'a-name' }], message: 'a text', id: 'an-id' };
     expect(shownObject({ data }, whole)).toEqual({ data: { results: [result] } });

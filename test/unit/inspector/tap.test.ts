@@ -91,7 +91,7 @@ const stepsOf = (records: readonly Seen[], session: string | undefined): Stepped
   records.filter((each) => each.kind === 'stepped' && each.session === session) as Stepped[];
 
 describe('the inspector’s tap on the actors', () => {
-  it('the inspector’s tap records each actor’s start, events, transitions, effects, reports and end', async () => {
+  it('the inspector’s recorder records each actor’s start, events, transitions, effects, reports and end', async () => {
     const { ring, actor, records, failures } = watched();
     const child = () => living(ring).find(({ actor: { id } }) => id === 'lane.local.alice');
     const session = child()?.actor.session;
@@ -131,7 +131,7 @@ describe('the inspector’s tap on the actors', () => {
     expect(failures).toEqual([]);
   });
 
-  it('the inspector’s tap marks an unhandled event as ignored', () => {
+  it('the inspector’s recorder marks an unhandled event as ignored', () => {
     const { actor, records } = watched();
     actor.send({ type: 'nobody.wants' });
     expect(stepsOf(records(), actor.sessionId).at(-1)).toMatchObject({
@@ -222,7 +222,7 @@ describe('the inspector’s tap on the actors', () => {
     expect(keptOf(2_000)).toBe(2_000);
   });
 
-  it('the inspector’s tap follows a machine stepped without an actor, and forgets it when it ends', () => {
+  it('the inspector’s recorder follows a machine stepped without an actor, and forgets it when it ends', () => {
     const { tap, ring, failures } = watched();
     const gate = setup({}).createMachine({
       id: 'test-gate',
@@ -246,7 +246,7 @@ describe('the inspector’s tap on the actors', () => {
     expect(failures).toEqual([]);
   });
 
-  it('the inspector’s tap forgets an actor that failed', () => {
+  it('the inspector’s recorder forgets an actor that failed', () => {
     const { tap } = watched();
     const before = tap.size;
     const failing = createMachine({
@@ -266,7 +266,7 @@ describe('the inspector’s tap on the actors', () => {
     expect(tap.size).toBe(before);
   });
 
-  it('an error in a listener of the inspector’s tap does not reach the observed actor', () => {
+  it('an error in a listener of the inspector’s recorder does not reach the observed actor', () => {
     const failures: unknown[] = [];
     const tap = new Tap({ failed: (error) => failures.push(error) });
     tap.listen({

@@ -92,7 +92,7 @@ describe('a standing credential', () => {
     return { kind: 'found' as const, claims: { sub: 'U', iss, name: 'x', iat: nowMs / 1000 - 100, exp, nats } };
   };
 
-  it('a standing credential is reissued when it is missing, unreadable, of another account, or near or past expiry', () => {
+  it('a credential saved in the workspace is reissued when it is missing, unreadable, of another account, or near or past expiry', () => {
     const why = (credential: FoundCredential) => whyStale(credential, delivery, asked);
     expect(why({ kind: 'missing' })).toBe('missing');
     expect(why({ kind: 'unreadable', why: 'no JWT' })).toBe('no JWT');
@@ -102,11 +102,14 @@ describe('a standing credential', () => {
     expect(why(found(delivery, { iss: 'A' }))).toBeUndefined();
   });
 
-  it.each(['pub', 'sub'] as const)('a standing credential is reissued when its %s permissions are outdated', (list) => {
-    const credential = found(delivery, { iss: 'A' });
-    credential.claims.nats[list].allow.pop();
-    expect(whyStale(credential, delivery, asked)).toBe('has outdated permissions');
-  });
+  it.each(['pub', 'sub'] as const)(
+    'a credential saved in the workspace is reissued when its %s permissions are outdated',
+    (list) => {
+      const credential = found(delivery, { iss: 'A' });
+      credential.claims.nats[list].allow.pop();
+      expect(whyStale(credential, delivery, asked)).toBe('has outdated permissions');
+    },
+  );
 
   it('the observer and evictor credentials are stale together if either is outdated or the observer is missing', () => {
     const [watching, evicting] = [found(observer), found(evictor)];

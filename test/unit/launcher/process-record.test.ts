@@ -20,7 +20,7 @@ const yes = () => true;
 const no = () => false;
 
 describe('the record of a process', () => {
-  it('a process record is read back as it was written', () => {
+  it('a pid file is read back as it was written', () => {
     for (const record of [
       { pid: 17, start: START },
       { pid: 1, start: '-' },
@@ -41,12 +41,12 @@ describe('the record of a process', () => {
     '12\nyesterday\n',
     `12\n${START}\nmore\n`,
     '99999999999\n-\n',
-  ])('the process record %j is rejected with a reason', (text) => {
+  ])('the malformed pid file %j is rejected with a reason', (text) => {
     expect(readRecord(text)).toHaveProperty('reason');
   });
 
   const record = { pid: 17, start: START };
-  it('a process record is stale when the process is gone, started at another time, or is another program', () => {
+  it('a pid file is stale when the process is gone, started at another time, or is another program', () => {
     expect(judgeRecord(record, { kind: 'gone' }, yes)).toMatchObject({ kind: 'stale', dead: true });
     expect(judgeRecord(record, { kind: 'alive', start: LATER }, yes)).toMatchObject({ kind: 'stale', dead: true });
     expect(judgeRecord(record, { kind: 'alive', start: START, argv: ['/bin/sleep', '9'] }, no)).toMatchObject({
@@ -55,7 +55,7 @@ describe('the record of a process', () => {
     });
   });
 
-  it('a process record is trusted when there is no start time or command line to contradict it', () => {
+  it('a pid file is trusted when there is no start time or command line to contradict it', () => {
     expect(judgeRecord(record, { kind: 'alive' }, no)).toEqual({ kind: 'running', ...record });
     expect(judgeRecord({ pid: 17, start: '-' }, { kind: 'alive', start: START }, no)).toEqual({
       kind: 'running',

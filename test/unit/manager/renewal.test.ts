@@ -108,7 +108,7 @@ it.each<[string, SignFact]>([
   ['whose signing fails', { type: 'signing.failed', reason: 'the store does not have the delivery credential' }],
   ['whose store never takes what is signed', { type: 'credentials.signed', names: ['delivery'], fingerprint: 'f1' }],
   ['that is of no concern to the daemon', { type: 'credentials.signed', names: ['observer'], fingerprint: '' }],
-])('the manager retries with growing pauses, and records each time, an expired credential %s', async (_, sign) => {
+])('the manager retries, with growing pauses, the renewal of an expired credential %s', async (_, sign) => {
   const { recorded } = await renewedFor(300_000, {
     look: () => ({ type: 'credentials.due', names: ['delivery'], waitMs: 3_600_000 }),
     sign: () => sign,

@@ -18,14 +18,14 @@ const read: ProofReading = {
 };
 
 describe('a store proof', () => {
-  it('a store proof matches when its challenge, holder, signature and store all agree', () => {
+  it('the check that daemon and manager share a credential store passes when challenge, daemon, signature and store agree', () => {
     expect(judgeProof(read)).toEqual({ kind: 'matched', incarnation: 'i1' });
   });
 
   it.each([
     ['another challenge was answered', { challenge: 'c2' }, 'the answer is to another challenge'],
     [
-      'somebody answered who is not the holder',
+      'a daemon without the lease answered',
       { row: { holder: 'local.delivery', incarnation: 'i2' } },
       'answered by i1, but the lease is held by local.delivery, i2',
     ],
@@ -34,20 +34,20 @@ describe('a store proof', () => {
       { isSigned: false },
       'the answer is not signed by the key of the lease row',
     ],
-  ])('a store proof is undetermined when %s', (_, change, reason) => {
+  ])('the check that daemon and manager share a credential store is undecided when %s', (_, change, reason) => {
     expect(judgeProof({ ...read, ...change })).toEqual({ kind: 'undetermined', reason });
   });
 
-  it('a store proof names both roots when the manager’s and the daemon’s differ', () => {
+  it('the check that daemon and manager share a credential store names both folders when they differ', () => {
     expect(judgeProof({ ...read, ours: fs('/b') })).toEqual({ kind: 'mismatched', ours: '/b', theirs: '/a' });
   });
 
-  it('a store proof does not match a folder with an injected store of the same name', () => {
+  it('the check that daemon and manager share a credential store tells a folder from a custom store of that name', () => {
     const ours: StoreIdentity = { kind: 'injected', coordinate: '/a' };
     expect(judgeProof({ ...read, ours }).kind).toBe('mismatched');
   });
 
-  it('a store proof does not match the same path with another delivery credential in it', () => {
+  it('the check that daemon and manager share a credential store fails for the same path with another credential', () => {
     expect(judgeProof({ ...read, isAttested: false })).toMatchObject({
       kind: 'mismatched',
       theirs: '/a with another delivery credential in it',

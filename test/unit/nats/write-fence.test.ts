@@ -59,7 +59,7 @@ function fixture() {
 }
 const silentOne: BatchOutcome = { kind: 'unanswered', why: 'timeout' };
 
-it('the write fence writes only one barrier for consecutive writes', async () => {
+it('the guard against late writes stores only one marker message for consecutive writes', async () => {
   const { fence, stored } = fixture();
   expect(await fence.batch([message('a'), message('b')])).toMatchObject({ kind: 'stored', lastSeq: 18 });
   expect(await fence.each([message('c'), message('d')])).toEqual([
@@ -74,19 +74,22 @@ it('the write fence writes only one barrier for consecutive writes', async () =>
 it.each([
   ['batch', (fence: WriteFence) => fence.batch([message('late'), message('later')])],
   ['messages', (fence: WriteFence) => fence.each([message('late'), message('later')])],
-])('the write fence keeps out late writes (%s) that arrive after the next barrier', async (_what, send) => {
-  const { fence, stored, keep, pass, release } = fixture();
-  await fence.batch([message('a')]);
-  keep();
-  expect(await send(fence)).toEqual(silent);
-  pass();
-  expect(await fence.barrier()).toEqual({ kind: 'stands' });
-  release();
-  expect(stored()).toEqual(['barrier', 'a', 'barrier']);
-  expect(await fence.batch([message('b')])).toMatchObject({ kind: 'stored' });
-});
+])(
+  'the guard against late writes keeps out writes (%s) that arrive after its next marker message',
+  async (_what, send) => {
+    const { fence, stored, keep, pass, release } = fixture();
+    await fence.batch([message('a')]);
+    keep();
+    expect(await send(fence)).toEqual(silent);
+    pass();
+    expect(await fence.barrier()).toEqual({ kind: 'stands' });
+    release();
+    expect(stored()).toEqual(['barrier', 'a', 'barrier']);
+    expect(await fence.batch([message('b')])).toMatchObject({ kind: 'stored' });
+  },
+);
 
-it('a late write that reaches the broker before the write fence’s next barrier is stored', async () => {
+it('the guard against late writes lets in a write that arrives before its next marker message', async () => {
   const { fence, stored, keep, release } = fixture();
   await fence.barrier();
   keep();
@@ -96,7 +99,7 @@ it('a late write that reaches the broker before the write fence’s next barrier
   expect(stored()).toEqual(['barrier', 'late', 'barrier']);
 });
 
-it('the write fence reports a silent broker for every write while its barrier is unanswered', async () => {
+it('the guard against late writes reports a broker timeout for every write while its marker message is unanswered', async () => {
   const { fence, keep } = fixture();
   keep();
   expect(await fence.barrier()).toEqual(silent);
@@ -104,7 +107,7 @@ it('the write fence reports a silent broker for every write while its barrier is
   expect(await fence.each([message('a')])).toEqual(silent);
 });
 
-it('the write fence reports a denied barrier as a denial of each write', async () => {
+it('the guard against late writes reports each write as denied when its marker message is denied', async () => {
   const { fence, refusals } = fixture();
   const denied = { kind: 'denied', subject: 'barrier', operation: 'publish' } as const;
   refusals.push(denied, denied, denied);
@@ -113,7 +116,7 @@ it('the write fence reports a denied barrier as a denial of each write', async (
   expect(await fence.barrier()).toEqual(denied);
 });
 
-it('the write fence writes a new barrier and retries after somebody else wrote to the stream', async () => {
+it('the guard against late writes stores a new marker message and retries after somebody else wrote to the stream', async () => {
   const { fence, stored, steer } = fixture();
   await fence.batch([message('a')]);
   steer();
@@ -124,7 +127,7 @@ it('the write fence writes a new barrier and retries after somebody else wrote t
   expect(stored()).toEqual(['barrier', 'a', 'steered', 'barrier', 'b', 'steered', 'd', 'barrier', 'c']);
 });
 
-it('the write fence writes unfenced after three conflicts in a row, so that nobody can block it', async () => {
+it('the guard against late writes is skipped after three conflicts in a row, so that nobody can block it', async () => {
   const { fence, refusals } = fixture();
   const conflict = { kind: 'conflict' } as const;
   // A turn is of sixteen messages, of which the first one decides.
@@ -135,7 +138,7 @@ it('the write fence writes unfenced after three conflicts in a row, so that nobo
   expect(await fence.each([message('b')])).toEqual([{ kind: 'stored', seq: 2 }]);
 });
 
-it('the write fence stores the other messages when the broker refuses one of them', async () => {
+it('the guard against late writes stores the other messages when the broker refuses one of them', async () => {
   const { fence, refusals, stored } = fixture();
   await fence.barrier();
   refusals.push({ kind: 'refused', code: 10_054, message: 'too large' });
@@ -147,12 +150,12 @@ it('the write fence stores the other messages when the broker refuses one of the
   expect(stored()).toEqual(['barrier', 'b', 'c']);
 });
 
-it('the write fence throws on more parallel messages than its barrier has sequences', async () => {
+it('the guard against late writes throws on more parallel messages than it has reserved sequences for', async () => {
   const { fence } = fixture();
   await expect(fence.each(Array.from({ length: 17 }, () => message('a')))).rejects.toThrow('17 messages side by side');
 });
 
-it('the write fence does not resend a conflicting message if another one beside it was unanswered', async () => {
+it('the guard against late writes does not resend a conflicting message if another one beside it was unanswered', async () => {
   const { fence, stored, refusals } = fixture();
   await fence.barrier();
   const unanswered = { kind: 'unanswered', why: 'timeout' } as const;

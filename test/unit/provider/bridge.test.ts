@@ -116,7 +116,7 @@ describe('the bridge', () => {
     confirm: () => void confirmed.push(seq),
   });
 
-  it('the bridge acknowledges each message only once its entry is settled, in any order', async () => {
+  it('the provider bridge acknowledges each message only once its entry is confirmed or removed, in any order', async () => {
     const space = new Space();
     const bridge = bridgeTo(space);
     for (const seq of [1, 2, 3]) bridge.take(deliver(seq));
@@ -135,7 +135,7 @@ describe('the bridge', () => {
     expect(bridge.owed).toBe(0);
   });
 
-  it('the bridge notifies the daemon of each new entry once, and again after a restart', async () => {
+  it('the provider bridge notifies the daemon of each new entry once, and again after a restart', async () => {
     const space = new Space();
     const disk = new Disk();
     const first = bridgeTo(space, disk);
@@ -151,7 +151,7 @@ describe('the bridge', () => {
     await until(() => handedOff.length === 3, 'the daemon is told again');
   });
 
-  it('the bridge notifies the daemon in one call of messages that arrive together', async () => {
+  it('the provider bridge notifies the daemon in one call of messages that arrive together', async () => {
     const bridge = bridgeTo(new Space());
     bridge.take(deliver(1));
     bridge.take({ ...deliver(1), agentId: 'a2', agent: 'Bob' });
@@ -175,7 +175,7 @@ describe('the bridge', () => {
     return { space, second: bridgeTo(space, disk) };
   }
 
-  it('a restarted bridge does not store a redelivered message again, and acknowledges a settled one', async () => {
+  it('a restarted provider bridge does not store a redelivered message again, and acknowledges a settled one', async () => {
     const { space, second } = await afterOneOfTwo();
     for (const seq of [1, 2]) second.take(deliver(seq));
     await until(
@@ -191,7 +191,7 @@ describe('the bridge', () => {
     );
   });
 
-  it('the bridge stores a new message that reuses a settled sequence after a database restore', async () => {
+  it('the provider bridge stores a new message that reuses a settled sequence after a database restore', async () => {
     const { space, second } = await afterOneOfTwo();
     for (const seq of [1, 2]) second.take({ ...deliver(seq), msgId: `new${seq}` });
     await until(
@@ -201,7 +201,7 @@ describe('the bridge', () => {
     expect([confirmed, space.for(member)]).toEqual([[1], ['m2', 'new1', 'new2']]);
   });
 
-  it('the bridge retries while the space does not answer, and acknowledges nothing meanwhile', async () => {
+  it('the provider bridge retries while the space does not answer, and acknowledges nothing meanwhile', async () => {
     const space = new Space();
     space.answers.push({ kind: 'silent', why: 'timeout' }, { kind: 'silent', why: 'timeout' });
     space.isSilent = true;
@@ -217,7 +217,7 @@ describe('the bridge', () => {
     );
   });
 
-  it('the bridge stores each entry once despite disk errors, and acknowledges only after writing its marks', async () => {
+  it('the provider bridge stores each entry once despite disk errors, and acknowledges only after saving its progress', async () => {
     const space = new Space();
     const disk = new Disk();
     disk.fails.read.push('EIO', 'EIO');
@@ -240,7 +240,7 @@ describe('the bridge', () => {
     expect(disk.kept.get('a1')).toEqual({ held: {}, settled: ['m1', 'm2'] });
   });
 
-  it('the bridge moves unread messages to the new lifecycle of an agent that is retired and added again', async () => {
+  it('the provider bridge moves unread messages to the new lifecycle of an agent that is retired and added again', async () => {
     const space = new Space();
     const disk = new Disk();
     const bridge = bridgeTo(space, disk);
@@ -274,7 +274,7 @@ describe('the bridge', () => {
     expect(told.filter(({ event }) => event === 'link.bridge-follows')).toHaveLength(1);
   });
 
-  it('a restarted bridge does not take the entry of a lifecycle retired meanwhile for settled', async () => {
+  it('a restarted provider bridge does not take the entry of a lifecycle retired meanwhile for settled', async () => {
     const space = new Space();
     const disk = new Disk();
     const first = bridgeTo(space, disk);
@@ -292,7 +292,7 @@ describe('the bridge', () => {
     expect(confirmed).toEqual([]);
   });
 
-  it('the bridge drops and acknowledges a message that can never become an entry', async () => {
+  it('the provider bridge drops and acknowledges a message that can never become an entry', async () => {
     const space = new Space();
     space.answers.push({ kind: 'unfit', why: 'too large' });
     const bridge = bridgeTo(space);
@@ -304,7 +304,7 @@ describe('the bridge', () => {
     expect(space.entries.size).toBe(0);
   });
 
-  it('the bridge holds messages for a member that may read no channel of the node, until it may again', async () => {
+  it('the provider bridge holds messages for a member that may read no channel of the node, until it may again', async () => {
     const space = new Space();
     const bridge = bridgeTo(space);
     bridge.take(deliver(1));
@@ -328,7 +328,7 @@ describe('the bridge', () => {
     expect([[...space.entries.values()].toSorted(), confirmed]).toEqual([['m1', 'm2'], []]);
   });
 
-  it('the bridge drops and logs a message if its member may read other channels of the node, but not this one', async () => {
+  it('the provider bridge drops and logs a message if its member may read other channels of the node, but not this one', async () => {
     const space = new Space();
     space.read = ['hosted.n1.general'];
     const bridge = bridgeTo(space);
@@ -341,7 +341,7 @@ describe('the bridge', () => {
     ]);
   });
 
-  it('the bridge forgets the messages of a closed connection without acknowledging them', async () => {
+  it('the provider bridge forgets the messages of a closed connection without acknowledging them', async () => {
     const space = new Space();
     const bridge = bridgeTo(space);
     const ended = new AbortController();
@@ -377,7 +377,7 @@ describe('a bridged post', () => {
     expect(read(7).message.parts).toEqual([{ kind: 'data', data: { type: 'message', data: 7 } }]);
   });
 
-  it('the bridge keeps channel names distinct that differ only in characters it must replace', () => {
+  it('the provider bridge keeps channel names distinct that differ only in characters it must replace', () => {
     expect(segment('general')).toBe('general');
     expect(segment('a b')).not.toBe(segment('a.b'));
     expect(segment('ä'.repeat(60)).length).toBeLessThan(80);
@@ -394,7 +394,7 @@ describe('a bridged post', () => {
     expect(coverBridged(patterns, 'n1')).toBe(isCovered);
   });
 
-  it('the bridge parses name mappings and refuses malformed or repeated ones', () => {
+  it('the provider bridge parses name mappings and refuses malformed or repeated ones', () => {
     expect([...parseMap(['A=local.a', 'B c=x.y'])]).toEqual([
       ['A', 'local.a'],
       ['B c', 'x.y'],
@@ -404,7 +404,7 @@ describe('a bridged post', () => {
   });
 });
 
-it('the bridge keeps a channel named dm apart from direct messages', () => {
+it('the provider bridge keeps a channel named dm apart from direct messages', () => {
   const channelOf = (data: object) => bridgedChannel({ type: 'message', data }, 'n1');
   expect([{ to: 'ann' }, { channel: 'dm' }, { channel_name: 'dm' }].map(channelOf)).toEqual([
     'hosted.n1.dm',

@@ -78,7 +78,7 @@ describe('readiness', () => {
     expect(modeOf({ capabilities: [cursor] })).toBe('immediate');
   });
 
-  it('a registration is agent-scoped only with a provider and the cursor capability', () => {
+  it('a provider registration tracks delivery per agent only if it names a provider and the cursor capability', () => {
     expect(modeOf({ provider, capabilities: [cursor] })).toBe('agent_scoped');
     expect(modeOf({ provider, capabilities: [] })).toBe('immediate');
   });
@@ -95,7 +95,7 @@ describe('readiness', () => {
     expect(keepsReadiness(undefined, as('b', 'i'))).toBe(false);
   });
 
-  it('a declared agent is refused with a code for each mismatch, also if the default provider has it', () => {
+  it('an agent that a provider declares is refused with a code for each mismatch with the stored agent', () => {
     const agent = { id: 'a', name: 'Ann', node: 'n', provider: 'broker', released: false, bound: true };
     const fault = (changed: object | undefined) =>
       declarationFault({ agent_id: 'a', name: 'Ann' }, changed === undefined ? undefined : { ...agent, ...changed }, {

@@ -87,11 +87,14 @@ describe('the decision to release, refuse or hold an entry', () => {
       ['with a deleted ACL row', entry(), { kind: 'unknown', why: 'deleted' }, member(), unknown],
       ['with an unreadable ACL row', mention, { kind: 'unknown', why: 'unreadable' }, { kind: 'absent' }, unknown],
     ].map((row) => [row[0], row[4].kind, ...row.slice(1)]),
-  )('the reader’s verdict on an entry %s is "%s"', (_what, _verdict, what, acl, membership, expected) => {
-    expect(disposition(what, acl, membership)).toEqual(expected);
-  });
+  )(
+    'deciding whether to deliver an entry %s, the reader returns "%s"',
+    (_what, _verdict, what, acl, membership, expected) => {
+      expect(disposition(what, acl, membership)).toEqual(expected);
+    },
+  );
 
-  it('the reader releases an entry only if both ACL lists cover it and its membership is current', () => {
+  it('the reader delivers an entry only if current and issued permissions cover it and its membership is current', () => {
     const acls = fc.oneof(
       fc.constant<AclState>({ kind: 'retired' }),
       fc.constant<AclState>({ kind: 'unknown', why: 'absent' }),

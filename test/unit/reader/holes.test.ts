@@ -207,14 +207,14 @@ it('entries that a repeated catch-up finds stored are not counted again', async 
   expect(owed.of(key)).toBe(3);
 });
 
-it('removing a retired lifecycle reports a silent broker if the removal of its mark is unanswered', async () => {
+it('removing a retired lifecycle reports a broker timeout if deleting its lane’s saved position is unanswered', async () => {
   const world = bench();
   const serving = await handed(world, 1);
   world.faults.silent('rows.removeMark', 1);
   expect(await serving.withdrawals.removeEverything(key)).toMatchObject({ type: 'broker.silent' });
 });
 
-it('a lane finds a late batch of the previous serving period after INBOX reused sequences', async () => {
+it('a lane finds a late batch from the previous lease owner after INBOX reused sequences', async () => {
   const { period, grant, entry, broker } = bench();
   grant(ann);
   const late = await period();

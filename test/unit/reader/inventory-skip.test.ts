@@ -35,7 +35,7 @@ async function handedOff(posts: number) {
   return { ...world, before, arrive, start, confirm };
 }
 
-it('the inventory reads only one entry for a member whose entries all have copies', async () => {
+it('the reader’s startup scan reads only one entry for a member whose entries all have copies', async () => {
   const { broker, start } = await handedOff(200);
   const pages = vi.spyOn(broker.inbox, 'page');
   const { lanes } = await start();
@@ -43,7 +43,7 @@ it('the inventory reads only one entry for a member whose entries all have copie
   expect(pages.mock.results.flatMap(({ value }) => value.kept)).toHaveLength(3);
 });
 
-it('the inventory finds an entry that its member confirmed while no daemon ran', async () => {
+it('the reader’s startup scan finds an entry that its member confirmed while no daemon ran', async () => {
   const { start, confirm, tally } = await handedOff(200);
   confirm();
   const { lanes } = await start();
@@ -61,7 +61,7 @@ it('a recovered lane hands off entries that reuse lost sequences, although the c
   expect(await lanes.authorize(key, 1)).toMatchObject({ release: 5 });
 });
 
-it('the inventory finds a confirmed entry although the copy of a lost entry makes the counts agree', async () => {
+it('the reader’s startup scan finds a confirmed entry although the copy of a lost entry makes the counts agree', async () => {
   const { broker, arrive, start, confirm } = await handedOff(200);
   broker.inbox.rewind(3 * 199);
   const between = await start([]);
@@ -77,7 +77,7 @@ it('the inventory finds a confirmed entry although the copy of a lost entry make
 
 it.each([
   ['by itself', []],
-  ['by an inventory', keys],
+  ['by the startup scan', keys],
 ])(
   'confirming the copy of a lost entry keeps a later entry on that sequence (lane recovered %s)',
   async (_, counted) => {

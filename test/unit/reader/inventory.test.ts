@@ -88,7 +88,7 @@ const seqsOf = (held: Awaited<ReturnType<Copies['held']>>) =>
   held.kind === 'read' ? held.copies.map(({ seq }) => seq) : [];
 const PLACED = { type: 'place.recovered', waiting: 1, outstanding: 4, settled: 0, refused: 0 };
 
-it('the inventory at a start reads each message once for all members, then announces them to the reader', async () => {
+it('the reader’s startup scan reads each message once for all members, then announces them to the reader', async () => {
   const { serving, survey, isTold, told, read, tally } = await backlog();
   expect(await survey()).toEqual([]);
   await isTold(keys);
@@ -99,14 +99,14 @@ it('the inventory at a start reads each message once for all members, then annou
   expect(tally.get('lanes.placed', 'counted')).toBe(members.length);
 });
 
-it('below the inventory threshold, the survey returns members at once and each lane reads for itself', async () => {
+it('with too few members for a startup scan, the survey returns them at once and each lane reads its own state', async () => {
   const { survey, serving, tally } = await backlog({ inventoryFrom: 7 });
   expect(((await survey()) as string[]).sort()).toEqual([...keys].sort());
   await serving.lanes.recover(key);
   expect(tally.get('lanes.placed', 'counted')).toBe(0);
 });
 
-it('a lane that starts before the inventory is complete recovers from the store, not from the inventory', async () => {
+it('a lane that starts before the reader’s startup scan is complete reads its state from the store', async () => {
   const { serving, survey, isTold, told, faults, arrive } = await backlog();
   const release = faults.hold('entries.pageOfAll', 1);
   await survey();
@@ -124,7 +124,7 @@ it('a lane that starts before the inventory is complete recovers from the store,
 });
 
 it.each(['before the inventory is read', 'after the inventory is read'])(
-  'a lane treats a copy as settled that is confirmed %s',
+  'a lane treats a copy as done that is confirmed %s',
   async (when) => {
     const { serving, survey, isTold, faults, broker, copiesOf } = await backlog();
     const [first = 0] = await copiesOf(key);
@@ -146,7 +146,7 @@ it.each(['before the inventory is read', 'after the inventory is read'])(
   },
 );
 
-it('a lane recovered from the inventory sees a later post and a grant that was narrowed meanwhile', async () => {
+it('a lane recovered from the reader’s startup scan sees a later post and a grant that was narrowed meanwhile', async () => {
   const { serving, survey, isTold, arrive, grant } = await backlog();
   await survey();
   await isTold(keys);
@@ -158,7 +158,7 @@ it('a lane recovered from the inventory sees a later post and a grant that was n
 });
 
 it.each(['copies.barrier', 'copies.pageOfAll', 'rows.mark', 'entries.pageOfAll'])(
-  'lanes read for themselves if the inventory gets no answer to %s',
+  'lanes read for themselves if the reader’s startup scan gets no answer to %s',
   async (verb) => {
     const { serving, survey, isTold, faults, tally } = await backlog();
     faults.silent(verb, 1);
@@ -169,7 +169,7 @@ it.each(['copies.barrier', 'copies.pageOfAll', 'rows.mark', 'entries.pageOfAll']
   },
 );
 
-it('the inventory is discarded when INBOX reuses sequences that it has read', async () => {
+it('the reader’s startup scan is discarded when INBOX reuses sequences that it has read', async () => {
   const { serving, survey, isTold, told, broker, entry } = await backlog();
   await survey();
   await isTold(keys);
@@ -184,7 +184,7 @@ it('the inventory is discarded when INBOX reuses sequences that it has read', as
   expect(serving.laneStates.of(key).settled).not.toContain(again);
 });
 
-it('the inventory reads members beyond its capacity once the earlier lanes have taken their share', async () => {
+it('the reader’s startup scan reads members beyond its capacity once the earlier lanes have taken their share', async () => {
   const { serving, survey, isTold, told, tally } = await backlog({ room: 3 * 4 });
   await survey();
   await isTold(keys.slice(0, 3));
@@ -195,7 +195,7 @@ it('the inventory reads members beyond its capacity once the earlier lanes have 
   expect(tally.get('lanes.placed', 'counted')).toBe(members.length);
 });
 
-it('the inventory is discarded when the reader stops', async () => {
+it('the reader’s startup scan is discarded when the reader stops', async () => {
   const { serving, survey, isTold, actor, tally } = await backlog();
   await survey();
   await isTold(keys);
@@ -204,7 +204,7 @@ it('the inventory is discarded when the reader stops', async () => {
   expect(tally.get('lanes.placed', 'counted')).toBe(0);
 });
 
-it('a lane finds a batch of the previous serving period that arrives while the inventory is read', async () => {
+it('a lane finds a batch from the previous lease owner that arrives while the reader’s startup scan runs', async () => {
   const { serving, before, survey, isTold, faults, arrive } = await backlog();
   const release = faults.hold('entries.pageOfAll', 1);
   await survey();
@@ -216,7 +216,7 @@ it('a lane finds a batch of the previous serving period that arrives while the i
   expect(await serving.lanes.authorize(key, 1)).toMatchObject({ release: 2 });
 });
 
-it('the inventory gives each lane the sequences of its waiting entries, so it needs no page read', async () => {
+it('the reader’s startup scan gives each lane the sequences of its waiting entries, so it needs no page read', async () => {
   const { serving, survey, isTold, arrive, read, before } = await backlog();
   for (let seq = 5; seq <= 14; seq++) await arrive(before, seq);
   const at = vi.spyOn(serving.ports.entries, 'at');
@@ -235,7 +235,7 @@ it('the inventory gives each lane the sequences of its waiting entries, so it ne
   expect(await serving.lanes.authorize(key, 1)).toMatchObject({ release: 6, met: 1 });
 });
 
-it('the inventory stops reading a deep backlog after about 1000 entries that no lane needs', async () => {
+it('the reader’s startup scan stops reading a deep backlog after about 1000 entries that no lane needs', async () => {
   const { serving, survey, isTold, read, entry } = await backlog();
   const deep = Array.from({ length: 3_000 }, (_, n) => entry(ann, { channel: 'ops', seq: 10 + n, id: `d${n}` }));
   await serving.entryWriter.store(deep);
@@ -247,7 +247,7 @@ it('the inventory stops reading a deep backlog after about 1000 entries that no 
   expect(await serving.lanes.authorize(key, 1)).toMatchObject({ release: 4, met: 0 });
 });
 
-it('the inventory stops reading entries once every member’s window is full', async () => {
+it('the reader’s startup scan stops reading entries once every member’s window is full', async () => {
   const { survey, isTold, read, entry, serving } = await backlog({ window: 400, room: 100_000 });
   const deep = Array.from({ length: 2_000 }, (_, n) =>
     members.map((member) => entry(member, { channel: 'ops', seq: 10 + n, id: `d${n}` })),
@@ -258,7 +258,7 @@ it('the inventory stops reading entries once every member’s window is full', a
   expect(read()).toBeLessThanOrEqual(24 + 24 + members.length * 396 + 1_000 + 2 * 500);
 });
 
-it('a lane recovered from the inventory also hands off an earlier entry that has no copy', async () => {
+it('a lane recovered from the reader’s startup scan also hands off an earlier entry that has no copy', async () => {
   const { serving, survey, isTold, arrive, before, broker, copiesOf } = await backlog();
   for (let seq = 5; seq <= 6; seq++) await arrive(before, seq);
   const [, second = 0] = await copiesOf(key);

@@ -3,25 +3,25 @@ import { describe, expect, it } from 'vitest';
 import { planLane } from '../../../src/domain/reader/lane-plan.ts';
 
 describe('the plan of a lane after a restart', () => {
-  it('lane recovery classes an entry as awaiting with a copy, else waiting above the mark, else settled', () => {
+  it('a restarted lane takes an entry for done only if it has no copy and is not beyond the lane’s saved position', () => {
     const entries = [3, 4, 5, 6, 7].map((seq) => ({ seq, storedAt: 10 }));
     const plan = { settled: [3, 5], awaiting: [4, 7], waiting: [6], handedTo: 5 };
     expect(planLane(entries, new Set([4, 7]), { handedTo: 5, storedAt: 10 })).toEqual(plan);
   });
 
-  it('lane recovery classes an entry without a copy as waiting if it was stored after the mark', () => {
+  it('a restarted lane still hands off an entry without a copy that was stored after the lane saved its position', () => {
     const entries = [3, 4, 5, 6, 7].map((seq) => ({ seq, storedAt: seq }));
     const plan = { settled: [3], awaiting: [4, 6], waiting: [5, 7], handedTo: 4 };
     expect(planLane(entries, new Set([4, 6]), { handedTo: 9, storedAt: 3 })).toEqual(plan);
   });
 
-  it('lane recovery classes an entry of a withheld channel as waiting, even below the mark', () => {
+  it('a restarted lane keeps an entry of a held-back channel waiting, even below the lane’s saved position', () => {
     const entries = [3, 4, 5, 6, 7].map((seq) => ({ seq, storedAt: 1, channel: seq === 6 ? 'fine' : 'broken' }));
     const plan = { settled: [3, 6], awaiting: [5], waiting: [4, 7], handedTo: 9 };
     expect(planLane(entries, new Set([5]), { handedTo: 9, storedAt: 3, withheld: [['broken', 4]] })).toEqual(plan);
   });
 
-  it('lane recovery gives each entry one class, and never settles one with a copy or above the mark', () => {
+  it('a restarted lane gives each entry one status, never "done" if it has a copy or is beyond the saved position', () => {
     const seqs = fc.uniqueArray(fc.integer({ min: 1, max: 60 })).map((all) => all.sort((a, b) => a - b));
     fc.assert(
       fc.property(seqs, fc.uniqueArray(fc.integer({ min: 1, max: 60 })), fc.nat(60), (entries, copied, mark) => {

@@ -118,7 +118,7 @@ it('a lane does not hand off an entry twice whose store is acknowledged after th
   expect(await serving.lanes.authorize(key, 1)).toEqual({ type: 'batch.empty', met: 1 });
 });
 
-it('a lane finds a late batch of the previous serving period, though it got later entries from the writer', async () => {
+it('a lane finds a late batch from the previous lease owner, though it got later entries from the writer', async () => {
   const { period, grant, entry } = bench();
   grant(ann);
   const before = await period();
@@ -137,7 +137,7 @@ it('a lane finds a late batch of the previous serving period, though it got late
   expect(await (await period()).lanes.recover(key)).toMatchObject({ settled: 0, outstanding: 3 });
 });
 
-it('a lane hands off an entry that the previous serving period stores during a page read', async () => {
+it('a lane hands off an entry that the previous lease owner stores during a page read', async () => {
   const { period, grant, entry, faults } = bench();
   grant(ann);
   const before = await period();
@@ -183,7 +183,7 @@ async function handOff({ lanes }: ServingPeriod) {
   return batch;
 }
 
-it('a lane hands off an entry on a reused INBOX sequence, though its mark is ahead of it', async () => {
+it('a lane hands off an entry on a reused INBOX sequence, though the lane’s saved position is beyond it', async () => {
   const { serving, arrive, journal, period } = await rewound();
   await arrive('three');
   await arrive('four');
@@ -204,7 +204,7 @@ it('entries on reused sequences that arrive after lane recovery are handed off o
 });
 
 it.each([
-  ['tries again later when DLV is silent', 'silent', 'broker.silent'],
+  ['tries again later when DLV does not answer', 'silent', 'broker.silent'],
   ['reads its state though DLV is full', 'refuse', 'place.recovered'],
   ['reads its state though it may not write to DLV', 'deny', 'place.recovered'],
 ] as const)('during recovery, a lane %s', async (_what, fault, answer) => {
@@ -312,7 +312,7 @@ it.each([1, 2, 256])(
   },
 );
 
-it('a lane recovered from the inventory hands off withheld entries once their row is readable', async () => {
+it('a lane recovered from the reader’s startup scan hands off withheld entries once their row is readable', async () => {
   const { serving, period, mend, tally } = await withheld();
   await handOff(serving);
   await mend();

@@ -204,7 +204,7 @@ it('a lane searches INBOX when its remembered sequences now hold other entries',
   expect(read()).toBe(1);
 });
 
-it('a lane reports a silent broker when the read of its remembered sequences is unanswered', async () => {
+it('a lane reports a broker timeout when the read of its remembered sequences is unanswered', async () => {
   const { serving, faults } = await drained(5);
   faults.silent('entries.at', 1);
   expect(await serving.lanes.authorize(key, 1)).toEqual({ type: 'broker.silent' });

@@ -60,7 +60,7 @@ it('an entry in transit during a survey does not invalidate the state of an idle
   }
 });
 
-it('a survey reports a silent broker when its request is unanswered', async () => {
+it('a survey reports a broker timeout when its request is unanswered', async () => {
   const { period, faults } = bench();
   const { survey } = await period();
   faults.silent('copies.counts', 1);

@@ -36,7 +36,7 @@ const reauthorize = ({ broker }: ReturnType<typeof bench>, args: object) =>
   });
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
-it('a reauthorization is answered only once an ACL row exists, and withdraws what that row forbids', async () => {
+it('a request to recheck a member’s permissions waits until they are stored, and withdraws forbidden copies', async () => {
   const { serving, broker, grant, answers, ask, news } = await handedOff();
   const rails = serving.serveRails({ bound() {}, lost() {} });
   await turn();

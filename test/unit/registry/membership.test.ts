@@ -39,12 +39,17 @@ describe('the plan for a membership request', () => {
     ['a leave of a live channel', leave(2), reading({ row: row('active'), class: 'live' }), { kind: 'close' }],
     ['a repeated leave', leave(2), reading({ row: row('left') }), { kind: 'withdraw' }],
     ['a stale leave after a rejoin', leave(1), reading({ row: row('active') }), { kind: 'refuse' }],
-    ['a leave of a generation from the future', leave(3), reading({ row: row('active') }), { kind: 'refuse' }],
+    [
+      'a leave that names a later join than the stored one',
+      leave(3),
+      reading({ row: row('active') }),
+      { kind: 'refuse' },
+    ],
     ['a leave without a membership', leave(1), reading(), { kind: 'refuse' }],
     ['a resume of a pending row', resume, reading({ row: row('pending') }), { kind: 'catch-up' }],
     ['a resume of an active row', resume, reading({ row: row('active') }), { kind: 'stands' }],
     ['a resume of a row that is gone', resume, reading(), { kind: 'stands' }],
-  ])('the registry chooses the right step for %s', (_what, ask, read, plan) => {
+  ])('the daemon correctly decides whether to change, keep or refuse a membership on %s', (_what, ask, read, plan) => {
     const planned = planMembership(ask, read);
     expect(planned).toMatchObject(plan);
     if (planned.kind === 'refuse') expect(planned.reason).not.toBe('');

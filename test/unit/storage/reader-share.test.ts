@@ -15,7 +15,7 @@ async function shareOf(store: { copiesEach?: number; reads: number }) {
   return share;
 }
 
-it('a reader that comes long after a burst gets the share that the burst left, and the daemon then asks no more', async () => {
+it('a member’s disk allowance for copies is refreshed once after a burst, and not polled while the daemon is idle', async () => {
   const store = { copiesEach: 900, reads: 0 };
   const share = await shareOf(store);
   expect(share()).toBe(900);
@@ -25,7 +25,7 @@ it('a reader that comes long after a burst gets the share that the burst left, a
   expect(share()).toBe(10);
 });
 
-it('the last share of a reader holds while the broker does not answer', async () => {
+it('a member’s disk allowance for copies keeps its last value while the broker does not answer', async () => {
   const store = { copiesEach: 900, reads: 0 };
   const share = await shareOf(store);
   share();

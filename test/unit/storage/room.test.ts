@@ -56,18 +56,18 @@ describe('the free space of a store', () => {
     expect([130, 120, 70].map((free) => roomOf({ ...use, disk: disk(free) }, {})?.level)).toEqual(levels);
   });
 
-  it('the store limit never lowers max_bytes on a broker that would delete posts to meet it', () => {
+  it('the disk guard never lowers max_bytes on a broker that would delete posts to meet it', () => {
     const room = roomOf({ ...use, used: 95 * MIB }, { maxStore: 100 * MIB });
     expect(limitOf(room, { bytes: MIB, mayLimitBytes: false })).toMatchObject({ max_bytes: -1, max_msg_size: MIB / 2 });
   });
 
-  it('the store limit is updated when it would refuse a post of the size that its notice allows', () => {
+  it('the size limit of CHAT is updated when it would refuse a post of the size announced to senders as allowed', () => {
     const at = (bytes: number) =>
       limitOf(roomOf({ ...use, used: 95 * MIB + bytes }, { maxStore: 100 * MIB }), { bytes, mayLimitBytes: true });
     expect([0, 1_000].map((bytes) => isCloseEnough(at(0), at(bytes), bytes))).toEqual([true, false]);
   });
 
-  it('the store limit is updated only if it is more than a tenth off', () => {
+  it('the size limit of CHAT is updated only if it is more than a tenth off', () => {
     const at = (free: number) => limitOf(roomOf({ ...use, disk: disk(free) }, {}), { bytes: GIB, mayLimitBytes: true });
     expect([350, 300].map((free) => isCloseEnough(at(364), at(free), GIB))).toEqual([true, false]);
   });

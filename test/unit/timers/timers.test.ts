@@ -24,7 +24,7 @@ describe('a request for a timer', () => {
   it.each([
     ['another timer in the body', { data: body({ ...timer, timerId: 'other' }) }, 'its body names the timer "other"'],
     ['another subject', { subject: 'cotal.main.ept.flow.i1.3.pause.fire' }, 'its subject names no timer'],
-    ['a subject of another family', { subject: 'cotal.main.chat.local.alice.team' }, 'its subject names no timer'],
+    ['a subject of another kind', { subject: 'cotal.main.chat.local.alice.team' }, 'its subject names no timer'],
     ['a schedule smuggled in', { headers: ['Nats-Schedule'] }, 'it carries the header Nats-Schedule'],
     ['a target smuggled in', { headers: ['nats-schedule-target'] }, 'it carries the header nats-schedule-target'],
     ['a rollup smuggled in', { headers: ['Nats-Rollup'] }, 'it carries the header Nats-Rollup'],
@@ -55,9 +55,9 @@ describe('the plan for a timer request', () => {
   it.each(
     [
       ['none is stored', { armed: undefined, fired: undefined }, { kind: 'arm', expect: 0 }],
-      ['an older generation is armed', { armed: armed(1), fired: undefined }, { kind: 'arm', expect: 9 }],
+      ['an older version of the timer is set', { armed: armed(1), fired: undefined }, { kind: 'arm', expect: 9 }],
       [
-        'something unreadable is armed',
+        'the stored timer is unreadable',
         { armed: { seq: 9, timer: undefined }, fired: undefined },
         { kind: 'arm', expect: 9 },
       ],
@@ -66,11 +66,11 @@ describe('the plan for a timer request', () => {
       ['the same one has fired', { armed: undefined, fired: { ...timer } }, { kind: 'settled', why: 'fired' }],
       ['an older one has fired', { armed: undefined, fired: { ...timer, generation: 1 } }, { kind: 'arm', expect: 0 }],
     ].map((row) => [row[2].kind, ...row]),
-  )('the timer writer’s plan for a timer request is "%s" when %s', (_kind, _when, standing, plan) => {
+  )('a request to set a timer leads to the action "%s" when %s', (_kind, _when, standing, plan) => {
     expect(planTimer(timer, standing)).toEqual(plan);
   });
 
-  it('a timer request is refused if the same generation is armed for another time', () => {
+  it('a timer request is refused if the same version of the timer is already set for another time', () => {
     expect(planTimer(timer, { armed: armed(2, 7_000), fired: undefined })).toMatchObject({ kind: 'refused' });
   });
 });

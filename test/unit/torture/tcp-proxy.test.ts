@@ -42,7 +42,7 @@ describe('a connection through the proxy', () => {
     expect(client.heard()).toBe('hellogoodbye');
   });
 
-  it('a stranded connection of the fault proxy passes nothing, not even its close, while a new one works', async () => {
+  it('a connection that the fault proxy has frozen passes nothing, not even its close, while a new one works', async () => {
     const stranded = await connectTo(proxy.port);
     stranded.socket.write('hello');
     await once(stranded.socket, 'data');

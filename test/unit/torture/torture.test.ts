@@ -72,7 +72,7 @@ describe('the fault-run checker', () => {
     ['bob', []],
     ['broker.2', []],
   ])(
-    'the fault-run checker accepts a live post overtaking a copy only if the fault is not the daemon’s (%s)',
+    'the fault-test checker excuses out-of-order posts after a network cut, except at the daemon (cut: %s)',
     (target, charges) => {
       const later = { ...seen(), id: 'q', seq: 6 };
       const history: HistoryRecord[] = [

@@ -125,7 +125,7 @@ describe('an entry', () => {
     );
   });
 
-  it('an entry’s deduplication id differs by sender, channel, post, member and generation; an empty id has none', () => {
+  it('an entry’s deduplication id differs by sender, channel, post, member and join; a post with an empty id has none', () => {
     const of = { sender: 'local.zoe', channel: 'ops', id: 'm', digest: 'a', member: ann, generation: 1 };
     expect(entryIdentity({ ...of, id: '' })).toBeUndefined();
     const others = [

@@ -70,7 +70,7 @@ const always = <T>(arbitrary: fc.Arbitrary<T>, holds: (value: T) => void): void 
   fc.assert(fc.property(arbitrary, holds), { numRuns });
 
 describe('parsers under random input', () => {
-  it('any bytes on any subject are read as a valid post, or as poison with a reason', () => {
+  it('any bytes on any subject are read as a valid post, or rejected with a reason', () => {
     always(fc.tuple(subject, body), ([on, data]) => {
       const read = readPost('main', on, data);
       if (read.kind === 'poison') {
@@ -82,7 +82,7 @@ describe('parsers under random input', () => {
     });
   });
 
-  it('any bytes are read as an entry or copy of a valid member, or as foreign with a reason', () => {
+  it('any bytes are read as an entry or copy of a valid member, or rejected with a reason', () => {
     always(fc.tuple(subject, header, body), ([on, headers, data]) => {
       const lookup = (name: string) => headers[name] ?? '';
       for (const read of [

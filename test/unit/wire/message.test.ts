@@ -138,7 +138,7 @@ describe('a post from a client in another language', () => {
     ['a sender nested too deeply', 'from', `"from":{"id":"local.ann","name":"ann","more":${nested(1_001)}}`],
     ['an unknown field nested too deeply', 'an unknown field', `"more":${nested(5_000)}`],
     ['NaN in its JSON', 'body', '"n":NaN'],
-  ])('a post with %s is refused, naming its sender and the place (%s)', (_, field, member) => {
+  ])('a post with %s is refused, naming its sender and the faulty field (%s)', (_, field, member) => {
     const reason = expect.stringMatching(`^${field}: `);
     expect(read(withMember(member))).toMatchObject({ kind: 'poison', sender: 'local.ann', reason });
   });

@@ -34,7 +34,7 @@ describe('a request', () => {
     ['a limit above 200', 'readHistory', { channel: 'ops', limit: 201 }],
     ['a limit of 0', 'readHistory', { channel: 'ops', limit: 0 }],
     ['args that are no object', 'readHistory', 'x'],
-  ])('a rail request with %s is refused with rail.bad-args and its operation', (_what, op, args) => {
+  ])('a rail request with %s is refused as rail.bad-args, naming the operation', (_what, op, args) => {
     expect(refusal(ask(op, args))).toMatch(new RegExp(`^rail\\.bad-args .*${String(op)}`));
   });
 

@@ -69,7 +69,7 @@ describe('a post on a durable channel', () => {
     expect(names(post('ops'), 5, 'local.ann')).toEqual(['bob']);
   });
 
-  it('a durable post is routed with the membership’s generation, and without checking the ACL', () => {
+  it('a durable post is routed with the number of the member’s current join, without checking permissions', () => {
     join(ann, { generation: 7 });
     expect(route(post('ops')).targets).toMatchObject([{ member: ann, generation: 7, reason: 'durable-channel' }]);
   });

@@ -32,7 +32,7 @@ function recording() {
   return { clock, rows, write, shortfalls: new Shortfalls({ rows, clock }) };
 }
 
-it('the writer records a shortfall in an unreadable membership row once the row is readable', async () => {
+it('the writer records a member’s missed posts once its unreadable membership row is readable again', async () => {
   const { clock, rows, write, shortfalls } = recording();
   shortfalls.note({ ...place, generation: 1, seq: 7 });
   write({ broken: true });
@@ -43,7 +43,7 @@ it('the writer records a shortfall in an unreadable membership row once the row 
   expect(await rows.membership(place)).toMatchObject({ row: { shortfall: { count: 1, firstSeq: 7, lastSeq: 7 } } });
 });
 
-it('a shortfall noted while a membership row was unreadable counts for the row’s generation', async () => {
+it('posts missed while a membership row was unreadable are recorded for the join that the row names', async () => {
   const { clock, rows, write, shortfalls } = recording();
   shortfalls.note({ ...place, generation: ANY_GENERATION, seq: 7 });
   write(membership);

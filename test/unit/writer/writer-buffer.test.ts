@@ -157,7 +157,7 @@ it('an abandoned routing that finishes late does not replace the round that the 
   expect(copied()).toBe(2);
 });
 
-it('the writer pulls large posts ahead up to a byte limit, and more once some are settled', async () => {
+it('the writer pulls large posts ahead up to a byte limit, and more once some are acknowledged', async () => {
   const { fanout, broker, hear, received } = await writing();
   const data = new Uint8Array(broker.maxPayload);
   for (let n = 0; n < 100; n++) broker.chat.publish({ subject: chatSubject(SPACE, 'local.bob', 'ops'), data });
@@ -185,7 +185,7 @@ it('the writer’s count of waiting posts is unknown while its consumer is gone'
 it.each([
   ['is not copied again by one that was frozen with it in hand', false, undefined],
   ['is copied by it if retention removed the post, because it was perhaps never copied', true, { posts: 1 }],
-])('a post that another daemon has settled %s', async (_, isRemoved, routed) => {
+])('a post that another daemon has acknowledged %s', async (_, isRemoved, routed) => {
   const { period, broker, fanout, post, hear, received, copied } = await writing();
   hear();
   post('');
