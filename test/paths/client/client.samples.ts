@@ -31,7 +31,7 @@ export const samples = samplesOf(clientMachine, {
   promises: [
     {
       clause: 'C1',
-      says: 'it starts its connection, reading, presence and route watch at once',
+      says: 'the client starts its connection, post reading, presence announcements and checks of waiting posts at once',
       when: ({ before }) => !before.begun,
       holds: ({ after }) =>
         (after.is(open) && ['connection', 'reading', 'announcePresence', 'watchRoutes'].every(after.running)) ||
@@ -53,7 +53,7 @@ export const samples = samplesOf(clientMachine, {
     },
     {
       clause: 'C2',
-      says: 'a lost or restored connection is told to every membership and the reading; a reconnect checks the plane',
+      says: 'a lost or restored connection is reported to the actors for reading posts and for each membership',
       when: (step) => step.before.is(open) && step.heard('connection.lost', 'connection.restored'),
       holds: (step) => {
         const wanted = [...memberships(step), 'reading'].map((id) => `${step.fact.type} to ${id}`);
@@ -63,7 +63,7 @@ export const samples = samplesOf(clientMachine, {
     },
     {
       clause: 'C3',
-      says: 'a close first ends the reading, while the connection and the memberships go on',
+      says: 'closing the client first stops reading posts, while the connection and the memberships keep running',
       when: (step) =>
         step.before.is(open) &&
         step.heard('close.requested', 'connection.closed', 'effect.failed') &&
@@ -74,7 +74,7 @@ export const samples = samplesOf(clientMachine, {
     },
     {
       clause: 'C3',
-      says: 'it disconnects exactly when the reading has ended, and no membership goes on then',
+      says: 'the client stops its memberships and disconnects exactly when it has stopped reading posts for good',
       when: ({ before }) => before.is('Running'),
       holds: (step) =>
         (step.from === 'reading'

@@ -30,7 +30,7 @@ export const samples = samplesOf(connectionMachine, {
     },
     {
       clause: 'N1',
-      says: 'the connection counts as restored, and waiting calls go on, exactly when the ping is answered',
+      says: 'the connection counts as restored, and waiting calls go on, exactly when the broker answers a ping',
       when: ({ before }) => before.begun,
       holds: (step) => {
         const signs = [
@@ -49,13 +49,13 @@ export const samples = samplesOf(connectionMachine, {
     },
     {
       clause: 'N1',
-      says: 'a ping is sent after a reconnect, and after the pause that follows a failure',
+      says: 'the broker is pinged after a reconnect, and after the pause that follows a failure',
       when: (step) => (step.before.is('Open.Down') && step.heard('socket.reconnected')) || step.elapsed === 'pingAgain',
       holds: (step) => step.started('ping') !== undefined || 'it is never proved',
     },
     {
       clause: 'N1',
-      says: 'if the ping or the reconnect fails, it pings after a pause',
+      says: 'if a ping or a reconnect fails, the broker is pinged after a pause',
       when: (step) => step.heard('effect.failed') && step.from !== 'watchSocket',
       holds: (step) => step.armed('pingAgain') || 'it stays down',
     },

@@ -55,7 +55,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A1',
-    says: 'a channel becomes live only when the broker has accepted the subscription, or the connection is back',
+    says: 'live delivery starts only when the broker has accepted the subscription, or the connection is back',
     when: ({ before, after }) => after.tagged('live') && !before.tagged('live'),
     holds: (step) =>
       (step.heard('live.bound') && step.after.is(joinedLive)) ||
@@ -71,7 +71,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A1',
-    says: "a live membership ends only by the broker's refusal, a lost connection, or a leave by anybody",
+    says: 'live delivery ends only if the subscription is refused or lost, the connection is lost, or the channel is left',
     when: ({ before, after }) => before.tagged('live') && !after.tagged('live'),
     holds: (step) =>
       step.heard('live.refused', 'live.lost', 'connection.lost', 'leave.requested', 'membership.closed') ||
@@ -80,7 +80,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A1',
-    says: 'a subscription that the broker refuses counts as left, with the reason; for good if never live',
+    says: 'if the broker refuses the subscription, the channel counts as left; for good if it had never accepted it',
     when: (step) => step.heard('live.refused') && step.before.is('Subscribed'),
     holds: ({ before, after, fact }) =>
       (after.is(before.is('Subscribed.JoiningLive') ? 'Left' : 'Denied.Resting') &&
@@ -91,7 +91,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A8',
-    says: 'after a grant was narrowed, the credential is checked repeatedly, with a growing pause',
+    says: 'after the agent lost permission to read a channel, its credential is rechecked with growing pauses',
     when: (step) => step.after.is('Denied.Resting') && !step.ignored,
     holds: (step) =>
       (step.armed('renewAgain') && (step.heard('live.refused') ? step.after.context.failures === 0 : counted(step))) ||
@@ -135,7 +135,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A2',
-    says: 'every grant makes the membership durable, whatever was known before',
+    says: 'whenever the daemon accepts a join, the membership becomes durable, whatever was known before',
     when: (step) => step.heard('durable.granted'),
     holds: (step) =>
       (step.after.is(standing) &&
@@ -145,7 +145,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A2',
-    says: 'a membership that is live but not durable has a reason and a time; a durable one has neither',
+    says: 'a subscribed channel shows why and since when its membership is not durable; a durable one shows neither',
     when: ({ after }) => after.tagged('live'),
     holds: ({ after }) => {
       const { reason, since } = after.context.backstop;
@@ -173,14 +173,14 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A2',
-    says: 'if the channel becomes live-only, the membership is no longer durable',
+    says: 'if the channel is changed to be non-durable, the membership is no longer durable',
     when: (step) => step.heard('class.live') && step.before.is(durable),
     holds: (step) =>
       (step.after.is(resting) && backstopOf(step).reason === step.fact.reason && counted(step)) || 'it stays durable',
   },
   {
     clause: 'A2',
-    says: 'when a durable membership is verified, a timeout changes nothing, but a refusal ends it',
+    says: 'when a durable membership is rechecked with the daemon, it survives a timeout but not a refusal',
     when: (step) =>
       step.before.is(verifying) &&
       (step.heard('durable.unanswered', 'durable.withheld') || failing(step, 'askDurable')),
@@ -192,7 +192,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A2',
-    says: 'a join or leave counts as settled only while no request is in progress',
+    says: 'a join or leave counts as finished only while no request is in progress',
     when: ({ after }) => after.tagged('settled'),
     holds: ({ after }) =>
       !(after.running('askDurable') || after.running('closeDurable') || after.is('Subscribed.JoiningLive')) ||
@@ -200,13 +200,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A2',
-    says: 'a join or leave counts as settled as soon as it has an outcome',
+    says: 'a join counts as finished as soon as the channel is subscribed and no request to the daemon is in progress',
     when: ({ after }) => after.tagged('live') && !after.running('askDurable'),
     holds: ({ after }) => after.tagged('settled') || 'nobody learns of it',
   },
   {
     clause: 'A3',
-    says: 'while a live membership is not durable, the daemon is asked again and again',
+    says: 'while a channel is subscribed but its membership is not durable, the join request to the daemon is repeated',
     when: ({ before, after }) => after.is(joinedLive) && !before.is(resting),
     holds: (step) =>
       step.after.is(asking)
@@ -221,13 +221,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A3',
-    says: 'the retry pause ends at once when the daemon becomes ready or the channel becomes durable',
+    says: 'a join is retried at once when the daemon becomes ready or the channel becomes durable',
     when: (step) => isNews(step) && step.before.is(resting),
     holds: (step) => asks(step, 'askDurable') !== undefined || 'it waits for its time',
   },
   {
     clause: 'A3',
-    says: 'if the daemon or channel changes during a request that then fails, the request is repeated',
+    says: "a failed join request is repeated at once if the daemon or the channel's settings changed while it ran",
     when: (step) =>
       (isNews(step) && step.before.is(`${asking}.Once`)) ||
       (step.before.is(`${asking}.Again`) && step.heard('durable.withheld', 'durable.unanswered')),
@@ -238,13 +238,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A3',
-    says: 'a new request forgets earlier notices that the daemon or the channel changed',
+    says: 'a join request is not repeated for changes of the daemon or channel that happened before it was sent',
     when: (step) => asks(step, 'askDurable') !== undefined && step.after.is(joinedLive),
     holds: ({ after }) => after.is(`${asking}.Once`) || 'it would be asked for ever',
   },
   {
     clause: 'A3',
-    says: 'lease and channel rows are watched while the daemon is needed, and polled while a request is unsettled',
+    says: "the lease and the channel's settings are watched while joined or leaving, and polled until the daemon agrees",
     when: () => true,
     holds: (step) => {
       const follows = step.after.is(joinedLive) || step.after.is(durable) || step.after.is('Closing');
@@ -264,7 +264,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A3',
-    says: 'if the watch of the lease and channel rows fails, it is restarted without affecting the membership',
+    says: "if watching the lease and the channel's settings fails, the watch restarts without affecting the membership",
     when: (step) => failing(step, 'followPlane') && step.before.running('followPlane'),
     holds: (step) =>
       (step.started('followPlane') !== undefined &&
@@ -285,7 +285,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A3',
-    says: 'an unanswered verification is repeated after a pause, or at once if the daemon or channel changes',
+    says: 'an unanswered check of a durable membership is repeated after a pause, or at once when the daemon is ready',
     when: (step) =>
       step.before.is(unverified) &&
       (elapsedIn(step, unverified) || step.heard('plane.ready', 'connection.restored', 'join.requested')),
@@ -305,7 +305,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A5',
-    says: 'a leave ends the live subscription and asks the daemon to close the generation that is believed to be open',
+    says: 'a leave unsubscribes and asks the daemon to end the membership that the client last knew of',
     when: (step) => step.heard('leave.requested') && !step.before.is('Closing'),
     holds: (step) => {
       const asked = asks(step, 'closeDurable');
@@ -338,7 +338,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A5',
-    says: 'a leave ends when the registry has closed the generation, has none, or refuses with a reason',
+    says: 'a leave is finished when the daemon has ended the membership, finds none, or refuses with a reason',
     when: (step) => step.before.is('Closing') && step.heard('leave.closed', 'leave.absent', 'leave.refused'),
     holds: (step) => {
       const { context } = step.after;
@@ -360,7 +360,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A5',
-    says: 'a join before a leave was answered keeps that leave pending, and its generation counts as closed',
+    says: 'a join during an unanswered leave keeps that leave pending, and treats the old membership as ended',
     when: (step) => step.heard('join.requested') && step.before.is('Closing'),
     holds: (step) => {
       const asked = openGeneration(step.before.context.backstop);
@@ -370,13 +370,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A5',
-    says: 'a pending leave is sent with every request, until a membership is granted or the leave is answered',
+    says: 'an unanswered leave is sent along with every join request, until the join is granted or the leave answered',
     when: (step) => asks(step, 'askDurable') !== undefined,
     holds: (step) => asks(step, 'askDurable')?.owedLeave === backstopOf(step).owedLeave || 'it is forgotten',
   },
   {
     clause: 'A5',
-    says: 'a pending leave is cleared only by a granted join or by the end of that leave',
+    says: 'an unanswered leave is forgotten only when a join is granted or the old membership is known to be over',
     when: ({ before }) => before.begun && before.context.backstop.owedLeave !== null,
     holds: (step) =>
       backstopOf(step).owedLeave !== null ||
@@ -385,13 +385,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A5',
-    says: 'a granted join clears the pending leave',
+    says: 'a join that the daemon grants clears an earlier unanswered leave',
     when: (step) => step.heard('durable.granted'),
     holds: (step) => backstopOf(step).owedLeave === null || 'it would be left at the next question',
   },
   {
     clause: 'A5',
-    says: 'a channel is left only by a leave, a refusal, or a leave by somebody else',
+    says: "a channel counts as left only after the agent's leave, a refusal, or somebody else ending the membership",
     when: ({ before, after }) => before.begun && after.is('Left') && !before.is('Left'),
     holds: (step) =>
       step.heard('leave.closed', 'leave.absent', 'leave.refused', 'live.refused', 'membership.closed') ||
@@ -399,7 +399,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A6',
-    says: 'a generation that somebody else closed counts as left, with the reason, and is not opened again',
+    says: 'a membership that somebody else ended counts as left, with the reason, and is not rejoined automatically',
     when: (step) => step.heard('membership.closed') && step.before.is('Subscribed'),
     holds: (step) =>
       (step.after.is('Left') &&
@@ -410,7 +410,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A6',
-    says: 'a request names the generation that is believed to be open, except after a new call of join',
+    says: 'a request to the daemon names the membership that the client knows of, unless join was called anew',
     when: (step) => asks(step, 'askDurable') !== undefined,
     holds: (step) =>
       asks(step, 'askDurable')?.generation === (step.after.context.asked ? 0 : openGeneration(backstopOf(step))) ||
@@ -427,7 +427,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A6',
-    says: 'joining a channel that is already live asks the daemon again at once, and stays subscribed',
+    says: 'joining a channel that is already subscribed asks the daemon again at once, and stays subscribed',
     when: (step) => step.heard('join.requested') && step.before.tagged('live'),
     holds: (step) =>
       (asks(step, 'askDurable') !== undefined && step.after.tagged('durable') === step.before.tagged('durable')) ||
@@ -435,7 +435,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A1',
-    says: 'a channel becomes live when the broker accepts the subscription',
+    says: 'live delivery of a channel starts when the broker accepts the subscription',
     when: (step) => step.heard('live.bound') && step.before.is('Subscribed.JoiningLive'),
     holds: ({ after }) => after.is(joinedLive) || 'it is not',
   },
@@ -453,14 +453,14 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A7',
-    says: 'while the connection is down, nothing is requested',
+    says: 'while the connection is down, no request is sent to the daemon',
     when: ({ after }) => isCutOff(after),
     holds: ({ after }) =>
       !(after.running('askDurable') || after.running('followPlane') || after.tagged('live')) || 'somebody is asked',
   },
   {
     clause: 'A7',
-    says: 'once the broker has the subscriptions again, the channel is live and the daemon is asked at once',
+    says: 'after a reconnect, live delivery resumes and the daemon is asked about the membership at once',
     when: (step) => step.heard('connection.restored') && isCutOff(step.before),
     holds: (step) =>
       (step.after.tagged('live') &&

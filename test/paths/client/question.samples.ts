@@ -25,7 +25,7 @@ export const samples = samplesOf(questionMachine, {
     },
     {
       clause: 'K2',
-      says: "once subscribed it posts the question; one with a caller's id only if the history lacks it",
+      says: "once subscribed to replies, it posts the question, unless the history already has one with the caller's id",
       when: ({ before }) => before.begun,
       holds: ({ before, heard, started }) => {
         const isBound = before.is('Open.Subscribing') && heard('live.bound');
@@ -71,7 +71,7 @@ export const samples = samplesOf(questionMachine, {
     },
     {
       clause: 'K5',
-      says: 'it fails exactly when it cannot subscribe to replies, or an effect fails',
+      says: 'asking fails exactly when subscribing to replies or another broker operation fails',
       when: ({ before }) => before.is('Open'),
       holds: ({ after, heard }) => after.is('Failed') === heard('live.lost', 'effect.failed') || 'it waits in vain',
     },

@@ -133,13 +133,13 @@ export const samples = samplesOf(readingMachine, {
     },
     {
       clause: 'I4',
-      says: 'it pulls again once fetched copies are back at the broker or put in order, and after a pause',
+      says: 'it pulls copies again after a retry pause, and after fetched copies were returned to the broker or sorted',
       when: (step) => (isAfterOrdering(step) && step.heard('copies.settled')) || step.elapsed === 'pullAgain',
       holds: ({ after }) => after.is(pulling) || 'it is stuck',
     },
     {
       clause: 'I5',
-      says: 'a lost pull is counted, and the consumer is checked',
+      says: 'a failed pull of copies is counted, and the client checks that its JetStream consumer still exists',
       when: (step) =>
         (step.before.is(pulling) && step.heard('pull.lost')) || (isAfterOrdering(step) && step.heard('effect.failed')),
       holds: ({ before, after, started }) =>
@@ -149,7 +149,7 @@ export const samples = samplesOf(readingMachine, {
     },
     {
       clause: 'I5',
-      says: 'after a lost pull it pauses and retries, unless the consumer is gone or a one-off read lost three pulls',
+      says: 'a failed pull is retried after a pause, unless the consumer is gone or a read without follow failed three times',
       when: (step) => step.from === 'checkConsumer',
       holds: (step) => {
         const { follow, failures, why } = step.after.context;
@@ -164,7 +164,7 @@ export const samples = samplesOf(readingMachine, {
     },
     {
       clause: 'I6',
-      says: 'a read goes on until its loop ends or the client closes, and keeps its posts from other readers',
+      says: "a read keeps its unconfirmed posts reserved until the agent's loop ends or the client closes",
       when: (step) => step.before.is('Reading') && !step.heard('read.ended', 'close.requested'),
       holds: (step) =>
         (step.after.is('Reading') && (step.after.running('extendCopies') || step.after.tagged('failed'))) ||
@@ -172,7 +172,7 @@ export const samples = samplesOf(readingMachine, {
     },
     {
       clause: 'I6',
-      says: 'if a read cannot keep its posts from other readers, it fails with the reason',
+      says: 'if a read cannot extend the reservation of its unconfirmed posts, it fails with the reason',
       when: (step) => step.from === 'extendCopies',
       holds: ({ after, fact }) => (after.is('Reading.Failed') && after.context.why === fact.message) || 'nobody learns',
     },

@@ -33,13 +33,13 @@ export const samples = samplesOf(brokerWatchMachine, {
   promises: [
     {
       clause: 'B1',
-      says: 'it starts as connected',
+      says: 'it starts with the broker counted as connected',
       when: ({ before }) => !before.begun,
       holds: ({ after }) => after.is('Connected') || 'it begins elsewhere',
     },
     {
       clause: 'B2',
-      says: 'the broker is reported gone exactly when the outage, without our own stalls, reaches the window',
+      says: 'the broker is reported gone exactly when an outage, minus stalls of this process, reaches the outage limit',
       when: (step) => step.heard('window.measured'),
       holds: ({ fact, after, reported, before }) => {
         const isGone = fact.elapsedMs - fact.stalledMs >= before.context.windowMs;
@@ -50,7 +50,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'B2',
-      says: 'an outage that is still shorter than the window is measured again when the rest has passed',
+      says: 'a broker outage below the outage limit is measured again when the remaining time has passed',
       when: (step) => step.heard('window.measured') && !step.after.is('Gone'),
       holds: ({ fact, before, after, armed }) =>
         (armed('window') &&
@@ -59,7 +59,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'B3',
-      says: 'an outage longer than the hard limit is reported by the clock alone, even if this process was stalled',
+      says: 'a broker outage is reported at the hard time limit, even if this process was stalled meanwhile',
       when: (step) => step.heard('backstop.measured'),
       holds: ({ fact, after, reported, before }) => {
         const isPast = fact.elapsedMs >= before.context.backstopMs;
@@ -69,7 +69,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'B3',
-      says: 'an outage that is still below the hard limit is measured again when the rest has passed',
+      says: 'a broker outage below the hard time limit is measured again when the remaining time has passed',
       when: (step) => step.heard('backstop.measured') && !step.after.is('PastBackstop'),
       holds: ({ fact, before, after, armed }) =>
         (armed('backstop') && after.context.backstopWaitMs === before.context.backstopMs - fact.elapsedMs) ||
@@ -83,7 +83,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'B2',
-      says: 'when a timer expires, the outage is measured from its disconnect',
+      says: 'when an outage timer expires, the time since the disconnect is measured',
       when: (step) => step.elapsed === 'window' || step.elapsed === 'backstop',
       holds: (step) => {
         const asked = step.started(step.elapsed === 'window' ? 'measureForWindow' : 'measureForBackstop');
@@ -92,7 +92,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'B2',
-      says: 'a failed measurement is repeated and does not affect the other timer',
+      says: 'a failed measurement of a broker outage is repeated, and the other outage timer keeps running',
       when: (step) => step.before.is('Disconnected') && step.heard('effect.failed'),
       holds: ({ from, armed, stopped }) => {
         const [mine, other] = from === 'measureForWindow' ? ['window', 'Backstop'] : ['backstop', 'Window'];
@@ -112,7 +112,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'B5',
-      says: 'an expired credential suspends the watch, and a reconnect alone does not resume it',
+      says: 'an expired credential suspends the timing of broker outages, and a reconnect alone does not resume it',
       when: ({ before, fact }) =>
         (fact.type === 'credential.expired' && fact.connection === before.context.connection) ||
         (before.is('Suspended') && fact.type !== 'connection.replaced'),
@@ -130,7 +130,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'C7',
-      says: 'a new main connection is watched from the start: as connected, or with both outage timers running',
+      says: 'a new broker connection replaces the watched one, and starts the outage timers if it is not connected',
       when: ({ fact }) => fact.type === 'connection.replaced',
       holds: ({ after, fact, armed }) => {
         if (after.context.connection !== fact.connection) return 'the old one is watched';

@@ -45,7 +45,7 @@ const dials = (step: CredentialStep) => step.started('openResident') !== undefin
 export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'C1',
-    says: 'after the expiry nothing connects until the broker has accepted a renewed credential',
+    says: 'after the credential expired, the daemon does not reconnect until the broker has accepted a renewed one',
     when: (step) => step.before.begun && step.before.is(AWAITING) && dials(step),
     holds: (step) =>
       (step.before.is(`${AWAITING}.proof.Flying.Proving`) && step.heard('credential.proved')) ||
@@ -53,7 +53,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C2',
-    says: 'a renewal is adopted exactly when the broker has accepted it',
+    says: 'a renewed credential is put to use exactly when the broker has accepted it',
     when: (step) =>
       told(step, 'adopt') ||
       ((isFlying(step) || step.before.is(`${AWAITING}.proof.Flying`)) &&
@@ -84,7 +84,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'a reload attempt starts with a deadline and a fresh read of the store, for all waiting callers',
+    says: 'a reload attempt starts with a deadline and reads the stored credential anew, for all waiting callers',
     when: ({ before, after }) =>
       after.is(`${FRESH}.Flying.Rereading`) && !(before.begun && before.is(`${FRESH}.Flying`)),
     holds: (step) =>
@@ -109,7 +109,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'a request made during a reload attempt gets its result only if it expects it, else waits for the next',
+    says: 'a request made during a reload waits for the next one, unless this reload finds the credential it expects',
     when: (step) => ends(step) && step.before.context.later.length > 0,
     holds: (step) => {
       const answers = new Map(answersOf(step).map(({ ticket, answer }) => [ticket, answer]));
@@ -157,7 +157,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C4',
-    says: 'a credential that nobody expects is not adopted by a reload; the callers learn which one was found',
+    says: 'a reload does not use a credential that no caller expects, and tells the callers which one it found',
     when: (step) =>
       step.before.begun &&
       step.before.is(`${FRESH}.Flying.Rereading`) &&
@@ -172,7 +172,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C5',
-    says: 'a new credential is tested against the broker after a regular check, or if a caller expects it',
+    says: 'a new credential is tested against the broker if a periodic check found it or a reload request expects it',
     when: (step) =>
       step.before.begun &&
       step.before.is(`${FRESH}.Flying.Rereading`) &&
@@ -184,7 +184,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C5',
-    says: 'callers that expect the credential in use get "adopted", without another test connection',
+    says: 'a reload request that expects the credential already in use succeeds without a test connection',
     when: (step) =>
       step.before.begun && step.before.is(`${FRESH}.Flying.Rereading`) && step.heard('credential.unchanged'),
     holds: (step) => {
@@ -212,7 +212,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'a regular check that finds no renewal is logged and counted; a requested reload is not counted',
+    says: 'a periodic check that finds no renewed credential is logged and counted as a failure, unlike a requested reload',
     when: (step) =>
       fails(step) || (isFlying(step) && step.before.running('readCredential') && step.heard('credential.unchanged')),
     holds: (step) => {
@@ -223,7 +223,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'after a check without a renewal the next one is delayed; a check that is not due waits for its time',
+    says: 'the next check for a renewed credential waits until it is due, or for a pause if the last one found none',
     when: (step) => step.before.begun && step.before.is(`${FRESH}.Measuring`) && step.heard('life.measured'),
     holds: (step) => {
       if (!step.fact.isDue) {
@@ -240,7 +240,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'when a timer expires, the remaining lifetime is measured or the store is read',
+    says: "when a check timer expires, the credential's remaining lifetime is measured or the stored credential is read",
     when: (step) => step.elapsed === 'tick' || step.elapsed === 'lookAgain',
     holds: (step) =>
       (step.elapsed === 'tick' ? step.after.is(`${FRESH}.Measuring`) : step.after.is(`${FRESH}.Flying`)) ||
@@ -260,7 +260,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C7',
-    says: "a new connection becomes the daemon's main connection, and this is reported",
+    says: "a connection opened with a renewed credential is reported as the daemon's new main connection",
     when: (step) => step.before.running('openResident') && step.heard('resident.opened'),
     holds: (step) => {
       const report = step.reported('connection.replaced');
@@ -292,7 +292,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C7',
-    says: 'if the old connection had ended, only the first failure to connect starts the broker outage clock',
+    says: 'when connecting with a renewed credential after an expiry, only the first failure starts the outage timers',
     when: (step) => step.before.begun && step.before.is(RENEWED) && step.heard('resident.unreachable'),
     holds: (step) => {
       const report = step.reported('connection.replaced');
@@ -318,7 +318,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'B5',
-    says: 'when the credential in use expires, it logs that, drops waiting requests and starts the hard limit',
+    says: 'when the credential in use expires, it logs that, drops waiting reloads and starts the time limit for renewal',
     when: expires,
     holds: (step) => {
       const { since, asked, later, failures } = step.after.context;
@@ -343,7 +343,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'B5',
-    says: 'after an expiry it waits until the broker accepts a renewal or the hard limit is reached',
+    says: 'after the credential expired, it waits until the broker accepts a renewed one or the time limit is reached',
     when: ({ before, after }) => before.begun && before.is(AWAITING) && !after.is(AWAITING),
     holds: (step) =>
       (step.heard('credential.proved') && step.after.is(`${RENEWED}.Dialing`) && dials(step)) ||
@@ -352,7 +352,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'B5',
-    says: 'it logs and reports the credential as lapsed exactly when the hard limit after the expiry is reached',
+    says: 'it logs and reports that an expired credential was not renewed exactly when the time limit is reached',
     when: (step) => step.before.begun && step.before.running('measureExpiry') && step.heard('expiry.measured'),
     holds: (step) => {
       const isPast = step.fact.elapsedMs >= step.before.context.backstopMs;
@@ -366,7 +366,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'B5',
-    says: 'the hard limit is measured from the expiry, and a failed measurement is repeated',
+    says: "the time limit for a renewal counts from the credential's expiry, and a failed measurement is repeated",
     when: (step) => step.elapsed === 'backstop' || (step.from === 'measureExpiry' && step.heard('effect.failed')),
     holds: (step) =>
       step.elapsed === 'backstop'
@@ -391,7 +391,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'B5',
-    says: 'while expired, it checks the store after each pause and tests any credential that may be valid',
+    says: 'while the credential is expired, the stored one is read after each pause, and tested if it may be valid',
     when: (step) =>
       step.elapsed === 'waitForRenewal' ||
       (step.before.begun &&
@@ -415,7 +415,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C7',
-    says: 'if connecting fails unexpectedly, the credential is tested again, and the expiry clock continues',
+    says: 'if connecting with a renewed credential fails unexpectedly, it is tested again within the same time limit',
     when: (step) =>
       step.before.begun && step.before.is(RENEWED) && step.heard('effect.failed') && step.from === 'openResident',
     holds: (step) =>

@@ -77,7 +77,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D1',
-    says: 'the connection is reported exactly when it was opened',
+    says: 'the daemon reports that it is connected exactly when its broker connection was opened',
     when: (step) =>
       step.reported('daemon.connected') !== undefined || (step.from === 'openEndpoint' && step.heard('step.done')),
     holds: (step) =>
@@ -86,7 +86,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D1',
-    says: 'the process record is written whenever the lease is held or confirmed, before the stores are opened',
+    says: 'the daemon records its process id whenever it gets or confirms the lease, before it opens the stores',
     when: (step) =>
       step.started('writeRecord') !== undefined ||
       (step.heard('lease.held') && (step.before.is('Leased.Claiming') || step.before.is('Leased.Quiesced'))) ||
@@ -114,7 +114,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D7',
-    says: 'the last reason why the daemon does not serve is kept',
+    says: 'the daemon remembers the latest reason why it does not serve',
     when: (step) =>
       (step.heard('lease.doubted') && step.before.is('Leased') && !isEnding(step)) ||
       (step.heard('stores.unopened') && (isPreparing(step) || step.before.is('Leased.Serving'))) ||
@@ -154,7 +154,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'K1',
-    says: 'the rails are bound once the writer is open and the reader receives confirmations; ready is declared after the rails',
+    says: 'the rails start only after the writer and the reader are ready, and the daemon is ready only after the rails',
     when: (step) =>
       step.started('rails') !== undefined ||
       sent(step, 'lease', 'service.ready') !== undefined ||
@@ -182,7 +182,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'K1',
-    says: 'rails lost while serving trigger a lease check; if they were never bound, the daemon waits for them',
+    says: 'losing the rails triggers a lease check, unless they had not subscribed yet',
     when: (step) => step.before.is('Leased.Serving.Railed') && step.heard('rails.lost'),
     holds: (step) => {
       const doubt = sent(step, 'lease', 'doubt.raised');
@@ -192,7 +192,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'L1',
-    says: 'it reports serving when the lease row says ready, and started when that row is watched',
+    says: 'it reports "serving" once the lease row is marked ready, and "started" once it watches that row',
     when: (step) =>
       step.reported('daemon.serving') !== undefined ||
       step.reported('daemon.started') !== undefined ||
@@ -210,7 +210,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'L3',
-    says: 'when the lease becomes uncertain, every effect is stopped and the reason is reported',
+    says: 'when the daemon is unsure that it still holds the lease, it stops all work and reports why',
     when: (step) => step.heard('lease.doubted') && step.before.is('Leased') && !isEnding(step),
     holds: (step) => {
       const running = [...serving, 'registry', 'rails', 'openStores', 'writeRecord'].filter((id) =>
@@ -235,13 +235,13 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D2',
-    says: 'before it claims the lease, any reason to end closes the daemon without a release',
+    says: 'a daemon that has to end before it claims the lease closes without releasing anything',
     when: (step) => step.before.is('Starting') && (isReason(step) || step.after.is('Closing')),
     holds: (step) => (step.after.is('Closing') && !told(step, 'leaveRecord')) || 'it leaves a trace',
   },
   {
     clause: 'D3',
-    says: 'every reason to end is kept, and refusals and faults say why',
+    says: 'the daemon remembers why it ends, with the details of a refusal or failure',
     when: isReason,
     holds: ({ after, fact }) => {
       if (after.context.end !== reasons[fact.type]) return `it ends as ${after.context.end}`;
@@ -253,7 +253,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D3',
-    says: 'a fault is logged; then the process record and the lease are released, unless the lease has ended',
+    says: 'after a failure, the daemon logs it, removes the record of its process id and releases a lease it still has',
     when: (step) => isReason(step) && step.before.is('Leased') && !isLeaseOver(step),
     holds: (step) => {
       const isTold = !step.heard('effect.failed') || told(step, 'tellFault');
@@ -273,7 +273,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D4',
-    says: 'a stop is logged before anything else happens',
+    says: 'a request to stop is logged before the shutdown begins',
     when: (step) => isReason(step) && step.heard('stop.requested'),
     holds: (step) => {
       const line = step.effects.findIndex((effect) => effect.kind === 'act' && effect.action === 'tellStopping');
@@ -293,7 +293,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D4',
-    says: 'everything is closed when the lease has ended, or when its time limit is over',
+    says: 'at shutdown, the daemon closes everything once the lease has ended or its release has timed out',
     when: (step) =>
       step.before.is('Leased.Draining') &&
       (step.elapsed === 'releaseLimit' || step.heard('lease.released') || isLeaseOver(step)),
@@ -307,7 +307,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D4',
-    says: 'the end is reported once, with its reason, after closing or its time limit',
+    says: 'the daemon reports its end once, with the reason, after closing has finished or timed out',
     when: (step) =>
       step.after.status === 'done' || step.reported('daemon.ended') !== undefined || step.before.is('Closing'),
     holds: (step) => {
@@ -327,14 +327,14 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'M4',
-    says: 'the registry starts exactly when the writer is open and the reader receives confirmations',
+    says: 'the handling of joins and leaves starts exactly when the writer and the reader are both ready',
     when: (step) => step.started('registry') !== undefined || stands(step),
     holds: (step) =>
       (step.started('registry') !== undefined) === stands(step) || 'it cannot know what the writer has passed',
   },
   {
     clause: 'R1',
-    says: 'while the reader and the registry run, the events meant for them are forwarded',
+    says: 'while serving, it forwards new entries and review requests to the reader, and joins and leaves to their handler',
     when: (step) =>
       (step.before.is('Leased.Serving') && step.heard('members.owed', 'rows.changed', 'review.asked')) ||
       (step.before.running('registry') && step.heard('membership.asked')),
@@ -356,7 +356,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'R9',
-    says: 'losing the feed of confirmations triggers a lease check once the rails are bound; before, it waits',
+    says: 'losing the subscription to confirmations triggers a lease check, unless the daemon is still starting to serve',
     when: (step) => step.before.is('Leased.Serving') && step.heard('confirmations.lost'),
     holds: (step) => {
       const doubt = sent(step, 'lease', 'doubt.raised');

@@ -10,7 +10,7 @@ const isStopping = ({ before }: LeaseStep) => before.is('Releasing') || before.i
 export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = [
   {
     clause: 'L1',
-    says: 'ready is reported only after a ready lease row was stored, and again each time the service recovers',
+    says: '"ready" is reported only after the lease row was stored as ready, and again whenever the daemon recovers',
     when: (step) =>
       step.reported('lease.ready') !== undefined ||
       (step.before.is('Held.Ready.Serving') && step.heard('service.ready')),
@@ -28,20 +28,20 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L1',
-    says: 'the lease row says ready exactly while the service is ready',
+    says: 'a write marks the lease row as ready exactly while the daemon is ready',
     when: (step) => step.started('renewLease') !== undefined,
     holds: (step) => step.started('renewLease')?.ready === step.after.is('Held.Ready') || 'the row tells otherwise',
   },
   {
     clause: 'L1',
-    says: 'when the service is ready, the row is updated at once, or after the renewal in progress',
+    says: 'when the daemon becomes ready, the lease row is updated at once, or after the renewal in progress',
     when: (step) => step.heard('service.ready') && step.before.is('Held.NotReady'),
     holds: ({ after }) =>
       after.is('Held.Ready.Declaring') || after.is('Held.NotReady.Renewing.ServiceReady') || 'it is forgotten',
   },
   {
     clause: 'L1',
-    says: 'there are never two writes of the row in progress',
+    says: 'two writes of the lease row are never in progress at the same time',
     when: (step) => step.started('renewLease') !== undefined && step.before.running('renewLease'),
     holds: (step) => step.from === 'renewLease' || 'two writes are on their way',
   },
@@ -62,13 +62,13 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L1',
-    says: 'a renewal is sent when it is due, at the known revision',
+    says: 'a lease renewal is sent when it is due, with the last known revision of the lease row',
     when: (step) => step.elapsed === 'renewEvery',
     holds: (step) => step.started('renewLease')?.revision === step.before.context.revision || 'nothing is renewed',
   },
   {
     clause: 'L1',
-    says: 'the row is watched exactly while the service serves, and the start of the watch is reported',
+    says: 'the lease row is watched exactly while the daemon serves, and the start of the watch is reported',
     when: ({ before, after }) => after.is('Held.Ready.Serving') || before.is('Held.Ready.Serving'),
     holds: (step) =>
       step.after.running('watchLease') !== step.after.is('Held.Ready.Serving')
@@ -79,7 +79,7 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L2',
-    says: 'a stop during a claim waits for its outcome, for a limited time',
+    says: "a stop requested while the lease is being claimed waits a limited time for the claim's outcome",
     when: (step) => step.heard('stop.requested') && step.before.is('Claiming.Wanted'),
     holds: (step) =>
       (step.after.is('Claiming.Unwanted') && step.after.running('claimLease') && step.armed('claimGrace')) ||
@@ -87,7 +87,7 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L2',
-    says: 'a claim that succeeds after a stop was requested is released',
+    says: 'a lease that is acquired after a stop was requested is released',
     when: (step) => step.before.is('Claiming.Unwanted') && step.heard('row.stored'),
     holds: (step) => step.started('releaseLease')?.revision === step.fact.revision || 'it is kept',
   },
@@ -114,13 +114,13 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L1',
-    says: 'a stored claim is held until its first renewal is due',
+    says: 'after a successful claim, the lease is held and its first renewal is scheduled',
     when: (step) => step.before.is('Claiming.Wanted') && step.heard('row.stored'),
     holds: ({ after }) => after.is('Held.NotReady.Resting') || 'it is not held',
   },
   {
     clause: 'standby',
-    says: 'if another daemon holds the lease, the claim ends with its name; a standby reports the name and waits',
+    says: 'if another daemon holds the lease, its name is reported; a standby then waits, and any other daemon gives up',
     when: (step) => step.heard('row.held') && step.before.context.revision === 0 && !isStopping(step),
     holds: (step) => {
       const { standby } = step.before.context;
@@ -130,7 +130,7 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'standby',
-    says: 'a standby reports each holder only once',
+    says: 'a standby reports each daemon that holds the lease only once',
     when: (step) => step.heard('row.held') && step.before.context.standby && step.after.is('Waiting'),
     holds: ({ before, after, fact, reported }) => {
       const rival = `${fact.holder}/${fact.incarnation}`;
@@ -141,7 +141,7 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'standby',
-    says: 'a standby tries again every second, and ends when it is asked to stop',
+    says: 'a standby tries to claim the lease every second, until it is asked to stop',
     when: (step) => step.before.is('Waiting') && (step.elapsed === 'standbyProbe' || step.heard('stop.requested')),
     holds: ({ after, elapsed }) => after.is(elapsed === 'standbyProbe' ? 'Claiming' : 'Released') || 'it waits on',
   },

@@ -9,7 +9,7 @@ const isMiss = (step) =>
 export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = [
   {
     clause: 'L3',
-    says: 'every event that makes the lease uncertain leads to the state Doubtful',
+    says: 'every event that suggests the lease may be lost makes the daemon treat it as uncertain',
     when: (step) =>
       step.before.is('Held') &&
       (step.heard('write.conflicted', 'write.unanswered', 'effect.failed', 'doubt.raised') ||
@@ -34,13 +34,13 @@ export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L3',
-    says: 'after an unexpected failure the row is read only after a pause, to avoid a busy loop',
+    says: 'after an unexpected failure the lease row is read only after a pause, to avoid a busy loop',
     when: (step) => step.heard('effect.failed') && step.after.is('Doubtful'),
     holds: (step) => step.armed('askAgain') || 'it spins',
   },
   {
     clause: 'L3',
-    says: 'a change of the row that is not newer than the known revision does not make the lease uncertain',
+    says: 'a change of the lease row that is not newer than the known revision does not make the lease uncertain',
     when: (step) =>
       step.before.tagged('serving') &&
       step.heard('row.foreign', 'row.gone') &&
@@ -55,13 +55,13 @@ export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L3',
-    says: 'a second unanswered write or lost watch, as during an election, is followed by a pause',
+    says: 'a second unanswered write or lost watch of the lease row is followed by a pause',
     when: (step) => isMiss(step) && step.before.context.misses > 0,
     holds: (step) => (step.armed('askAgain') && step.started('inquireLease') === undefined) || 'it spins',
   },
   {
     clause: 'L3',
-    says: 'unanswered writes and lost watches are counted until the row is watched again',
+    says: 'unanswered writes and lost watches of the lease row are counted until that row is watched again',
     when: () => true,
     holds: (step) => {
       const misses = step.before.context?.misses ?? 0;
@@ -81,7 +81,7 @@ export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L3',
-    says: 'while the lease is uncertain, the row is read repeatedly',
+    says: 'while it is uncertain who holds the lease, the lease row is read repeatedly',
     when: ({ after }) => after.is('Doubtful'),
     holds: ({ after, armed, before, ignored }) =>
       after.is('Doubtful.Asking') === after.running('inquireLease') &&
@@ -91,32 +91,32 @@ export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L3',
-    says: 'while the lease is uncertain, the row is read again after each pause',
+    says: 'while it is uncertain who holds the lease, the lease row is read again after each pause',
     when: (step) => step.elapsed === 'askAgain',
     holds: (step) => step.started('inquireLease') !== undefined || 'nobody asks',
   },
   {
     clause: 'L3',
-    says: 'an uncertain lease stays uncertain until the row was read or a stop is requested',
+    says: 'an uncertain lease stays uncertain until the lease row was read or a stop is requested',
     when: ({ before, after }) => before.is('Doubtful') && !after.is('Doubtful'),
     holds: (step) => step.from === 'inquireLease' || step.heard('stop.requested') || `it ended by ${step.fact.type}`,
   },
   {
     clause: 'L3',
-    says: 'an uncertain lease is held again if the row is ours, and claimed again if the row is gone',
+    says: 'an uncertain lease is held again if the lease row names this daemon, and claimed again if that row is gone',
     when: (step) => step.before.is('Doubtful') && step.heard('row.ours', 'row.absent'),
     holds: ({ after, fact }) =>
       after.is(fact.type === 'row.ours' ? 'Held' : 'Claiming.Wanted') || 'the row tells otherwise',
   },
   {
     clause: 'L3',
-    says: 'a lease that was just claimed or confirmed is held as not ready until the service says that it is ready',
+    says: 'a lease that was just claimed or confirmed is marked as not ready until the daemon is ready',
     when: ({ before, after }) => !before.is('Held') && after.is('Held'),
     holds: ({ after }) => after.is('Held.NotReady') || 'it is ready without a word of the service',
   },
   {
     clause: 'L3',
-    says: 'a lease that was confirmed again is renewed first, because the last renewal may be old',
+    says: 'an uncertain lease that turns out to be still held is renewed at once',
     when: (step) => step.before.is('Doubtful') && step.heard('row.ours'),
     holds: (step) => step.started('renewLease')?.revision === step.fact.revision || 'it is held by an old renewal',
   },

@@ -12,13 +12,13 @@ const asks = ({ effects }: LeaseStep) => effects.some(({ kind }) => kind === 'st
 export const ending: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = [
   {
     clause: 'L5',
-    says: 'the known revision is always that of our latest lease row',
+    says: "the remembered revision is always that of this daemon's latest lease row",
     when: (step) => step.heard('row.stored', 'row.ours'),
     holds: ({ after, fact }) => after.context.revision === fact.revision || 'the revision is not kept',
   },
   {
     clause: 'L5',
-    says: 'only our own row is released: our name, at the known revision',
+    says: "a release removes only this daemon's own lease row, at the last known revision",
     when: (step) => step.started('releaseLease') !== undefined,
     holds: (step) => {
       const asked = step.started('releaseLease');
@@ -37,14 +37,14 @@ export const ending: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = 
   },
   {
     clause: 'L5',
-    says: 'if a release finds a changed revision, the row is read, and released if it is still ours',
+    says: 'if the lease row changed before its release, it is read, and released if it still names this daemon',
     when: (step) => step.before.is('Releasing') && step.heard('write.conflicted', 'row.ours'),
     holds: ({ after, fact }) =>
       after.is(fact.type === 'row.ours' ? 'Releasing.Giving' : 'Releasing.Looking') || 'a row of ours is left',
   },
   {
     clause: 'L5',
-    says: 'a release ends with its outcome or after its time limit, and that is reported',
+    says: 'the release of the lease ends with a report, at the latest after its time limit',
     when: ({ before, after, ignored }) =>
       (before.is('Releasing') && !ignored && !after.is('Releasing')) || after.is('Released'),
     holds: (step) =>
@@ -53,7 +53,7 @@ export const ending: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = 
   },
   {
     clause: 'L5',
-    says: 'a release ends if the row was removed or is not ours, if nobody answers, or at the time limit',
+    says: "a release ends if the lease row is gone or another daemon's, if the broker does not answer, or on timeout",
     when: (step) =>
       step.before.is('Releasing') &&
       (step.elapsed === 'releaseGrace' ||
@@ -69,7 +69,7 @@ export const ending: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = 
   },
   {
     clause: 'L6',
-    says: 'a denied write is reported with subject and operation, and ends the lease',
+    says: 'a lease write that the broker denies ends the lease, and the denied subject and operation are reported',
     when: (step) => step.heard('write.denied'),
     holds: (step) => {
       const report = step.reported('lease.denied');
@@ -79,7 +79,7 @@ export const ending: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = 
   },
   {
     clause: 'L6',
-    says: 'another holder is reported only after the row was read',
+    says: 'another daemon is reported as holding the lease only after the lease row was read',
     when: (step) => rivalReports.some((type) => step.reported(type) !== undefined),
     holds: (step) => {
       const [report] = rivalReports.flatMap((type) => step.reported(type) ?? []);
@@ -90,14 +90,14 @@ export const ending: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = 
   },
   {
     clause: 'L7',
-    says: 'if another daemon has taken our lease, that is reported, and the row is not written again',
+    says: 'if another daemon has taken the lease, that is reported, and the lease row is not written again',
     when: (step) => step.heard('row.held') && step.before.context.revision > 0 && !isStopping(step),
     holds: (step) =>
       (step.after.is('Taken') && step.reported('lease.taken') !== undefined && !asks(step)) || 'it is touched again',
   },
   {
     clause: 'L7',
-    says: 'after its end it requests nothing more',
+    says: 'once it has ended, it sends no more requests to the broker',
     when: ({ after }) => after.status === 'done',
     holds: (step) => !asks(step) || 'something was asked for',
   },

@@ -39,13 +39,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'N2',
-    says: 'after the pause, it tries to connect again',
+    says: 'after the pause for an unresolved host name, it tries to connect again',
     when: (step) => step.elapsed === 'dialAgain',
     holds: (step) => step.started('work') !== undefined || 'nothing is done',
   },
   {
     clause: 'N3',
-    says: 'after the time limit, counted from the first failure, it ends',
+    says: 'it gives up on an unresolved host name at the time limit, counted from the first failure',
     when: (step) => step.heard('name.unresolved') && !isInTime(step),
     holds: ({ after, armed }) => (after.is('Failed') && !armed('dialAgain')) || 'it waits for ever',
   },

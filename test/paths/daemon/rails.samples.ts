@@ -16,20 +16,20 @@ export const samples = samplesOf(railsMachine, {
     },
     {
       clause: 'K1',
-      says: 'it serves only after the responder has subscribed, and reports that',
+      says: 'it serves only after it has subscribed to requests, and reports that',
       when: (step) => step.after.tagged('serving') && !step.before.tagged('serving'),
       holds: (step) =>
         (step.heard('rails.bound') && step.reported('rails.bound') !== undefined) || `serves on ${step.fact.type}`,
     },
     {
       clause: 'K1',
-      says: 'it never serves without a responder',
+      says: 'it never counts as serving without a running request handler',
       when: ({ after }) => after.tagged('serving'),
       holds: ({ after }) => after.running('serveRails') || 'served by nobody',
     },
     {
       clause: 'K1',
-      says: 'if the responder is lost or fails, that is logged and reported, and it resubscribes after a pause',
+      says: 'if the request handler fails or loses its subscriptions, that is logged, reported and retried after a pause',
       when: (step) => step.before.is('Serving') && step.heard('rails.lost', 'effect.failed'),
       holds: (step) => {
         const why: unknown = step.reported('rails.lost')?.why;
@@ -42,7 +42,7 @@ export const samples = samplesOf(railsMachine, {
     },
     {
       clause: 'K1',
-      says: 'after the pause it starts a new responder, which does not count as subscribed yet',
+      says: 'after the retry pause it starts a new request handler, which does not count as subscribed yet',
       when: (step) => step.elapsed === 'backOff',
       holds: (step) =>
         (step.after.is('Serving.Unbound') && step.started('serveRails') !== undefined) || 'nobody serves',
@@ -63,7 +63,7 @@ export const samples = samplesOf(railsMachine, {
     },
     {
       clause: 'K1',
-      says: 'a responder that has subscribed resets the count of losses',
+      says: 'subscribing to requests successfully resets the count of lost subscriptions',
       when: (step) => step.heard('rails.bound') && step.before.is('Serving.Unbound'),
       holds: ({ after }) => after.context.failures === 0 || 'it does not',
     },

@@ -56,7 +56,7 @@ export const samples = samplesOf(systemMachine, {
   promises: [
     {
       clause: 'B1',
-      says: "the broker is watched as soon as there is a connection, and gets the connection's events",
+      says: "the broker outage monitor starts as soon as there is a connection, and gets that connection's events",
       when: (step) =>
         (step.before.is('Starting') && step.heard('daemon.connected')) ||
         (step.before.is('Watching') && step.heard(...connection) && isResident(step)),
@@ -81,7 +81,7 @@ export const samples = samplesOf(systemMachine, {
     },
     {
       clause: 'B2',
-      says: 'the result of the broker watch is logged and passed to the daemon',
+      says: 'an outage that the broker outage monitor reports is logged and passed to the daemon',
       when: (step) => step.before.is('Watching') && step.heard('broker.gone', 'broker.past-backstop'),
       holds: (step) =>
         (told(step, 'tellGone') && sentTo(step, 'daemon')[0]?.type === 'broker.gone' && step.after.is('Ending')) ||
@@ -89,7 +89,7 @@ export const samples = samplesOf(systemMachine, {
     },
     {
       clause: 'B1',
-      says: "if the broker watch, the renewal or the connection's listener fails, the daemon is stopped with the reason",
+      says: 'a failure of the outage monitor, credential renewal or connection listener stops the daemon with the reason',
       when: (step) =>
         ['brokerWatch', 'credential', 'hearConnection'].includes(String(step.from)) && step.heard('effect.failed'),
       holds: (step) => {
@@ -100,7 +100,7 @@ export const samples = samplesOf(systemMachine, {
     },
     {
       clause: 'B5',
-      says: 'an expired credential is reported to the broker watch and the renewal, and to nobody else',
+      says: 'an expired credential is reported only to the broker outage monitor and the credential renewal',
       when: (step) => step.before.is('Watching') && step.heard('credential.expired') && isResident(step),
       holds: (step) =>
         (sentTo(step, 'brokerWatch')[0] === step.fact &&
@@ -110,13 +110,13 @@ export const samples = samplesOf(systemMachine, {
     },
     {
       clause: 'B6',
-      says: 'events of a replaced connection reach nobody',
+      says: 'events of a replaced broker connection are not forwarded',
       when: (step) => step.before.is('Watching') && step.heard(...connection) && !isResident(step),
       holds: ({ ignored }) => ignored || 'it is heard',
     },
     {
       clause: 'C7',
-      says: 'a new connection is watched, and the daemon starts again on it',
+      says: 'a new broker connection is monitored for outages, and the daemon starts again on it',
       when: (step) => step.before.is('Watching') && step.heard('connection.replaced'),
       holds: (step) =>
         (step.after.context.connection === step.fact.connection &&
@@ -139,7 +139,7 @@ export const samples = samplesOf(systemMachine, {
     },
     {
       clause: 'U1',
-      says: 'it has the tag "serving" exactly while the daemon serves',
+      says: 'it counts as serving exactly while the daemon serves',
       when: (step) =>
         step.before.is('Watching') && (step.heard('daemon.serving', 'daemon.quiesced') || step.after.tagged('serving')),
       holds: (step) => {
@@ -157,7 +157,7 @@ export const samples = samplesOf(systemMachine, {
     },
     {
       clause: 'D4',
-      says: 'a stop reaches the daemon in every state',
+      says: 'a request to stop is forwarded to the daemon in every state',
       when: (step) => step.heard('stop.requested'),
       holds: (step) => {
         const [stop] = sentTo(step, 'daemon');
@@ -180,7 +180,7 @@ export const samples = samplesOf(systemMachine, {
     },
     {
       clause: 'D3',
-      says: 'the reason why the daemon ended is kept',
+      says: 'it remembers the reason why the daemon ended',
       when: (step) => step.heard('daemon.ended'),
       holds: ({ after, fact }) =>
         (after.context.end === fact.end && after.context.message === fact.message) || 'it is forgotten',
@@ -203,7 +203,7 @@ export const samples = samplesOf(systemMachine, {
     },
     {
       clause: 'T4',
-      says: 'the timer writer runs exactly while the daemon serves',
+      says: 'the service that handles timer requests runs exactly while the daemon serves',
       when: ({ before, after }) => before.is('Watching.Serving') || after.is('Watching.Serving'),
       holds: ({ before, after, from }) =>
         after.running('timerWriter') === (after.is('Watching.Serving') && from !== 'timerWriter') ||
@@ -212,7 +212,7 @@ export const samples = samplesOf(systemMachine, {
     },
     {
       clause: 'T4',
-      says: 'if the timer writer ends, that is logged and changes nothing else',
+      says: 'if the service that handles timer requests ends, that is logged and changes nothing else',
       when: (step) => step.from === 'timerWriter' && step.heard('effect.failed'),
       holds: (step) =>
         (told(step, 'tellTimersLost') && step.before.is('Watching.Serving') && step.after.is('Watching.Serving')) ||

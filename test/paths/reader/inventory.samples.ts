@@ -43,7 +43,7 @@ export const samples = samplesOf(inventoryMachine, {
   promises: [
     {
       clause: 'V1',
-      says: 'a round reads the next members in order, as many as there is room for',
+      says: "members' pending entries are read in groups, in order, each group as large as the size limit allows",
       when: (step) => step.started('readRound') !== undefined,
       holds: (step) => {
         const { round, later, room } = step.after.context;
@@ -58,7 +58,7 @@ export const samples = samplesOf(inventoryMachine, {
     },
     {
       clause: 'V1',
-      says: 'after the lanes took a round, exactly the members after it remain to be read',
+      says: 'after lanes took over a group of members, exactly the members after that group remain to be read',
       when: (step) => step.heard('round.taken'),
       holds: ({ before, after }) =>
         isSame(everybody(after.context), everybody(before.context).slice(before.context.round.length)) ||
@@ -66,7 +66,7 @@ export const samples = samplesOf(inventoryMachine, {
     },
     {
       clause: 'V1',
-      says: 'reading continues while members remain',
+      says: 'it reads the next group of members while any remain, and is idle otherwise',
       when: (step) => step.heard('round.taken'),
       holds: (step) =>
         (step.before.context.later.length > 0
@@ -75,7 +75,7 @@ export const samples = samplesOf(inventoryMachine, {
     },
     {
       clause: 'V2',
-      says: 'after a round was read, its members are reported and the result is handed out',
+      says: "after a group of members' entries was read, it reports these members and passes the entries to their lanes",
       when: (step) => step.heard('round.read'),
       holds: (step) =>
         (isSame(toldOf(step), step.fact.members) &&
@@ -85,14 +85,14 @@ export const samples = samplesOf(inventoryMachine, {
     },
     {
       clause: 'V2',
-      says: 'members are reported only after their round was read, or if the inventory gives up',
+      says: 'a member is reported to the reader only after its entries were read, or if reading is given up',
       when: (step) => step.before.begun,
       holds: (step) =>
         toldOf(step) === undefined || step.heard('round.read') || isGivenUp(step) || 'somebody is told of',
     },
     {
       clause: 'V3',
-      says: 'if a round cannot be read or is no longer valid, all members that are left are reported and it ends',
+      says: 'if a read of pending entries fails or is outdated, it stops and reports all remaining members to the reader',
       when: (step) => isGivenUp(step) && !step.late,
       holds: (step) => {
         const { before, after, fact } = step;

@@ -60,13 +60,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R1',
-    says: 'only one effect runs at a time',
+    says: 'a lane runs only one store operation at a time',
     when: ({ after }) => after.begun,
     holds: ({ after }) => effects.filter((id) => after.running(id)).length <= 1 || 'two run',
   },
   {
     clause: 'R2',
-    says: "its counts follow the effects' results: only confirmed, refused or withdrawn copies are settled",
+    says: 'a lane counts an entry as removable only if its copy was confirmed, refused or withdrawn',
     when: ({ before, ignored }) => before.begun && !ignored,
     holds: (step) => {
       const due = counted(step);
@@ -88,7 +88,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R3',
-    says: 'every authorized batch is handed off right after its authorization, and no other batch is',
+    says: 'a batch of entries is copied to the member right after it passed the permission check, and never otherwise',
     when: (step) => step.started('handOff') !== undefined || (step.heard('batch.authorized') && step.fact.release > 0),
     holds: (step) =>
       (step.heard('batch.authorized') && step.fact.release > 0 && step.started('handOff') !== undefined) ||
@@ -96,13 +96,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R3',
-    says: 'before a new batch, due reviews run, and settled entries are removed if many or nothing else waits',
+    says: 'a lane starts no new batch of copies while a review or a removal of finished entries is due',
     when: (step) => step.started('authorizeBatch') !== undefined,
     holds: ({ after }) => (!mustReview(after.context) && !mustRemove(after.context)) || 'a batch is chosen too early',
   },
   {
     clause: 'R3',
-    says: "a requested review of the member's copies starts as soon as no other effect runs",
+    says: "a requested review of the member's copies starts as soon as no other store operation runs",
     when: ({ before, after }) =>
       before.begun && mustReview(after.context) && isIn(after, [...waits, 'Unknown', 'Authorizing']),
     holds: ({ after, before, ignored }) =>
@@ -118,19 +118,19 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R4',
-    says: "no batch is chosen while the member's window is full or no entry waits",
+    says: "no entries are chosen for copying while the member's window is full or no entry waits",
     when: (step) => step.started('authorizeBatch') !== undefined,
     holds: ({ after: { context } }) => (!isFull(context) && context.waiting > 0) || 'a batch is chosen all the same',
   },
   {
     clause: 'R2',
-    says: 'after a hand-off or a fully refused batch, the hand-off position is stored before anything else',
+    says: 'after a batch of entries was copied or entirely refused, the lane first stores how far it got',
     when: (step) => step.heard('copies.stored') || (step.heard('batch.authorized') && step.fact.release === 0),
     holds: (step) => step.started('markHandedOff') !== undefined || 'a restart would not know',
   },
   {
     clause: 'R2',
-    says: 'it picks its next job by priority: review, remove, retry, hand off, collect, wait, idle',
+    says: 'a lane picks its next job by priority: review, then removal of finished entries, then copying, then waiting',
     when: (step) =>
       (step.heard('place.recovered', 'batch.empty') ||
         (step.before.is('Withdrawing') && step.heard('copies.withdrawn')) ||
@@ -160,7 +160,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R2',
-    says: 'a hand-off that the broker refuses is logged, and retried forever with pauses',
+    says: 'if the broker refuses to store copies, the lane logs that and retries with pauses, without a limit',
     when: (step) => step.heard('store.refused'),
     holds: (step) =>
       (acted(step, 'tellRefusedStore')?.code === step.fact.code &&
@@ -176,13 +176,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R2',
-    says: 'entries that arrive while the window is full do not delay the removal of settled ones',
+    says: 'entries that arrive while the window is full do not delay the removal of finished entries',
     when: isMuted,
     holds: (step) => (step.after.is('Collecting') && !step.armed('removalDelay')) || 'the removal begins anew',
   },
   {
     clause: 'R2',
-    says: 'settled entries are removed after some time without a confirmation, even if other copies still wait',
+    says: 'finished entries are removed after some time without a confirmation, even if other copies still wait',
     when: (step) => step.after.is('Collecting') || step.elapsed === 'removalDelay',
     holds: (step) =>
       step.elapsed === 'removalDelay'
@@ -209,7 +209,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R6',
-    says: 'a failed removal for a retired agent is retried after a pause, then given up and logged at the limit',
+    says: "a failed removal of a retired agent's entries is retried up to a limit, then given up and logged",
     when: (step) => step.heard('removal.failed'),
     holds: (step) => {
       const isOut = step.before.context.failures >= step.before.context.retries;
@@ -222,7 +222,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R6',
-    says: 'reviews that wait for a retired lifecycle are refused exactly when its removal is given up',
+    says: 'pending reviews for a retired agent are refused exactly when removing its entries is given up',
     when: (step) => step.heard('removal.failed') || acted(step, 'refuseReviews') !== undefined,
     holds: (step) => {
       const isGivenUp = step.before.is('Retired') && acted(step, 'tellRemovalGivenUp') !== undefined;
@@ -233,14 +233,14 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R6',
-    says: 'for a retired lifecycle, no answer and an unexpected failure do not count as a failed removal',
+    says: "a timeout or unexpected error while removing a retired agent's entries does not use up a retry",
     when: (step) => isRetired(step) && step.heard('broker.silent', 'effect.failed'),
     holds: ({ before, after, armed }) =>
       (armed('removalRetry') && after.context.failures === before.context.failures) || 'it counts as one',
   },
   {
     clause: 'R6',
-    says: 'after a failed removal for a retired agent and a pause, the removal is tried again',
+    says: 'a failed removal of entries is tried again after the retry pause',
     when: (step) => step.elapsed === 'removalRetry',
     holds: (step) =>
       step.started(step.before.is('Retired') ? 'removeEverything' : 'removeSettled') !== undefined ||
@@ -248,7 +248,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R7',
-    says: 'without an ACL row, requested reviews are made first; then the lane retries after a pause, or gives up',
+    says: "if a member's permissions are missing, the lane runs requested reviews before it retries or gives up",
     when: (step) => step.heard('lifecycle.unknown'),
     holds: ({ after, armed }) => {
       const { context } = after;
@@ -259,13 +259,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R7',
-    says: 'after a review without an ACL row, the state is recovered again, because the row may exist now',
+    says: 'after a review for a member whose permissions were missing, the lane reads its state from the store again',
     when: (step) => step.before.is('Reconsidering') && step.heard('copies.withdrawn'),
     holds: (step) => step.started('recoverPlace') !== undefined || 'it is not asked for',
   },
   {
     clause: 'R7',
-    says: 'giving up on a missing ACL row comes after all retries, and is stored before it is logged',
+    says: "a lane gives up on a member's missing permissions only after all retries, and stores that before logging it",
     when: (step) => step.started('markGivenUp') !== undefined || acted(step, 'tellGivenUp') !== undefined,
     holds: (step) => {
       const { unknowns, retries } = step.before.context;
@@ -282,7 +282,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R7',
-    says: 'giving up on a missing ACL row is logged once; a review that was requested meanwhile still runs',
+    says: "giving up on a member's missing permissions is logged once, and a review requested meanwhile still runs",
     when: (step) => (step.before.is('GivingUp') && step.heard('mark.stored')) || step.heard('verdict.stands'),
     holds: (step) => {
       if ((acted(step, 'tellGivenUp') !== undefined) !== step.heard('mark.stored')) return 'it is told wrongly';
@@ -291,14 +291,14 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R5',
-    says: 'wake-ups are counted in every state, and an idle lane acts on them at once',
+    says: 'a lane counts every notification of new work, in every state',
     when: (step) => step.heard(...nudges),
     holds: ({ before, after, ignored }) =>
       ignored ? 'it is lost' : after.context.nudges === before.context.nudges + 1 || 'it is not counted',
   },
   {
     clause: 'R5',
-    says: 'a lane reports that it may end only if it has handled every wake-up, or has given up a removal',
+    says: 'a lane offers to end only if it has handled every notification of new work, or has given up removing entries',
     when: (step) => step.reported('lane.quiet') !== undefined,
     holds: (step) => {
       const report = step.reported('lane.quiet');
@@ -315,7 +315,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R8',
-    says: 'after storing its position it may end exactly if its member is up to date and no work is left',
+    says: 'after storing its progress, a lane offers to end exactly if its member is up to date and no work is left',
     when: (step) => step.from === 'markHandedOff' && step.heard('mark.stored'),
     holds: ({ before: { context }, fact, reported }) =>
       (reported('lane.quiet') !== undefined) ===
@@ -324,26 +324,26 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R5',
-    says: 'an idle lane reports that it may end after some time; a retired or given-up one does so at once',
+    says: 'a lane offers to end after its idle time, or at once if its member is retired or it has given up',
     when: (step) => step.elapsed === 'laneRest' || (isIn(step.after, over) && !isIn(step.before, over)),
     holds: (step) => step.reported('lane.quiet') !== undefined || 'nobody is told',
   },
   {
     clause: 'R5',
-    says: 'a lane that waits for the member, the broker or a row reports that it has recovered its state',
+    says: 'a lane that starts to wait for its member, the broker or permissions reports that its startup is over',
     when: ({ before, after }) => isIn(after, placed) && JSON.stringify(after.value) !== JSON.stringify(before.value),
     holds: (step) =>
       step.reported('lane.placed')?.member === step.after.context.member || 'its place in the queue is kept',
   },
   {
     clause: 'R5',
-    says: 'a lane that has handed off a full window, or has to review again, reports its state as recovered',
+    says: "a lane that has filled its member's window, or must repeat a review, reports that its startup is over",
     when: (step) => hasFilled(step) || reviewsAgain(step),
     holds: (step) => step.reported('lane.placed') !== undefined || 'it keeps others from theirs',
   },
   {
     clause: 'R5',
-    says: 'a lane does not report its state as recovered while it still recovers or hands off its first copies',
+    says: 'a lane does not report its startup as over while it still reads its state or makes its first copies',
     when: (step) => step.reported('lane.placed') !== undefined,
     holds: (step) =>
       isIn(step.after, placed) ||
@@ -354,14 +354,14 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R5',
-    says: 'a lane reports that it is prepared exactly if its waiting entries are in memory',
+    says: 'after reading its state, a lane tells the reader if, and only if, its waiting entries are in memory',
     when: (step) => step.heard('place.recovered'),
     holds: (step) =>
       (step.reported('lane.prepared') !== undefined) === (step.fact.prepared === true) || 'it says otherwise',
   },
   {
     clause: 'R5',
-    says: 'only an idle lane reports how many wake-ups it has handled',
+    says: 'when a lane reports its startup as over, only an idle one adds how many notifications of work it handled',
     when: (step) => step.reported('lane.placed') !== undefined,
     holds: (step) =>
       step.reported('lane.placed')?.rests === (isIn(step.after, resting) ? step.after.context.nudges : undefined) ||

@@ -146,7 +146,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R8',
-      says: 'members that the first scan counted are passed to the inventory and not to a lane',
+      says: 'members found by the first scan for pending entries are read in bulk before they get lanes',
       when: (step) => step.heard('survey.counted'),
       holds: (step) => {
         const { counted } = step.fact;
@@ -180,7 +180,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R5',
-      says: 'a wake-up for a member reaches its lane and is counted, in every state',
+      says: "a notification of new work for a member reaches that member's lane and is counted, in every state",
       when: isNudge,
       holds: (step) => {
         for (const { member, nudge, count } of nudgesOf(step)) {
@@ -195,7 +195,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R5',
-      says: 'a member without a lane gets one or waits; reviews that were requested meanwhile are made first',
+      says: 'a member without a lane gets one or waits for one, and reviews requested meanwhile run first',
       when: isNudge,
       holds: (step) => {
         for (const { member, nudge } of nudgesOf(step)) {
@@ -216,7 +216,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R8',
-      says: 'the numbers of lanes, and of lanes that recover their state, stay within their limits',
+      says: 'the number of lanes, and the number of lanes that are starting up, stay within their limits',
       when: ({ after }) => after.status === 'active',
       holds: ({ after: { context } }) =>
         (lanesOf(context).length <= context.laneLimit &&
@@ -226,7 +226,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R8',
-      says: 'idle lanes stay within their limit; each has recovered its state and got no wake-up since',
+      says: 'idle lanes stay within their limit, and a lane counts as idle only if it has started up and has no new work',
       when: ({ after }) => after.status === 'active',
       holds: (step) => {
         const { resting, restingLimit, lanes, placing } = step.after.context;
@@ -238,7 +238,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R8',
-      says: 'an idle lane that has handled every wake-up is kept, unless another member needs its slot',
+      says: 'an idle lane with no work left is kept, unless another member needs its slot',
       when: (step) => step.heard('lane.placed') && step.before.context.lanes?.[step.fact.member] !== undefined,
       holds: (step) => {
         const { member, rests } = step.fact;
@@ -272,7 +272,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R5',
-      says: 'a lane is ended exactly when it has handled every wake-up, and its slot goes to the next member',
+      says: 'a lane is ended exactly when it has no work left, and its slot goes to the next waiting member',
       when: (step) => step.heard('lane.quiet') && step.before.context.lanes?.[step.fact.member] !== undefined,
       holds: (step) => {
         const { member, nudges } = step.fact;
@@ -289,7 +289,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R5',
-      says: 'a failed lane is forgotten and its member waits for a new one, with a review; other lanes are not affected',
+      says: 'when a lane fails, only its own member is affected, and waits for a new lane that begins with a review',
       when: (step) => step.from?.startsWith('lane.') === true && step.heard('effect.failed'),
       holds: (step) => {
         const { before, after, from } = step;
@@ -304,7 +304,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R8',
-      says: 'a lane counts as recovering until it reports its state or ends',
+      says: 'a lane counts as starting up until it reports that it has read its state, or ends',
       when: (step) => step.heard('lane.placed') && step.before.context.placing?.[step.fact.member] !== undefined,
       holds: ({ after, fact }) => after.context.placing[fact.member] === undefined || 'it counts as looking for ever',
     },
@@ -317,7 +317,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R8',
-      says: 'every new lane counts against the limit of lanes that recover their state',
+      says: 'every new lane counts against the limit of lanes that may start up at once',
       when: ({ effects }) => effects.some((effect) => effect.kind === 'start' && effect.id.startsWith('lane.')),
       holds: ({ before, after }) =>
         lanesOf(after.context)

@@ -39,7 +39,7 @@ export const samples = samplesOf(sharedLaneMachine, {
   promises: [
     {
       clause: 'U1',
-      says: 'a hand-off starts exactly when batches were authorized, and positions are stored exactly when it ends',
+      says: 'entries are copied exactly when they passed the permission check, and progress is stored right afterwards',
       when: ({ before }) => before.begun,
       holds: ({ heard, fact, started }) =>
         ((started('handOffAll') !== undefined) === (heard('batches.authorized') && fact.count > 0) &&
@@ -48,7 +48,7 @@ export const samples = samplesOf(sharedLaneMachine, {
     },
     {
       clause: 'U1',
-      says: 'at most one hand-off step runs at a time, and one always runs while entries wait',
+      says: 'at most one step of copying entries runs at a time, and one always runs while entries wait',
       when: ({ after }) => after.is('Running'),
       holds: ({ after }) => {
         const running = copies.filter((effect) => after.running(effect)).length;
@@ -57,7 +57,7 @@ export const samples = samplesOf(sharedLaneMachine, {
     },
     {
       clause: 'U1',
-      says: 'wake-ups are counted, and only those that an effect has handled are subtracted',
+      says: 'notifications of new work are counted, and only those that were handled are subtracted',
       when: ({ before }) => before.is('Running'),
       holds: ({ before, after, heard, fact }) => {
         const next = (count: number, nudge: string, answer: string) =>
@@ -72,7 +72,7 @@ export const samples = samplesOf(sharedLaneMachine, {
     },
     {
       clause: 'U1',
-      says: 'work starts only after wake-ups, and is given their number',
+      says: 'copying or removing entries starts only after notifications of new work, and is given their number',
       when: ({ started }) => started('authorizeAll') !== undefined || started('removeAll') !== undefined,
       holds: ({ started, after: { context } }) => {
         const [chosen, removal] = [started('authorizeAll'), started('removeAll')];
@@ -85,7 +85,7 @@ export const samples = samplesOf(sharedLaneMachine, {
     },
     {
       clause: 'U2',
-      says: 'confirmed entries are being removed exactly while some wait, whatever the hand-off does',
+      says: 'the removal of confirmed entries runs exactly while there are any, independently of copying',
       when: ({ after }) => after.is('Running'),
       holds: ({ after }) => after.running('removeAll') === after.context.settled > 0 || 'it does not',
     },

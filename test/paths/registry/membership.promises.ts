@@ -20,7 +20,7 @@ const isTrouble = (step: MembershipStep) => step.from !== undefined && step.hear
 export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'M1',
-    says: "a join's catch-up starts only after the pending row was written or found, and from the row's cursor",
+    says: 'a join copies missed posts only once its membership is stored as pending, starting at the join cursor',
     when: (step) => step.started('catchUp') !== undefined,
     holds: (step) => {
       const cursor = written(step, 'openRow') ? step.fact.joinCursor : step.fact.row?.joinCursor;
@@ -30,7 +30,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M2',
-    says: 'a new row gets the next generation; the request cannot choose a cursor',
+    says: 'a new membership gets the next serial number, and the join request cannot choose its join cursor',
     when: (step) => isPlan(step, 'open') || step.started('openRow') !== undefined,
     holds: (step) => {
       const { key, generation, ...more } = step.started('openRow') ?? {};
@@ -46,13 +46,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M3',
-    says: 'a join is answered as durable only if the row is active',
+    says: 'a join is answered as durable only if the stored membership is active',
     when: (step) => answerIn(step)?.durable === true,
     holds: (step) => written(step, 'activateRow') || isPlan(step, 'stands') || `it is answered on ${step.fact.type}`,
   },
   {
     clause: 'M3',
-    says: "a row becomes active only after the posts up to the writer's position were copied",
+    says: 'a membership becomes active only after the posts that the writer had already passed were copied for it',
     when: (step) => step.started('activateRow') !== undefined || step.heard('copies.complete'),
     holds: (step) =>
       (step.heard('copies.complete') && step.started('activateRow')?.generation === step.before.context.generation) ||
@@ -60,7 +60,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M3',
-    says: "the answer to a join has the row's generation and cursor",
+    says: "the answer to a join has the stored membership's serial number and join cursor",
     when: (step) => isPlan(step, 'stands') || written(step, 'activateRow'),
     holds: (step) => {
       const read = isPlan(step, 'stands') ? step.fact.row : undefined;
@@ -74,13 +74,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M4',
-    says: 'a join whose row is still pending is completed, whoever wrote the row',
+    says: 'a join that is stored as unfinished is completed, whichever daemon began it',
     when: (step) => isPlan(step, 'catch-up'),
     holds: (step) => step.started('catchUp')?.generation === step.fact.row?.generation || 'it stays pending',
   },
   {
     clause: 'M5',
-    says: 'if retention has removed part of the catch-up, that is logged and the generation is closed',
+    says: 'if retention removed posts that a join still had to copy, that is logged and the membership is ended',
     when: (step) => step.heard('retention.ate'),
     holds: (step) => {
       const told = step.effects.some(
@@ -95,7 +95,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M5',
-    says: 'a join that lost part of its catch-up to retention is answered as not durable, with the reason',
+    says: 'a join is answered as not durable, with the reason, if retention removed posts that it had to copy',
     when: (step) => step.before.is('Abandoning') && written(step, 'closeRow'),
     holds: (step) => {
       const answer = answerIn(step);
@@ -104,7 +104,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M6',
-    says: 'a refused request changes nothing and is answered with the reason',
+    says: 'a refused join or leave changes nothing and is answered with the reason',
     when: (step) => isPlan(step, 'refuse'),
     holds: (step) => {
       const plan = planOf(step);
@@ -116,7 +116,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M6',
-    says: 'after a conflicting write the row is read again',
+    says: 'after a conflicting write, the stored membership is read again',
     when: (step) => step.heard('write.conflicted'),
     holds: (step) => (step.started('readRow') !== undefined && answerIn(step) === undefined) || 'it goes on blindly',
   },
@@ -135,7 +135,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M6',
-    says: 'only one effect runs at a time',
+    says: 'only one store operation runs at a time for a membership',
     when: ({ after }) => after.status === 'active',
     holds: ({ after }) => effects.filter((id) => after.running(id)).length <= 1 || 'two run',
   },
@@ -151,7 +151,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M6',
-    says: 'after an answer the next request is handled; if there is none, it reports that it may end',
+    says: 'after answering a join or leave, it handles the next request, or offers to end if there is none',
     when: (step) => answerIn(step) !== undefined,
     holds: (step) => {
       if (step.after.context.asks.length > 0) return step.started('readRow') !== undefined || 'the next one waits';
@@ -161,7 +161,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M7',
-    says: 'a leave is answered only after the copies were withdrawn and the entries removed, with their number',
+    says: "a leave is answered only after the member's copies and entries of the channel were removed, with their number",
     when: (step) => answerIn(step)?.left === true || step.heard('member.withdrawn'),
     holds: (step) =>
       (step.heard('member.withdrawn') &&
@@ -171,7 +171,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M7',
-    says: 'a leave closes the generation before it withdraws the copies; a repeated leave withdraws them again',
+    says: "a leave, also a repeated one, withdraws the member's copies only after the membership is stored as ended",
     when: (step) =>
       step.started('withdraw') !== undefined ||
       isPlan(step, 'withdraw') ||
@@ -184,13 +184,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M7',
-    says: 'a leave closes the generation that the membership row names',
+    says: 'a leave ends the membership that is currently stored, not an earlier or later one in the same channel',
     when: (step) => isPlan(step, 'close'),
     holds: (step) => step.started('closeRow')?.generation === step.fact.row?.generation || 'another one is closed',
   },
   {
     clause: 'M4',
-    says: 'if the broker does not answer or an effect fails, nothing is answered: the row is read again after a growing pause',
+    says: 'after a timeout or failure, the request stays unanswered and the membership is read again after a pause',
     when: isTrouble,
     holds: (step) => {
       const counted = step.after.context.failures === step.before.context.failures + 1;
@@ -207,13 +207,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M4',
-    says: 'after the retry pause, the membership row is read again',
+    says: 'after the retry pause, the stored membership is read again',
     when: (step) => step.elapsed === 'backOff',
     holds: (step) => step.started('readRow')?.key === step.before.context.key || 'nothing is read',
   },
   {
     clause: 'M6',
-    says: 'it starts without requests and reports that it may end',
+    says: 'it starts with no join or leave to handle, and tells its parent that it can be stopped',
     when: ({ before }) => !before.begun,
     holds: (step) =>
       (step.after.is('Settled') && step.reported('membership.quiet')?.asks === 0) || 'it begins elsewhere',

@@ -106,7 +106,7 @@ export const samples = samplesOf(registryMachine, {
     },
     {
       clause: 'M6',
-      says: 'a failed membership actor is forgotten, and its requests end; other memberships are not affected',
+      says: "when a membership's actor fails, it is dropped with its requests, and other memberships are not affected",
       when: (step) => step.from?.startsWith('membership.') === true && step.heard('effect.failed'),
       holds: ({ before, after, from, effects }) => {
         const [key] = Object.keys(before.context.rows).filter((each) => before.context.rows[each]?.id === from);

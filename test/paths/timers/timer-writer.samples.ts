@@ -36,7 +36,7 @@ export const samples = samplesOf(timerWriterMachine, {
     },
     {
       clause: 'T4',
-      says: 'whatever interrupts it, the reason is logged, and a pause follows',
+      says: 'any interruption of the handling of timer requests is logged with its reason and followed by a pause',
       when: isLost,
       holds: (step) => {
         const down = told(step, 'tellDown');
@@ -69,7 +69,7 @@ export const samples = samplesOf(timerWriterMachine, {
     },
     {
       clause: 'T4',
-      says: 'it logs that it runs again only after a failure',
+      says: 'it logs that it has resumed handling timer requests only after a failure',
       when: (step) => step.heard('writer.running'),
       holds: (step) =>
         (told(step, 'tellAgain') !== undefined) ===

@@ -60,7 +60,7 @@ export const samples = samplesOf(fanoutMachine, {
   promises: [
     {
       clause: 'F1',
-      says: 'a deferred round of posts is routed after a short delay, and the writer serves meanwhile',
+      says: 'a postponed round of posts is processed after a short delay, and the writer counts as serving meanwhile',
       when: (step) => step.heard('round.deferred') || step.elapsed === 'gatherFor',
       holds: (step) =>
         (step.heard('round.deferred')
@@ -87,13 +87,13 @@ export const samples = samplesOf(fanoutMachine, {
     },
     {
       clause: 'F5',
-      says: 'if the batch is refused, the entries are stored one by one',
+      says: "if the broker refuses a round's entries as one batch, they are stored one by one",
       when: (step) => step.before.is('Pulling.Storing') && step.heard('entries.duplicated', 'store.refused'),
       holds: (step) => step.started('storeEach') !== undefined || 'it is not stored',
     },
     {
       clause: 'F5',
-      says: 'a round that cannot be finished is logged with the reason, and routed again after a growing pause',
+      says: 'a round that cannot be finished is logged with the reason, and retried after a growing pause',
       when: isTrouble,
       holds: (step) => {
         const why: unknown = told(step, 'tellHolding')?.why;
@@ -130,7 +130,7 @@ export const samples = samplesOf(fanoutMachine, {
     },
     {
       clause: 'F1',
-      says: 'waiting posts are routed at once if nothing else is in progress',
+      says: 'waiting posts start a round at once if nothing else is in progress',
       when: ({ after }) => after.is('Pulling.Idle'),
       holds: ({ after }) => after.context.waiting === 0 || 'they wait for nothing',
     },
@@ -154,7 +154,7 @@ export const samples = samplesOf(fanoutMachine, {
     },
     {
       clause: 'F1',
-      says: 'an idle writer looks for posts that were delivered but never arrived, and continues whatever the result',
+      says: 'an idle writer checks for posts that the broker sent but that never arrived, and continues whatever it finds',
       when: (step) => step.elapsed === 'auditEvery' || step.from === 'auditPosts',
       holds: (step) => {
         if (step.elapsed === 'auditEvery') return step.started('auditPosts') !== undefined || 'nobody looks';
@@ -164,14 +164,14 @@ export const samples = samplesOf(fanoutMachine, {
     },
     {
       clause: 'F1',
-      says: 'posts are received exactly while rounds are processed',
+      says: 'the writer pulls posts from the broker exactly while it is able to process rounds',
       when: ({ before, after }) => after.is('Pulling') || before.is('Pulling'),
       holds: ({ after }) =>
         after.running('hearPosts') === after.is('Pulling') || 'nobody listens, or somebody still does',
     },
     {
       clause: 'F1',
-      says: 'if the pull of posts is lost or fails, the reason is logged, and it is opened again after a pause',
+      says: 'if pulling posts from the broker fails, the writer logs why and starts pulling again after a pause',
       when: (step) =>
         step.before.is('Pulling') &&
         (step.heard('posts.lost') || (step.from === 'hearPosts' && step.heard('effect.failed'))),
@@ -183,7 +183,7 @@ export const samples = samplesOf(fanoutMachine, {
     },
     {
       clause: 'F1',
-      says: 'if the posts cannot be opened, the reason is reported and they are opened again after a growing pause',
+      says: 'if the stream of posts cannot be opened, the writer reports why and retries after a growing pause',
       when: (step) => step.before.is('Opening') && step.heard('posts.unopened', 'effect.failed'),
       holds: (step) => {
         const { before, after, armed, fact } = step;
