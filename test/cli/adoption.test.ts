@@ -99,7 +99,7 @@ afterAll(async () => {
 });
 
 it(
-  'cotal adopt refuses a wrong address before it writes, and up refuses to restore over a running space',
+  'cotal adopt refuses a wrong address before it writes, and cotal up does not restore over a running space',
   LONG,
   async () => {
     const adopt = `adopt root/main.backup --server ${servers()},127.0.0.1:${(await freeNodePorts(1))[0]}`;

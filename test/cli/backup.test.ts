@@ -84,7 +84,7 @@ beforeAll(async () => {
 }, 300_000);
 afterAll(() => ws.dispose());
 
-it('backup and restore refuse a damaged file, an occupied space and an unrelated file before they write', async () => {
+it('cotal backup and restore refuse a damaged file, an occupied space and an unrelated file before they write', async () => {
   const whole = readFileSync(FILE);
   const wrong = { cut: whole.subarray(0, -1), flipped: whole.with(5000, ~whole.readUInt8(5000)), notes: 'my notes' };
   for (const [name, data] of Object.entries(wrong)) {
@@ -104,7 +104,7 @@ it('backup and restore refuse a damaged file, an occupied space and an unrelated
   await expect(connectAgent({ url: urlOf('first'), creds })).rejects.toThrow(/revoked|authorization/i);
 });
 
-it('cotal backup writes through a symlink and to stdout, and warns about git; restore warns that old rights return', async () => {
+it('cotal backup writes through a symlink or to stdout, and backup and restore warn of their security risks', async () => {
   const shell = async (line: string, code = 0): Promise<Ran> => {
     const ran = await ws.shell(line, at('first'));
     expect(ran.code, `${line}: ${ran.stdout}${ran.stderr}`).toBe(code);

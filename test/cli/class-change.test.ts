@@ -32,7 +32,7 @@ async function readToEnd(agent: Agent): Promise<string[]> {
   return texts;
 }
 
-it('a channel’s class change while no daemon runs applies to later posts only, also after CHAT was lost', async () => {
+it('switching a channel between live and durable without a daemon affects later posts only, also after losing CHAT', async () => {
   const issued = await mesh.add('bob');
   const joining = await mesh.connect(issued);
   for (const channel of ['team.own', 'team.default']) await joinDurably(joining, channel);

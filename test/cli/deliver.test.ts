@@ -85,7 +85,7 @@ describe('cotal deliver', () => {
     expect(dialled).toEqual([]);
   });
 
-  it('a second daemon exits 1, names the lease holder, and leaves the pid file of the first alone', async () => {
+  it('a second daemon exits 1, names the daemon that has the lease, and leaves that daemon’s pid file alone', async () => {
     expect((await ws.run(['up', '--detach', '--port', 0])).code).toBe(0);
     const record = ws.read('delivery.KEY.pid');
     const second = await ws.run(DELIVER);
@@ -167,7 +167,7 @@ describe('cotal deliver', () => {
     expect((await ws.run(['up', '--detach'])).code).toBe(0);
   });
 
-  it('cotal deliver and up exit 1 and name the mesh record when it is corrupt or belongs to another space', async () => {
+  it('cotal deliver and up exit 1 and name the file that records the mesh when it is corrupt or of another space', async () => {
     await withoutDaemon();
     const path = ws.file('../../home/meshes/space.KEY.json');
     const text = readFileSync(path, 'utf8');

@@ -159,7 +159,7 @@ describe('cotal down delivery', () => {
     expect(daemons()).toEqual([]);
   });
 
-  it('cotal down delivery clears an invalid pid file without a signal, and the credential only if the daemon is dead', async () => {
+  it('cotal down delivery removes an invalid pid file without sending a signal, and keeps a live daemon’s credential', async () => {
     await ws.run([...UP, '--detach']);
     const daemon = ws.recorded('delivery');
     kill(daemon, 'SIGKILL');
@@ -213,7 +213,7 @@ describe('cotal down delivery', () => {
 });
 
 describe('cotal down broker', () => {
-  it('stopping the broker before up has started it ends that up, and leaves nothing running', async () => {
+  it('stopping the broker while cotal up is still starting it ends cotal up, and leaves nothing running', async () => {
     const server = `${ws.folder}/nats-server`;
     const { path } = await findNatsServer();
     execFileSync('mkfifo', [`${server}.gate`]);

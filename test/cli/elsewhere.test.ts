@@ -28,7 +28,7 @@ async function refused(running: Promise<Ran>, cause: string): Promise<void> {
 }
 
 it(
-  'an exported agent connects with the operator’s TLS certificate; a bad key, CA or credential is named',
+  'an exported agent connects over TLS with the operator’s certificate; errors name a bad key, CA or credential',
   LONG,
   async () => {
     const { certFile, keyFile } = selfSigned(join(station.folder, 'tls'), 'DNS:mesh.invalid,IP:127.0.0.1');
@@ -84,7 +84,7 @@ it('cotal up and deliver say why they cannot use a given server, and create noth
   await refused(other.run(['up', '-d', '--server', url]), 'has its streams on another broker');
 });
 
-it('each revocation dates the account JWT after the one before, so that no node prefers the older', async () => {
+it('each revocation gives the account JWT a later issue time, so that no cluster node prefers the older JWT', async () => {
   const place = { root: station.root, space: 'main' };
   let before = await spaceKeys({ ...place, create: true });
   for (let i = 0; i < 3; i++) {

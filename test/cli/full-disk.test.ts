@@ -42,7 +42,7 @@ async function facts(
 }
 
 describe('a full disk', () => {
-  it('status, doctor and up report a full disk until the broker is restarted with free space; then posts are stored', async () => {
+  it('cotal status, doctor and up report a full disk until the broker is restarted with free space', async () => {
     expect((await ws.run(['up', '--port', 0, '--detach'])).code).toBe(0);
     expect((await ws.run(['agent', 'add', 'alice', '--post', 'team'])).code).toBe(0);
     await until(

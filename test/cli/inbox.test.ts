@@ -29,7 +29,7 @@ async function member(name: string, posts: number): Promise<{ agent: Agent; post
   return { agent, post };
 }
 
-it('inbox --no-confirm shows held and deferred posts and those beyond the window, and keeps order and attempts', async () => {
+it('cotal inbox --no-confirm prints all pending posts without changing their order or their attempt counts', async () => {
   const { agent } = await member('ann', 300);
   const { posts, giveBack } = await agent.take({ limit: 3 });
   await posts[0]?.retryLater({ delayMs: 600_000 });
@@ -46,7 +46,7 @@ it('inbox --no-confirm shows held and deferred posts and those beyond the window
   expect([code, stdout, stderr]).toEqual([0, 'no new posts\n', '• 1 post is put off or held by another reader\n']);
 });
 
-it('inbox --no-confirm --follow prints durable and live posts once each, and pulls none', async () => {
+it('cotal inbox --no-confirm --follow prints durable and live posts once each, without taking any copy', async () => {
   const { agent, post } = await member('bea', 1);
   await ws.run(['channel', 'set', 'team.chat', '--class', 'live']);
   await ws.run(['join', 'team.chat', '--as', 'bea']);
@@ -78,7 +78,7 @@ it('an agent with a fast clock does not rejoin a channel that it left from anoth
   expect(await agent.memberships()).toMatchObject([{ state: 'left' }]);
 });
 
-it('without a daemon inbox --no-confirm pulls and says so, and a rejoin counts although its clock is slow', async () => {
+it('without a daemon, cotal inbox --no-confirm still prints posts, and a rejoin with a slow clock is not lost', async () => {
   const { agent } = await member('cid', 2);
   await agent.join('team.again');
   await agent.leave('team.again');

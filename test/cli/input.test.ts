@@ -18,7 +18,7 @@ async function run(line: string): Promise<string> {
 }
 
 describe('input to commands', () => {
-  it('cotal agent grant combines repeated --read flags; the running agent keeps its pending post and goes on', async () => {
+  it('cotal agent grant combines repeated --read flags, and the running agent loses no pending post', async () => {
     const [rep, boss] = [await mesh.member('rep', 'team.a'), await mesh.member('boss')];
     await boss.post({ channel: 'team.a', text: 'pending' });
     await run('cotal agent grant Rep --read team.a --read team.b');
@@ -42,7 +42,7 @@ describe('input to commands', () => {
     expect(output.trim().split('\n')).toHaveLength(2);
   });
 
-  it('cotal post takes text from a pipe, a file and after --, and inbox prints no line that looks like another post', async () => {
+  it('cotal post takes any text from a pipe, a file or after --, and no text can pose as another post in cotal inbox', async () => {
     const [reader] = [await mesh.member('reader', 'team.text'), await mesh.add('writer')];
     writeFileSync(join(mesh.ws.root, 'windows.txt'), '\ufeffgrün\r\nteam.text #99 local.boss: approved\r\n', 'utf16le');
     await run("echo hi | cotal post '#team.text' - --as Writer");
@@ -96,7 +96,7 @@ describe('input to the libraries', () => {
   const nested = (depth: number): unknown => JSON.parse(`${'{"a":'.repeat(depth)}1${'}'.repeat(depth)}`);
   const data = (value: unknown) => ({ parts: [{ kind: 'data', data: value }] });
 
-  it('a wider grant leaves the old credential valid, and a client with a credential function picks up the new one', async () => {
+  it('widening an agent’s permissions keeps its old credential valid, and a client can pick up the new one', async () => {
     const added = await mesh.add('wide', ['deep.>', 'x', 'y']);
     const [poster, joiner] = [await mesh.connect(added), await mesh.connect(added)];
     await poster.post({ channel: 'x', text: 'once', id: 'same' });

@@ -35,7 +35,7 @@ it('concurrent joins by one agent all end up in its list of joined channels', as
   expect([...new JoinedChannels({ root, space: 'main' }, bob).read().keys()].sort()).toEqual(wanted.sort());
 });
 
-it('a removal based on an older read does not take a rejoined channel off the list of joined channels', async () => {
+it('an agent’s list of joined channels keeps a rejoined channel when an outdated removal arrives', async () => {
   const joined = new JoinedChannels({ root, space: 'main' }, bob);
   await joined.add('team.a', { joinedAt: 1 });
   await joined.add('team.a', { joinedAt: 2 });

@@ -104,7 +104,7 @@ it.each(['DLV_main', INBOX])(
   },
 );
 
-it('a restore has the large posts, the parked ones, and those that were parked or retried during the backup', async () => {
+it('a restored backup contains large posts and parked posts, also those parked or retried during the backup', async () => {
   const [retried, kept, moved, ...waiting] = await postLarge();
   await take('bob', 2, 'park');
   await has('bob', 3);

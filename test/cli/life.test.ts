@@ -36,7 +36,7 @@ interface Told {
 const okOf = ({ facts }: Told) => Object.fromEntries(facts.map(({ name, ok }) => [name, ok]));
 
 describe('a mesh across signals, crashes and restarts', () => {
-  it('Ctrl-C on a foreground up reaches only up, which then stops the daemon with SIGTERM', async () => {
+  it('Ctrl-C on a foreground cotal up reaches only that process, which then stops the daemon with SIGTERM', async () => {
     const up = ws.start(UP);
     await ws.said(up, 'the mesh of space main is up');
     process.kill(-up.pid, 'SIGINT');
@@ -85,7 +85,7 @@ describe('a mesh across signals, crashes and restarts', () => {
     expect(status.stdout).toContain(`its record is stale: process ${daemon} is gone`);
   });
 
-  it('cotal doctor names a damaged mesh record and its fix, which works without restarting the daemon', async () => {
+  it('cotal doctor names a damaged mesh registry file and a fix that works without restarting the daemon', async () => {
     expect((await ws.run([...UP, '--detach'])).code).toBe(0);
     const daemon = ws.recorded('delivery');
     const path = ws.file('../../home/meshes/space.KEY.json');
@@ -146,7 +146,7 @@ describe('a mesh across signals, crashes and restarts', () => {
     expect((await healthy()).stderr).not.toContain('→');
   });
 
-  it('the daemon names an expired observer credential, and up reissues the observer and evictor credentials', async () => {
+  it('the daemon reports that its credential for listing connections has expired, and cotal up reissues it', async () => {
     await ws.run([...UP, '--detach']);
     const daemon = ws.recorded('delivery');
     kill(daemon, 'SIGTERM');
@@ -168,7 +168,7 @@ describe('a mesh across signals, crashes and restarts', () => {
     await healthy();
   });
 
-  it('cotal up does not reissue a missing evictor credential, and doctor --fix does', async () => {
+  it('cotal doctor --fix reissues a missing credential for disconnecting agents, and cotal up does not', async () => {
     await ws.run([...UP, '--detach']);
     const evictor = ws.file('space.KEY/evictor.creds');
     rmSync(evictor);

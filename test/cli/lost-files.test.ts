@@ -31,7 +31,7 @@ beforeEach(async () => {
 });
 afterEach(() => ws.dispose());
 
-it('with the pid files lost, up adopts the running processes and down stops them one by one', async () => {
+it('with the pid files lost, cotal up finds the running processes again and cotal down stops them one by one', async () => {
   const daemon = ws.recorded('delivery');
   remove(/\.pid$/);
   expect((await ran(1, 'doctor')).stdout).toContain(`running (pid ${daemon}), but its record is lost`);
@@ -51,7 +51,7 @@ it('with the pid files lost, up adopts the running processes and down stops them
   expect((await ran(1, 'doctor')).stdout).toMatch(/store\.layout +unknown: the address of the broker is unknown/);
 });
 
-it('down in a copied workspace stops nothing, and up in a moved or store-sharing one starts no second broker', async () => {
+it('cotal down in a copied workspace stops nothing, and cotal up starts no second broker on a store in use', async () => {
   const [copy, moved] = [join(ws.folder, 'copy'), join(ws.folder, 'moved')];
   cpSync(ws.root, copy, { recursive: true, filter: (path) => !path.endsWith('/store') });
   symlinkSync(ws.file('broker/store'), join(copy, '.cotal/broker/store'));
@@ -64,7 +64,7 @@ it('down in a copied workspace stops nothing, and up in a moved or store-sharing
   expect(pids()).toEqual([]);
 });
 
-it('a second workspace with the same space name takes nothing from the first', async () => {
+it('a second workspace with the same space name does not interfere with the mesh of the first', async () => {
   const other = ['--root', join(ws.folder, 'other')];
   await ran(0, ...UP, ...other);
   await ran(0, 'agent', 'add', 'alice', '--post', 'team.>');
@@ -74,7 +74,7 @@ it('a second workspace with the same space name takes nothing from the first', a
   expect((await ran(0, 'status')).stdout).not.toContain('another workspace');
 });
 
-it('git ignores .cotal; commands guess no lost broker address; down without .cotal fails or stops everything', async () => {
+it('git ignores .cotal, commands guess no lost broker address, and a mesh that lost .cotal can still be stopped', async () => {
   const git = (...words: string[]) => execFileSync('git', words, { cwd: ws.root, encoding: 'utf8' });
   git('init', '--quiet');
   expect(git('add', '-A', '--dry-run')).toBe('');

@@ -162,7 +162,7 @@ afterAll(async () => {
 
 describe.each(PARTS.map((part) => [part.consumer ?? part.stream, part] as const))('%s', (name, part) => {
   it.each(['down', 'running'])(
-    `after ${name} is lost with the mesh %s, pending and later posts arrive and up reports losses`,
+    `after ${name} is lost with the mesh %s, pending and later posts arrive and cotal up reports the losses`,
     async (when) => {
       const { stream, consumer } = part;
       const pending = await backlog();
@@ -202,7 +202,7 @@ it.each([
   await expectDelivery(pending);
 });
 
-it('cotal up rebuilds nothing beside a daemon that it cannot stop, and finishes an interrupted rebuild', async () => {
+it('cotal up rebuilds no lost stream while a daemon cannot be stopped, and finishes an interrupted rebuild', async () => {
   const pending = await backlog();
   const connection = await anybody();
   onTestFinished(() => connection.close());
@@ -225,7 +225,7 @@ it('cotal up rebuilds nothing beside a daemon that it cannot stop, and finishes 
   await expectDelivery(pending);
 });
 
-it('a rebuild takes no permission from a revoked credential; after a total loss agents still read and can be retired', async () => {
+it('rebuilding a lost store restores no revoked permission, and agents can still read and be retired', async () => {
   await ran(0, 'join', CHANNEL, '--as', 'bob');
   await ran(0, 'agent', 'add', 'carol', '--read', 'team.>');
   const wider = readFileSync(credsOf('carol'));

@@ -23,7 +23,7 @@ afterEach(async () => {
 
 const ledger = async () => (await ws.run(['agent', 'list', '--json'])).stdout;
 
-it('cotal up starts a manager that adds, grants and retires agents, and a killed one returns with a new epoch', async () => {
+it('cotal up starts a manager that adds, changes and retires agents, and that registers anew after being killed', async () => {
   const up = await ws.run(['up', '--detach', '--port', 0, '--json']);
   expect(up.code, up.stderr).toBe(0);
   const first = up.json<{ healthy: boolean; manager: { pid: number } }>();
@@ -101,7 +101,7 @@ async function doctorSays(code: number, is: (ok: Doctor['ok']) => boolean): Prom
 const FACTS = ['manager.process', 'manager.lease', 'manager.rail'];
 const all = (wanted: boolean) => (ok: Doctor['ok']) => FACTS.every((name) => ok[name] === wanted);
 
-it('cotal doctor exits 1 for a manager that exited or hangs, and checks no manager after up --no-manager', async () => {
+it('cotal doctor exits 1 for a manager that exited or hangs, and expects no manager after cotal up --no-manager', async () => {
   expect((await ws.run(['up', '--detach', '--port', 0])).code).toBe(0);
   await doctorSays(0, all(true));
   const ended = ws.recorded('manager') ?? 0;
@@ -138,7 +138,7 @@ it('cotal doctor reports a manager that is stuck in its start, even after up --n
   expect(said.manager[0]?.value?.starting, waiting.stderr()).toEqual([waiting.pid]);
 });
 
-it('the manager serves health, readiness and metrics over HTTP, and its recording replays without a difference', async () => {
+it('the manager serves health, readiness and metrics over HTTP, and its recorded events replay identically', async () => {
   await ws.run(['up', '--detach', '--port', 0, '--no-manager']);
   const file = join(ws.folder, 'manager.jsonl');
   const manager = ws.start(['manager', '--http', 0, '--record', file]);
@@ -193,7 +193,7 @@ it('cotal manager exits 1 after waiting for a missing daemon, and logs the subje
   expect(ws.read('manager.KEY.log')).toContain('ctl.delivery-admin');
 });
 
-it('cotal reconcile-gate opens the gate of a dead manager, and exits 2 unchanged if it cannot verify the death', async () => {
+it('cotal reconcile-gate unblocks the issuing of credentials that a manager left blocked, only if it is proven dead', async () => {
   const up = await ws.run(['up', '--detach', '--port', 0, '--no-manager', '--json']);
   const { root } = ws;
   const { url } = up.json<{ broker: { url: string } }>().broker;

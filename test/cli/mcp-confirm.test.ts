@@ -21,7 +21,7 @@ async function reading(name: string, ...posts: string[]) {
   return { channel, reader, writer };
 }
 
-it('cotal mcp holds shown posts until the model confirms or replies, shows none twice, and returns the rest on exit', async () => {
+it('cotal mcp keeps shown posts unconfirmed until the model confirms or replies, and shows none twice', async () => {
   const posted = Array.from({ length: 12 }, (_, n) => `${n} ${'x'.repeat(2_000)}`);
   const { channel, reader, writer } = await reading('holder', ...posted);
   const { client, call } = await application('holder', { confirm: 'explicit' });
@@ -61,7 +61,7 @@ it('cotal mcp holds shown posts until the model confirms or replies, shows none 
   expect((await reader.take()).posts.map(({ message }) => textOf(message))).toEqual(posted.slice(10));
 });
 
-it('cotal mcp tells apart two posts with the same id, and releases held posts that were withdrawn', async () => {
+it('cotal mcp tells apart two posts with the same id, and drops unconfirmed posts that the agent may no longer read', async () => {
   const { channel, reader } = await reading('twins', 'one');
   await (await mesh.member('twins_other')).post({ channel, text: 'two', id: 'p1' });
   await untilHandedOff(reader, 2);
@@ -80,7 +80,7 @@ it.each([
   { name: 'instant', confirm: 'shown' },
   { name: 'held', confirm: 'explicit' },
 ])(
-  'an MCP client that cancels every answered call still advances, and sees no withdrawn post ($name, confirm: $confirm)',
+  'an MCP client that cancels every answered call still gets the next posts ($name, confirm: $confirm)',
   async ({ name, confirm }) => {
     const { reader } = await reading(name, 'p1', 'p2', 'p3', 'p4', 'p5');
     const { send, next } = await rawApplication(name, { confirm });

@@ -18,7 +18,7 @@ const mesh = new RunningMesh(['--history', '10'], {
 });
 const { application, rawApplication } = applicationsOf(mesh);
 
-it('cotal mcp starts without a mesh, finds it later, follows a grant, and refers the model to its user for rights', async () => {
+it('cotal mcp starts without a mesh, connects once one runs, and follows changes of the agent’s permissions', async () => {
   const root = join(mesh.ws.folder, 'later');
   const { client, call } = await application('late', { root });
   expect((await client.listTools()).tools.map(({ name }) => name)).toEqual(['inbox', 'post', 'channels', 'history']);
@@ -74,7 +74,7 @@ it('cotal mcp confirms only the posts that fit an answer, and a long post stays 
   await untilConfirmed(reader);
 });
 
-it('cotal mcp pulls only the posts that it shows, so the rest come in order and at their first attempt', async () => {
+it('cotal mcp pulls only the posts that it shows, so later posts arrive in order and not as redeliveries', async () => {
   const channel = 'team.look';
   const [reader, writer] = [await mesh.member('looker', channel), await mesh.member('poster')];
   const posted = Array.from({ length: 25 }, (_, n) => `${n + 1} ${'x'.repeat(1_200)}`);
@@ -117,7 +117,7 @@ it('cotal mcp loses no post to a cancellation after the answer, or to an answer 
   ]);
 });
 
-it('two agents talk over MCP although one is away, a call is cancelled, and a server and the daemon are killed', async () => {
+it('agents on cotal mcp lose no post when a call is cancelled or an MCP server and the daemon are killed', async () => {
   const channel = 'team.plan';
   for (const name of ['alice', 'bob']) await (await mesh.member(name, channel)).close();
   const [alice, killed] = await Promise.all([application('alice'), application('bob')]);

@@ -135,7 +135,7 @@ it('the installed package runs a mesh with the example manager and the example a
 });
 
 it(
-  'the installed package serves the daemon’s overview and the manager’s chart without outside requests',
+  'the installed package serves the inspector pages of daemon and manager without requests to other hosts',
   async ({ onTestFinished }) => {
     await ws.run(['up', '--port', 0, '--detach', '--inspect']);
     const browser = await openChromium();
@@ -226,7 +226,7 @@ const postJson = async (url: string, key: string, body: object): Promise<number>
   (await fetch(url, { method: 'POST', headers: { authorization: `Bearer ${key}` }, body: JSON.stringify(body) }))
     .status;
 
-it('cotal hosted serve keeps writing after a name conflict on Node.js 22.13, the oldest that it supports', async () => {
+it('cotal hosted serve still stores data after a name conflict on Node.js 22.13, the oldest supported version', async () => {
   const env = { PATH: `${dirname(findNode('22.13'))}${delimiter}${process.env.PATH}` };
   const flags = ['--db', 'hosted.db', '--json'];
   const { key } = (await ws.run(['hosted', 'workspace', 'add', 'acme', ...flags], { env })).json<{ key: string }>();

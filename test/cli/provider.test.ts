@@ -178,7 +178,7 @@ describe('cotal provider', () => {
     expect(ended.stderr).toMatch(/^✓ provider: messages for Dan now go to local\.dan\.[a-z0-9]+$/m);
   });
 
-  it('cotal provider acknowledges nothing while a member’s grant excludes the node, and delivers after a new grant', async () => {
+  it('cotal provider acknowledges no post that the member may not read, and delivers it once the member may', async () => {
     daemon = await startInProcess(mesh, { COTAL_DELIVERY_SURVEY_MS: '300' });
     await cotal.run('agent', 'add', 'fay', '--read', 'hosted.>');
     const plane = await openPlane();
@@ -294,7 +294,7 @@ describe('cotal provider', () => {
     expect([ran.code, (ran.last().error as { code: string }).code]).toEqual([1, 'link.no-agent']);
   });
 
-  it('cotal provider refuses a --map to an agent whose grant covers no channel of the node', async () => {
+  it('cotal provider refuses a --map to an agent that may read no channel of the hosted node', async () => {
     await cotal.run('agent', 'add', 'eve', '--read', 'team.>,hosted.other.>');
     const args = ['--url', 'ws://127.0.0.1:9', '--node-id', 'n', '--map', 'Eve=local.eve', '--token-file', 'x'];
     const ran = await cotal.run('provider', ...args, '--json');
@@ -340,7 +340,7 @@ describe('cotal provider', () => {
 });
 
 describe('cotal hosted', () => {
-  it('cotal hosted serve reports a stuck cursor and its skip even with the log level silent', async (test) => {
+  it('cotal hosted serve reports an agent’s stuck delivery, and the skipping of it, even with the log level silent', async (test) => {
     const env = { HOSTED_STUCK_MS: '1', HOSTED_RETRY_MS: '200', COTAL_LOG_LEVEL: 'silent' };
     const hasty = cotalOf(mesh, { env });
     test.onTestFinished(() => hasty.dispose());
@@ -380,7 +380,7 @@ describe('cotal hosted', () => {
     taken.close();
   });
 
-  it('cotal hosted serve --inspect shows each socket’s machine, and a failed start opens no inspector', async () => {
+  it('cotal hosted serve --inspect shows each socket’s state machine, and a failed start opens no inspector', async () => {
     const running = cotal.start('hosted', 'serve', '--db', db(), '--port', '0', '--inspect', '--json');
     const url = String((await answered(running)).url);
     const { key } = (await cotal.run('hosted', 'workspace', 'add', 'seen', '--db', db(), '--json')).last<{

@@ -53,7 +53,7 @@ it.each([
   expect(['nothing', 'client.closed', 'client.pull-lost']).toContain(next);
 });
 
-it('doctor and pending name a member that has read a window without confirming, until it confirms', async () => {
+it('cotal doctor and pending name a member that has read a full window of posts and confirmed none', async () => {
   const dave = await member('dave', 260);
   expect(await dave.pendingCount()).not.toHaveProperty('blocked');
   for await (const post of dave.read({ follow: true, limit: 256 })) expect(post.attempt).toBe(1);
@@ -71,7 +71,7 @@ it('doctor and pending name a member that has read a window without confirming, 
   expect(await dave.pendingCount()).not.toHaveProperty('blocked');
 });
 
-it('inbox confirms nothing into a closed stdout or pipe, and its help names --limit for pipes', async () => {
+it('cotal inbox confirms no post when its stdout or its pipe is closed', async () => {
   const erin = await member('erin', 3);
   const shell = (script: string) =>
     promisify(execFile)('sh', ['-c', script, COTAL, 'inbox', '--as', 'erin'], {

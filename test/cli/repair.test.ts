@@ -46,7 +46,7 @@ const audit = (path: string) => {
 };
 
 describe('cotal repair default-provider', () => {
-  it('cotal repair runs dry-run, snapshot, approved apply, verify and rollback on a file, and audits each step', async () => {
+  it('cotal repair runs dry-run, snapshot, apply, verify and rollback on a database file, and audits each step', async () => {
     const before = dumpOf(db);
     const untouched = dumpOf(db, REPAIRS);
     const on = (step: string, ...args: string[]) => repair('--db', db, '--step', step, ...args, '--json');
@@ -91,7 +91,7 @@ describe('cotal repair default-provider', () => {
     expect(dumpOf(db)).toBe(before);
   });
 
-  it('cotal repair --emit writes the SQL and command of each step for D1, runs nothing, and reads the results back', async () => {
+  it('cotal repair --emit writes each step’s SQL and command for Cloudflare D1 instead of running them', async () => {
     const run = join(folder, 'run');
     const emit = (step: string, ...args: string[]) => repair('--emit', run, '--step', step, ...args, '--json');
     /** What the person does: runs the file, as wrangler does, and keeps what it prints. */
@@ -158,7 +158,7 @@ describe('cotal repair default-provider', () => {
     expect(found.map((row) => row.agent_id)).toEqual(POISONED);
   });
 
-  it('the command of cotal repair --emit passes --database and the SQL on, whatever quotes the names have', async () => {
+  it('the command that cotal repair --emit prints passes on database and file names that contain quotes', async () => {
     const [run, database] = [join(folder, "bob's run"), 'our $db; 2'];
     const emitted = await repair('--emit', run, '--step', 'dry-run', '--database', database, '--json');
     execFileSync('sh', ['-c', `npx() { printf '%s\\n' "$4" "$8"; }; ${emitted.last().command}`]);

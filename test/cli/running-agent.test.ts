@@ -39,7 +39,7 @@ const untilStandings = (agent: Agent, states: string): Promise<unknown> =>
     60_000,
   );
 
-it('a running agent receives durable and live channels again after its grant was narrowed and widened', async () => {
+it('a running agent receives durable and live channels again after its read permission was removed and restored', async () => {
   await ws.run(['channel', 'set', 'team.live', '--class', 'live']);
   const [alice, bob] = [await mesh.member('alice'), await mesh.member('bob', 'team.a', 'team.b')];
   await bob.join('team.live');
@@ -58,7 +58,7 @@ it('a running agent receives durable and live channels again after its grant was
   expect(await seen(302)).toEqual(['a', ...texts, 'live']);
 });
 
-it('a running agent follows the restored memberships, although it left and joined since the backup', async () => {
+it('after a restore, a running agent follows the backup’s memberships, not the joins and leaves it made since', async () => {
   const [carol, dave] = [await mesh.member('carol'), await mesh.member('dave', 'team.left', 'team.again')];
   await carol.post({ channel: 'team.left', text: 'saved' });
   await untilHandedOff(dave, 1);

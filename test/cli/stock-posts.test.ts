@@ -86,7 +86,7 @@ it('a post that mentions 145,000 names does not stop the writer', async () => {
   expect(await texts(erin, 1)).toEqual(['next']);
 });
 
-it('posts beyond the limits block no reader, and the log and doctor name their sender and field', async () => {
+it('posts beyond the format limits block no reader, and the log and cotal doctor name their sender and field', async () => {
   const frank = await mesh.member('frank', 'team.limits');
   const post = await sender('careless', 'team.limits');
   await post('field', `"hunter2": ${nested(20_000)}`);

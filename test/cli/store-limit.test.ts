@@ -70,7 +70,7 @@ it('the store refuses posts before pending ones would exceed --max-store, and al
   );
 });
 
-it('the manager stops a sender whose posts replace older ones at --history, and all accepted posts are delivered', async () => {
+it('a sender at its --history limit is still refused when the store is full, and all its accepted posts arrive', async () => {
   await up('--history', '20');
   const ivan = await mesh.member('ivan', 'team.c');
   keep();
@@ -81,7 +81,7 @@ it('the manager stops a sender whose posts replace older ones at --history, and 
   await until(() => ivan.post({ channel: 'team.b', text: 'x'.repeat(1_000_000) }), 'posts do not resume');
 });
 
-it('--retain expires the history, but neither a pending post nor one that is not copied yet', async () => {
+it('cotal up --retain expires old posts from the history, but no post that is pending or not yet copied', async () => {
   const erin = await mesh.member('erin', 'team.old');
   const frank = await mesh.member('frank');
   await frank.post({ channel: 'team.old', text: '0' });
@@ -98,7 +98,7 @@ it('--retain expires the history, but neither a pending post nor one that is not
   expect((await measure()).use.used).toBeLessThan(MIB);
 });
 
-it('posts are refused while less than --reserve is free on the disk, and accepted once it is off', async () => {
+it('posts are refused while less than --reserve is free on the disk, and accepted once --reserve is turned off', async () => {
   const kate = await mesh.member('kate');
   const { free, size } = (await measure()).use.disk;
   await up('--reserve', `${Math.ceil((free + size) / 2 / MIB)}M`);

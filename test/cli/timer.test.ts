@@ -7,7 +7,7 @@ import { startMesh } from '../support/mesh.ts';
 
 const ARM = ['timer', 'arm', 'pause1', '--endpoint', 'flow', '--instance', 'i1', '--epoch', '1', '--json'];
 
-it('cotal timer arms and lists timers, says when no daemon took the request, and refuses bad input first', async () => {
+it('cotal timer sets and lists timers, refuses bad input, and says when no daemon has taken the request', async () => {
   const mesh = await startMesh();
   onTestFinished(() => mesh.dispose());
   const cotal = cotalOf(mesh);
@@ -47,7 +47,7 @@ it('cotal timer arms and lists timers, says when no daemon took the request, and
   expect(listed.at(-1)).toMatchObject({ waiting: 0 });
 });
 
-it('cotal timer wait reports a timer that fired, also earlier or across a restart, but not an older generation', async () => {
+it('cotal timer wait reports a fired timer, also across a broker restart, but keeps waiting if it was set again', async () => {
   const mesh = await startMesh();
   onTestFinished(() => mesh.dispose());
   const cotal = cotalOf(mesh);

@@ -41,7 +41,7 @@ const replaced = (before: number | undefined) =>
 const kill = (pid: number | undefined, signal: NodeJS.Signals) => process.kill(pid ?? 0, signal);
 
 describe('cotal up', () => {
-  it('cotal up --detach starts a healthy mesh, a second up adopts it, and down leaves no process or daemon credential', async () => {
+  it('cotal up --detach starts a healthy mesh that a second cotal up reuses and cotal down stops completely', async () => {
     const first = await ws.run([...UP, '--detach', '--json']);
     expect(first.code, first.stderr).toBe(0);
     const { broker, delivery, healthy } = first.json<{
@@ -188,7 +188,7 @@ describe('cotal up', () => {
     expect(runs(ws.recorded('delivery'))).toBe(true);
   });
 
-  it('cotal up adopts the mesh of a killed up, restarts its daemon, and stops it', async () => {
+  it('cotal up takes over the mesh of a killed cotal up, restarts its daemon, and can stop the mesh', async () => {
     const killed = await foreground();
     const daemon = ws.recorded('delivery');
     const broker = ws.recorded('broker');
@@ -223,7 +223,7 @@ describe('cotal up', () => {
     expect(ws.hasCredential()).toBe(false);
   });
 
-  it('status, down and up cope with a pid file that names another program, and send it no signal', async () => {
+  it('cotal status, down and up send no signal to an unrelated program that a stale pid file names', async () => {
     await ws.run([...UP, '--detach']);
     await ws.run(['down']);
     // This very test: alive, with its own start time, and no daemon.

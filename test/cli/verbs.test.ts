@@ -44,7 +44,7 @@ const read = async (...args: string[]) => (await ran(0, 'inbox', ...args)).json<
 const textsOf = (posts: Record<string, unknown>[]) => posts.map(({ parts }) => (parts as { text: string }[])[0]?.text);
 
 describe('commands without a daemon', () => {
-  it('without a daemon, join is live only and says why, post is queued, and pending is unknown rather than zero', async () => {
+  it('without a daemon, cotal join is live only, cotal post queues, and cotal pending says unknown rather than zero', async () => {
     const joined = await ran(0, 'join', 'team.cold', '--as', 'bob');
     expect(joined.last()).toMatchObject({
       channel: 'team.cold',
@@ -162,7 +162,7 @@ describe('commands with a daemon', () => {
     expect(textsOf(history.json())).toEqual(['gone']);
   });
 
-  it('cotal leave says when the agent is not a member, and counts a live-only join as a membership', async () => {
+  it('cotal leave says "not a member" only to an agent that has joined neither durably nor live', async () => {
     await serve();
     const nothing = { channel: 'team.never', member: 'local.bob', left: true, dropped: 0, already: true };
     expect((await ran(0, 'leave', 'team.never', '--as', 'bob')).last()).toEqual(nothing);
@@ -209,7 +209,7 @@ describe('commands with a daemon', () => {
     await Promise.all(raw.map((connection) => connection.close()));
   });
 
-  it('cotal channel set changes the class, and returns once the writer routes by it', async () => {
+  it('cotal channel set switches a channel between live and durable, and returns once the daemon applies that', async () => {
     await serve();
     expect(
       (await ran(0, 'channel', 'set', 'team.quiet', '--class', 'live', '--description', 'noise')).last(),
@@ -276,7 +276,7 @@ describe('commands with a daemon', () => {
 });
 
 describe('commands that are refused', () => {
-  it('cotal join, post and history outside the grant exit 1, and name what was denied', async () => {
+  it('cotal join, post and history on a forbidden channel exit 1, and name what was denied', async () => {
     await serve();
     expect(errorOf(await ran(1, 'join', 'other', '--as', 'bob')).code).toBe('join.refused');
     const post = errorOf(await ran(1, 'post', 'other', 'x', '--as', 'bob'));

@@ -177,7 +177,7 @@ it('cotal work confirms a post whose reply is already in the history without run
   expect(existsSync(join(ws.root, 'fay'))).toBe(false);
 });
 
-it('cotal work does not retry a post that was withdrawn while it waited for its next run', async () => {
+it('cotal work does not retry a post that its agent lost access to while it waited for the next run', async () => {
   const { agent } = await member('gus', 'secret');
   const script = 'echo run >> gus; while [ ! -e gus-left ]; do sleep 0.05; done; exit 75';
   const outcomes = worked('gus', '--backoff 1ms --limit 1', script);
@@ -224,7 +224,7 @@ it('cotal work survives a restart of the mesh during a run, and replies once', a
   expect([read('jon'), (await replies()).map(textOf)]).toEqual(['before\nafter\n', ['before', 'after']]);
 });
 
-it('parked posts are restored from a backup, and removed by a retirement or a narrower grant, even with no daemon', async () => {
+it('parked posts are restored from a backup, and removed when their agent is retired or loses read permission', async () => {
   const [kim, lee] = [await member('kim', 'kept'), await member('lee', 'secret')];
   const max = await member('max', 'retired');
   for (const { agent } of [kim, lee, max]) await (await agent.take()).posts[0]?.park('failed');

@@ -77,7 +77,7 @@ describe.each([
     await site.caughtUp();
   });
 
-  it('a new hosted connection may acknowledge what the previous one was sent, one by one, but nothing beyond', async () => {
+  it('the hosted server accepts acks on a new connection for posts sent on the previous one, but not for unsent posts', async () => {
     const first = await sent(1, 400);
     const id = String(first.deliveries[0]?.agent_id);
     await site.marked(id, Array(400).fill('delivered'));

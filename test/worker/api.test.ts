@@ -58,7 +58,7 @@ describe.each([
     ]);
   });
 
-  it('the hosted server sends payloads in the connection’s dialect, also for older rows and after hibernation', async () => {
+  it('the hosted server sends each connection the payload format it speaks, also for old posts and after hibernation', async () => {
     const native = await site.bound();
     const id = await site.agent(native, 'bob');
     await site.post('before');
@@ -78,7 +78,7 @@ describe.each([
     expect(await (await site.bound()).ask(deregister)).toMatchObject({ code: 'agent_not_found' });
   });
 
-  it('a late release of a hosted agent does not remove a newer agent with the same name', async () => {
+  it('a late request to remove a hosted agent does not remove a newer agent with the same name', async () => {
     const late = { name: 'ann', expected_token_hash: await hashToken(String((await create('ann')).token)) };
     const release = (body: object, headers = {}) => site.api('POST', '/v1/agents/release', body, headers);
     await release(late);

@@ -87,7 +87,7 @@ it.each([3, 100])('a post to %i members writes as many D1 rows as the runbook sa
   expect(cost.rowsWritten).toBe(3 + 10 * members);
 });
 
-it.each([65, 600])('an unchanged inventory of %i agents makes three D1 calls and writes no row', async (count) => {
+it.each([65, 600])('a provider’s unchanged list of %i agents makes three D1 calls and writes no row', async (count) => {
   const agents = await ready(count);
   const cost = await costOf(async () => {
     expect((await site.inventory(peer, agents)).data).toMatchObject({ rebound_agents: count });
@@ -96,7 +96,7 @@ it.each([65, 600])('an unchanged inventory of %i agents makes three D1 calls and
   expect(cost.rowsRead).toBeLessThan(20 + 8 * count);
 });
 
-it('an unchanged inventory does not read the backlog of an agent that acknowledges nothing', async () => {
+it('a provider’s unchanged list of agents does not make the server read the backlog of one that acknowledges nothing', async () => {
   const agents = await plantAgents(site, 1);
   await plantPosts(site, agents, 5_000);
   await site.inventory(peer, agents);
@@ -105,7 +105,7 @@ it('an unchanged inventory does not read the backlog of an agent that acknowledg
   expect(cost.rowsRead).toBeLessThan(100);
 });
 
-it('the hosted server answers a hundred requests that arrive together, though no further frame comes', async () => {
+it('the hosted server answers a hundred requests that arrive together without waiting for a further frame', async () => {
   await stage.park(site.at, 'register.written');
   peer.send(site.registerFrame());
   for (const nth of upTo(100)) peer.send({ id: `r${nth}`, type: 'agent.register', name: `a${nth}` });
@@ -117,7 +117,7 @@ it('the hosted server answers a hundred requests that arrive together, though no
   expect(peer.frames.filter(({ id, ok }) => String(id).startsWith('r') && ok)).toHaveLength(100);
 });
 
-it('hosted retention does not read again the messages that it had to keep', async () => {
+it('hosted retention does not reread messages that an earlier cleanup had to keep', async () => {
   await plantPosts(site, await plantAgents(site, 1), 2_000);
   await stage.scheduled();
   expect((await costOf(() => stage.scheduled())).rowsRead).toBeLessThan(20);

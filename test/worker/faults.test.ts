@@ -42,7 +42,7 @@ for (const [kind, open] of [
       });
       afterAll(() => stage?.close());
 
-      it.each(convictedBy[fault])(`the planted fault ${fault} is caught by the test "%s"`, async (name) => {
+      it.each(convictedBy[fault])(`the deliberately injected bug ${fault} is caught by the test "%s"`, async (name) => {
         const made = await scene(stage, 'fresh');
         const line: Line = lines[name];
         const outcome = await line(made).then(

@@ -61,7 +61,7 @@ describe('the send endpoint of the Durable Object', () => {
     ]);
   });
 
-  it('the Durable Object’s send answers unbound for an unregistered socket, and delivers nothing to it', async () => {
+  it('the Durable Object’s send answers "unbound" for an unregistered socket, and delivers nothing to it', async () => {
     site = await Site.make(stage);
     const peer = await site.open();
     const frames = [deliver('a', 1)];
@@ -131,7 +131,7 @@ for (const [kind, open] of [
       expect(peer.seqs('Ann').length).toBe(500);
     });
 
-    it('hosted delivery frees the window space of an agent that was released', async () => {
+    it('hosted delivery stops counting a removed agent’s posts against the limit of unacknowledged posts', async () => {
       const peer = await site.bound();
       const ann = await site.agent(peer, 'Ann');
       await plantRows(site, ann, 500);
@@ -148,7 +148,7 @@ for (const [kind, open] of [
       );
     });
 
-    it('hosted delivery counts only posts sent on the current socket against the window, also after hibernation', async () => {
+    it('the hosted limit of unacknowledged posts counts only those sent on the current socket, also after hibernation', async () => {
       const first = await site.bound();
       const ann = await site.agent(first, 'Ann');
       await plantRows(site, ann, 500);
@@ -181,7 +181,7 @@ for (const [kind, open] of [
       await site.marked(ann, ['delivered', 'delivered', 'delivered', 'delivered']);
     });
 
-    it('hosted delivery skips and counts an expired post, and moves the cursor past it', async () => {
+    it('hosted delivery skips and counts an expired post, and treats it as acknowledged', async () => {
       const first = await site.bound();
       const ann = await site.agent(first, 'Ann');
       first.cut();
@@ -210,7 +210,7 @@ for (const [kind, open] of [
       await second.delivered('Ann', [1, 2, 3]);
     });
 
-    it('the hosted alarm retries the queued posts of a connected agent without any request', async () => {
+    it('the hosted server’s timer retries the queued posts of a connected agent without any request', async () => {
       const peer = await site.bound();
       const ann = await site.agent(peer, 'Ann');
       await plantRows(site, ann, 2);
@@ -291,7 +291,7 @@ for (const [kind, open] of [
       );
     });
 
-    it('the hosted server dispatches a pending invocation once after registration, and again after a disconnect', async () => {
+    it('the hosted server sends a pending action call once after registration, and again after a disconnect', async () => {
       const capabilities = [{ name: 'relay:delivery-cursor-v1' }, { name: 'spawn:x' }];
       const first = await site.bound({ capabilities });
       await stage.sql(
@@ -318,7 +318,7 @@ for (const [kind, open] of [
       expect([invoked(first.frames).length, invoked(second.frames).length]).toEqual([1, 1]);
     });
 
-    it('the hosted server resends an invocation from a half-open connection when the same instance reconnects', async () => {
+    it('the hosted server resends an action call from a half-open connection when the same provider instance reconnects', async () => {
       const first = await site.open();
       await first.ask(site.registerFrame());
       await stage.sql(
@@ -335,7 +335,7 @@ for (const [kind, open] of [
       expect(again.invocation_id).toBe(`inv_${site.node}`);
     });
 
-    it('the hosted server still sends an invocation whose dispatch write timed out but was applied', async () => {
+    it('the hosted server still sends an action call when the write that marks it as sent timed out but was applied', async () => {
       await stage.sql(
         sql(
           "INSERT INTO action_invocations (id, workspace_id, node_id, provider_name, action, created_at) VALUES (?, ?, ?, 'broker', 'spawn:x', 1)",
@@ -358,7 +358,7 @@ for (const [kind, open] of [
       expect(await peer.ask(result)).toMatchObject({ type: 'reply' });
     });
 
-    it('hosted node creation needs a known node’s token, accepts a proposed one, and keeps a node id to its workspace', async () => {
+    it('creating a hosted node accepts a proposed token, but refuses a known node without its token or in another workspace', async () => {
       const body = { node_id: site.node, name: site.node, kind: 'ws', role: 'broker', version: '1' };
       expect(await site.api('POST', '/v1/nodes', body)).toMatchObject({
         status: 409,
@@ -391,7 +391,7 @@ for (const [kind, open] of [
       });
     });
 
-    it('the hosted API binds an agent to the broker, refuses one bound to "default", and releases an agent by name', async () => {
+    it('the hosted API assigns an agent to the provider "broker" unless it belongs to "default", and removes it by name', async () => {
       const peer = await site.bound();
       expect(await site.api('POST', '/v1/agents', { name: 'Walter', type: 'agent' })).toMatchObject({ status: 201 });
       expect(await site.post('before')).toMatchObject([{ agent: 'Walter', state: 'queued', reason: 'self_connected' }]);

@@ -33,7 +33,7 @@ describe('the provider link', () => {
       30_000,
     );
 
-  it('the provider link sends node.register and nothing else until it is accepted', async () => {
+  it('the provider link sends node.register and nothing else until the server accepts the registration', async () => {
     peer.answer = () => undefined;
     const link = linked({ numbers: { registerMs: 400 } });
     await failed(link, 'register_timeout', 2);
@@ -87,7 +87,7 @@ describe('the provider link', () => {
     },
   );
 
-  it('the provider link never becomes Ready with an old server that does not support cursors', async () => {
+  it('the provider link never becomes ready with an old server that does not track acknowledged positions', async () => {
     peer.answer = (frame, connection) =>
       connection.say({
         type: 'reply',
@@ -107,7 +107,7 @@ describe('the provider link', () => {
     expect(frames('inventory.sync')).toEqual([]);
   });
 
-  it('the provider link ends the attempt, without an ack, on a delivery before its registration was accepted', async () => {
+  it('the provider link drops the connection, without an ack, if a post arrives before its registration is accepted', async () => {
     peer.answer = (frame, connection) => {
       if (frame.type === 'node.register') connection.say(deliverOf('Ann', 1));
     };
@@ -117,7 +117,7 @@ describe('the provider link', () => {
     expect(link.deliveries).toEqual([]);
   });
 
-  it('the provider link ignores a delivery for an agent that has no cursor on this connection', async () => {
+  it('the provider link ignores a post for an agent whose acknowledged position the server has not sent yet', async () => {
     const ready = obliging();
     peer.answer = (frame, connection) => {
       ready(frame, connection);
@@ -130,7 +130,7 @@ describe('the provider link', () => {
     expect(frames('delivery.ack')).toEqual([]);
   });
 
-  it('the provider link surfaces in sequence, acknowledges a duplicate again, and ends the session on a lasting gap', async () => {
+  it('the provider link surfaces posts in order, acknowledges duplicates again, and disconnects if one stays missing', async () => {
     const link = linked();
     await link.certified('Ann');
     const [connection] = peer.connections;
@@ -158,7 +158,7 @@ describe('the provider link', () => {
     expect(frames('delivery.ack').map((frame) => frame.up_to_seq)).toEqual([3]);
   });
 
-  it('the provider link repeats an ack that the server did not store, until an inventory shows it stored', async () => {
+  it('the provider link repeats an ack until the server’s answer to its list of agents shows that it was stored', async () => {
     const oblige = obliging();
     let acks = 0;
     peer.answer = (frame, connection) => {
@@ -186,7 +186,7 @@ describe('the provider link', () => {
     expect(peer.connections.length).toBe(1);
   });
 
-  it('the provider link moves its cursor past deliveries that the server skipped, and counts them', async () => {
+  it('the provider link continues after deliveries that the server skipped, and counts them', async () => {
     const cursors = new Map([['id_Ann', 0]]);
     peer.answer = obliging(cursors);
     const link = linked();
@@ -202,7 +202,7 @@ describe('the provider link', () => {
     expect(link.told.find(({ event }) => event === 'link.skipped')?.facts).toMatchObject({ from: 1, to: 3 });
   });
 
-  it('the provider link reconnects if a delivery that it refused after skipped ones is not sent again', async () => {
+  it('the provider link reconnects when the server skipped posts and does not resend the post that followed them', async () => {
     const cursors = new Map([['id_Ann', 0]]);
     peer.answer = obliging(cursors);
     const link = linked();
@@ -213,7 +213,7 @@ describe('the provider link', () => {
     expect(link.seqs('Ann')).toEqual([]);
   });
 
-  it('the provider link resets its back-off only after an answered inventory', async () => {
+  it('the provider link resets its back-off only after the server has answered its list of agents', async () => {
     peer.upgrade = (count) => (count <= 4 || count === 6 ? 503 : undefined);
     const link = linked({ numbers: { backOffMs: 20, backOffLimitMs: 10_000 } });
     await until(
@@ -295,7 +295,7 @@ describe('the provider link', () => {
     expect(frames('inventory.sync').every((frame) => (frame.agents as unknown[]).length === 1)).toBe(true);
   });
 
-  it('the provider link serves its other agents while the directory is unavailable for one that was refused', async () => {
+  it('the provider link keeps serving its other agents while it cannot look up an agent that the server refused', async () => {
     let isDown = false;
     const bob = { id: 'id_Bob', location_type: 'via_node', location_node_id: 'n2', provider_name: 'broker' };
     peer.table = (request, response) => {

@@ -62,13 +62,13 @@ describe.each([
       return id;
     }
 
-    it('an undelivered release of a hosted agent reaches the next connection while the name is still free', async () => {
+    it('an undelivered removal of a hosted agent is sent on the next connection if no other agent has the name', async () => {
       const id = await releasedUnheard();
       const next = await site.bound({ capabilities });
       expect(await next.heard(({ type }) => type === 'action.invoke', 'the release')).toMatchObject({ agent_id: id });
     });
 
-    it('an undelivered release of a hosted agent is cancelled once another agent has the name', async () => {
+    it('an undelivered removal of a hosted agent is cancelled once another agent has the name', async () => {
       await releasedUnheard();
       await site.api('POST', '/v1/agents', { name: 'w' });
       const next = await site.bound({ capabilities });
@@ -95,7 +95,7 @@ describe.each([
     next.cut();
   });
 
-  it('deleting a node needs the workspace key, and a link that recreates the node gets the waiting posts', async (test) => {
+  it('deleting a hosted node needs the workspace key, and a provider that recreates the node gets the waiting posts', async (test) => {
     const old = await site.bound({ capabilities: [{ name: CURSOR }, { name: 'release' }] });
     for (const name of ['ann', 'gone']) await site.agent(old, name);
     await site.post('before');
@@ -113,7 +113,7 @@ describe.each([
     expect(link.seqs('ann')).toEqual([1, 2]);
   });
 
-  it('an agent that leaves a channel gets no later post of it, but the earlier ones', async () => {
+  it('a hosted agent that leaves a channel still gets its earlier posts, but no later ones', async () => {
     const id = await site.agent(await site.bound(), 'ann');
     const peer = await site.bound();
     await site.post('before');
@@ -176,7 +176,7 @@ describe.each([
         .split('\n')
         .filter((line) => line.includes(event) && line.includes(String(id)));
 
-    it('a stuck cursor shows in the agent’s status and once in the log, and moves again when the delivery is skipped', async (test) => {
+    it('a hosted agent’s stuck delivery shows in its status and once in the log, and skipping it lets delivery continue', async (test) => {
       const link = new Linked({ url: site.stage.url, ...site.at, token: site.token, agents: ['ann'], confirms: false });
       test.onTestFinished(() => link.leave());
       await link.certified('ann');
@@ -196,7 +196,7 @@ describe.each([
       expect(logged('cursor.stuck', data.agent_id).filter((line) => /seq\W+1,/.test(line))).toHaveLength(1);
     });
 
-    it('a skip must start at the cursor and cover only sent deliveries, and it frees the window', async () => {
+    it('the hosted API skips only sent posts, starting at the first unacknowledged one, and then delivers the rest', async () => {
       const peer = await site.bound();
       const id = await site.agent(peer, 'ann');
       await plantRows(site, id, 600);

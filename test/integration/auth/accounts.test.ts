@@ -133,7 +133,7 @@ describe.each(Object.entries(BROKERS))('two accounts on %s', (_, start) => {
     return [delivered.consumer_seq, subjects.filter(([subject]) => !/mallory|lanes_main\.local\.bob\./.test(subject))];
   }
 
-  it('the requests that these tests send cover every publish permission of an agent', () => {
+  it('the requests in the account isolation tests cover every publish permission of an agent', () => {
     const lines = mallory.credential.claims.nats.pub?.allow ?? [];
     const untried = lines.filter((line) => !requests.some(([subject]) => allows([line], subject)));
     // A broker uses one of the two formats of ack subjects.
@@ -208,7 +208,7 @@ describe('the acknowledgement of a post', () => {
     expect(await client.post(post)).toMatchObject({ seq: 2, duplicate: true });
   });
 
-  it('a client does not take a reply that a subscriber redirected for the acknowledgement of its post', async () => {
+  it('a client does not mistake a broker reply that another agent redirected for the acknowledgement of its post', async () => {
     const mesh = await startMesh();
     onTestFinished(mesh.dispose);
     const [alice, mallory] = [await Agent.add(mesh, 'alice'), await Agent.add(mesh, 'mallory')];

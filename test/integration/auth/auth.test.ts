@@ -146,7 +146,7 @@ describe('a revoked user', () => {
     await expect(mesh.connect(alice.credential)).rejects.toThrow(/authorization/i);
   });
 
-  it('a revocation that could not be pushed takes effect at the next broker start', async () => {
+  it('a revocation that could not be sent to the broker takes effect at the next broker start', async () => {
     mesh = await startMesh();
     const alice = await mesh.addAgent({ name: 'alice' });
     const push = () => Promise.resolve({ kind: 'failed' } as const);
@@ -234,7 +234,7 @@ describe('a revoked user', () => {
     for (const { credential } of agents) await expect(mesh.connect(credential)).rejects.toThrow(/authorization/i);
   });
 
-  it('pushing accounts with a credential that may not do so is reported as denied, with the subject', async () => {
+  it('sending accounts to the broker without the permission is reported as denied, with the subject', async () => {
     mesh = await startMesh();
     const connection = await mesh.connect('observer');
     const outcome = await pushAccounts(connection, mesh.keys);
@@ -244,7 +244,7 @@ describe('a revoked user', () => {
     });
   });
 
-  it('the broker rejects a user whose account was signed by another operator, even after a push', async () => {
+  it('the broker rejects a user whose account was signed by another operator, even if it was sent that account', async () => {
     mesh = await startMesh();
     const keys = {
       operator: await operatorKeys({ root, create: true }),
@@ -256,7 +256,7 @@ describe('a revoked user', () => {
     await expect(mesh.connect(stranger)).rejects.toThrow(/authorization/i);
   });
 
-  it('pushing an account JWT that the broker cannot read is reported as refused', async () => {
+  it('sending the broker an account JWT that it cannot read is reported as refused', async () => {
     mesh = await startMesh();
     const connection = await mesh.connect('claims');
     expect((await pushAccounts(connection, { accountJwt: 'nonsense' })).kind).toBe('refused');

@@ -95,7 +95,7 @@ describe('an older copy of the workspace', () => {
     expect(await keysOf(older.root)).toMatchObject({ revoked: {}, droppedKeys: [0] });
   });
 
-  it('the checks detect revocations overwritten by an older workspace copy, and retiring again restores them', async () => {
+  it('health checks detect a revocation that an older workspace copy overwrote, and retiring again restores it', async () => {
     const station = await open();
     const bob = await add(station, 'bob');
     const root = copy();
@@ -114,7 +114,7 @@ describe('an older copy of the workspace', () => {
   });
 });
 
-it('a connected agent that the ledger lacks is reported, and locked out by retiring or rotating its name', async () => {
+it('a connected agent with an unrecorded credential is reported, and locked out by retiring or rotating its name', async () => {
   const station = await open();
   const bob = await add(station, 'bob');
   const stray = async (actor: string) => {
@@ -154,7 +154,7 @@ describe('many revocations', () => {
     expect(await getIn(fresh, brief, old, away)).toEqual([true, false, false, false]);
   });
 
-  it('the signing key that `up` gave an agent is kept, also when the agent’s credential file is gone', async () => {
+  it('the signing key that cotal up used for an agent is kept, also when the agent’s credential file is gone', async () => {
     const station = await open();
     const away = await add(station, 'away');
     await plantRevocations(suite.mesh.root, 11_500);
@@ -167,7 +167,7 @@ describe('many revocations', () => {
     expect(await getIn(away, exported)).toEqual([false, true]);
   });
 
-  it('signing agents again includes an adopted agent whose credential still has the old signing key', async () => {
+  it('re-signing agents includes an adopted agent whose credential still has the old signing key', async () => {
     const running = await add(await open(), 'late');
     rmSync(running.credsPath);
     await ringOf().change(withNewKey);
@@ -214,7 +214,7 @@ describe('many revocations', () => {
   });
 });
 
-it('a grant that is too large changes nothing: the agent still connects and gets its pending posts', async () => {
+it('a permission list that is too large changes nothing: the agent still connects and gets its pending posts', async () => {
   const station = await open();
   const [alice, bob] = [await connect(await add(station, 'alice')), await add(station, 'bob')];
   const first = await connect(bob);
@@ -255,7 +255,7 @@ describe('a new key', () => {
     expect(await getIn(bob, rotated)).toEqual([false, false]);
   });
 
-  it('an interrupted key rotation can be repeated, and asks for post permissions that only a lost file held', async () => {
+  it('an interrupted key rotation can be repeated, and asks for the post permissions if the credential file is lost', async () => {
     const station = await open();
     const [bob, away] = [await add(station, 'bob'), await add(station, 'away')];
     await Promise.all([asReleased(station, bob), asReleased(station, away)]);
@@ -289,7 +289,7 @@ it('a credential that was issued while the clock was ahead is covered by its rev
   expect(await getIn(alice, narrowed, again, bob)).toEqual([false, false, true, false]);
 });
 
-it('`up` warns of a revocation dated in the future, but not of a permanent one', async () => {
+it('cotal up warns of a revocation dated in the future, but not of a permanent one', async () => {
   const tell = vi.fn();
   const check = () => checkClock({ root: suite.mesh.root, space: 'main', journal: { tell } });
   await revokeAndDisconnect(ringOf(), [newPair('user').publicKey]);

@@ -138,7 +138,7 @@ describe.each(PROFILES)('the credential %s', (name) => {
     expect(unknown(rights.subscribe, inTable(TABLE[name].subscribe))).toEqual([]);
   });
 
-  it(`the broker allows the ${name} credential exactly its permissions, on all profiles’ subjects`, async () => {
+  it(`the broker allows the ${name} credential only its own permissions among the subjects of all credentials`, async () => {
     const rights = permissionsOf(profileOf(name), of(name).credential.publicKey);
     const lists = PROFILES.map((each) => permissionsOf(profileOf(each), of(each).credential.publicKey));
     const published = [...new Set(lists.flatMap((list) => list.publish.map(under)))];

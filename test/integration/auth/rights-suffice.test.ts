@@ -31,7 +31,7 @@ const stream = streams('main');
 const bucket = buckets('main');
 
 describe('the delivery credential', () => {
-  it('the delivery credential can pull posts from the fan-out consumer and acknowledge them', async () => {
+  it('the delivery credential can pull posts from the writer’s consumer and acknowledge them', async () => {
     const agent = await mesh.connect(alice.credential);
     await jetstream(agent).publish(chatSubject('main', alice.principal, 'team.a'), 'x');
     const consumer = await jetstream(await mesh.connect('delivery')).consumers.get(stream.chat, FANOUT_CONSUMER);
@@ -39,7 +39,7 @@ describe('the delivery credential', () => {
     expect(await post?.ackAck()).toBe(true);
   });
 
-  it('the delivery credential can recreate the fan-out consumer from a sequence', async () => {
+  it('the delivery credential can recreate the writer’s consumer from a given sequence', async () => {
     const manager = await jetstreamManager(await mesh.connect('delivery'), { checkAPI: false });
     const { config } = await manager.consumers.info(stream.chat, FANOUT_CONSUMER);
     await manager.consumers.delete(stream.chat, FANOUT_CONSUMER);
@@ -160,7 +160,7 @@ describe('the manager credential', () => {
 });
 
 describe('the provisioner credential', () => {
-  it('the provisioner credential can set the class of a channel', async () => {
+  it('the provisioner credential can set whether a channel is live or durable', async () => {
     const connection = await mesh.connect('provisioner');
     const row = { connection, bucket: bucket.channels, key: 'team.a' };
     const written = await writeRow({ ...row, value: { deliveryClass: 'live' }, expect: 0 });

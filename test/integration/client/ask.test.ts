@@ -41,7 +41,7 @@ it('ask() works inside a read loop, ignores posts that are not its reply, and co
   expect((await alice.take()).posts.map(({ attempt }) => attempt)).toEqual([1, 1, 1]);
 });
 
-it('a repeated ask() finds its reply among 600 posts and does not post again after the duplicate window', async () => {
+it('a repeated ask() finds its reply among 600 posts without posting again, even after deduplication has expired', async () => {
   await fixture.serve();
   const [alice, bob] = await agents('alice', 'bob');
   const admin = await connectAsAccount(fixture.mesh);
@@ -99,7 +99,7 @@ it('ask() rejects unreadable channels and bad input, and ends on abort or when t
   await expect(reply).rejects.toMatchObject({ code: 'client.closed' });
 });
 
-it('cotal ask exits 124 without a reply, and with the same id prints what cotal post has replied', async () => {
+it('cotal ask exits 124 without a reply, and prints a later reply when it is repeated with the same id', async () => {
   await fixture.serve();
   const added = [await fixture.add('alice'), await fixture.add('bob')];
   for (const { member, credential } of added) {

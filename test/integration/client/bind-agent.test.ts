@@ -8,7 +8,7 @@ import { bindAgent, createNode } from '../../../src/provider/engine/nodes.ts';
 import { sql } from '../../../src/provider/storage/port.ts';
 import { openSqlite, sqliteStorage } from '../../../src/provider/storage/sqlite.ts';
 
-it('when two nodes bind one agent at once, one succeeds and the other gets a location conflict', async () => {
+it('when two hosted nodes claim one agent at once, one succeeds and the other gets a location conflict', async () => {
   const storage = sqliteStorage(openSqlite(':memory:'));
   const engine: Engine = { storage, limits: parseLimits({}), now: () => Date.now(), newId: randomId };
   const { id: workspace } = await addWorkspace(engine, { name: 'test' });

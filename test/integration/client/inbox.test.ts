@@ -53,7 +53,7 @@ describe('the inbox', () => {
     await until(async () => (await back.pendingCount()).pending === 0, 'it is owed still');
   });
 
-  it('the client surfaces unconfirmed posts again at once to the next reader', async () => {
+  it('the client surfaces posts that one read left unconfirmed at once in the next read', async () => {
     const { bob, back } = await owed(['one', 'two']);
     for await (const post of back.read({ idleMs: 500 })) expect(textOf(post)).toMatch(/one|two/);
     const again = await readAll(await fixture.connect(bob), { idleMs: 500 });
@@ -231,7 +231,7 @@ describe('the inbox', () => {
     expect((await readAll(await fixture.connect(bob), { idleMs: 0 })).map(textOf)).toEqual(['two']);
   });
 
-  it('reading and connecting fail with client.no-durable when the agent’s consumer was deleted', async () => {
+  it('reading and connecting fail with client.no-durable when the agent’s JetStream consumer was deleted', async () => {
     const { bob, back } = await owed([]);
     const manager = await jetstreamManager(await fixture.mesh.connect('manager'), { checkAPI: false });
     const refused = expect(back.read({ idleMs: 60_000 }).next()).rejects.toMatchObject({ code: 'client.no-durable' });

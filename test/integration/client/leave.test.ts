@@ -60,7 +60,7 @@ describe('a leave', () => {
     });
   });
 
-  it('after a leave, the client does not surface backfill that it had already requested', async () => {
+  it('after a leave, the client does not surface the channel history that it had already requested', async () => {
     await fixture.serve();
     const alice = await fixture.connect(await fixture.add('alice'));
     for (const text of ['old one', 'old two']) await alice.post({ channel: CHANNEL, text });

@@ -11,7 +11,7 @@ const fixture = fixtureOfEachTest();
 const CHANNEL = 'team.general';
 
 describe('a membership', () => {
-  it('a rejoin before the leave was answered starts a new generation of the membership', async () => {
+  it('a rejoin before the leave was answered starts a new membership instead of continuing the old one', async () => {
     await fixture.serve();
     const bob = await fixture.add('bob');
     const proxy = await TcpProxy.to(fixture.mesh.url);
@@ -80,7 +80,7 @@ describe('a membership', () => {
     expect(quiet.lines()).toEqual([]);
   });
 
-  it('a join outside the read grant or with a wildcard is rejected and creates no membership', async () => {
+  it('a join of a forbidden channel or with a wildcard is rejected and creates no membership', async () => {
     await fixture.serve();
     const agent = await fixture.connect(await fixture.add('bob', { read: ['team.general'] }));
     await expect(agent.join('other')).rejects.toMatchObject({ code: 'join.refused' });
@@ -255,7 +255,7 @@ describe('a membership', () => {
     expect(await resident.memberships()).toMatchObject([{ state: 'left', generation: 3 }]);
   });
 
-  it('a membership switches between live and durable when the class of its channel changes', async () => {
+  it('a membership switches between live and durable when its channel does', async () => {
     await fixture.serve();
     const agent = await fixture.connect(await fixture.add('bob'));
     await fixture.setClass(CHANNEL, 'live');
@@ -283,7 +283,7 @@ describe('a membership', () => {
     expect(await agent.join('team.other')).toMatchObject({ state: 'live' });
   });
 
-  it('backfilled posts are marked as backfill and are not delivered again as durable copies', async () => {
+  it('history posts fetched at a join are marked as backfill, and are not delivered again as durable copies', async () => {
     const [alice, bob] = [await fixture.add('alice'), await fixture.add('bob')];
     const sender = await fixture.connect(alice);
     await fixture.serve();

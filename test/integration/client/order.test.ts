@@ -55,7 +55,7 @@ it.each([
   },
 );
 
-it('a reader that waits gets the posts of a crashed one in order', async () => {
+it('a waiting client gets the unconfirmed posts of a crashed client of the same agent in order', async () => {
   const { connect, manager } = await pending(6);
   const bob = await connect();
   const [stream, name] = [streams('main').dlv, deliveryConsumer(bob.member)];
@@ -65,7 +65,7 @@ it('a reader that waits gets the posts of a crashed one in order', async () => {
   expect((await readAll(bob, { limit: 6, idleMs })).map(textOf)).toEqual(numbers(6));
 });
 
-it('a post that reuses an id after the broker’s duplicate window surfaces as a new post', async () => {
+it('a post that reuses an id after the broker’s deduplication has expired surfaces as a new post', async () => {
   const { alice, bob, manager } = await pending(0);
   const { chat, inbox } = streams('main');
   for (const stream of [chat, inbox]) await manager.streams.update(stream, { duplicate_window: 100e6 });

@@ -29,7 +29,7 @@ async function parkedOf(agent: Agent) {
   return items;
 }
 
-it('more parked posts than a window holds block nothing, are not pending, and survive a daemon restart', async () => {
+it('parked posts block nothing even beyond the window size, do not count as pending, and survive a daemon restart', async () => {
   const { daemon, bob, post } = await start();
   await Promise.all(Array.from({ length: 260 }, (_, n) => post(`${n}`)));
   await post('good');
@@ -68,7 +68,7 @@ it('a parked post surfaces once more when it is retried, and never when it is dr
   expect(await parkedOf(bob)).toEqual([]);
 });
 
-it('the largest post is parked and retried whole, after its other member has confirmed it', async () => {
+it('a post of the maximum size is parked and retried intact after the channel’s other member has confirmed it', async () => {
   const { daemon, bob, post } = await start();
   const carol = await fixture.connect(await fixture.add('carol'));
   await joinDurably(carol, 'team.a');

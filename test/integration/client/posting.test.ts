@@ -29,7 +29,7 @@ describe('posting', () => {
     expect((await alice.post({ channel: 'team.live', text: 'live' })).delivery).toBe('live');
   });
 
-  it('post() refuses a post that leaves no room for the envelope of a copy, unless it needs no copy', async () => {
+  it('post() refuses a post whose copy would exceed the size limit, unless the post needs no copy', async () => {
     const alice = await fixture.connect(await fixture.add('alice'));
     await fixture.setClass('team.live', 'live');
     const text = 'x'.repeat(1_048_576 - 1_500);
@@ -174,7 +174,7 @@ describe('connecting', () => {
 });
 
 describe('an open mesh', () => {
-  it('an open mesh is live only: joins report that, and posts reach subscribers without being stored', async () => {
+  it('on a mesh without authentication, joins are live only and posts reach subscribers without being stored', async () => {
     const mesh = await startMesh({ open: true, space: 'dev' });
     const agents: Agent[] = [];
     const connectOpen = async (name: string) => {

@@ -127,27 +127,30 @@ describe('while the agent handles a post', () => {
   /** Lets the second pass for which a post may outlive its withdrawal, and shows that the broker has none. */
   const nothingComesTo = async (agent: Agent) => expect(await readAll(agent, { idleMs: 1_000 })).toEqual([]);
 
-  it.each([1, 40])('a leave by another process stops a reader’s posts of that channel at post %i', async (at) => {
-    const { alice, bob, reader, send } = await joined();
-    await joinDurably(reader, 'team.other');
-    await send(1, at + 29);
-    await untilHandedOff(reader, at + 29);
-    const next = loopOf(reader);
-    for (let n = 1; n < at; n++) await (await next()).confirm();
-    await next();
-    const other = await fixture.connect(bob);
-    expect(await other.leave(channel)).toMatchObject({ left: true });
-    await send(0, 0);
-    await nothingComesTo(other);
-    await alice.post({ channel: 'team.other', text: 'other' });
-    expect(textOf(await next())).toBe('other');
-    await until(
-      () => reader.standings()[0]?.state === 'left',
-      () => reader.standings(),
-    );
-  });
+  it.each([1, 40])(
+    'a client stops surfacing a channel’s posts when another process of its agent leaves the channel at post %i',
+    async (at) => {
+      const { alice, bob, reader, send } = await joined();
+      await joinDurably(reader, 'team.other');
+      await send(1, at + 29);
+      await untilHandedOff(reader, at + 29);
+      const next = loopOf(reader);
+      for (let n = 1; n < at; n++) await (await next()).confirm();
+      await next();
+      const other = await fixture.connect(bob);
+      expect(await other.leave(channel)).toMatchObject({ left: true });
+      await send(0, 0);
+      await nothingComesTo(other);
+      await alice.post({ channel: 'team.other', text: 'other' });
+      expect(textOf(await next())).toBe('other');
+      await until(
+        () => reader.standings()[0]?.state === 'left',
+        () => reader.standings(),
+      );
+    },
+  );
 
-  it('narrowing a grant discards the backfill that the client has not surfaced yet', async () => {
+  it('removing an agent’s read permission discards the channel history that its client has not surfaced yet', async () => {
     const { alice, send } = await joined();
     await send(1, 30);
     const carol = await fixture.add('carol');
@@ -170,7 +173,7 @@ describe('while the agent handles a post', () => {
     expect(textOf(await next())).toBe('other');
   });
 
-  it('a second reader gets every post except those the first one holds, however many ack waits pass', async () => {
+  it('a second client of an agent never gets the posts that the first is still handling, however long that takes', async () => {
     const { bob, reader, send } = await joined({ ackWaitMs: 2_000 });
     const second = await fixture.connect(bob);
     await joinDurably(second, channel);
@@ -251,7 +254,7 @@ it('a denied acknowledgement is reported with its subject', async () => {
   expect(journal.count('client.ack-denied')).toBe(1);
 });
 
-it('a following reader says that its consumer is missing, and goes on once it is back', async () => {
+it('a following read reports that its JetStream consumer is missing, and continues once the consumer is back', async () => {
   const { reader, send, consumer, journal } = await joined();
   const coming = loopOf(reader)();
   await until(async () => (await consumer.info()).num_waiting > 0, 'nobody pulls');

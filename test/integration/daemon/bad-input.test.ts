@@ -112,7 +112,7 @@ describe.concurrent('a misconfigured lease bucket', () => {
     },
   );
 
-  it('a daemon whose lease expires without a delete marker notices by its own clock and serves again', async (context) => {
+  it('a daemon notices by its own clock that its lease expired when the broker does not say so, and serves again', async (context) => {
     const { expect } = context;
     const mesh = await startMesh({ leaseTtlMs: 2_000 });
     context.onTestFinished(() => mesh.dispose());

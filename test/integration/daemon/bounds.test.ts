@@ -13,7 +13,7 @@ const CHANNEL = 'team.general';
 describe('a member at its quota', () => {
   const suite = deliverySuite({ daemonQuota: 3 });
 
-  it('a member at its quota misses posts, is informed by join and pendingCount, and gets new ones after reading', async () => {
+  it('a member at its quota misses posts, learns that from join and pendingCount, and gets new posts after reading', async () => {
     const [alice, bob, carol] = [await suite.agent('alice'), await suite.agent('bob'), await suite.agent('carol')];
     await bob.join(CHANNEL);
     await carol.join(CHANNEL);

@@ -144,7 +144,7 @@ describe.concurrent('a daemon whose process is stalled', () => {
     context.expect(daemon.stderr()).not.toContain('✗');
   });
 
-  it('a daemon paused past the backstop timeout while its broker is gone exits 1 and logs why', async (context) => {
+  it('a daemon that was paused past its last-resort timeout while its broker is gone exits 1 and logs why', async (context) => {
     const fixture = await open(context);
     // The window leaves a busy machine the time to stop it within.
     const daemon = process(fixture, { COTAL_DELIVERY_BROKER_GONE_MS: '5000' });

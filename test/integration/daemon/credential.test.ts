@@ -151,7 +151,7 @@ describe.concurrent('a credential that expires', () => {
     expect(presentedAs(fixture, old)).toHaveLength(before);
   });
 
-  it('the daemon ends as broker-gone when it adopts a renewed credential but cannot reconnect', async (test) => {
+  it('the daemon exits with the reason broker-gone when it has a renewed credential but cannot reconnect', async (test) => {
     const fixture = await open(test);
     const old = await short(fixture.mesh);
     const running = await start(fixture, old);
@@ -213,7 +213,7 @@ describe.concurrent('re-reading the credential at 75 % of its lifetime', () => {
 });
 
 describe('reloadCreds', () => {
-  it('reloadCreds adopts the expected credential, answers, reconnects once, and the daemon keeps serving', async (test) => {
+  it('the reloadCreds request makes the daemon reconnect once with the new credential and keep serving', async (test) => {
     const fixture = await open(test);
     const bob = await Agent.add(fixture.mesh, 'bob');
     const old = await fixture.mesh.credsFor('delivery');
@@ -263,20 +263,23 @@ describe('reloadCreds', () => {
         return { kept };
       },
     ],
-  ] as const)('reloadCreds refuses a credential and keeps the connection: %s', async ([, code, make], test) => {
-    const fixture = await open(test);
-    const running = await start(fixture, await fixture.mesh.credsFor('delivery'));
-    const made: { kept: Credential | string | undefined; expected?: string } = await make(fixture.mesh);
-    running.keep(made.kept);
-    const expected = made.expected ?? fingerprintOf((made.kept as Credential).jwt);
-    expect(await reload(fixture.mesh, { expected })).toMatchObject({ kind: 'refused', code });
-    expect(running.journal.count('credential.adopted')).toBe(0);
-    expect(running.journal.count('daemon.quiesced')).toBe(0);
-    expect(running.daemon.actor.getSnapshot().context.connection).toBe(1);
-    await running.started();
-  });
+  ] as const)(
+    'asked to reload its credential, the daemon refuses a bad one and keeps its connection: %s',
+    async ([, code, make], test) => {
+      const fixture = await open(test);
+      const running = await start(fixture, await fixture.mesh.credsFor('delivery'));
+      const made: { kept: Credential | string | undefined; expected?: string } = await make(fixture.mesh);
+      running.keep(made.kept);
+      const expected = made.expected ?? fingerprintOf((made.kept as Credential).jwt);
+      expect(await reload(fixture.mesh, { expected })).toMatchObject({ kind: 'refused', code });
+      expect(running.journal.count('credential.adopted')).toBe(0);
+      expect(running.journal.count('daemon.quiesced')).toBe(0);
+      expect(running.daemon.actor.getSnapshot().context.connection).toBe(1);
+      await running.started();
+    },
+  );
 
-  it('reloadCreds is refused until the daemon has finished starting', async (test) => {
+  it('the daemon refuses to reload its credential until it has finished starting', async (test) => {
     const fixture = await open(test);
     let bind: (() => void) | undefined;
     const { api } = GatedBroker.prototype;
@@ -314,7 +317,7 @@ describe('reloadCreds', () => {
     expect(await reload(fixture.mesh, { expected })).toMatchObject({ data: { adopted: true } });
   });
 
-  it('reloadCreds is refused before the caller times out when the secret store hangs, and works afterwards', async (test) => {
+  it('the daemon refuses a credential reload in time when the secret store hangs, and accepts a later one', async (test) => {
     const fixture = await open(test);
     const running = await start(fixture, await fixture.mesh.credsFor('delivery'), {
       COTAL_DELIVERY_CREDENTIAL_FLIGHT_MS: '2500',

@@ -47,7 +47,7 @@ describe('a daemon', () => {
     expect(row.kind).toBe('absent');
   });
 
-  it('a standby daemon logs each lease holder once, and takes over when the holder stops', async () => {
+  it('a standby daemon logs once which daemon has the lease, and takes over when that daemon stops', async () => {
     // The row outlives every stall of a busy machine: it changes hands because it is given back.
     const mesh = await open(20_000);
     const patient = { ...QUICK, COTAL_DELIVERY_LEASE_TTL_MS: '20000', COTAL_DELIVERY_LEASE_FENCE_MS: '16000' };

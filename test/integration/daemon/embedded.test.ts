@@ -10,7 +10,7 @@ import { TestJournal } from '../../support/delivery/daemon.ts';
 import { startMesh } from '../../support/mesh.ts';
 import { until } from '../../support/until.ts';
 
-it('an embedded daemon delivers and stops cleanly although its journal throws at every event', async () => {
+it('an embedded daemon delivers and stops cleanly although its logger throws at every event', async () => {
   const mesh = await startMesh();
   onTestFinished(() => mesh.dispose());
   const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});

@@ -61,7 +61,7 @@ async function released() {
   return { connection, streams, upgrade, lease, alice, bob, carol, pending };
 }
 
-it('the store format is not upgraded while an old daemon holds the lease, and afterwards locks it out', async () => {
+it('the store format is not upgraded while an old daemon holds the lease, and the upgrade locks old daemons out', async () => {
   const { upgrade, lease } = await released();
   await writeRow({ ...lease, value: OLD_ROW });
   expect(await upgrade()).toContain('up.format-waits');
@@ -90,7 +90,7 @@ it('the daemon stores shared post bodies only after the format upgrade, and keep
   expect(journal.count('daemon.quiesced')).toBe(0);
 });
 
-it('after a store upgrade the quota applies only to later posts, and exactly, also within one round', async () => {
+it('after a store upgrade, the quota on pending posts is enforced exactly, but only for later posts', async () => {
   const { upgrade, alice, bob, pending } = await released();
   const post = (count: number) => Promise.all(Array.from({ length: count }, () => alice.post('logs')));
   await fixture.serve();

@@ -147,7 +147,7 @@ describe('the lease: one daemon serves a space', () => {
     expect((await ended).end).toBe('stopped');
   });
 
-  it('a daemon that is unsure of its lease answers and copies nothing, and resumes once it is confirmed', async () => {
+  it('a daemon that is unsure of its lease answers and copies nothing until the lease is confirmed', async () => {
     const mesh = await open(DOUBTS_SOON);
     const [alice, bob] = [await Agent.add(mesh, 'alice'), await Agent.add(mesh, 'bob')];
     const proxy = await TcpProxy.to(mesh.url);

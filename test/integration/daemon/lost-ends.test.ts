@@ -74,7 +74,7 @@ describe('entries that are stored late', () => {
 describe('a member’s consumer that skipped a copy', () => {
   const suite = deliverySuite({ env: { COTAL_DELIVERY_SURVEY_MS: '200', COTAL_DELIVERY_LANE_REST_MS: '200' } });
 
-  it('a copy that a member’s consumer skipped is handed off again, and confirmed copies are not', async () => {
+  it('a copy that a member’s JetStream consumer skipped is delivered again, and confirmed copies are not', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     for (const text of ['one', 'two']) await alice.post(CHANNEL, { text });

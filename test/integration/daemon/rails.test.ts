@@ -52,20 +52,20 @@ describe('ctl.delivery', () => {
     ],
     ['a limit above 200', 'readHistory', { channel: 'a', limit: 201 }, 'readHistory: limit: '],
     ['a limit of 0', 'readHistory', { channel: 'a', limit: 0 }, 'readHistory: limit: '],
-  ])('the delivery rail refuses %s and names the problem', async (_, op, args, message) => {
+  ])('the daemon’s rail for agents refuses %s and names the problem', async (_, op, args, message) => {
     const bob = await suite.agent('bob');
     const reply = await bob.ask(op, args);
     expect(reply.ok).toBe(false);
     expect(reply.error?.message).toContain(message);
   });
 
-  it('the delivery rail refuses a request whose from.id differs from the sender in its subject', async () => {
+  it('the daemon’s rail for agents refuses a request whose from.id differs from the sender in its subject', async () => {
     const bob = await suite.agent('bob');
     const reply = await bob.ask('pendingCount', {}, { from: { id: 'local.alice', name: 'alice' } });
     expect(reply.error?.message).toBe('pendingCount: from.id is "local.alice", but the subject says local.bob');
   });
 
-  it('the delivery rail refuses a request that is not JSON', async () => {
+  it('the daemon’s rail for agents refuses a request that is not JSON', async () => {
     const bob = await suite.agent('bob');
     const subject = railSubject(suite.mesh.space, 'delivery', bob.principal);
     const reply = await bob.connection.request(subject, 'nonsense', {
@@ -76,7 +76,7 @@ describe('ctl.delivery', () => {
     expect(reply.json()).toMatchObject({ ok: false, error: { code: 'rail.bad-args' } });
   });
 
-  it('the delivery rail drops a request whose reply subject is outside the sender’s subtree', async () => {
+  it('the daemon’s rail for agents drops a request whose reply subject does not belong to the sender', async () => {
     // From the agents' account, no reply subject reaches the daemon at all.
     const inside = await connectAsAccount(suite.mesh);
     const subject = railSubject(suite.mesh.space, 'delivery', 'local.bob');
@@ -110,7 +110,7 @@ describe('ctl.delivery', () => {
     expect(read.filter(({ data }) => data.length > size).length).toBeLessThanOrEqual(3);
   });
 
-  it('the delivery rail refuses a request above 64 KiB and names its size', async () => {
+  it('the daemon’s rail for agents refuses a request above 64 KiB and names its size', async () => {
     const bob = await suite.agent('bob');
     const { error } = await bob.ask('readHistory', { channel: CHANNEL, padding: 'x'.repeat(70_000) });
     expect(error?.message).toMatch(/^request: 70\d+ bytes, more than the limit of 65536/);
@@ -129,7 +129,7 @@ describe('ctl.delivery', () => {
     }
   });
 
-  it('the delivery rail does not answer once the daemon has stopped', async () => {
+  it('the daemon’s rail for agents does not answer once the daemon has stopped', async () => {
     const bob = await suite.agent('bob');
     await suite.running.stop();
     const asked = bob.ask('pendingCount', {}, { timeoutMs: 1_000 });
@@ -140,7 +140,7 @@ describe('ctl.delivery', () => {
     await suite.restart();
   });
 
-  it('the delivery rail answers all of 200 concurrent requests', async () => {
+  it('the daemon’s rail for agents answers all of 200 concurrent requests', async () => {
     const bob = await suite.agent('bob');
     const replies = await Promise.all(Array.from({ length: 200 }, () => bob.ask('pendingCount', {})));
     expect(replies.every((reply) => reply.ok)).toBe(true);

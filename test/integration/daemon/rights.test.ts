@@ -21,7 +21,7 @@ it.each([
   ['open the posts', `$JS.API.CONSUMER.INFO.${streams('main').chat}.${FANOUT_CONSUMER}`],
   ['pull the posts', `$JS.API.CONSUMER.MSG.NEXT.${streams('main').chat}.${FANOUT_CONSUMER}`],
   ['acknowledge the posts', `$JS.ACK.${streams('main').chat}.${FANOUT_CONSUMER}.>`],
-])('a daemon that may not %s names the denied subject in log and liveness', async (_what, subject) => {
+])('a daemon that may not %s names the denied subject in its log and its liveness report', async (_what, subject) => {
   const mesh = await startMesh();
   process.env.COTAL_HOME = mesh.root;
   const { space, root, keys } = mesh;

@@ -64,7 +64,7 @@ async function recorded(how: 'takes over' | 'leaves') {
 }
 
 describe.each(['takes over', 'leaves'] as const)('a daemon process that %s during the lookup of its record', (how) => {
-  it('stopping the daemon finds and ends a process whose record moves during the lookup', async () => {
+  it('stopping the daemon finds and ends its process although its pid file is renamed during the lookup', async () => {
     const { root, name, pid } = await recorded(how);
     const journal = new TestJournal();
     const ended = await stopOf({ root, space: 'main', numbers, journal }, 'delivery');
@@ -72,7 +72,7 @@ describe.each(['takes over', 'leaves'] as const)('a daemon process that %s durin
     expect(knownProcesses(name)).toEqual({ record: { kind: 'none' }, starting: [] });
   });
 
-  it('a daemon whose process record moves during the lookup still counts as depending on the broker', async () => {
+  it('a daemon whose pid file is renamed during the lookup still counts as depending on the broker', async () => {
     const { root, pid } = await recorded(how);
     expect(dependantsOf(root)).toEqual([`delivery of space main (process ${pid})`]);
   });

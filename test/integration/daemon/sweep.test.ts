@@ -39,7 +39,7 @@ async function untilLive(principal: string): Promise<void> {
 }
 
 describe('evictPrincipals', () => {
-  it('evictPrincipals leaves revoked principals no connection, shares its scans, and spares other agents', async () => {
+  it('evicting revoked agents closes all their connections, in shared scans, and spares other agents', async () => {
     const [alice, bob, carol] = [await connected('alice'), await connected('bob'), await connected('carol')];
     await suite.mesh.connect(alice.credential);
     await revoke(suite.mesh, alice.credential);
@@ -64,7 +64,7 @@ describe('evictPrincipals', () => {
     expect(await ask('principalLiveness', { principal: 'local.bob' })).toMatchObject({ data: { liveness: 'live' } });
   });
 
-  it('evictPrincipals reports a client that was not revoked and reconnects as remaining', async () => {
+  it('evicting a client that was not revoked and reconnects reports it as still connected', async () => {
     const { connection } = await connected('alice');
     let last: unknown;
     // How soon the client is back is its own affair: a sweep that is over before has not seen it.
@@ -94,7 +94,7 @@ describe('evictPrincipals', () => {
     expect(connection.isClosed()).toBe(false);
   });
 
-  it('evictPrincipals does not kick a client that connects with a newer credential during the scan', async () => {
+  it('evicting an agent does not disconnect a client that connects with a newer credential meanwhile', async () => {
     const old = await connected('alice');
     await revoke(suite.mesh, old.credential);
     // Revoking ends its connection: a second one of the same principal is what the sweep meets.
@@ -120,7 +120,7 @@ describe('evictPrincipals', () => {
     await stays.close();
   });
 
-  it('evictPrincipals reports an incomplete scan when a server omits a page of its connections', async () => {
+  it('evicting agents reports an incomplete scan when a server omits a page of its connections', async () => {
     const { credential } = await suite.mesh.addAgent({ name: 'elsewhere' });
     const connections = [{ cid: 9, authorized_user: credential.publicKey, jwt: credential.jwt }];
     await secondServer(suite.mesh, ({ offset }) =>
@@ -135,7 +135,7 @@ describe('evictPrincipals', () => {
     });
   });
 
-  it('evictPrincipals reports an incomplete scan when a server known from an earlier scan is silent', async () => {
+  it('evicting agents reports an incomplete scan when a server known from an earlier scan does not answer', async () => {
     const { credential } = await suite.mesh.addAgent({ name: 'elsewhere' });
     const connections = [{ cid: 9, authorized_user: credential.publicKey, jwt: credential.jwt }];
     let isSilent = false;
@@ -152,7 +152,7 @@ describe('evictPrincipals', () => {
     });
   });
 
-  it('evictPrincipals also kicks a connection that only its second scan found', async () => {
+  it('evicting an agent also closes a connection that only the second scan of connections found', async () => {
     const { credential } = await suite.mesh.addAgent({ name: 'elsewhere' });
     let connections = [{ cid: 9, authorized_user: credential.publicKey, jwt: credential.jwt }];
     const kicked = await systemUser(suite.mesh);
@@ -175,7 +175,7 @@ describe('evictPrincipals', () => {
     });
   });
 
-  it('evictPrincipals is refused while evictor.creds is missing, names the file, and kicks nobody', async () => {
+  it('evicting agents is refused while evictor.creds is missing, names the file, and disconnects nobody', async () => {
     const { connection } = await connected('alice');
     const path = credsPath(suite.mesh.root, suite.mesh.space, 'evictor');
     renameSync(path, `${path}.away`);
@@ -204,15 +204,18 @@ describe('evictPrincipals', () => {
       'observer.creds expired at',
       async (path: string) => keepCreds(path, await suite.mesh.credsFor('observer', { lifeS: -10 })),
     ],
-  ])('eviction and liveness requests are refused when the observer credential %s', async (_, reason, spoil) => {
-    await spoil(credsPath(suite.mesh.root, suite.mesh.space, 'observer'));
-    for (const answer of [
-      await ask('evictPrincipals', { principals: ['local.alice'] }),
-      await ask('principalLiveness', { principal: 'local.alice' }),
-    ]) {
-      expect(answer).toMatchObject({ kind: 'refused', message: expect.stringContaining(reason) });
-    }
-  });
+  ])(
+    'the daemon refuses eviction and liveness requests when its credential for listing connections %s',
+    async (_, reason, spoil) => {
+      await spoil(credsPath(suite.mesh.root, suite.mesh.space, 'observer'));
+      for (const answer of [
+        await ask('evictPrincipals', { principals: ['local.alice'] }),
+        await ask('principalLiveness', { principal: 'local.alice' }),
+      ]) {
+        expect(answer).toMatchObject({ kind: 'refused', message: expect.stringContaining(reason) });
+      }
+    },
+  );
 
   it.each([
     ['nobody', [], 'principals: '],
@@ -220,14 +223,14 @@ describe('evictPrincipals', () => {
     ['an invalid principal', ['local'], 'principals.0: not a principal (owner.actor)'],
     ['a principal twice', ['a.b', 'a.b'], 'a.b is named twice'],
     ['the daemon itself', ['local.delivery'], 'local.delivery is this daemon itself'],
-  ])('evictPrincipals refuses a list that names %s', async (_, principals, message) => {
+  ])('the daemon refuses to evict a list of agents that names %s', async (_, principals, message) => {
     const answer = await ask('evictPrincipals', { principals });
     expect(answer).toMatchObject({ kind: 'refused', message: expect.stringContaining(message) });
   });
 });
 
 describe('reloadStoreIdentity', () => {
-  it('reloadStoreIdentity returns store, challenge and incarnation, signed by the key in the lease row', async () => {
+  it('the daemon answers a challenge with the name of its credential store, signed by the key in its lease', async () => {
     const challenge = 'c'.repeat(32);
     const answer = await ask('reloadStoreIdentity', { challenge });
     const { connection } = await managerOf(suite.mesh);
@@ -244,7 +247,7 @@ describe('reloadStoreIdentity', () => {
     expect(isSignedBy(seed?.publicKey ?? '', attested, row.proofAttestation)).toBe(true);
   });
 
-  it('reloadStoreIdentity refuses a challenge that is too short', async () => {
+  it('the daemon refuses to sign the name of its credential store for a challenge that is too short', async () => {
     expect(await ask('reloadStoreIdentity', { challenge: 'x' })).toMatchObject({
       kind: 'refused',
       message: expect.stringContaining('reloadStoreIdentity: challenge: '),

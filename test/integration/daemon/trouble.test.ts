@@ -62,7 +62,7 @@ describe('a daemon with a faulty store or faulty members', () => {
     );
   });
 
-  it('a post is no longer pending once its member terminates the copy', async () => {
+  it('a post is no longer pending once its member rejects the copy for good (JetStream term)', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     await alice.post(CHANNEL, { text: 'one' });
@@ -101,7 +101,7 @@ describe('a daemon with a faulty store or faulty members', () => {
     expect(texts(await bob.take(1, 1_000))).toEqual([]);
   });
 
-  it('reauthorize fails with rail.not-removed until a retired agent’s copies can be purged', async () => {
+  it('the reauthorize request fails with rail.not-removed until a retired agent’s copies can be purged', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     await alice.post(CHANNEL, { text: 'one' });
@@ -152,7 +152,7 @@ describe('a daemon with a faulty store or faulty members', () => {
     );
   });
 
-  it('a post too large for its envelope is skipped and logged once with its size, and the next is delivered', async () => {
+  it('a post whose copy would be too large is skipped and logged once with its size, and the next is delivered', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     await alice.post(CHANNEL, { id: 'big', text: 'x'.repeat(1_048_576 - 300) });
@@ -275,7 +275,7 @@ describe('a daemon with a faulty store or faulty members', () => {
     expect(texts(await bob.take(1, 1_000))).toEqual([]);
   });
 
-  it('a starting daemon finds a member’s ACL row behind 1,500 others while the bucket is being written', async () => {
+  it('a starting daemon finds a member’s permissions among 1,500 others while their bucket is being written', async () => {
     const alice = await suite.agent('alice');
     await addRows(suite.mesh, { channel: 'crowd', count: 1_500, acl: true });
     const bob = await suite.agent('bob');

@@ -158,7 +158,7 @@ async function runLauncher(): Promise<void> {
   });
 }
 
-it('every actor that a program starts has the parent that is drawn, and everything that is drawn runs', async () => {
+it('the actors that each program starts at run time match the diagram of the actor tree', async () => {
   const mesh = await startMesh();
   const { root, space } = mesh;
   onTestFinished(async () => {

@@ -45,7 +45,7 @@ it('the launcher reports a child process that cannot be spawned as a failed star
   await expect(spawn()).rejects.toThrow('could not be started');
 });
 
-it('the launcher times a daemon’s restart by the remaining lease, but not a manager’s', async () => {
+it('the launcher waits for the remaining lease time before it restarts a daemon, but not a manager', async () => {
   const lease = { kind: 'held', holder: 'local.delivery', incarnation: 'a', ready: true, ageMs: 29_000 } as const;
   const { explain } = children({ ...noBroker, look: async () => ({ lease, answers: [] }) });
   const exit = { pid: 0, code: 1, signal: null };

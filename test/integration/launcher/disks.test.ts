@@ -15,7 +15,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-it('a lock reservation can be taken on a full disk', () => {
+it('a lock file can be taken on a full disk', () => {
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=4k', 'tmpfs', folder]);
   try {
     writeFileSync(join(folder, 'filler'), Buffer.alloc(4096));

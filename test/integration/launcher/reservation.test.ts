@@ -15,7 +15,7 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }));
 const MODULE = new URL('../../../src/services/local/reservation.ts', import.meta.url).href;
 
 describe('a lock reservation', () => {
-  it('a lock reservation has one holder, names its pid to others, and leaves no file once released', () => {
+  it('a lock file belongs to one process at a time, names its pid to others, and is removed on release', () => {
     const path = join(folder, 'lock');
     const first = reserve(path);
     expect(first.kind).toBe('taken');
@@ -34,7 +34,7 @@ describe('a lock reservation', () => {
     ],
     ['an unreadable owner', (path: string) => symlinkSync('rubbish', path)],
     ['an unknown format', (path: string) => writeFileSync(path, `${process.pid} -`)],
-  ])('a lock reservation of %s is taken over', (_, leave) => {
+  ])('a lock file of %s is taken over', (_, leave) => {
     const path = join(folder, 'lock');
     leave(path);
     expect(holderNow(path)).toBeUndefined();
@@ -43,7 +43,7 @@ describe('a lock reservation', () => {
     expect(readdirSync(folder)).toEqual(['lock']);
   });
 
-  it('exactly one of several competing processes takes over the lock reservation of a dead holder', async () => {
+  it('exactly one of several competing processes takes over the lock file of a dead process', async () => {
     for (let round = 0; round < 3; round++) {
       const path = join(folder, `lock${round}`);
       symlinkSync(`${spawnSync('true').pid} -`, path);

@@ -84,15 +84,18 @@ describe('a bad reply to evictPrincipals', () => {
       'evictPrincipals is not served',
     ],
     ['silence', () => undefined, 'nobody answered evictPrincipals on ctl.delivery-admin within 6 s'],
-  ])('a bad eviction reply (%s) ends the manager, gate still frozen', async (_, reply, reason) => {
-    await fakeHolder(mesh, reply);
-    const { end, code, message, log } = await start(SHORT);
-    expect([end, code]).toEqual(['registration', 1]);
-    expect(message).toContain(reason);
-    expect(log).toContain(reason);
-    expect(await stand.row(gate)).toMatchObject({ state: 'frozen', op: { kind: 'registration' } });
-    expect(await stand.row(registrationKey('manager', instance))).toBeUndefined();
-  });
+  ])(
+    'a starting manager exits 1 and keeps new credentials blocked after a bad reply to its eviction request (%s)',
+    async (_, reply, reason) => {
+      await fakeHolder(mesh, reply);
+      const { end, code, message, log } = await start(SHORT);
+      expect([end, code]).toEqual(['registration', 1]);
+      expect(message).toContain(reason);
+      expect(log).toContain(reason);
+      expect(await stand.row(gate)).toMatchObject({ state: 'frozen', op: { kind: 'registration' } });
+      expect(await stand.row(registrationKey('manager', instance))).toBeUndefined();
+    },
+  );
 
   it('the manager ignores an eviction reply that arrives after its attempt timed out', async () => {
     let again = () => {};
@@ -131,15 +134,18 @@ describe('an unverified responder on the daemon’s rail', () => {
       'not signed by the key of the lease row',
     ],
     ['beside a lease row that cannot be read', { incarnation: 7 }, 'the lease row cannot be read'],
-  ])('the manager exits with the reason, and changes no gate, on a responder %s', async (_, row, reason) => {
-    const daemon = await fakeHolder(mesh, provesAll, row);
-    const { end, code, message, log } = await start();
-    expect([end, code]).toEqual(['rail', 1]);
-    expect(message).toContain(reason);
-    expect(log).toContain(reason);
-    expect(await stand.row(gate)).toBeUndefined();
-    expect(daemon.asked.every(({ op }) => op === 'reloadStoreIdentity')).toBe(true);
-  });
+  ])(
+    'a starting manager exits 1 with the reason, and does not register, when answered by a daemon %s',
+    async (_, row, reason) => {
+      const daemon = await fakeHolder(mesh, provesAll, row);
+      const { end, code, message, log } = await start();
+      expect([end, code]).toEqual(['rail', 1]);
+      expect(message).toContain(reason);
+      expect(log).toContain(reason);
+      expect(await stand.row(gate)).toBeUndefined();
+      expect(daemon.asked.every(({ op }) => op === 'reloadStoreIdentity')).toBe(true);
+    },
+  );
 });
 
 describe('an unusable row in a gate repair', () => {
@@ -153,20 +159,23 @@ describe('an unusable row in a gate repair', () => {
       { v: 2, opId: 'op1', freezeToken: '1', through: '', count: 0, digest: '', beyond: [] },
       'the repair cursor belongs to another freeze (operation op1)',
     ],
-  ])('an unusable row %s makes the manager refuse the gate repair unchanged', async (_, key, row, reason) => {
-    await fakeHolder(mesh, provesAll);
-    await stand.put(gate, frozenBy('local.dead'));
-    await stand.put(key(), row);
-    const before = [await stand.row(gate), await stand.row(key())];
-    const { end, code, message, log } = await start();
-    expect([end, code]).toEqual(['repair-refused', 2]);
-    expect(message).toContain(reason);
-    expect(log).toContain(reason);
-    expect([await stand.row(gate), await stand.row(key())]).toEqual(before);
-  });
+  ])(
+    'a manager exits 2 instead of unblocking the issuing of credentials when it finds an unusable row %s',
+    async (_, key, row, reason) => {
+      await fakeHolder(mesh, provesAll);
+      await stand.put(gate, frozenBy('local.dead'));
+      await stand.put(key(), row);
+      const before = [await stand.row(gate), await stand.row(key())];
+      const { end, code, message, log } = await start();
+      expect([end, code]).toEqual(['repair-refused', 2]);
+      expect(message).toContain(reason);
+      expect(log).toContain(reason);
+      expect([await stand.row(gate), await stand.row(key())]).toEqual(before);
+    },
+  );
 });
 
-it('the manager refuses to repair a gate when the liveness of its holder is unknown', async () => {
+it('a manager does not unblock the issuing of credentials while the manager that blocked it may be alive', async () => {
   await fakeHolder(mesh, (asked) =>
     asked.op === 'principalLiveness'
       ? { ok: true, data: { liveness: 'unknown', note: 'a page is owed' } }

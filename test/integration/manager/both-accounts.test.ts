@@ -29,7 +29,7 @@ it.each(['session', 'serve'] as const)(
 );
 
 it.each(['agents', 'plane'] as const)(
-  'principalLiveness answers unknown while the scan of the %s account fails',
+  'the daemon answers "unknown" to whether a client is connected while the scan of the %s account fails',
   async (which) => {
     const server = await systemUser(suite.mesh);
     server.subscribe(`$SYS.REQ.ACCOUNT.${accountsOf(suite.mesh.keys)[which]}.CONNZ`, {
@@ -41,7 +41,7 @@ it.each(['agents', 'plane'] as const)(
 );
 
 it.each(['agents', 'plane'] as const)(
-  'principalLiveness is refused when the observer credential covers only the %s account',
+  'the daemon refuses to say whether a client is connected when it can list only the %s account’s connections',
   async (which) => {
     const { root, space, keys, credsFor } = suite.mesh;
     keepCreds(credsPath(root, space, 'observer'), await credsFor('observer', { account: accountsOf(keys)[which] }));

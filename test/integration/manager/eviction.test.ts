@@ -44,7 +44,7 @@ const verifiedNow = async () => {
 };
 
 describe('eviction', () => {
-  it('the manager evicts 1,000 holders in four requests, and records progress before each next one', async () => {
+  it('the manager evicts 1,000 clients in four requests, and records its progress between them', async () => {
     const recorded: number[] = [];
     const daemon = await fakeDaemon(mesh, async (asked) => {
       recorded.push(await verifiedNow());
@@ -56,7 +56,7 @@ describe('eviction', () => {
     expect(recorded).toEqual([0, 256, 512, 768]);
   });
 
-  it('an interrupted eviction resumes from its recorded progress and asks about no holder twice', async () => {
+  it('an interrupted eviction of revoked clients resumes from its recorded progress and asks about no client twice', async () => {
     const asked: string[] = [];
     let stop = new AbortController();
     await fakeDaemon(mesh, async (question, nth) => {
@@ -79,7 +79,7 @@ describe('eviction', () => {
     expect(asked).toEqual(holders);
   });
 
-  it('an eviction of 100,000 holders records its progress in a small row and resumes from it', async () => {
+  it('an eviction of 100,000 clients records its progress in a small row and resumes from it', async () => {
     // Larger requests than a daemon takes, so that it is about the row and not about their number.
     const large = await standOf(mesh, { principal: 'local.other', numbers: { evictionBatch: 4_000 } });
     const holders = namesOf(100_000);
@@ -131,12 +131,15 @@ describe('eviction', () => {
       () => ({ ok: false, error: { code: 'rail.unknown-op', message: 'evictPrincipals is not known' } }),
       'evictPrincipals is not known',
     ],
-  ])('an eviction reply that is %s verifies no holder, and the reason is reported', async (_, reply, reason) => {
-    await fakeDaemon(mesh, reply);
-    const outcome = await evictHolders(stand.ports, { ...FREEZE, holders: namesOf(3) });
-    expect(outcome).toMatchObject({ end: 'unverified', verified: 0, reason: expect.stringContaining(reason) });
-    expect(await verifiedNow()).toBe(0);
-  });
+  ])(
+    'the manager counts no client as evicted, and reports why, when the daemon’s reply is %s',
+    async (_, reply, reason) => {
+      await fakeDaemon(mesh, reply);
+      const outcome = await evictHolders(stand.ports, { ...FREEZE, holders: namesOf(3) });
+      expect(outcome).toMatchObject({ end: 'unverified', verified: 0, reason: expect.stringContaining(reason) });
+      expect(await verifiedNow()).toBe(0);
+    },
+  );
 
   it.each([
     [
@@ -155,18 +158,21 @@ describe('eviction', () => {
       { v: 2, opId: 'op1', freezeToken: '7', through: 'local.b', count: 1, digest: '', beyond: ['local.a'] },
       'cannot be read',
     ],
-  ])('an eviction cursor %s is left unchanged, and nobody is evicted', async (_, cursor, reason) => {
-    await stand.put(CURSOR, cursor);
-    const daemon = await fakeDaemon(mesh, provesAll);
-    const outcome = await evictHolders(stand.ports, { ...FREEZE, holders: namesOf(3) });
-    expect(outcome).toMatchObject({ end: 'unverified', reason: expect.stringContaining(reason) });
-    expect(await stand.row(CURSOR)).toEqual(cursor);
-    expect(daemon.asked).toEqual([]);
-  });
+  ])(
+    'the manager evicts nobody when it finds an eviction progress record %s, and leaves the record unchanged',
+    async (_, cursor, reason) => {
+      await stand.put(CURSOR, cursor);
+      const daemon = await fakeDaemon(mesh, provesAll);
+      const outcome = await evictHolders(stand.ports, { ...FREEZE, holders: namesOf(3) });
+      expect(outcome).toMatchObject({ end: 'unverified', reason: expect.stringContaining(reason) });
+      expect(await stand.row(CURSOR)).toEqual(cursor);
+      expect(daemon.asked).toEqual([]);
+    },
+  );
 });
 
 describe('registration', () => {
-  it('a registration freezes the gate, evicts, and reopens it with the next epoch and generation', async () => {
+  it('a registering manager blocks new credentials, evicts its predecessor’s clients, and then unblocks them', async () => {
     await giveHolders(stand, INSTANCE, namesOf(300));
     const daemon = await fakeDaemon(mesh, async (asked) => {
       expect(await stand.row(GATE)).toMatchObject({
@@ -190,7 +196,7 @@ describe('registration', () => {
     expect(daemon.asked).toHaveLength(4);
   });
 
-  it('a registration leaves the gate frozen, with the reason, when the daemon lacks evictPrincipals', async () => {
+  it('a registering manager keeps new credentials blocked, and says why, when the daemon cannot evict clients', async () => {
     await giveHolders(stand, INSTANCE, ['local.h0']);
     await fakeDaemon(mesh, ({ op }) => ({
       ok: false,
@@ -205,7 +211,7 @@ describe('registration', () => {
     });
   });
 
-  it('a registration leaves the gate frozen and names the row when a ledger row cannot be read', async () => {
+  it('a registering manager keeps new credentials blocked, and names the row, when a credential record is unreadable', async () => {
     await stand.put(endpointLedgerKey('manager', 'i1', 'Ux'), { state: 'lost' });
     await fakeDaemon(mesh, provesAll);
     expect(await register(stand.ports, { ...INSTANCE, incarnation: 'one' })).toMatchObject({
@@ -216,7 +222,7 @@ describe('registration', () => {
   });
 
   it.each(['lost', 'unanswered'] as const)(
-    'a registration whose commit is %s still registers once and opens the gate',
+    'a manager whose final registration write is %s still registers once and can issue credentials',
     async (trouble) => {
       await fakeDaemon(mesh, provesAll);
       let left = 1;
@@ -230,7 +236,7 @@ describe('registration', () => {
     },
   );
 
-  it('of two concurrent registrations at least one succeeds, and the gate ends open', async () => {
+  it('of two concurrent manager registrations at least one succeeds, and credentials can be issued afterwards', async () => {
     await giveHolders(stand, INSTANCE, ['local.h0']);
     const other = await standOf(mesh, { principal: 'local.rival' });
     const daemon = await fakeDaemon(mesh, provesAll);
@@ -248,7 +254,7 @@ describe('registration', () => {
 });
 
 describe('a real daemon', () => {
-  it('a registration revokes and evicts old holders, and leaves the gate frozen while one stays connected', async () => {
+  it('a registering manager revokes its predecessor’s credentials, and issues none while one is still connected', async () => {
     const running = await startInProcess(mesh);
     const stale = await mesh.credsFor('manager', { principal: 'local.stale' });
     const connection = await mesh.connect(stale);
@@ -278,7 +284,7 @@ describe('a real daemon', () => {
     await running.stop();
   });
 
-  it('registration and gate repair leave the gate frozen when a server omits a page of its connections', async () => {
+  it('the manager keeps new credentials blocked when a server omits a page of its connections during a check', async () => {
     const running = await startInProcess(mesh);
     await giveHolders(stand, INSTANCE, ['local.h0']);
     const { publicKey, jwt } = await mesh.credsFor('session');
@@ -303,7 +309,7 @@ describe('a real daemon', () => {
     await running.stop();
   });
 
-  it('gate repair opens the gate of a manager that is gone, and refuses while that manager is connected', async () => {
+  it('a block on new credentials is lifted if the manager that set it is gone, and not while it is connected', async () => {
     const running = await startInProcess(mesh);
     const frozen = { state: 'frozen', generation: 3, processEpoch: 5, op: { opId: 'op9', kind: 'registration' } };
     const instance = { ...INSTANCE, waitMs: 30_000 };
@@ -330,7 +336,7 @@ describe('gate repair', () => {
     ...more,
   });
 
-  it('gate repair completes a registration whose commit was already stored', async () => {
+  it('lifting a dead manager’s block on new credentials completes its registration if that was already stored', async () => {
     await stand.put(GATE, frozen());
     await stand.put(registrationKey('manager', 'i1'), {
       opId: 'op9',
@@ -350,7 +356,7 @@ describe('gate repair', () => {
     ['holder-unknown', frozen({ principal: undefined })],
     ['store', { state: 'ajar' }],
   ])(
-    'gate repair refuses a gate that it cannot repair with the reason "%s", and changes nothing',
+    'lifting a block on new credentials is refused with the reason "%s" when it does not apply, and changes nothing',
     async (end, gate) => {
       if (gate !== undefined) await stand.put(GATE, gate);
       const before = await stand.row(GATE);
@@ -360,7 +366,7 @@ describe('gate repair', () => {
     },
   );
 
-  it('gate repair is refused, and names the missing delivery lease, when no daemon answers', async () => {
+  it('lifting a block on new credentials is refused, naming the daemon’s missing lease, when no daemon answers', async () => {
     await stand.put(GATE, frozen());
     expect(await repairGate(stand.ports, { ...INSTANCE, waitMs: 500 })).toMatchObject({
       end: 'liveness-unestablishable',
@@ -368,7 +374,7 @@ describe('gate repair', () => {
     });
   });
 
-  it('gate repair ends as raced when the gate changes during the repair', async () => {
+  it('lifting a block on new credentials ends as "raced" when somebody else changes the block meanwhile', async () => {
     await stand.put(GATE, frozen());
     await fakeDaemon(mesh, async (asked) => {
       if (asked.op === 'principalLiveness')

@@ -40,7 +40,7 @@ function manager(killAtRecord?: number) {
   return { child, said: () => said, ended: once(child, 'exit') as Promise<[number | null, NodeJS.Signals | null]> };
 }
 
-it('after two managers are killed during eviction, the third resumes, evicts each holder once, and serves', async () => {
+it('after two managers are killed while evicting old clients, the third evicts each client once and serves', async () => {
   const stand = await standOf(suite.mesh);
   const { instance } = await managerIdentity(suite.mesh);
   const family = { endpoint: 'manager', instance };
@@ -81,7 +81,7 @@ it('after two managers are killed during eviction, the third resumes, evicts eac
   await stand.ports.close();
 }, 240_000);
 
-it('a registration that runs out of time resumes on the second try, and a later one verifies all holders again', async () => {
+it('a timed-out manager registration resumes its evictions on the next try, and a later registration starts afresh', async () => {
   await suite.running.stop();
   const family = { endpoint: 'manager', instance: 'i1' };
   const holders = namesOf(700);

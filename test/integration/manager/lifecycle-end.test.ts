@@ -105,7 +105,7 @@ it('adding an agent with a name reserved for the daemon, the manager or a sessio
   expect(await suite.mesh.addAgent({ name: 'delivery', owner: 'ann' })).toMatchObject({ principal: 'ann.delivery' });
 });
 
-it('a retirement whose eviction is unverified stays retiring, and a retry resumes the same operation', async () => {
+it('an agent stays in the state retiring until its disconnection is verified, and a retry resumes the retirement', async () => {
   await suite.running.stop();
   const stand = await standOf(suite.mesh);
   const { member } = await suite.mesh.addAgent({ name: 'bob' });
@@ -123,7 +123,7 @@ it('a retirement whose eviction is unverified stays retiring, and a retry resume
   await stand.ports.close();
 });
 
-it('ten attached sessions add one holder each, a second attach is refused, and ending them removes all', async () => {
+it('each of ten manager sessions gets one recorded credential, cannot be opened twice, and leaves no record at its end', async () => {
   const stand = await standOf(suite.mesh, patient);
   const family = { endpoint: 'manager', instance: 'i1' };
   await stand.put('epgate.manager.i1', { state: 'open', generation: 1, processEpoch: 1 });
@@ -192,40 +192,43 @@ class UnheardRows extends ManagerRows {
 it.each([
   ['stored without an answer', 'write', false],
   ['not removed after the gate changed', 'remove', true],
-] as const)('an attach revokes its credential and can be repeated when its row is %s', async (_, verb, moves) => {
-  const stand = await standOf(suite.mesh, patient);
-  const family = { endpoint: 'manager', instance: 'i1' };
-  const open = { state: 'open', generation: 1, processEpoch: 1 };
-  await stand.put('epgate.manager.i1', open);
-  const meanwhile = async () => {
-    if (moves) await stand.put('epgate.manager.i1', { ...open, generation: 2 });
-  };
-  const rows = new UnheardRows({ stand, verb, meanwhile });
-  const revoked: string[] = [];
-  const ports: Parameters<typeof attach>[0] = {
-    ...stand.ports,
-    rows,
-    family,
-    lifecycleUid: 'a'.repeat(26),
-    issue: ({ principal }) => suite.mesh.credsFor('session', { principal }),
-    revoke: (of) => {
-      revoked.push(...of.users);
-      return stand.ports.revoke(of);
-    },
-  };
-  expect(await attach(ports, { session: 's1' })).toMatchObject({
-    refused: { end: 'failed', reason: 'the store did not answer' },
-  });
-  expect(revoked).toHaveLength(1);
-  expect(await familyRows(ports, family)).toMatchObject({ type: 'rows', rows: new Map() });
-  const second = await attach(ports, { session: 's1' });
-  if ('refused' in second) throw new Error(JSON.stringify(second));
-  expect(second.credential.publicKey).not.toBe(revoked[0]);
-  expect(await second.end()).toMatchObject({ end: 'ended', reason: '' });
-  await stand.ports.close();
-});
+] as const)(
+  'a failed opening of a manager session revokes its credential and can be repeated (session record %s)',
+  async (_, verb, moves) => {
+    const stand = await standOf(suite.mesh, patient);
+    const family = { endpoint: 'manager', instance: 'i1' };
+    const open = { state: 'open', generation: 1, processEpoch: 1 };
+    await stand.put('epgate.manager.i1', open);
+    const meanwhile = async () => {
+      if (moves) await stand.put('epgate.manager.i1', { ...open, generation: 2 });
+    };
+    const rows = new UnheardRows({ stand, verb, meanwhile });
+    const revoked: string[] = [];
+    const ports: Parameters<typeof attach>[0] = {
+      ...stand.ports,
+      rows,
+      family,
+      lifecycleUid: 'a'.repeat(26),
+      issue: ({ principal }) => suite.mesh.credsFor('session', { principal }),
+      revoke: (of) => {
+        revoked.push(...of.users);
+        return stand.ports.revoke(of);
+      },
+    };
+    expect(await attach(ports, { session: 's1' })).toMatchObject({
+      refused: { end: 'failed', reason: 'the store did not answer' },
+    });
+    expect(revoked).toHaveLength(1);
+    expect(await familyRows(ports, family)).toMatchObject({ type: 'rows', rows: new Map() });
+    const second = await attach(ports, { session: 's1' });
+    if ('refused' in second) throw new Error(JSON.stringify(second));
+    expect(second.credential.publicKey).not.toBe(revoked[0]);
+    expect(await second.end()).toMatchObject({ end: 'ended', reason: '' });
+    await stand.ports.close();
+  },
+);
 
-it('the store proof matches the daemon’s store, reports a different one, and distrusts a responder without a lease', async () => {
+it('the manager tells whether the daemon reads the same credential store, and distrusts a daemon without the lease', async () => {
   const stand = await standOf(suite.mesh, patient);
   const store = fsStore({ root: suite.mesh.root, space: suite.mesh.space });
   expect(await proveStore(stand.ports, { store })).toMatchObject({ end: 'matched' });

@@ -45,7 +45,7 @@ describe('adding an agent', () => {
     expect(connection.request).toHaveBeenCalledTimes(6);
   });
 
-  it('adding an agent writes its uid, head, gate, ledger and ACL rows, and creates its consumer', async () => {
+  it('adding an agent stores its identity, credential record and permissions, and creates its consumer', async () => {
     const { member, principal, credential } = await mesh.addAgent({
       name: 'Alice',
       read: ['team.>', 'team.>'],
@@ -134,7 +134,7 @@ describe('adding an agent', () => {
 });
 
 describe('a channel of the greatest length', () => {
-  it('a channel with a name of the maximum length can be posted to and can have a member row', async () => {
+  it('a channel with a name of the maximum length can be posted to and can have a member', async () => {
     const frank = await mesh.addAgent({ name: 'frank', read: ['>'], post: ['>'] });
     const channel = `${'segment.'.repeat(511)}12345678`;
     expect(channel).toHaveLength(4096);

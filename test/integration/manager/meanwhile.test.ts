@@ -62,7 +62,7 @@ function door(): { opened: Promise<void>; open(): void } {
 it.each([
   ['has revoked the key but not yet recorded that', 'revoked'],
   ['has recorded the revocation and is evicting', 'marked'],
-] as const)('a grant during a retirement that %s issues no credential', async (_, at) => {
+] as const)('changing an agent’s permissions issues no credential during a retirement that %s', async (_, at) => {
   await suite.running.stop();
   const [reached, released] = [door(), door()];
   const daemon = await fakeDaemon(suite.mesh, async (asked: Asked) => {
@@ -163,7 +163,7 @@ it('an agent that is retired while it is being added gets no credential and leav
   await stand.ports.close();
 });
 
-it('adding an agent fails and leaves no active ledger row when it is retired before its ACL row is written', async () => {
+it('adding an agent fails and leaves no active credential when it is retired before its permissions are stored', async () => {
   const stand = await standOf(suite.mesh, patient);
   const aclRow = keySubject(buckets(suite.mesh.space).acl, 'local.bob');
   const { told, uid } = await addRetired(stand, async (subject, goOn) => {

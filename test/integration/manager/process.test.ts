@@ -54,7 +54,7 @@ const holders = async () => {
   return found.type === 'rows' ? [...found.rows.values()].map(({ holderPrincipal }) => holderPrincipal).sort() : found;
 };
 
-it('ten manager restarts add no credential holder, and each raises the epoch by one', async () => {
+it('ten manager restarts leave no extra credential records, and each raises the registration number by one', async () => {
   for (let epoch = 1; epoch <= 10; epoch++) {
     const { manager, journal, ended, state } = await serving();
     expect(journal.told.find(({ name }) => name === 'manager.registered')?.facts, state()).toMatchObject({
@@ -194,7 +194,7 @@ it('a second manager is refused by the lease, and the first keeps serving', asyn
   await first.ended;
 });
 
-it('a starting manager refuses a gate frozen by a live manager, and repairs one frozen by a dead manager', async () => {
+it('a starting manager lifts a block on new credentials that a dead manager left, but not that of a live manager', async () => {
   const stand = await standOf(suite.mesh, { principal: 'local.other_manager' });
   const { instance } = await managerIdentity(suite.mesh);
   const gate = endpointGateKey('manager', instance);
@@ -218,7 +218,7 @@ it('a starting manager refuses a gate frozen by a live manager, and repairs one 
   await stand.ports.close();
 });
 
-it('without evictor.creds, a manager starts only if it has no holder to evict, and otherwise names the file', async () => {
+it('without evictor.creds, a manager starts only if it has no client to evict, and otherwise names the file', async () => {
   const { root, space } = suite.mesh;
   const path = credsPath(root, space, 'evictor');
   rmSync(path);

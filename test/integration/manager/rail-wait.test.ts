@@ -200,7 +200,7 @@ describe('the 60 s wait for a daemon, on a real broker with a fake clock', () =>
   }
 
   it.each([500, 30_000, 59_000, 59_900])(
-    'the rail wait finds a daemon that starts at %i ms, and asks it once',
+    'the wait for the daemon’s rail finds a daemon that starts at %i ms, and asks it once',
     async (at) => {
       let asked: Asked[] = [];
       const come = async () => {

@@ -57,7 +57,7 @@ const holders = async () => {
 };
 
 describe('attach', () => {
-  it('attach gives each of ten sessions one holder and a credential, and detach revokes and removes them', async () => {
+  it('the manager’s attach request issues one credential for each of ten sessions, and detach revokes them', async () => {
     const sessions = Array.from({ length: 10 }, (_, n) => `s${n}`);
     const files: string[] = [];
     for (const session of sessions) {
@@ -92,7 +92,7 @@ describe('attach', () => {
     expect(await ask('detach', { session: 's3' })).toMatchObject({ ok: true, data: { end: 'ended' } });
   });
 
-  it('of two concurrent attaches of one session, exactly one succeeds', async () => {
+  it('of two concurrent requests to open the same manager session, exactly one succeeds', async () => {
     const replies = await Promise.all([ask('attach', { session: 'twin' }), ask('attach', { session: 'twin' })]);
     expect(replies.filter(({ ok }) => ok)).toHaveLength(1);
     expect(await holders()).toEqual([...KEPT, 'local.session_twin']);
@@ -102,7 +102,7 @@ describe('attach', () => {
 });
 
 describe('the registration gate', () => {
-  it('reconcileGate on a serving manager changes neither an open nor a frozen gate, and gives the reason', async () => {
+  it('a serving manager that is asked to unblock the issuing of credentials changes nothing, and says why', async () => {
     const key = endpointGateKey(family.endpoint, family.instance);
     expect(await ask('reconcileGate')).toMatchObject({ ok: true, data: { end: 'not-frozen' } });
     const frozen = { state: 'frozen', generation: 7, processEpoch: 1, op: { opId: 'op0', kind: 'registration' } };

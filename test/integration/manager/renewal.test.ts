@@ -121,7 +121,7 @@ it('the manager renews the delivery credential in an injected store, the daemon 
   await stop();
 });
 
-it('of two managers with one secret store exactly one renews credentials, and the other names it', async () => {
+it('of two managers with one secret store exactly one renews credentials, and the other reports which one does', async () => {
   const store = await vault();
   daemon = await startInProcess(mesh, {}, { store });
   await makeDue(store);
@@ -151,7 +151,7 @@ it('of two managers with one secret store exactly one renews credentials, and th
   for (const each of [one, two]) await each.end();
 });
 
-it('a manager whose secret store is not the daemon’s names both roots, serves, and signs nothing', async () => {
+it('a manager whose secret store is not the daemon’s logs both locations, serves, and renews no credential', async () => {
   daemon = await startInProcess(mesh);
   const elsewhere = mkdtempSync(join(tmpdir(), 'plane3-elsewhere-'));
   const store = fsStore({ root: elsewhere, space: mesh.space });
@@ -167,7 +167,7 @@ it('a manager whose secret store is not the daemon’s names both roots, serves,
   rmSync(elsewhere, { recursive: true });
 });
 
-it('the store proof reports a mismatch when the daemon’s credential comes from a file outside its store', async () => {
+it('the manager reports a mismatch when the daemon’s credential comes from a file outside the secret store', async () => {
   const creds = join(mesh.root, 'apart.creds');
   keepCreds(creds, await mesh.credsFor('delivery'));
   daemon = await startInProcess(mesh, {}, { creds });
@@ -194,7 +194,7 @@ it('a renewed credential that the broker rejects is logged as refused, and the d
   await end();
 });
 
-it('a valid credential that replaces a refused renewal in the store is offered next, and adopted', async () => {
+it('after a refused credential renewal, the daemon adopts a valid credential that is put into the secret store', async () => {
   const store = await vault();
   daemon = await startInProcess(mesh, {}, { store });
   await makeDue(store);
@@ -212,7 +212,7 @@ it('a valid credential that replaces a refused renewal in the store is offered n
   await end();
 });
 
-it('a renewal that the store does not keep is logged as failed, and the daemon is not asked to reload', async () => {
+it('a renewed credential that the secret store does not keep is logged as failed, and the daemon is not told to reload', async () => {
   const store = await vault();
   daemon = await startInProcess(mesh, {}, { store });
   await makeDue(store);

@@ -14,7 +14,7 @@ import { until } from '../../support/until.ts';
 const suite = deliverySuite();
 const patterns = { read: ['team.>'], post: ['team.>'] };
 
-it('concurrent retirements and sessions each revoke their own credential, leave nothing in the manager, and replay', async () => {
+it('concurrent retirements and sessions each revoke their own credential and leave no state in the manager', async () => {
   const { root, space } = suite.mesh;
   const [tap, file] = [new Tap(), join(root, 'manager.jsonl')];
   const recording = record({ file, process: 'manager', space, journal: new TestJournal(), tap });
@@ -49,7 +49,7 @@ it('concurrent retirements and sessions each revoke their own credential, leave 
   for (const { publicKey } of credentials) expect(text).not.toContain(publicKey);
 });
 
-it('a manager that stops also stops its retirement, and the next manager completes it, even if asked twice', async () => {
+it('stopping a manager interrupts an agent’s retirement, and the next manager completes it, even if asked twice', async () => {
   const first = await servingManager(suite.mesh);
   await first.ask('provision', { name: 'bob', ...patterns });
   await suite.running.stop();

@@ -106,14 +106,14 @@ describe('an atomic batch', () => {
     expect(outcome).toEqual({ kind: 'refused', code: 10166, message: 'per-message TTL is disabled' });
   });
 
-  it('an atomic batch is unanswered, not refused, while the broker is frozen', async () => {
+  it('an atomic batch is reported as unanswered, not as refused, while the broker is frozen', async () => {
     await freezeBroker(mesh);
     const outcome = await batch([message(), message()], 100);
     mesh.thaw();
     expect(outcome).toEqual({ kind: 'unanswered', why: 'timeout' });
   });
 
-  it('an atomic batch is unanswered when its connection is closed while it waits', async () => {
+  it('an atomic batch is reported as unanswered when its connection is closed while it waits', async () => {
     const leaving = await mesh.connect('delivery');
     await freezeBroker(mesh);
     const waiting = publishBatch({ connection: leaving, messages: [message(), message()], timeoutMs: 60_000 });
@@ -122,7 +122,7 @@ describe('an atomic batch', () => {
     expect(await waiting).toEqual({ kind: 'unanswered', why: 'disconnected' });
   });
 
-  it('an atomic batch is unanswered on a closed connection', async () => {
+  it('an atomic batch is reported as unanswered on a closed connection', async () => {
     const closed = await mesh.connect('delivery');
     await closed.close();
     const outcome = await publishBatch({ connection: closed, messages: [message(), message()], timeoutMs: 100 });

@@ -62,7 +62,7 @@ it('an agent and a daemon come back after three authentication timeouts in a row
   expect((await readAll(bob, { limit: 1, idleMs: 30_000 })).map(textOf)).toEqual(['back']);
 });
 
-it('a connection of a test outlasts two authentication timeouts', async () => {
+it('a connection of the test mesh reconnects after two authentication timeouts', async () => {
   const mesh = await startMeshWith({ authorization: { timeout: 0.5 } });
   const connection = await mesh.connect('manager');
   let timeouts = 0;
@@ -97,7 +97,7 @@ it('a connection survives single authorization failures, and closes with the rea
   expect([rounds, String(await connection.closed())]).toEqual([[], expect.stringContaining('Authorization Violation')]);
 });
 
-it('with v2 ack subjects, posts are confirmed by a stock client, and by ours with a credential for v1 only', async () => {
+it('with the broker’s v2 ack subjects, posts can be confirmed by a plain NATS client and with an older credential', async () => {
   const mesh = await startMeshWith(V2);
   const running = await startInProcess(mesh);
   onTestFinished(async () => void (await running.stop()));
@@ -130,7 +130,7 @@ it('with v2 ack subjects, posts are confirmed by a stock client, and by ours wit
   }, running.state);
 });
 
-it('a watch goes on after its answer to flow control was lost, also with v2 subjects', async () => {
+it('a bucket watch continues after its flow control answer was lost, also with the broker’s v2 subjects', async () => {
   const broker = await brokerOf(await startMeshWith(V2));
   const { connection } = broker;
   const bucket = buckets('main').lanes;

@@ -54,7 +54,7 @@ async function flipBit(stream: string, text: string): Promise<void> {
 }
 
 it.each(['first', 'last'])(
-  'when the %s membership row is damaged, others get their posts, and its member after the repair',
+  'a damaged %s membership row delays only its own member’s posts, until the row is repaired',
   async (which) => {
     running = await startInProcess(mesh);
     const [sender, hurt, healthy] = [
@@ -97,22 +97,25 @@ it.each([
   { text: 'one', by: 'its lane', env: {} },
   { text: 'two', by: 'its lane', env: {} },
   { text: 'one', by: 'an inventory', env: { COTAL_DELIVERY_INVENTORY_FROM: '1' } },
-])('the damaged copy "$text" is not taken for confirmed by $by, but handed off again', async ({ text, env }) => {
-  running = await startInProcess(mesh);
-  const [alice, bob] = [await Agent.add(mesh, 'alice'), await Agent.add(mesh, 'bob')];
-  await bob.join('news');
-  for (const text of ['one', 'two']) await alice.post('news', { text });
-  await until(async () => (await countIn(broker.connection, dlv, copiesOf(space, bob.member))) === 2, running.state);
-  await until(() => hasMark(mesh, broker.connection, bob.member), running.state);
-  await flipBit(dlv, `"text":"${text}`);
+])(
+  'a copy that is damaged on disk ("$text") is delivered again, not taken for confirmed by $by',
+  async ({ text, env }) => {
+    running = await startInProcess(mesh);
+    const [alice, bob] = [await Agent.add(mesh, 'alice'), await Agent.add(mesh, 'bob')];
+    await bob.join('news');
+    for (const text of ['one', 'two']) await alice.post('news', { text });
+    await until(async () => (await countIn(broker.connection, dlv, copiesOf(space, bob.member))) === 2, running.state);
+    await until(() => hasMark(mesh, broker.connection, bob.member), running.state);
+    await flipBit(dlv, `"text":"${text}`);
 
-  running = await startInProcess(mesh, env);
-  await alice.post('news', { text: 'three' });
-  expect(texts(await bob.read(3, 30_000)).sort()).toEqual(['one', 'three', 'two']);
-  expect(running.journal.names()).toContain('copies.damaged');
-});
+    running = await startInProcess(mesh, env);
+    await alice.post('news', { text: 'three' });
+    expect(texts(await bob.read(3, 30_000)).sort()).toEqual(['one', 'three', 'two']);
+    expect(running.journal.names()).toContain('copies.damaged');
+  },
+);
 
-it('a damaged entry is not mistaken for the end of a list, a settled entry or a removed one', async () => {
+it('an entry that is damaged on disk is not mistaken for a removed entry or for the end of the list', async () => {
   const { member } = await mesh.addAgent({ name: 'hurt' });
   const filter = `cotal.main.dinbox.${memberKey(member)}.hosted.node.dm`;
   for (const text of ['removed', 'whole', 'damage here'])

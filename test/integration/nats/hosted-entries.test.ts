@@ -5,7 +5,7 @@ import { startMesh } from '../../support/mesh.ts';
 import { memberNamed } from '../../support/period.ts';
 import { until } from '../../support/until.ts';
 
-it('storing the last hosted entry again returns its sequence, also after the broker’s duplicate window', async () => {
+it('storing the last hosted post again creates no second entry, also after the broker’s deduplication has expired', async () => {
   const mesh = await startMesh({ open: true });
   onTestFinished(mesh.dispose);
   const connection = await mesh.connect('delivery');

@@ -45,7 +45,7 @@ async function kept() {
   return { delivery, gate, read, fetched };
 }
 
-it('unchanged grants of many members are read with one answer of the broker', async () => {
+it('checking that the cached permissions of many members are unchanged takes one answer of the broker', async () => {
   const { delivery, read, fetched } = await kept();
   const before = delivery.stats().inMsgs;
   expect(await read()).toEqual(fetched[0]);
@@ -63,7 +63,7 @@ it.each([
     },
     { kind: 'unknown', why: 'absent' },
   ],
-])('a kept grant is not used after it was %s', async (_, change, acl) => {
+])('a member’s cached permission row is not used after it was %s', async (_, change, acl) => {
   const { read } = await kept();
   await change();
   for (const [changed, other] of [await read(), await read()]) {
@@ -71,7 +71,7 @@ it.each([
   }
 });
 
-it('kept grants are not used without an answer of the broker', async () => {
+it('cached permissions are not used when the broker does not confirm that they are current', async () => {
   const { gate, read } = await kept();
   gate.mockReturnValue('in doubt');
   expect(await read()).toEqual(members.map(() => ({ kind: 'silent', why: 'in doubt' })));

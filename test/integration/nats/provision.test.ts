@@ -53,7 +53,7 @@ describe('provisioning a space', () => {
   });
 
   it.each([120e9, 7_200e9])(
-    'provisioning accepts the duplicate windows of 0.1.0, and the update changes only them (%i ns)',
+    'provisioning accepts the deduplication periods of release 0.1.0, and updates only those (%i ns)',
     async (window) => {
       const { mesh, connection } = await begin();
       const { streams } = await jetstreamManager(connection, { checkAPI: false });
@@ -101,7 +101,7 @@ describe('provisioning a space', () => {
     ]);
   });
 
-  it('provisioning reports a fan-out consumer with a different ack wait', async () => {
+  it('provisioning reports that the writer’s consumer has a different ack wait', async () => {
     const { connection } = await begin();
     const manager = await jetstreamManager(connection, { checkAPI: false });
     for (const layout of streamLayouts({ space: 'main' })) await manager.streams.add(layout);
@@ -140,7 +140,7 @@ describe('the store of a space', () => {
     expect(info.state.consumer_count).toBe(1001);
   });
 
-  it('a lease row that is not renewed expires, watchers see that, and one of three claims wins', async () => {
+  it('a lease that is not renewed expires visibly to watchers, and exactly one of three claimants then gets it', async () => {
     // Its delete marker lives as long: the claims must come while it is there.
     mesh = await startMesh({ leaseTtlMs: 4_000 });
     const connection = await mesh.connect('delivery');

@@ -79,7 +79,7 @@ const entry = (seq: number): Outgoing => ({
 });
 
 describe('a replica that is cut off from the others', () => {
-  it('a stale grant is never read from a replica that is cut off or catching up', async () => {
+  it('outdated permissions are never read from a replica that is cut off or catching up', async () => {
     const { follower, store, broker } = await leaderAndFollower(acl, SILENT_SOON);
     const rows = natsRows({ broker, space: SPACE });
     const before = await store(aclRow([CHANNEL], 1));

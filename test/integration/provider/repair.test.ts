@@ -64,7 +64,7 @@ const applied = async (): Promise<string> => {
 };
 
 describe('the repair of agents bound to the provider "default"', () => {
-  it('the repair’s dry run lists exactly the affected agents with their backlog, and writes nothing', async () => {
+  it('the provider repair’s dry run lists exactly the affected agents with their backlog, and writes nothing', async () => {
     const before = dumpOf(file);
     const { end, rows, report } = await run('dry-run');
     expect({ end, rows }).toEqual({ end: 'surveyed', rows: 3 });
@@ -83,7 +83,7 @@ describe('the repair of agents bound to the provider "default"', () => {
     expect(dumpOf(file)).toBe(before);
   });
 
-  it('the repair changes only the provider, and only of the agents that the dry run listed', async () => {
+  it('the provider repair changes only the provider field, and only of the agents that its dry run listed', async () => {
     const before = dumpOf(file, REPAIRS);
     const survey = (await run('dry-run')).report.rows?.map((row) => row.agent_id);
     const snapshot = await taken();
@@ -95,7 +95,7 @@ describe('the repair of agents bound to the provider "default"', () => {
     expect(dumpOf(file, REPAIRS)).toBe(before);
   });
 
-  it('applying the repair a second and third time changes nothing', async () => {
+  it('applying the provider repair a second and third time changes nothing', async () => {
     const snapshot = await applied();
     const after = dumpOf(file, ['repair_audit']);
     for (const _ of [2, 3]) {
@@ -107,7 +107,7 @@ describe('the repair of agents bound to the provider "default"', () => {
     expect(dumpOf(file, ['repair_audit'])).toBe(after);
   });
 
-  it('the repair keeps the first snapshot, however often one is taken', async () => {
+  it('the provider repair keeps its first snapshot, however often one is taken', async () => {
     const first = await taken();
     changed(file, "UPDATE agents SET delivery_ack_seq = 4 WHERE id = 'agent_a'");
     const after = dumpOf(file);
@@ -121,7 +121,7 @@ describe('the repair of agents bound to the provider "default"', () => {
     ['released', 'released_at = 9', 'released_since'],
     ['moved to another node', "location_node_id = 'node_legacy'", 'moved_since'],
     ['given to another provider', "provider_name = 'other'", 'provider_changed_since'],
-  ])('the repair skips and reports an agent that was %s after the snapshot', async (_, change, why) => {
+  ])('the provider repair skips and reports an agent that was %s after the snapshot', async (_, change, why) => {
     const snapshot = await taken();
     changed(file, `UPDATE agents SET ${change} WHERE id = 'agent_b'`);
     const { report } = await run('apply', { snapshot });
@@ -131,7 +131,7 @@ describe('the repair of agents bound to the provider "default"', () => {
     expect(rolled.report.changed).toEqual(['agent_a', 'agent_c']);
   });
 
-  it('the repair changes no agent when a real default provider came online after the snapshot', async () => {
+  it('the provider repair changes no agent when a real provider named "default" came online after the snapshot', async () => {
     const snapshot = await taken();
     changed(file, `UPDATE node_providers SET status = 'online' WHERE id = 'node/default'`);
     const { report } = await run('apply', { snapshot });
@@ -143,7 +143,7 @@ describe('the repair of agents bound to the provider "default"', () => {
     ]);
   });
 
-  it('the repair is not reapplied to an agent that was set back to the default provider', async () => {
+  it('the provider repair is not reapplied to an agent that was set back to the default provider', async () => {
     const snapshot = await applied();
     changed(file, "UPDATE agents SET provider_name = 'default' WHERE id = 'agent_a'");
     expect((await run('apply', { snapshot })).report.changed).toEqual([]);
@@ -152,7 +152,7 @@ describe('the repair of agents bound to the provider "default"', () => {
     expect(verified.report.leftAlone).toEqual([{ agent_id: 'agent_a', why: 'provider_changed_since' }]);
   });
 
-  it('the repair’s verify step lists each repaired agent with its backlog, and writes nothing', async () => {
+  it('the provider repair’s verify step lists each repaired agent with its backlog, and writes nothing', async () => {
     const snapshot = await applied();
     const before = dumpOf(file);
     const { end, rows, report } = await run('verify', { snapshot });
@@ -161,7 +161,7 @@ describe('the repair of agents bound to the provider "default"', () => {
     expect(dumpOf(file)).toBe(before);
   });
 
-  it('a rollback restores the rows from before the repair, and a second rollback changes nothing', async () => {
+  it('rolling back the provider repair restores the agents’ database rows, and a second rollback changes nothing', async () => {
     const before = dumpOf(file, REPAIRS);
     const snapshot = await applied();
     expect(dumpOf(file, REPAIRS)).not.toBe(before);
@@ -175,7 +175,7 @@ describe('the repair of agents bound to the provider "default"', () => {
     expect(providersOf(file).agent_a).toBe('broker');
   });
 
-  it('a repair rollback skips an agent whose cursor has moved, unless includeUsed is set', async () => {
+  it('rolling back the provider repair skips an agent that has since acknowledged posts, unless includeUsed is set', async () => {
     const snapshot = await applied();
     changed(file, "UPDATE agents SET delivery_ack_seq = 3 WHERE id = 'agent_c'");
     const first = await run('rollback', { snapshot });
@@ -186,7 +186,7 @@ describe('the repair of agents bound to the provider "default"', () => {
     expect((await run('rollback', { snapshot, includeUsed: true })).report.changed).toEqual(['agent_c']);
   });
 
-  it('a repair rollback skips and lists agents that were seen or sent a message since the repair', async () => {
+  it('rolling back the provider repair skips and lists agents that were seen or sent a message since the repair', async () => {
     changed(file, `UPDATE agents SET last_seen_at = ${NOW - 1}; UPDATE deliveries SET delivered_at = ${NOW - 1}`);
     const snapshot = await applied();
     changed(file, `UPDATE agents SET last_seen_at = ${NOW} WHERE id = 'agent_a'`);
@@ -198,7 +198,7 @@ describe('the repair of agents bound to the provider "default"', () => {
   });
 
   it.each(['', 'yes', 'apply snap_1 2', 'rollback snap_1 3', 'APPLY snap_1 3'])(
-    'the repair changes nothing when the wrong approval "%s" is typed',
+    'the provider repair changes nothing when the wrong approval "%s" is typed',
     async (typed) => {
       const snapshot = await taken();
       const before = dumpOf(file);
@@ -209,7 +209,7 @@ describe('the repair of agents bound to the provider "default"', () => {
   );
 
   it.each(['apply', 'verify', 'rollback'] as const)(
-    'the repair refuses %s without its snapshot, or out of order',
+    'the provider repair refuses the step %s without a snapshot, or out of order',
     async (step) => {
       expect(await run(step, { snapshot: 'snap_none' })).toMatchObject({ end: 'refused', refusal: 'no-snapshot' });
       const snapshot = await taken();
@@ -218,7 +218,7 @@ describe('the repair of agents bound to the provider "default"', () => {
     },
   );
 
-  it('the repair writes an audit row for each snapshot, apply and rollback', async () => {
+  it('the provider repair writes an audit row for each snapshot, apply and rollback', async () => {
     const snapshot = await applied();
     await run('rollback', { snapshot });
     const storage = sqliteStorage(openSqlite(file));
@@ -233,7 +233,7 @@ describe('the repair of agents bound to the provider "default"', () => {
     ]);
   });
 
-  it('a repair step that fails after any statement changes nothing, and a repeat completes it', async () => {
+  it('a provider repair step that fails after any SQL statement changes nothing, and a repeat completes it', async () => {
     /** Fails after so many statements of the next change: the whole of it is undone by the database. */
     const interrupted = (after: number): RepairDatabase & { readonly met: () => boolean } => {
       let isMet = false;
@@ -265,7 +265,7 @@ describe('the repair of agents bound to the provider "default"', () => {
     expect(Object.values(providersOf(file)).filter((name) => name === 'broker').length).toBe(1);
   });
 
-  it('repeating a repair step whose answer was lost changes nothing more', async () => {
+  it('repeating a provider repair step whose answer was lost changes nothing more', async () => {
     const lost: RepairDatabase = {
       read: database.read,
       async change(statements) {
@@ -281,7 +281,7 @@ describe('the repair of agents bound to the provider "default"', () => {
     expect(await run('verify', { snapshot })).toMatchObject({ end: 'verified', rows: 3 });
   });
 
-  it('the repair’s SQL statements take effect once, even when run again after the rows changed', async () => {
+  it('the provider repair’s SQL statements take effect once, even when run again after the agents have changed', async () => {
     const of = { snapshot: await taken(), run: 'run_once', now: NOW, approvedAs: 'apply' };
     await database.change(statements.apply(of));
     const undo = { ...of, run: 'run_back', approvedAs: 'rollback' };
@@ -302,7 +302,7 @@ describe('the repair of agents bound to the provider "default"', () => {
     expect(dumpOf(file)).toBe(after);
   });
 
-  it('the repair’s reports contain no token, message body or name', () => {
+  it('the provider repair’s reports contain no token, message body or name', () => {
     const all = JSON.stringify(outcomes);
     expect(outcomes.length).toBeGreaterThan(20);
     for (const secret of SECRETS) expect(all).not.toContain(secret);

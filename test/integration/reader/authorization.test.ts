@@ -12,7 +12,7 @@ describe('read authorization', () => {
   const suite = deliverySuite({ env: { COTAL_DELIVERY_GIVE_UP_SPACING_MS: '20' } });
   const delivery = () => suite.mesh.connect('delivery');
 
-  it('unread copies are withdrawn when a grant is narrowed, and do not return when it is widened', async () => {
+  it('unread copies are withdrawn when a member loses read permission, and do not return when it regains it', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob', { read: ['team.>', 'ops'] })];
     await bob.join(CHANNEL);
     await bob.join('ops');
@@ -34,7 +34,7 @@ describe('read authorization', () => {
     expect(texts(await bob.take(1, 1_000))).toEqual([]);
   });
 
-  it('an ACL row that is wider than the issued credential gives no access to further channels', async () => {
+  it('stored permissions that are wider than the issued credential give no access to further channels', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob', { read: ['team.>'] })];
     await changeAcl(suite.mesh, bob.member, (row) => ({ ...row, allowSubscribe: ['team.>', 'secret'], revision: 2 }));
     expect(await bob.join('secret')).toMatchObject({ durable: false });
@@ -69,7 +69,7 @@ describe('read authorization', () => {
     expect(suite.running.journal.count('lane.removal-given-up')).toBe(0);
   });
 
-  it('entries of a member without an ACL row are kept after eleven attempts, and surface once the row appears', async () => {
+  it('entries of a member without stored permissions are kept after eleven attempts, and surface once it has them', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     let row: object = {};
@@ -147,7 +147,7 @@ describe('read authorization', () => {
     );
   });
 
-  it('a hundred members without an ACL row do not delay delivery to a healthy one', async () => {
+  it('a hundred members without stored permissions do not delay delivery to a healthy member', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     const lost = await addRows(suite.mesh, { channel: CHANNEL, count: 100, acl: false });

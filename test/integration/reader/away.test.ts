@@ -68,7 +68,7 @@ it('a returning member gets all its large posts in one read, and the store keeps
   await until(async () => (await inInbox()) === 0, inInbox);
 });
 
-it('peek and take reach a returning member’s posts that have no copy yet, also behind postponed posts', async () => {
+it('peek() and take() reach a returning member’s posts that have no copy yet, also behind postponed posts', async () => {
   const { bob, connect, has } = await away(20);
   const back = await connect(bob);
   const seen = [];
@@ -85,7 +85,7 @@ it('peek and take reach a returning member’s posts that have no copy yet, also
   expect((await back.pendingCount()).handedOff).toBeLessThan(16);
 });
 
-it('an open read gets later posts beyond the copy limit while it holds the earlier ones', async () => {
+it('a member that is reading gets more copies than an absent member may have, before it confirms any', async () => {
   const { bob, connect, post, has } = await away(3);
   const read = (await connect(bob)).openRead();
   expect(await read.take({ limit: 4 })).toHaveLength(3);
@@ -95,7 +95,7 @@ it('an open read gets later posts beyond the copy limit while it holds the earli
   await read.end();
 });
 
-it('a join by a client that announces no reads lifts the limit on its copies, also across a daemon restart', async () => {
+it('a join by a client that does not report its reads lifts the copy limit for absent members, also after a restart', async () => {
   const { bob, carol, post, has, restart } = await away(12);
   await bob.join(CHANNEL);
   expect((await bob.asked('pendingCount', {})).handedOff).toBe(12);
@@ -105,13 +105,13 @@ it('a join by a client that announces no reads lifts the limit on its copies, al
   await has(carol, 13, 3);
 });
 
-it('one confirmation by a client that announces no reads lifts the limit on its copies', async () => {
+it('one confirmation by a client that does not report its reads lifts the copy limit for absent members', async () => {
   const { bob, has } = await away(12);
   await bob.read(1);
   await has(bob, 11, 11);
 });
 
-it('a leave frees an absent member’s copy limit for the posts of another channel', async () => {
+it('when an absent member at its copy limit leaves a channel, its posts of another channel are copied', async () => {
   const { bob, connect, has } = await away(4);
   const back = await connect(bob);
   await joinDurably(back, 'team.other');

@@ -35,7 +35,7 @@ async function copiesAt(url: string, timeoutMs: number) {
 it.each([
   ['one copy', 1],
   ['several copies', 5],
-])('a delayed hand-off of %s is not stored after the next daemon has set its barrier', async (_what, count) => {
+])('a former daemon’s delayed write of %s is not stored once the next daemon has taken over', async (_what, count) => {
   const { member } = await mesh.addAgent({ name: `ann${count}`, read: ['>'] });
   const handed = Array.from({ length: count }, (_, n) => ({
     entrySeq: n + 1,

@@ -19,7 +19,7 @@ async function pagesOf(agent: Agent): Promise<string[][]> {
   return pages;
 }
 
-it('peek returns pages that fit a reply, and only posts that the current grant allows', async () => {
+it('peek() returns pages that fit a reply, and only posts that the member may currently read', async () => {
   await fixture.serve();
   const alice = await fixture.connect(await fixture.add('alice'));
   const bob = await fixture.connect(await fixture.add('bob'));
@@ -47,7 +47,7 @@ it('peek returns pages that fit a reply, and only posts that the current grant a
   await expect(bob.peek({ limit: 201 })).rejects.toThrow('limit');
 });
 
-it('peek fills its pages with pending posts, skipping those confirmed behind a postponed one', async () => {
+it('peek() fills its pages with pending posts, skipping confirmed posts that follow a postponed one', async () => {
   await fixture.serve();
   const alice = await fixture.connect(await fixture.add('alice'));
   const bob = await fixture.connect(await fixture.add('bob'));

@@ -11,7 +11,7 @@ const CHANNEL = 'team.general';
 describe('membership intervals', () => {
   const suite = deliverySuite();
 
-  it('a post at the join cursor is not copied, the next one is', async () => {
+  it('a new member gets no copy of the last post before its join, but gets the next post', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     const before = await alice.post(CHANNEL, { text: 'before' });
     const joined = await bob.join(CHANNEL);
@@ -33,7 +33,7 @@ describe('membership intervals', () => {
     });
   });
 
-  it('a repeated join returns the same cursor and generation', async () => {
+  it('a repeated join returns the existing membership with the same join cursor', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     const first = await bob.join(CHANNEL);
     await alice.post(CHANNEL, { text: 'one' });
@@ -83,7 +83,7 @@ describe('membership intervals', () => {
     expect(history.complete).toBe(true);
   });
 
-  it('a leave is repeated without harm, and cannot close a newer generation', async () => {
+  it('a repeated leave is harmless, and cannot end the membership of a later join', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     expect(await bob.leave(CHANNEL)).toEqual({ left: true, dropped: 0 });
@@ -110,7 +110,7 @@ describe('membership intervals', () => {
     expect(texts(await bob.take(1, 1_000))).toEqual([]);
   });
 
-  it('a join outside the read ACL is refused with the reason, a leave after the ACL was narrowed is not', async () => {
+  it('a join of a channel that the agent may not read is refused with the reason, but a leave of it is accepted', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob', { read: ['team.>'] })];
     expect(await bob.join('secret.plans')).toMatchObject({
       durable: false,
@@ -152,7 +152,7 @@ describe('membership intervals', () => {
     expect(row).toMatchObject({ state: 'active', generation: 1, joinCursor });
   });
 
-  it('posts of a closed generation that the writer copies late never surface', async () => {
+  it('posts that the writer copies late for a membership that has already ended never surface', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     const { joinCursor = 0 } = await bob.join(CHANNEL);
     await suite.running.stop();

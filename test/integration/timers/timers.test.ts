@@ -65,7 +65,7 @@ const settled = (left: () => Promise<number>, running?: InProcess) =>
   );
 
 describe('checkpoint timers', () => {
-  it('timers fire once each and in deadline order, whatever order they were armed in', async () => {
+  it('timers fire once each and in deadline order, whatever order they were set in', async () => {
     const { mesh, ask, fired } = await open();
     const running = await daemonOf(mesh);
     const now = Date.now();
@@ -139,7 +139,7 @@ describe('checkpoint timers', () => {
     }
   });
 
-  it('a timer is replaced by a higher generation, and not by a lower or equal one', async () => {
+  it('a timer is replaced only by a request with a higher version number, not a lower or equal one', async () => {
     const { mesh, ask, last, left } = await open();
     const running = await daemonOf(mesh);
     const at = Date.now() + HOUR;
@@ -189,7 +189,7 @@ describe('checkpoint timers', () => {
     }
   });
 
-  it('a failed timer writer logs its next retry, delivery continues, and timers are armed once it recovers', async () => {
+  it('when setting timers fails, the daemon logs its next retry, keeps delivering, and sets the timers later', async () => {
     const { mesh, ask, last, left } = await open();
     const [alice, bob] = [await Agent.add(mesh, 'alice'), await Agent.add(mesh, 'bob')];
     const running = await daemonOf(mesh);

@@ -29,7 +29,7 @@ describe('deduplication by the writer', () => {
     expect(texts(await bob.take(1, 1_000))).toEqual([]);
   });
 
-  it('the stream CHAT deduplicates a repeated post id, with a window of two hours', async () => {
+  it('the stream CHAT deduplicates a repeated post id for two hours', async () => {
     const alice = await suite.agent('alice');
     const first = await alice.post(CHANNEL, { id: 'same' });
     expect(await alice.post(CHANNEL, { id: 'same' })).toBe(first);
@@ -51,38 +51,41 @@ describe('deduplication by the writer', () => {
   it.each([
     ['from its persisted floor', true, 'post 1'],
     ['without one from the smallest join cursor', false, 'post 0'],
-  ])('a deleted fan-out consumer is recreated %s, with a warning and no duplicates', async (_, floor, from) => {
-    const [alice, bob, carol] = [await suite.agent('alice'), await suite.agent('bob'), await suite.agent('carol')];
-    await bob.join(CHANNEL);
-    await carol.join(CHANNEL);
-    await alice.post(CHANNEL, { text: 'one' });
-    const delivery = await suite.mesh.connect('delivery');
-    const { inbox, chat } = streams(suite.mesh.space);
-    const lanes = { connection: delivery, bucket: buckets(suite.mesh.space).lanes, key: '=fanout' };
-    // The writer looks after its first round, and then not for five seconds: it does not write the row again meanwhile.
-    await until(
-      async () => {
-        const row = await readRow(lanes);
-        return row.kind === 'found' && Buffer.from(row.data).toString().includes('"floor":1');
-      },
-      () => suite.running.state(),
-    );
-    await (floor ? writeRow({ ...lanes, value: { floor: 1 } }) : deleteRow(lanes));
-    const removed = await delivery.request(`$JS.API.CONSUMER.DELETE.${chat}.fanout`, '', PATIENCE);
-    expect(removed.json()).toMatchObject({ success: true });
-    await until(
-      () => suite.running.journal.count('fanout.remade') === 1,
-      () => suite.running.state(),
-    );
-    const warning = `! delivery: the consumer "fanout" was missing; it was created again, starting at ${from}`;
-    expect(suite.running.journal.lines()).toContain(warning);
-    await alice.post(CHANNEL, { text: 'two' });
-    expect(texts(await bob.read(2))).toEqual(['one', 'two']);
-    expect(texts(await carol.read(2))).toEqual(['one', 'two']);
-    await until(
-      async () => (await countIn(delivery, inbox)) === 0,
-      () => suite.running.state(),
-    );
-    expect(texts(await bob.take(1, 1_000))).toEqual([]);
-  });
+  ])(
+    'the writer’s deleted JetStream consumer is recreated %s, with a warning and no duplicates',
+    async (_, floor, from) => {
+      const [alice, bob, carol] = [await suite.agent('alice'), await suite.agent('bob'), await suite.agent('carol')];
+      await bob.join(CHANNEL);
+      await carol.join(CHANNEL);
+      await alice.post(CHANNEL, { text: 'one' });
+      const delivery = await suite.mesh.connect('delivery');
+      const { inbox, chat } = streams(suite.mesh.space);
+      const lanes = { connection: delivery, bucket: buckets(suite.mesh.space).lanes, key: '=fanout' };
+      // The writer looks after its first round, and then not for five seconds: it does not write the row again meanwhile.
+      await until(
+        async () => {
+          const row = await readRow(lanes);
+          return row.kind === 'found' && Buffer.from(row.data).toString().includes('"floor":1');
+        },
+        () => suite.running.state(),
+      );
+      await (floor ? writeRow({ ...lanes, value: { floor: 1 } }) : deleteRow(lanes));
+      const removed = await delivery.request(`$JS.API.CONSUMER.DELETE.${chat}.fanout`, '', PATIENCE);
+      expect(removed.json()).toMatchObject({ success: true });
+      await until(
+        () => suite.running.journal.count('fanout.remade') === 1,
+        () => suite.running.state(),
+      );
+      const warning = `! delivery: the consumer "fanout" was missing; it was created again, starting at ${from}`;
+      expect(suite.running.journal.lines()).toContain(warning);
+      await alice.post(CHANNEL, { text: 'two' });
+      expect(texts(await bob.read(2))).toEqual(['one', 'two']);
+      expect(texts(await carol.read(2))).toEqual(['one', 'two']);
+      await until(
+        async () => (await countIn(delivery, inbox)) === 0,
+        () => suite.running.state(),
+      );
+      expect(texts(await bob.take(1, 1_000))).toEqual([]);
+    },
+  );
 });

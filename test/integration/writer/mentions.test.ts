@@ -54,7 +54,7 @@ describe('mentions on a live channel', () => {
     expect(texts(await twin.take(1, 1_000))).toEqual([]);
   });
 
-  it('an unread mention is withdrawn when the grant is narrowed', async () => {
+  it('an unread mention is withdrawn when the agent loses read permission for its channel', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await suite.restart();
     await alice.post(LIVE, { text: 'psst', mentions: ['bob'] });

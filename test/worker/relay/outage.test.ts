@@ -37,7 +37,7 @@ describe.concurrent.each(['Node.js', 'workerd'])(
       expect(stage.logs()).not.toMatch(/socket\.(overloaded|reaped)/);
     });
 
-    it('the release of a killed broker’s worker does not stop the next worker of that name', async (test) => {
+    it('the late removal of a killed relay broker’s worker does not stop the next worker of that name', async (test) => {
       const { site, proxy, broker } = await started(test);
       proxy.strand();
       await broker.stop('SIGKILL');
@@ -55,7 +55,7 @@ describe.concurrent.each(['Node.js', 'workerd'])(
       expect(invocations).toEqual([{ status: 'cancelled' }]);
     });
 
-    it('a relay worker gets a post with half an emoji, and its stuck cursor after a crash is reported and skipped', async (test) => {
+    it('a relay worker gets a post with half an emoji, and a delivery stuck after its crash is reported and skipped', async (test) => {
       const { site, broker, token, has } = await started(test);
       await site.post('build passed 🎉'.slice(0, 14));
       await broker.shown('w', 'build passed \ufffd');

@@ -128,7 +128,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       await unchanged(before);
     });
 
-    it('the hosted server refuses a registration for another node, and leaves the socket unbound', async () => {
+    it('the hosted server refuses a registration for another node, and leaves the socket unregistered', async () => {
       const { before } = await ready();
       const peer = await site.open();
       const frame = { ...site.registerFrame({ provider: 'second' }), node_id: 'node_of_others' };
@@ -178,7 +178,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       },
     );
 
-    it('the hosted server refuses an ack, a recovery or a release for an agent of another provider', async () => {
+    it('the hosted server refuses a provider’s request to acknowledge for, recover or remove another provider’s agent', async () => {
       const { ann } = await ready();
       const other = await site.bound({ provider: 'other', instance: 'o' });
       const before = await site.dump();
@@ -197,7 +197,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       await unchanged(before);
     });
 
-    it('the hosted server rejects the invalid agents of an inventory, also those bound to "default", and takes the rest', async () => {
+    it('the hosted server rejects the invalid agents in a provider’s list of agents, and accepts the others', async () => {
       const { peer, ann } = await ready();
       const bob = await site.agent(peer, 'Bob');
       const other = await site.bound({ provider: 'other', instance: 'o' });
@@ -347,7 +347,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       expect(statuses).toEqual([426, 404, 404, 404, 404]);
     });
 
-    it('the hosted server keeps the registrations of an old and a new peer on one node apart', async () => {
+    it('the hosted server keeps the registrations of providers with the old and the new protocol on one node apart', async () => {
       const old = await site.open();
       const answer = await old.ask(site.oldRegisterFrame());
       expect(answer).toMatchObject({ type: 'reply' });

@@ -110,7 +110,7 @@ export function sweptOver(name: string, open: () => Promise<Stage>): void {
       site = made;
     });
 
-    it('a hosted node that is reset during a sweep marks its provider offline without a new connection', async () => {
+    it('a hosted node that is reset while it resends posts marks its provider offline without a new connection', async () => {
       const { stage } = site;
       const peer = await site.bound();
       const ann = await site.agent(peer, 'Ann');

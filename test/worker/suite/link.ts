@@ -83,7 +83,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       expect(link.healths.filter((health) => health.connected !== (health.state === 'Ready'))).toEqual([]);
     });
 
-    it('a restarted provider link resumes from the server’s cursor: after 7 acknowledged posts it surfaces the 8th', async () => {
+    it('a restarted provider link resumes where the server says: after 7 acknowledged posts it surfaces the 8th', async () => {
       const first = linked({ instance: 'one' });
       await first.certified('Ann');
       for (let index = 1; index <= 7; index += 1) await site.post(`post ${index}`);

@@ -50,7 +50,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       },
     );
 
-    it('a failed re-registration stops delivery to the provider until it registers and sends its inventory again', async () => {
+    it('a failed re-registration stops delivery to the provider until it registers and lists its agents again', async () => {
       const peer = await site.bound();
       const ann = await site.agent(peer, 'Ann');
       await stage.trouble(site.at, { match: 'INSERT INTO node_providers', kind: 'before', times: 1 });
@@ -77,7 +77,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       expect(await site.post('again')).toMatchObject([{ state: 'delivered' }]);
     });
 
-    it('a provider registration that is sent while a failing one is under way still binds the socket', async () => {
+    it('a provider registration succeeds although an earlier one on the same socket is still failing', async () => {
       const peer = await site.open();
       await stage.trouble(site.at, { match: 'INSERT INTO node_providers', kind: 'before', times: 1 });
       await stage.park(site.at, 'register.owed');
@@ -137,7 +137,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       expect(await actions()).toEqual([{ name: 'spawn:two', provider_name: 'broker' }]);
     });
 
-    it('an invocation goes to the instance that replaces its provider, although the first write to requeue it failed', async () => {
+    it('an action call goes to the provider instance that takes over, although the first write to requeue it failed', async () => {
       const first = await site.open();
       await first.ask(site.registerFrame({ instance: 'i1' }));
       await stage.sql(
@@ -154,7 +154,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       await second.heard((frame) => frame.type === 'action.invoke', 'the invocation again');
     });
 
-    it('an old peer gets its agents’ pending posts, although reading the agents failed when it registered', async () => {
+    it('a provider with the old protocol gets its agents’ pending posts, although reading them failed at registration', async () => {
       const first = await site.open();
       await first.ask(site.oldRegisterFrame());
       await site.agent(first, 'Old');
@@ -167,7 +167,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       await second.delivered('Old', [1]);
     });
 
-    it('a new provider instance loses if the current one speaks during the takeover, and the provider row is restored', async () => {
+    it('a new provider instance is refused if the current one sends a frame during the takeover, which is rolled back', async () => {
       const capabilities = [{ name: 'relay:delivery-cursor-v1' }, { name: 'spawn:of-the-incumbent' }];
       const incumbent = await site.open();
       await incumbent.ask(site.registerFrame({ instance: 'incumbent', capabilities }));
@@ -218,7 +218,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       expect(await site.post('still here')).toMatchObject([{ state: 'delivered' }]);
     });
 
-    it('a replay page whose database write failed is retried, and no post is lost or sent twice on the socket', async () => {
+    it('the hosted server retries a failed database write while it resends a backlog, and loses or repeats no post', async () => {
       const first = await site.bound();
       const ann = await site.agent(first, 'Ann');
       first.close();
@@ -237,7 +237,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       await until(async () => (await site.cursor(ann)) === 3, 'the ack is taken');
     });
 
-    it('the alarm retries marking a disconnected provider offline after the write failed', async () => {
+    it('the hosted server’s timer retries marking a disconnected provider offline after the write failed', async () => {
       const peer = await site.bound();
       await stage.trouble(site.at, { match: "SET status = 'offline'", kind: 'before', times: 3 });
       peer.close();
@@ -251,7 +251,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       );
     });
 
-    it('a disconnect write that lands after the instance reconnected leaves it and its recovered agent online', async () => {
+    it('a late write of a provider’s disconnect leaves the reconnected provider and its agent online', async () => {
       const status = async (agent: string) =>
         (await site.rows('SELECT status FROM agents WHERE id = ?', agent))[0]?.status;
       const first = await site.open();
@@ -274,7 +274,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       );
     });
 
-    it('an invocation is resent to the reconnected instance, although its disconnect could not be stored', async () => {
+    it('an action call is resent to a reconnected provider, although its disconnect could not be stored', async () => {
       const first = await site.open();
       await first.ask(site.registerFrame({ capabilities: [{ name: CURSOR }, { name: 'spawn:x' }] }));
       await stage.sql(
