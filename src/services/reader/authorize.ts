@@ -18,6 +18,8 @@ export interface Authorizer {
   disposition(of: PostRef): Disposition;
   /** The entry with the generation of its membership row, if that could not be read when the entry was stored. */
   withGeneration(held: HeldEntry): HeldEntry;
+  /** For each channel whose membership row was asked for: its generation, or 0 if it is absent or unreadable. */
+  readonly generations: ReadonlyMap<string, number>;
 }
 
 /** Reads the current rows that are needed to judge `of`. */
@@ -36,6 +38,9 @@ export async function loadAuthorizer(rows: Rows, member: Member, of: readonly Po
   return {
     kind: 'judge',
     acl: acl.acl,
+    get generations() {
+      return new Map([...states].map(([channel, state]) => [channel, state.kind === 'row' ? state.row.generation : 0]));
+    },
     disposition: (each) => disposition(each, acl.acl, states.get(each.channel) ?? { kind: 'absent' }),
     withGeneration: (held) => {
       const { entry } = held;

@@ -63,6 +63,8 @@ export class LaneState {
   batch = NO_BATCH;
   /** A readable membership row of this member was written, or one was deleted, since the last look. */
   hasRowChanged = false;
+  /** The generations of the membership rows by which entries were last withheld, by channel. */
+  withheldBy: ReadonlyMap<string, number> | undefined;
 
   /** An entry of this member was stored. At most one window of entries is kept with the posts. */
   offer(entry: HeldEntry, window: number): void {
@@ -123,6 +125,14 @@ export class LaneState {
       this.forgetUpcoming();
     }
     this.hasRowChanged = false;
+  }
+
+  /** Whether the lane has passed withheld entries whose membership row is no longer the one that withheld them. */
+  hasPassedStale(rows: { readonly generations: ReadonlyMap<string, number> }): boolean {
+    return (this.mark.withheld ?? []).some(([channel, from]) => {
+      const generation = rows.generations.get(channel);
+      return from <= this.after && generation !== undefined && generation !== this.withheldBy?.get(channel);
+    });
   }
 
   forgetUpcoming(): void {

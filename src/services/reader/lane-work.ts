@@ -197,12 +197,19 @@ export class LaneWork {
     lane.heldBackBytes = undefined;
     lane.isChoosing = true;
     try {
-      return await this.#chooseBatch(key, lane, waiting);
+      for (;;) {
+        const fact = await this.#chooseBatch(key, lane, waiting);
+        if (fact !== undefined) return fact;
+        lane.hasRowChanged = true;
+        lane.heldBackBytes = undefined;
+        lane.retryWithheld();
+      }
     } finally {
       lane.isChoosing = false;
     }
   }
 
+  /** Undefined: a membership row has changed before the watch said so. The entries that it withheld come first. */
   async #chooseBatch(key: string, lane: LaneState, waiting: number) {
     const { rows } = this.#ports;
     const member = memberOf(key);
@@ -231,6 +238,7 @@ export class LaneWork {
     if (authorizer.kind === 'silent') return SILENT;
     if (authorizer.acl.kind === 'retired') return RETIRED;
     if (authorizer.acl.kind === 'unknown') return this.#extendGivenUp(member, lane);
+    if (lane.hasPassedStale(authorizer)) return undefined;
     const release: HeldEntry[] = [];
     const refused: number[] = [];
     const kept: HeldEntry[] = [];
@@ -245,6 +253,7 @@ export class LaneWork {
     const first = new Map(kept.reverse().map(({ seq, entry }) => [entry?.channel ?? '', seq]));
     for (const channel of first.keys())
       if (!withheld.some(([of]) => of === channel)) this.#ports.journal.tell('lane.withheld', { member: key, channel });
+    if (first.size > 0) lane.withheldBy = new Map([...(lane.withheldBy ?? []), ...authorizer.generations]);
     const range = { after: lane.after, last, handedTo: lane.mark.handedTo };
     lane.batch = { release, last, withheld: withheldNow(withheld, first, range) };
     lane.settled.push(...refused);

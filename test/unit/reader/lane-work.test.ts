@@ -284,6 +284,28 @@ it('a lane hands off withheld entries once their row is readable, and repeats no
   expect(await await serving.lanes.authorize(key, 1)).toEqual({ type: 'batch.empty', met: 1 });
 });
 
+it.each([
+  ['could not be read', { state: 'nonsense' }],
+  ['was too old', { generation: 1 }],
+])('a new post does not overtake those kept while their membership row %s', async (_what, wrong) => {
+  const { serving, mend, copied, entry } = await withheld({ wrong });
+  await handOff(serving);
+  // The lane reads the mended row before the watch reports it.
+  vi.spyOn(serving.laneStates, 'noteRowChange').mockReturnValue(false);
+  await mend();
+  await serving.entryWriter.store([entry(ann, { channel: 'broken', seq: 6, id: 'p6', generation: 2 })]);
+  await handOff(serving);
+  expect(await copied()).toEqual([2, 4, 1, 3, 5, 6]);
+});
+
+it('a lane hands off a new post although earlier ones still wait for a newer membership row', async () => {
+  const { serving, copied, entry } = await withheld({ wrong: { generation: 1 } });
+  await handOff(serving);
+  await serving.entryWriter.store([entry(ann, { channel: 'broken', seq: 6, id: 'p6', generation: 1 })]);
+  await handOff(serving);
+  expect(await copied()).toEqual([2, 4, 6]);
+});
+
 it.each([1, 2, 256])(
   'no withheld entry is lost or handed off twice if the daemon restarts after every %i entries',
   async (window) => {
