@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import type { UserClaims } from '../domain/auth/claims.ts';
 import { readIdentity } from '../domain/client/agent-identity.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { headKey, headSchema, type LedgerRow } from '../domain/manager/auth-rows.ts';
+import { headKey, headSchema, type LedgerRow, type LifecycleHead } from '../domain/manager/auth-rows.ts';
 import { AGENT_FAMILY } from '../domain/manager/eviction.ts';
 import type { RetirementInput, RetirementOutcome } from '../machines/manager/retirement.machine.ts';
 import { connectedAs, type Ledger, revokeAndDisconnect, straysAmong } from '../services/keys/strays.ts';
@@ -21,6 +21,17 @@ import { dropUnusedKeys, type KeyPorts, livingIssuers, makeRoomFor } from './sig
 export interface Retired extends RetirementOutcome {
   /** How many credentials the broker still accepted, although the ledger had them as revoked, or not at all. */
   readonly shutOut?: number;
+}
+
+/**
+ * The last lifecycle of that name, also if it is retired; undefined if there never was one.
+ * @throws Plane3Error `agent.not-retired` if that cannot be found out.
+ */
+export async function currentLifecycle(ports: EmbeddedPorts, principal: string): Promise<LifecycleHead | undefined> {
+  const head = await ports.rows.read({ key: headKey(principal), schema: headSchema });
+  if (head.type === 'found') return head.row;
+  if (head.type === 'absent') return undefined;
+  throw new Plane3Error('agent.not-retired', { principal, reason: `${headKey(principal)} cannot be read` });
 }
 
 /**

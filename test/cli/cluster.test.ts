@@ -86,6 +86,28 @@ it('cotal up creates nothing on a cluster with fewer nodes than replicas, and th
   await cotal('join', 'team', '--as', 'bob');
 });
 
+it('on a cluster, the manager retires an agent; if it is paused the command does, and a new agent of that name stays', {
+  timeout: LONG_MS,
+}, async () => {
+  const answered = () => station.read('manager.KEY.log')?.match(/"op":"retire"/g)?.length ?? 0;
+  await add('carol');
+  await cotal('agent', 'retire', 'carol');
+  await until(() => answered() === 1, 'the manager has not answered the retirement');
+
+  await cotal('agent', 'add', 'carol');
+  const manager = station.recorded('manager') as number;
+  process.kill(manager, 'SIGSTOP');
+  try {
+    expect((await cotal('agent', 'retire', 'carol', '--json')).json()).toMatchObject({ already: false });
+    await cotal('agent', 'add', 'carol', '--read', 'team');
+  } finally {
+    process.kill(manager, 'SIGCONT');
+  }
+  await healthy();
+  await cotal('join', 'team', '--as', 'carol');
+  await cotal('agent', 'retire', 'carol');
+});
+
 it('a cluster loses no post, agent or revocation while each node is killed in turn', { timeout: LONG_MS }, async () => {
   await add('temp0');
   const alice = await connect('alice');

@@ -3,20 +3,17 @@
  * by the time the answer arrives, the name may have been reused, and the file may belong to the new agent.
  */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { askManager } from '../shared/ask-manager.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { principalNamed } from '../shared/open-mesh.ts';
 import { plural } from '../shared/table.ts';
+import { askRetirement } from './ask-retirement.ts';
 
 export const define: Define = (command, frame) => {
   command.argument('<name>', 'name of the agent, or owner.name').action(
     frame.action<[name: string]>(async (call, name) => {
       const workspace = call.workspace();
       const principal = principalNamed(name);
-      const outcome = (await call.out.waiting(
-        `retiring ${principal}`,
-        askManager(workspace, 'retire', { principal }),
-      )) as {
+      const outcome = (await call.out.waiting(`retiring ${principal}`, askRetirement(workspace, principal))) as {
         end: string;
         reason: string;
         durables: number;

@@ -26,9 +26,12 @@ const TIMEOUT_MS = 90_000;
  * On a cluster these are done here: an election puts the manager's lease in doubt, and it then withholds its answer.
  * Each of their steps is a compare-and-set, so they need no lease.
  */
-const OF_AGENTS: readonly ManagerOp[] = ['provision', 'grant', 'retire'];
+const DONE_HERE_ON_CLUSTER: readonly ManagerOp[] = ['provision', 'grant'];
 /** Used when this process does the work itself: the command reports the outcome, so nothing is logged. */
 const silentJournal: Journal = { tell: () => {} };
+
+export const isOnCluster = (workspace: Workspace): boolean =>
+  isCluster(brokerOf(workspace).url) && readSettings(workspace.root) !== undefined;
 
 /**
  * Returns the result, from the manager or from this process.
@@ -40,19 +43,32 @@ export async function askManager<O extends ManagerOp>(
   op: O,
   args: ManagerArgs<O>,
 ): Promise<Record<string, unknown>> {
-  const settings = isCluster(brokerOf(workspace).url) ? readSettings(workspace.root) : undefined;
-  if (settings !== undefined && OF_AGENTS.includes(op)) {
-    await awaitLeaders({ ...workspace, settings });
-    return workHere(workspace, op, args);
-  }
-  const answered = await withConnection(workspace, 'operator', async ({ connection }) => {
+  if (isOnCluster(workspace) && DONE_HERE_ON_CLUSTER.includes(op))
+    return withWorkstation(workspace, (station) => workAt(workspace, station, op, args));
+  return (
+    (await requestManager(workspace, op, args, TIMEOUT_MS)) ??
+    atWorkstation(workspace, (station) => workAt(workspace, station, op, args))
+  );
+}
+
+/**
+ * Returns the manager's result; undefined if no manager is serving.
+ * @throws as `askManager` does.
+ */
+export function requestManager<O extends ManagerOp>(
+  workspace: Workspace,
+  op: O,
+  args: ManagerArgs<O>,
+  timeoutMs: number,
+): Promise<Record<string, unknown> | undefined> {
+  return withConnection(workspace, 'operator', async ({ connection }) => {
     const lease = await readRow({ connection, bucket: buckets(workspace.space).manager, key: LEASE_KEY });
     // If the row cannot be read, a manager may be serving, and we must not do its work at the same time.
     if (lease.kind === 'failed') throw new Plane3Error('manager.unknown', { reason: describeFailure(lease.failure) });
     if (lease.kind === 'absent') return undefined;
     const to = { subject: managerSubject(workspace.space, CLI_PRINCIPAL), principal: CLI_PRINCIPAL };
     try {
-      const message = await requestOnRail({ connection, ...to, op, args, timeoutMs: TIMEOUT_MS });
+      const message = await requestOnRail({ connection, ...to, op, args, timeoutMs });
       const reply = shaped(replySchema, readJson(message.data));
       if (reply === undefined) throw new Plane3Error('manager.silent', { reason: 'its reply cannot be read' });
       if (!reply.ok) throw rebuildError(reply.error ?? { code: '', message: 'without a reason' });
@@ -60,12 +76,11 @@ export async function askManager<O extends ManagerOp>(
     } catch (error) {
       if (error instanceof Plane3Error) throw error;
       const failure = parseDriverError(error);
-      // The manager is not serving its rail yet, or it crashed and left its lease row behind: do the work here.
+      // The manager is not serving its rail yet, or it crashed and left its lease row behind.
       if (failure.kind === 'no-responders') return undefined;
       throw new Plane3Error('manager.silent', { reason: failure.kind }, { cause: error });
     }
   });
-  return answered ?? workHere(workspace, op, args);
 }
 
 /**
@@ -100,29 +115,28 @@ export async function withWorkstation<T>(workspace: Workspace, work: (station: W
   return atWorkstation(workspace, work);
 }
 
-function workHere<O extends ManagerOp>(
-  workspace: Workspace,
+/** Does a manager's operation in this process. */
+export async function workAt<O extends ManagerOp>(
+  { root, space }: Workspace,
+  station: Workstation,
   op: O,
   args: ManagerArgs<O>,
 ): Promise<Record<string, unknown>> {
-  const { root, space } = workspace;
-  return atWorkstation(workspace, async (station) => {
-    const identity = await managerIdentity({ root, space });
-    const handlers = managerHandlers({
-      root,
-      space,
-      family: { endpoint: MANAGER_ENDPOINT, instance: identity.instance },
-      lifecycleUid: identity.lifecycleUid,
-      incarnation: '',
-      keys: station.keys,
-      ports: station.ports,
-      goals: () => station.connection,
-      journal: silentJournal,
-      processEpoch: () => 0,
-      mayRenew: () => false,
-      serves: false,
-    });
-    const handler = handlers[op] as (args: ManagerArgs<O>) => Promise<object>;
-    return { ...(await handler(args)) };
+  const identity = await managerIdentity({ root, space });
+  const handlers = managerHandlers({
+    root,
+    space,
+    family: { endpoint: MANAGER_ENDPOINT, instance: identity.instance },
+    lifecycleUid: identity.lifecycleUid,
+    incarnation: '',
+    keys: station.keys,
+    ports: station.ports,
+    goals: () => station.connection,
+    journal: silentJournal,
+    processEpoch: () => 0,
+    mayRenew: () => false,
+    serves: false,
   });
+  const handler = handlers[op] as (args: ManagerArgs<O>) => Promise<object>;
+  return { ...(await handler(args)) };
 }

@@ -19,7 +19,8 @@ export const managerOps = {
     read: z.array(patternSchema).optional(),
     post: z.array(patternSchema).optional(),
   }),
-  retire: z.strictObject({ principal: principalSchema }),
+  /** `lifecycleUid`: retire this lifecycle only, so that a late request spares a new agent of the same name. */
+  retire: z.strictObject({ principal: principalSchema, lifecycleUid: z.string().min(1).optional() }),
   attach: z.strictObject({ session }),
   detach: z.strictObject({ session }),
   reconcileGate: z.strictObject({}),

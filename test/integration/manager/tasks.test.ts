@@ -69,3 +69,14 @@ it('stopping a manager interrupts an agent’s retirement, and the next manager 
   expect(['retired', 'already']).toContain(await retire());
   await next.stop();
 });
+
+it('a request to retire an agent’s former lifecycle spares the new agent of that name', async () => {
+  const manager = await servingManager(suite.mesh);
+  const principal = 'local.dee';
+  const { lifecycleUid } = await manager.ask('provision', { name: 'dee', ...patterns });
+  expect(await manager.ask('retire', { principal, lifecycleUid })).toMatchObject({ end: 'retired' });
+  const next = await manager.ask('provision', { name: 'dee', ...patterns });
+  expect(await manager.ask('retire', { principal, lifecycleUid })).toMatchObject({ end: 'already', uid: lifecycleUid });
+  expect(await manager.ask('retire', { principal })).toMatchObject({ end: 'retired', uid: next.lifecycleUid });
+  await manager.stop();
+});
