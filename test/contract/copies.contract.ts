@@ -43,7 +43,7 @@ export function copiesContract(on: () => Fixture): void {
         () => copies.consumerInfo({ member }),
       );
 
-    it('copies are stored together and held until they are confirmed, each with its entry and its post', async () => {
+    it('a stored copy is listed with the sequences of its entry and its post until its member confirms it', async () => {
       const ann = await fixture.member();
       const last = await store(ann, copyOf(7), copyOf(8, 'dev'));
       expect(await held(ann)).toEqual([
@@ -57,7 +57,7 @@ export function copiesContract(on: () => Fixture): void {
       expect((await held(ann)).map(({ seq }) => seq)).toEqual([last]);
     });
 
-    it('the copies of all members are read in pages, each with its member, skipping internal marker messages', async () => {
+    it('reading the copies of all members returns each with its member, and leaves out the daemon’s internal messages in DLV', async () => {
       const [ann, bob] = [await fixture.member(), await fixture.member()];
       const before = await store(ann, copyOf(6));
       await copies.barrier();
@@ -89,7 +89,7 @@ export function copiesContract(on: () => Fixture): void {
       }
     });
 
-    it('a group of copies that is too large is refused without failing a concurrent group', async () => {
+    it('a batch with an oversized copy is refused whole, while another member’s concurrent batch is stored', async () => {
       const [ann, bob] = [await fixture.member(), await fixture.member()];
       const limit = (await fixture.ports()).maxPayload();
       const [large, good] = await Promise.all([
@@ -108,7 +108,7 @@ export function copiesContract(on: () => Fixture): void {
       expect(await copies.counts({ member: ann })).toMatchObject({ counts: new Map([[memberKey(ann), 300]]) });
     });
 
-    it('a member’s consumer reports its position and its counts of waiting and unconfirmed copies, also after a skip', async () => {
+    it('a member’s consumer reports its ack floor and how many copies are undelivered and how many unconfirmed', async () => {
       const ann = await fixture.member();
       expect(await copies.consumerInfo({ member: ann })).toMatchObject({ kind: 'read', pending: 0, unconfirmed: 0 });
       const last = await store(ann, copyOf(1), copyOf(2));
@@ -127,7 +127,7 @@ export function copiesContract(on: () => Fixture): void {
       });
     });
 
-    it('forged copies are listed without an entry, so that they can be withdrawn', async () => {
+    it('forged messages among a member’s copies are listed as belonging to no entry, and can be removed', async () => {
       const [ann, bob] = [await fixture.member(), await fixture.member()];
       const subject = copiesOf(fixture.space, ann).replace('>', 'ops');
       const own = { 'Plane3-Member': memberKey(ann), 'Plane3-Entry': '4', 'Cotal-Delivery-Frame': '1' };
@@ -147,7 +147,7 @@ export function copiesContract(on: () => Fixture): void {
       expect(await held(ann)).toEqual([]);
     });
 
-    it('copies are removed by sequence, even if delivered or gone, and a later confirmation changes nothing', async () => {
+    it('removing copies by sequence succeeds even for those that were already delivered or no longer exist', async () => {
       const ann = await fixture.member();
       const last = await store(ann, copyOf(1), copyOf(2), copyOf(3));
       await fixture.take(ann, 2);
@@ -159,7 +159,7 @@ export function copiesContract(on: () => Fixture): void {
       expect(await copies.remove({ seqs: [last - 1] })).toEqual({ kind: 'removed' });
     });
 
-    it('copies are purged by channel up to a sequence, delivered ones too, and none by a purge up to 0', async () => {
+    it('a purge removes a member’s copies of the given channel up to the given sequence, even those already delivered', async () => {
       const ann = await fixture.member();
       const last = await store(ann, copyOf(1), copyOf(2, 'dev'), copyOf(3), copyOf(4));
       await fixture.take(ann, 4);
@@ -172,7 +172,7 @@ export function copiesContract(on: () => Fixture): void {
       expect(await copies.purge({ member: ann, upTo: last })).toEqual({ kind: 'removed', count: 2 });
     });
 
-    it('copies on subjects that name no member are counted separately and can be removed', async () => {
+    it('stray messages in DLV whose subject names no member are reported when copies are counted, and can be removed', async () => {
       const subject = `cotal.${fixture.space}.dlv.local.x`;
       await fixture.steer({ subject, data: json({}) });
       const counts = await copies.counts({});
@@ -184,7 +184,7 @@ export function copiesContract(on: () => Fixture): void {
       expect(await copies.counts({})).toMatchObject({ foreign: [] });
     });
 
-    it('each confirmed or terminated copy is reported by sequence, and a purged one at most once', async () => {
+    it('the subscription to confirmations reports each copy that a member acks or terminates, with its member and sequence', async () => {
       const [ann, bob] = [await fixture.member(), await fixture.member()];
       const heard: string[] = [];
       let bound = false;

@@ -27,14 +27,14 @@ export function entriesContract(on: () => Fixture): void {
       return page.entries.map(({ seq }) => seq);
     };
 
-    it('a batch of entries is stored in order, ending at the sequence that is returned', async () => {
+    it('storing a batch of entries keeps their order and returns the sequence of the last one', async () => {
       const [ann, bob] = [await fixture.member(), await fixture.member()];
       const last = await store(of(ann, 1), of(bob, 1), of(ann, 2));
       expect(await seqsOf(ann)).toEqual([last - 2, last]);
       expect(await seqsOf(bob)).toEqual([last - 1]);
     });
 
-    it('a batch of entries with one duplicate id stores nothing, while storing them singly adds the new ones', async () => {
+    it('a batch of entries with an already stored id is refused whole, but storing them one by one adds the new ones', async () => {
       const ann = await fixture.member();
       await store(of(ann, 1, { id: `${memberKey(ann)}/1` }));
       const again = [of(ann, 2), of(ann, 1, { id: `${memberKey(ann)}/1` })];
@@ -46,7 +46,7 @@ export function entriesContract(on: () => Fixture): void {
       expect(await seqsOf(ann)).toHaveLength(2);
     });
 
-    it('storing a round’s entries singly after a duplicate leaves each member exactly one', async () => {
+    it('when a batch is refused for a duplicate, storing its entries one by one gives each member exactly one entry', async () => {
       const members = [await fixture.member(), await fixture.member(), await fixture.member()];
       const round = members.map((member) => of(member, 1, { id: `${memberKey(member)}/1` }));
       await store(...round.slice(1, 2));
@@ -69,7 +69,7 @@ export function entriesContract(on: () => Fixture): void {
       expect(await seqsOf(ann)).toHaveLength(3);
     });
 
-    it('an entry’s id is still a duplicate after the entry was removed', async () => {
+    it('storing an entry again is refused as a duplicate, even after the first one was removed', async () => {
       const ann = await fixture.member();
       const seq = await store(of(ann, 1, { id: `${memberKey(ann)}/gone` }));
       await entries.remove({ seqs: [seq] });
@@ -78,7 +78,7 @@ export function entriesContract(on: () => Fixture): void {
       });
     });
 
-    it('an entry that is too large fails its whole batch, but only itself when entries are stored singly', async () => {
+    it('an entry that is too large fails its whole batch, but only itself when entries are stored one by one', async () => {
       const ann = await fixture.member();
       const large = of(ann, 2, { body: 'x'.repeat((await fixture.ports()).maxPayload()) });
       expect(await entries.storeAll({ entries: [of(ann, 1), large] })).toMatchObject({
@@ -137,31 +137,38 @@ export function entriesContract(on: () => Fixture): void {
     });
 
     it.each<[how: string, between: number]>([
-      ['close together', 1],
-      ['far apart', 250],
-    ])('entries that lie %s are read by sequence, without the removed ones', async (_how, between) => {
-      const [ann, bob] = [await fixture.member(), await fixture.member()];
-      const others = () => Array.from({ length: between }, (_, n) => of(bob, n + 1));
-      const first = await store(of(ann, 1));
-      await store(...others());
-      const second = await store(of(ann, 2));
-      await store(...others());
-      const third = await store(of(ann, 3));
-      const last = await store(...others(), of(ann, 4));
-      await entries.remove({ seqs: [second] });
-      const seqs = [first, second, third];
-      const read = await entries.at({ member: ann, seqs });
-      expect(read).toMatchObject({ kind: 'read', readTo: third });
-      if (read.kind !== 'read') return;
-      expect(read.entries.map(({ seq, entry }) => [seq, entry?.seq])).toEqual([
-        [first, 1],
-        [third, 3],
-      ]);
-      expect(await entries.at({ member: ann, seqs: [second] })).toEqual({ kind: 'read', entries: [], readTo: second });
-      expect(await entries.at({ member: ann, seqs: [last + 5] })).toMatchObject({ entries: [], readTo: last + 5 });
-    });
+      ['a few', 1],
+      ['hundreds of', 250],
+    ])(
+      'reading a member’s entries by sequence returns those not removed, with %s other entries between them',
+      async (_how, between) => {
+        const [ann, bob] = [await fixture.member(), await fixture.member()];
+        const others = () => Array.from({ length: between }, (_, n) => of(bob, n + 1));
+        const first = await store(of(ann, 1));
+        await store(...others());
+        const second = await store(of(ann, 2));
+        await store(...others());
+        const third = await store(of(ann, 3));
+        const last = await store(...others(), of(ann, 4));
+        await entries.remove({ seqs: [second] });
+        const seqs = [first, second, third];
+        const read = await entries.at({ member: ann, seqs });
+        expect(read).toMatchObject({ kind: 'read', readTo: third });
+        if (read.kind !== 'read') return;
+        expect(read.entries.map(({ seq, entry }) => [seq, entry?.seq])).toEqual([
+          [first, 1],
+          [third, 3],
+        ]);
+        expect(await entries.at({ member: ann, seqs: [second] })).toEqual({
+          kind: 'read',
+          entries: [],
+          readTo: second,
+        });
+        expect(await entries.at({ member: ann, seqs: [last + 5] })).toMatchObject({ entries: [], readTo: last + 5 });
+      },
+    );
 
-    it('reading entries by sequence reports reused sequences if one holds another member’s entry', async () => {
+    it('reading a member’s entries by sequence reports a reused sequence number when it finds another member’s entry there', async () => {
       const [ann, bob] = [await fixture.member(), await fixture.member()];
       const first = await store(of(ann, 1));
       const last = await store(...Array.from({ length: 250 }, (_, n) => of(bob, n + 1)));
@@ -222,7 +229,7 @@ export function entriesContract(on: () => Fixture): void {
       expect(await entries.counts({ member: ann })).toMatchObject({ counts: new Map() });
     });
 
-    it('entries are purged by member and channel up to a sequence, and their number is returned', async () => {
+    it('a purge removes only the entries of the given member and channel up to the given sequence, and returns how many', async () => {
       const [ann, bob] = [await fixture.member(), await fixture.member()];
       const last = await store(of(ann, 1), of(ann, 2, { channel: 'dev' }), of(bob, 1), of(ann, 3), of(ann, 4));
       expect(await entries.purge({ member: ann, channel: 'ops', upTo: last - 1 })).toEqual({
@@ -249,7 +256,7 @@ export function entriesContract(on: () => Fixture): void {
       expect(await seqsOf(ann)).toEqual([last]);
     });
 
-    it('entries are counted by member over all channels, and subjects that name no member are listed separately', async () => {
+    it('counting entries gives each member’s total over all channels, and lists stray INBOX subjects of no member separately', async () => {
       const [ann, bob] = [await fixture.member(), await fixture.member()];
       const last = await store(of(ann, 1), of(ann, 2, { channel: freshChannel() }), of(bob, 1));
       const mine = await entries.counts({ member: ann });
@@ -264,7 +271,7 @@ export function entriesContract(on: () => Fixture): void {
       expect(await entries.counts({})).toMatchObject({ foreign: [] });
     });
 
-    it('a member without entries has no count and an empty page', async () => {
+    it('counting or reading the entries of a member that has none returns an empty result', async () => {
       const ann = await fixture.member();
       expect(await entries.counts({ member: ann })).toMatchObject({ kind: 'read', counts: new Map() });
       expect(await seqsOf(ann)).toEqual([]);

@@ -49,7 +49,7 @@ export function leaseRowsContract(on: () => Fixture): void {
       expect(all.map(({ kind }) => kind).sort()).toEqual(['conflict', 'conflict', 'conflict', 'stored']);
     });
 
-    it('the lease row is renewed only at its current revision', async () => {
+    it('renewing the lease row succeeds with its current revision, and is a conflict with an outdated one', async () => {
       const first = await claim();
       const second = await rows.write({ row: rowOf('one', true), revision: first });
       expect(second).toMatchObject({ kind: 'stored' });
@@ -57,7 +57,7 @@ export function leaseRowsContract(on: () => Fixture): void {
       expect(await rows.read()).toMatchObject({ kind: 'row', row: { ready: true } });
     });
 
-    it('the lease row is removed only at its current revision', async () => {
+    it('removing the lease row succeeds with its current revision, and is a conflict with an outdated one', async () => {
       const revision = await claim();
       expect(await rows.remove({ revision: revision - 1 })).toEqual({ kind: 'conflict' });
       expect(await rows.remove({ revision })).toEqual({ kind: 'removed' });

@@ -2,7 +2,7 @@ import { describe } from 'vitest';
 import { keepsEveryContract } from './contracts.ts';
 import { memoryFixture } from './memory-fixture.ts';
 
-describe('the port contracts on the in-memory broker', () => {
+describe('the daemon’s broker adapter, in memory', () => {
   const fixture = memoryFixture();
   keepsEveryContract(() => fixture);
 });

@@ -37,117 +37,145 @@ interface Call {
 const read = (verb: string, call: Call['call']): Call => ({ verb, call, denied: 'silent', missing: 'silent' });
 
 const calls: readonly Call[] = [
-  read('posts.frontier', ({ posts }) => posts.frontier()),
-  read('posts.consumerInfo', ({ posts }) => posts.consumerInfo()),
-  read('posts.open', ({ posts }) => posts.open({ floor: 0 })),
-  read('posts.range', ({ posts }) => posts.range({ channel, after: 0, upTo: 9 }, async () => true)),
-  read('posts.between', ({ posts }) => posts.between({ after: 0, upTo: 9 })),
-  read('posts.newest', ({ posts }) => posts.newest({ channel, limit: 3 }, () => true)),
-  read('posts.fullSubjects', ({ posts }) => posts.fullSubjects()),
+  read('reading the last sequence of CHAT', ({ posts }) => posts.frontier()),
+  read('reading the position of the writer’s consumer', ({ posts }) => posts.consumerInfo()),
+  read('opening the writer’s consumer', ({ posts }) => posts.open({ floor: 0 })),
+  read('reading one channel’s posts between two sequences', ({ posts }) =>
+    posts.range({ channel, after: 0, upTo: 9 }, async () => true),
+  ),
+  read('reading all posts between two sequences', ({ posts }) => posts.between({ after: 0, upTo: 9 })),
+  read('reading a channel’s newest posts', ({ posts }) => posts.newest({ channel, limit: 3 }, () => true)),
+  read('listing the CHAT subjects that are at their retention limit', ({ posts }) => posts.fullSubjects()),
   {
-    verb: 'entries.storeAll',
+    verb: 'storing a batch of entries',
     call: ({ entries }, { space }) => entries.storeAll({ entries: [entryOf(space, member, { channel, seq: 1 })] }),
     denied: 'denied',
     missing: 'silent',
   },
   {
-    verb: 'entries.storeEach',
+    verb: 'storing entries one by one',
     call: ({ entries }, { space }) => entries.storeEach({ entries: [entryOf(space, member, { channel, seq: 1 })] }),
     denied: 'denied',
     missing: 'silent',
   },
-  read('entries.page', ({ entries }) => entries.page({ member, after: 0, limit: 3 })),
-  read('entries.at', ({ entries }) => entries.at({ member, seqs: [1] })),
-  read('entries.at', ({ entries }) => entries.at({ member, seqs: [1, 1_000] })),
-  read('entries.pageOfAll', ({ entries }) => entries.pageOfAll({ after: 0, limit: 3 })),
+  read('reading a page of a member’s entries', ({ entries }) => entries.page({ member, after: 0, limit: 3 })),
+  read('reading one entry by sequence', ({ entries }) => entries.at({ member, seqs: [1] })),
+  read('reading two entries with distant sequences', ({ entries }) => entries.at({ member, seqs: [1, 1_000] })),
+  read('reading a page of all members’ entries', ({ entries }) => entries.pageOfAll({ after: 0, limit: 3 })),
   {
-    verb: 'entries.remove',
+    verb: 'removing entries by sequence',
     call: ({ entries }) => entries.remove({ seqs: [1] }),
     denied: 'denied',
     missing: 'refused',
   },
   {
-    verb: 'entries.purge',
+    verb: 'purging a member’s entries',
     call: ({ entries }) => entries.purge({ member, upTo: 3 }),
     denied: 'denied',
     missing: 'refused',
   },
-  read('entries.counts', ({ entries }) => entries.counts({})),
+  read('counting entries', ({ entries }) => entries.counts({})),
   {
-    verb: 'entries.removeForeign',
+    verb: 'removing stray messages from INBOX',
     call: ({ entries }) => entries.removeForeign({ subjects: ['cotal.main.dinbox.x'], upTo: 3 }),
     denied: 'denied',
     missing: 'refused',
   },
   {
-    verb: 'copies.storeAll',
+    verb: 'storing a batch of copies',
     call: ({ copies }) => copies.storeAll({ member, copies: [{ entrySeq: 1, channel, data: new Uint8Array(3) }] }),
     denied: 'denied',
     missing: 'silent',
   },
-  { verb: 'copies.barrier', call: ({ copies }) => copies.barrier(), denied: 'denied', missing: 'silent' },
-  read('copies.pageOfAll', ({ copies }) => copies.pageOfAll({ after: 0, limit: 3 })),
-  read('copies.held', ({ copies }) => copies.held({ member })),
-  read('copies.consumerInfo', ({ copies }) => copies.consumerInfo({ member })),
-  { verb: 'copies.remove', call: ({ copies }) => copies.remove({ seqs: [1] }), denied: 'denied', missing: 'refused' },
   {
-    verb: 'copies.purge',
+    verb: 'waiting for earlier writes to DLV to finish',
+    call: ({ copies }) => copies.barrier(),
+    denied: 'denied',
+    missing: 'silent',
+  },
+  read('reading a page of all members’ copies', ({ copies }) => copies.pageOfAll({ after: 0, limit: 3 })),
+  read('listing a member’s copies', ({ copies }) => copies.held({ member })),
+  read('reading the position of a member’s consumer', ({ copies }) => copies.consumerInfo({ member })),
+  {
+    verb: 'removing copies by sequence',
+    call: ({ copies }) => copies.remove({ seqs: [1] }),
+    denied: 'denied',
+    missing: 'refused',
+  },
+  {
+    verb: 'purging a member’s copies',
     call: ({ copies }) => copies.purge({ member, upTo: 3 }),
     denied: 'denied',
     missing: 'refused',
   },
-  read('copies.counts', ({ copies }) => copies.counts({})),
+  read('counting copies', ({ copies }) => copies.counts({})),
   {
-    verb: 'copies.removeForeign',
+    verb: 'removing stray messages from DLV',
     call: ({ copies }) => copies.removeForeign({ subjects: ['cotal.main.dlv.x'], upTo: 3 }),
     denied: 'denied',
     missing: 'refused',
   },
-  read('rows.acl', ({ rows }) => rows.acl({ member })),
-  read('rows.lifecycles', ({ rows }) => rows.lifecycles({ principal: 'local.somebody' })),
-  read('rows.membership', ({ rows }) => rows.membership({ channel, member })),
+  read('reading a member’s ACL row', ({ rows }) => rows.acl({ member })),
+  read('listing an agent’s lifecycles', ({ rows }) => rows.lifecycles({ principal: 'local.somebody' })),
+  read('reading a membership row', ({ rows }) => rows.membership({ channel, member })),
   {
-    verb: 'rows.writeMembership',
+    verb: 'writing a membership row',
     call: ({ rows }) => rows.writeMembership({ channel, member, row, revision: 0 }),
     denied: 'denied',
     missing: 'silent',
   },
-  read('rows.mark', ({ rows }) => rows.mark({ member })),
+  read('reading a lane’s saved position', ({ rows }) => rows.mark({ member })),
   {
-    verb: 'rows.writeMark',
+    verb: 'saving a lane’s position',
     call: ({ rows }) => rows.writeMark({ member, mark: { handedTo: 1 } }),
     denied: 'denied',
     missing: 'silent',
   },
-  { verb: 'rows.removeMark', call: ({ rows }) => rows.removeMark({ member }), denied: 'denied', missing: 'silent' },
-  read('rows.floor', ({ rows }) => rows.floor()),
-  { verb: 'rows.writeFloor', call: ({ rows }) => rows.writeFloor({ floor: 1 }), denied: 'denied', missing: 'silent' },
-  { verb: 'leaseRows.read', call: ({ leaseRows }) => leaseRows.read(), denied: 'denied', missing: 'silent' },
   {
-    verb: 'leaseRows.write',
+    verb: 'removing a lane’s saved position',
+    call: ({ rows }) => rows.removeMark({ member }),
+    denied: 'denied',
+    missing: 'silent',
+  },
+  read('reading the writer’s saved floor', ({ rows }) => rows.floor()),
+  {
+    verb: 'saving the writer’s floor',
+    call: ({ rows }) => rows.writeFloor({ floor: 1 }),
+    denied: 'denied',
+    missing: 'silent',
+  },
+  { verb: 'reading the lease row', call: ({ leaseRows }) => leaseRows.read(), denied: 'denied', missing: 'silent' },
+  {
+    verb: 'writing the lease row',
     call: ({ leaseRows }) => leaseRows.write({ row: lease, revision: 4 }),
     denied: 'denied',
     missing: 'silent',
   },
   {
-    verb: 'leaseRows.remove',
+    verb: 'removing the lease row',
     call: ({ leaseRows }) => leaseRows.remove({ revision: 4 }),
     denied: 'denied',
     missing: 'silent',
   },
-  read('rowWatch.follow', ({ rowWatch }) =>
+  read('starting the watch on key-value rows', ({ rowWatch }) =>
     rowWatch.follow({ channel() {}, member() {}, unreadable() {}, acl() {}, lost() {} }),
   ),
 ];
 
 const listeners: readonly { verb: string; listen(ports: Ports, lost: () => void): { stop(): Promise<void> } }[] = [
-  { verb: 'posts.pull', listen: ({ posts }, lost) => posts.pull({ post() {}, room: () => 256, lost }) },
-  { verb: 'copies.hearSettled', listen: ({ copies }, lost) => copies.hearSettled({ bound() {}, settled() {}, lost }) },
+  { verb: 'the writer’s pull of posts', listen: ({ posts }, lost) => posts.pull({ post() {}, room: () => 256, lost }) },
   {
-    verb: 'leaseRows.watch',
+    verb: 'the subscription to confirmations',
+    listen: ({ copies }, lost) => copies.hearSettled({ bound() {}, settled() {}, lost }),
+  },
+  {
+    verb: 'the watch on the lease row',
     listen: ({ leaseRows }, lost) => leaseRows.watch({ bound() {}, row() {}, gone() {}, lost }),
   },
-  { verb: 'rails.serve', listen: ({ rails }, lost) => rails.serve({ bound() {}, request() {}, lost }) },
+  {
+    verb: 'the subscription to rail requests',
+    listen: ({ rails }, lost) => rails.serve({ bound() {}, request() {}, lost }),
+  },
 ];
 
 const WHEN: Record<Trouble, string> = {
@@ -157,15 +185,17 @@ const WHEN: Record<Trouble, string> = {
   missing: 'its stream or bucket is missing',
 };
 
+const ERROR: Record<Told, string> = { silent: 'no answer', denied: 'permission denied', refused: 'request refused' };
+
 /** What every method comes to in every trouble. */
 export function outcomesContract(on: () => Fixture): void {
   describe.each(['silent', 'gated', 'denied', 'missing'] as const satisfies readonly Trouble[])(
-    'a port call that fails (%s)',
+    'failed calls',
     (trouble) => {
       const wanted = (call: Call): Told => (trouble === 'denied' || trouble === 'missing' ? call[trouble] : 'silent');
-      it.each(calls.map((call) => [call.verb, wanted(call), call] as const))(
-        `the storage method %s() returns an error value (kind "%s") instead of throwing when ${WHEN[trouble]}`,
-        async (_verb, told, { call }) => {
+      it.each(calls.map((call) => [call.verb, ERROR[wanted(call)], wanted(call), call] as const))(
+        `%s returns a "%s" error instead of throwing when ${WHEN[trouble]}`,
+        async (_verb, _error, told, { call }) => {
           const fixture = on();
           const outcome = await call(await fixture.troubled(trouble, told), fixture);
           expect(outcome).toMatchObject({ kind: told });
@@ -176,9 +206,9 @@ export function outcomesContract(on: () => Fixture): void {
     },
   );
 
-  describe('a listener without permissions', () => {
+  describe('failed subscriptions', () => {
     it.each(listeners.map((each) => [each.verb, each] as const))(
-      'the subscription %s() reports its failure exactly once when the credential lacks the permission',
+      '%s reports one error when the credential lacks the permission',
       async (_verb, { listen }) => {
         const ports = await on().troubled('denied');
         let lost = 0;

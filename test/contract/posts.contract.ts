@@ -50,7 +50,7 @@ export function postsContract(on: () => Fixture): void {
       expect([seq, await frontier()]).toEqual([before + 1, before + 1]);
     });
 
-    it('the writer’s consumer delivers posts in order and unchanged, and advances as they are acknowledged', async () => {
+    it('the writer’s consumer delivers posts in order and unchanged, and its ack floor rises as they are acknowledged', async () => {
       const pull = listen();
       await until(async () => pull.got.at(-1)?.seq === (await frontier()), 'what is there');
       posts.settle({ posts: pull.got });
@@ -78,7 +78,7 @@ export function postsContract(on: () => Fixture): void {
       await pull.stop();
     });
 
-    it('an unacknowledged post is not delivered to the writer’s next pull, but can still be read and acknowledged', async () => {
+    it('a post that the writer left unacknowledged is skipped by its next pull, but can be read by sequence and acknowledged', async () => {
       const pull = listen();
       const owed = await post(freshChannel());
       await until(() => pull.got.some(({ seq }) => seq === owed), 'the post');
@@ -103,7 +103,7 @@ export function postsContract(on: () => Fixture): void {
       await again.stop();
     });
 
-    it('the writer pulls posts only while its buffer has room, and again once some were acknowledged', async () => {
+    it('the writer’s pull of posts pauses while its buffer is full, and resumes when there is room again', async () => {
       let most = 2;
       const pull = listen(posts, (got) => most - got.length);
       const seqs: number[] = [];
@@ -123,7 +123,7 @@ export function postsContract(on: () => Fixture): void {
       await pull.stop();
     });
 
-    it('a stopped pull of posts reports nothing more', async () => {
+    it('the writer’s pull of posts delivers no post and no error after it was stopped', async () => {
       const pull = listen();
       await pull.stop();
       const other = listen();
@@ -134,7 +134,7 @@ export function postsContract(on: () => Fixture): void {
       await other.stop();
     });
 
-    it('a pull of posts reports a deleted consumer, which is then recreated after the last finished post', async () => {
+    it('when the writer’s consumer is deleted, its pull reports an error, and a new consumer resumes after the given floor', async () => {
       const pull = listen();
       await until(async () => (await open()).position === (await frontier()), 'the pull');
       await fixture.deleteFanout();
@@ -159,7 +159,7 @@ export function postsContract(on: () => Fixture): void {
       await pull.stop();
     });
 
-    it('a pull of posts that finds no consumer reports that at once', async () => {
+    it('the writer’s pull of posts reports an error if its consumer does not exist', async () => {
       const floor = await frontier();
       await fixture.deleteFanout();
       const pull = listen();
@@ -191,7 +191,7 @@ export function postsContract(on: () => Fixture): void {
       expect(await posts.range({ channel, after: 5, upTo: 5 }, async () => true)).toMatchObject({ kind: 'read' });
     });
 
-    it('a range read of a channel includes posts with an empty body', async () => {
+    it('reading a channel’s posts between two sequences also returns those with an empty body', async () => {
       const channel = freshChannel();
       const first = await post(channel);
       const empty = await fixture.post({ from: 'local.bob', channel, data: text('') });
@@ -204,7 +204,7 @@ export function postsContract(on: () => Fixture): void {
       expect([read, seqs]).toEqual([{ kind: 'read', first: 0 }, [first, empty, last]]);
     });
 
-    it('a range read of posts stops when its caller gives up', async () => {
+    it('reading a channel’s posts in pages ends with an error value when the caller declines further pages', async () => {
       const channel = freshChannel();
       for (let n = 0; n < 3; n++) await post(channel);
       let pages = 0;
@@ -215,7 +215,7 @@ export function postsContract(on: () => Fixture): void {
       expect([read.kind, pages]).toEqual(['silent', 1]);
     });
 
-    it('a range read reports the first sequence from which retention has removed no post', async () => {
+    it('after retention dropped a sender’s oldest posts, reading the channel says from which sequence on it is complete', async () => {
       const channel = freshChannel();
       const seqs: number[] = [];
       for (let n = 0; n < fixture.history + 2; n++) seqs.push(await post(channel, 'local.loud'));
@@ -233,13 +233,13 @@ export function postsContract(on: () => Fixture): void {
     });
 
     it.each([
-      [1, 1],
-      [2, 1],
-      [7, 3],
-      [7, 7],
-      [7, 8],
-      [40, 25],
-    ])('of a channel with %i posts, the last %i are read newest first', async (many, limit) => {
+      ['the newest post of a channel with one post returns that post', 1, 1],
+      ['the newest post of a channel with 2 posts returns only the later one', 2, 1],
+      ['the 3 newest posts of a channel with 7 returns the last 3, newest first', 7, 3],
+      ['the 7 newest posts of a channel with 7 returns all of them, newest first', 7, 7],
+      ['the 8 newest posts of a channel with only 7 returns those 7, newest first', 7, 8],
+      ['the 25 newest posts of a channel with 40 returns the last 25, newest first', 40, 25],
+    ])('asking for %s', async (_case, many, limit) => {
       const channel = freshChannel();
       const seqs: number[] = [];
       for (let n = 0; n < many; n++) {
@@ -254,7 +254,7 @@ export function postsContract(on: () => Fixture): void {
       expect(await newest(freshChannel(), 5)).toEqual([]);
     });
 
-    it('a channel’s posts are read newest first without a gap, whatever their sizes and distances', async () => {
+    it('reading a channel’s newest posts skips none, even if they are large or other channels’ posts lie between them', async () => {
       const [channel, noise] = [freshChannel(), freshChannel()];
       const seqs = [];
       for (let n = 0; n < 40; n++) {

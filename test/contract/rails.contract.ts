@@ -55,7 +55,7 @@ export function railsContract(on: () => Fixture): void {
       expect(bodies).toEqual([undefined, undefined]);
     });
 
-    it('a rail drops a request whose reply subject lies outside the request’s own subtree', async () => {
+    it('a rail drops a request that asks for the reply on another principal’s subject', async () => {
       let heard = 0;
       await serve((request) => {
         heard++;

@@ -34,7 +34,7 @@ export function restartContract(on: () => Fixture): void {
       return { heard, lost, channel: (key: string) => void heard.add(key), member() {}, unreadable() {}, acl() {} };
     };
 
-    it('after a broker restart, a watch on key-value rows continues or reports its loss, and a new one sees every row', async () => {
+    it('a watch on key-value rows never stalls silently after a broker restart: it reports new rows or an error', async () => {
       const first = news();
       const following = await ports.rowWatch.follow({ ...first, lost: (why) => first.lost.push(why) });
       expect(following.kind).toBe('following');
@@ -65,7 +65,7 @@ export function restartContract(on: () => Fixture): void {
       if (following.kind === 'following') await following.watch.stop();
     });
 
-    it('after a broker restart, a pull of posts continues, or reports its loss and the next pull gets them', async () => {
+    it('a post sent after a broker restart reaches the writer’s pull, or a new pull if the old one reported an error', async () => {
       const got: number[] = [];
       const lost: string[] = [];
       let pulling = ports.posts.pull({
@@ -96,7 +96,7 @@ export function restartContract(on: () => Fixture): void {
       await pulling.stop();
     });
 
-    it('after a broker restart, the subscription to confirmations continues or reports its loss', async () => {
+    it('the subscription to confirmations never stalls silently after a broker restart: it reports new ones or an error', async () => {
       const ann = await fixture.member();
       const heard: number[] = [];
       const lost: string[] = [];
@@ -122,7 +122,7 @@ export function restartContract(on: () => Fixture): void {
       await hearing.stop();
     });
 
-    it('a restarted broker keeps entries and the lanes’ saved positions, and deduplicates only the ids of entries that it still holds', async () => {
+    it('a broker restart keeps entries and the lanes’ saved positions, but forgets the deduplication ids of removed entries', async () => {
       const ann = await fixture.member();
       const entry = (id: string) =>
         entryOf(fixture.space, ann, { channel: 'ops', seq: 1, id: `${memberKey(ann)}/${id}` });

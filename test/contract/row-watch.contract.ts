@@ -41,7 +41,7 @@ export function rowWatchContract(on: () => Fixture): void {
     };
     const put = (key: string, row: unknown) => fixture.putRow({ bucket: 'channels', key, row });
 
-    it('the watch on key-value rows misses none when they exceed the broker’s flow-control window', async () => {
+    it('the watch on key-value rows reports every existing row, even if together they exceed the broker’s flow-control window', async () => {
       // A megabyte and a half, in rows that know a field of a later version.
       const channels = Array.from({ length: 192 }, freshChannel);
       const row = { deliveryClass: 'live', note: 'x'.repeat(8_192) };
@@ -120,7 +120,7 @@ export function rowWatchContract(on: () => Fixture): void {
       }
     });
 
-    it('the watch on key-value rows can confirm that it has reported all earlier permissions, unless it is stopped', async () => {
+    it('waiting for the watch on key-value rows to catch up returns only after it has reported every ACL row written before', async () => {
       const news = new News();
       const watch = await follow(news);
       for (let i = 0; i < 20; i++) {
@@ -132,7 +132,7 @@ export function rowWatchContract(on: () => Fixture): void {
       expect(await watch.caughtUp()).toMatchObject({ kind: 'silent' });
     });
 
-    it('the watch on key-value rows does not retain the results of caughtUp in memory', async () => {
+    it('waiting repeatedly for the watch on key-value rows to catch up leaks no memory: each answer is garbage-collected', async () => {
       const watch = await follow(new News());
       const answers: WeakRef<object>[] = [];
       for (let i = 0; i < 20; i++) answers.push(new WeakRef(await watch.caughtUp()));
@@ -158,7 +158,7 @@ export function rowWatchContract(on: () => Fixture): void {
       await another.stop();
     });
 
-    it('the watch on key-value rows ignores those whose key is malformed', async () => {
+    it('the watch on key-value rows ignores a row whose key is malformed', async () => {
       await fixture.putRow({ bucket: 'members', key: 'not-a-member-key', row: { x: 1 } });
       await fixture.putRow({ bucket: 'acl', key: 'no-member', row: { x: 1 } });
       const news = new News();

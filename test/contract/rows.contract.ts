@@ -7,7 +7,7 @@ import { entryOf, type Fixture, freshChannel } from './fixture.ts';
 
 /** The rows that the reader judges by and the daemon writes. */
 export function rowsContract(on: () => Fixture): void {
-  describe('rows', () => {
+  describe('key-value rows', () => {
     let rows: Rows;
     let fixture: Fixture;
     beforeAll(async () => {
@@ -26,7 +26,7 @@ export function rowsContract(on: () => Fixture): void {
       ...more,
     });
 
-    it('an ACL row is read as a grant, as retired, or as unknown if it is absent, deleted or unreadable', async () => {
+    it('reading a member’s ACL row returns its permissions, or says that it is retired, unreadable, deleted or absent', async () => {
       const ann = await fixture.member({ allow: ['ops', 'dev.>'] });
       const key = memberKey(ann);
       expect(await rows.acl({ member: ann })).toMatchObject({
@@ -64,7 +64,7 @@ export function rowsContract(on: () => Fixture): void {
       expect(row).toEqual({ kind: 'absent', revision: 0 });
     });
 
-    it('listing an agent’s lifecycles returns exactly those that currently have permissions', async () => {
+    it('listing an agent’s lifecycles returns those with permissions, and leaves out retired and deleted ones', async () => {
       const ann = await fixture.member();
       const principal = principalOf(ann);
       expect(await rows.lifecycles({ principal })).toMatchObject({ kind: 'read', members: [{ member: ann }] });
@@ -155,7 +155,7 @@ export function rowsContract(on: () => Fixture): void {
       expect(marks.map((read) => (read.kind === 'read' ? read.mark.handedTo : 0))).toEqual([1, 2, 3, 4, 5]);
     });
 
-    it('the writer’s saved state keeps its position and the count of posts that retention removed uncopied', async () => {
+    it('the writer’s saved floor and its count of posts lost to retention are read back as written', async () => {
       expect(await rows.writeFloor({ floor: 17 })).toEqual({ kind: 'stored' });
       expect(await rows.floor()).toEqual({ kind: 'read', row: { floor: 17 } });
       const discarded = { since: 1, last: 2, count: 3, firstSeq: 4, lastSeq: 6 };

@@ -7,7 +7,7 @@ import { storageContract } from './storage.ts';
 
 storageContract('node:sqlite', async () => sqliteStorage(openSqlite(':memory:')));
 
-it('opening a database names the Node.js that it needs, also where process.getBuiltinModule is missing', () => {
+it('opening SQLite on an old Node.js without process.getBuiltinModule throws an error that names the version needed', () => {
   const { getBuiltinModule } = process;
   Object.assign(process, { getBuiltinModule: undefined });
   try {
@@ -21,7 +21,7 @@ describe('migrations', () => {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-migrations-'));
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-  it('SQLite migrations are applied once, and a database from a newer version is refused by migration name', () => {
+  it('opening a SQLite database from a newer version fails with an error that names the unknown migration', () => {
     const file = join(folder, 'a.db');
     openSqlite(file).close();
     const again = openSqlite(file);

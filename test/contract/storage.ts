@@ -17,7 +17,7 @@ export function storageContract(name: string, open: () => Promise<Storage>): voi
       expect(await storage.query(ids)).toEqual([{ id: 'a' }]);
     });
 
-    it('SQL storage stores nothing of a batch whose last statement fails, and tells a conflict from a failure', async () => {
+    it('SQL storage rolls back a batch whose last statement fails, and reports a duplicate key as a conflict', async () => {
       const storage = await open();
       await expect(storage.batch([workspace('a'), workspace('b'), workspace('a')])).rejects.toMatchObject({
         code: 'storage.conflict',
@@ -28,7 +28,7 @@ export function storageContract(name: string, open: () => Promise<Storage>): voi
       expect(await storage.query(ids)).toEqual([]);
     });
 
-    it('SQL storage takes 100 parameters and refuses 101 before anything is stored', async () => {
+    it('SQL storage accepts a statement with 100 parameters, but refuses the whole batch if one has 101', async () => {
       const storage = await open();
       const many = (count: number) =>
         sql(`SELECT ${Array.from({ length: count }, () => '?').join(' + ')} AS n`, ...Array<number>(count).fill(1));
@@ -37,13 +37,13 @@ export function storageContract(name: string, open: () => Promise<Storage>): voi
       expect(await storage.query(ids)).toEqual([]);
     });
 
-    it('SQL storage takes a long list as one JSON parameter', async () => {
+    it('SQL storage accepts a list of 5,000 values as one JSON parameter', async () => {
       const storage = await open();
       const list = JSON.stringify(Array.from({ length: 5_000 }, (_, index) => `agent_${index}`));
       expect(await storage.query(sql('SELECT count(*) AS n FROM json_each(?)', list))).toEqual([{ n: 5_000 }]);
     });
 
-    it('SQL storage returns changed rows with RETURNING, and integers up to 2^53', async () => {
+    it('SQL storage returns the row of an UPDATE … RETURNING, with the largest safe integer unrounded', async () => {
       const storage = await open();
       await storage.batch([workspace('a'), workspace('b')]);
       const [rows] = await storage.batch([

@@ -21,7 +21,7 @@ describe('the import check', () => {
     return faults(root);
   }
 
-  it('the import check accepts machines that import the domain, and services that import their port', () => {
+  it('the import check accepts allowed imports between layers: src/machines from src/domain, a service from ports.ts', () => {
     const found = faultsOf({
       'src/domain/names.ts': "import { z } from 'zod';\nexport const a = z;",
       'src/machines/lease.machine.ts': "import { setup } from 'xstate';\nimport { a } from '../domain/names.ts';",
@@ -32,7 +32,7 @@ describe('the import check', () => {
     expect(found).toEqual([]);
   });
 
-  it('the import check refuses forbidden packages in the domain and machines, and one adapter importing another', () => {
+  it('the import check refuses I/O packages in src/domain and src/machines, and one adapter importing another', () => {
     const found = faultsOf({
       'src/domain/names.ts': "import { readFileSync } from 'node:fs';",
       'src/machines/lease.machine.ts': "import 'node:timers';\nimport pino from 'pino';",
@@ -49,7 +49,7 @@ describe('the import check', () => {
     );
   });
 
-  it('the import check refuses a domain file that imports a higher layer', () => {
+  it('the import check refuses a file in src/domain that imports from src/services', () => {
     const found = faultsOf({
       'src/domain/names.ts': "import { c } from '../services/ports.ts';",
       'src/services/ports.ts': 'export const c = 1;',
@@ -67,13 +67,16 @@ describe('the import check', () => {
     expect(found[0]).toMatch(/^cycle: src\/domain\/(\w)\.ts → .* → src\/domain\/\1\.ts$/);
   });
 
-  it.each(['index', 'utils', 'util', 'helpers'])('the import check refuses a file called %s', (name) => {
-    expect(faultsOf({ [`src/domain/${name}.ts`]: 'export {};' })).toEqual([
-      `src/domain/${name}.ts: barrels and catch-all files are not wanted`,
-    ]);
-  });
+  it.each(['index', 'utils', 'util', 'helpers'])(
+    'the import check refuses a source file with the catch-all name %s.ts',
+    (name) => {
+      expect(faultsOf({ [`src/domain/${name}.ts`]: 'export {};' })).toEqual([
+        `src/domain/${name}.ts: barrels and catch-all files are not wanted`,
+      ]);
+    },
+  );
 
-  it('the import check refuses a barrel file under any name', () => {
+  it('the import check refuses a file that only re-exports others (a barrel), whatever its name', () => {
     const found = faultsOf({
       'src/domain/a.ts': 'export const a = 1;',
       'src/domain/b.ts': 'export const b = 1;',
@@ -116,11 +119,11 @@ describe('the import check', () => {
   });
 });
 
-it('only connect.ts opens NATS connections, so that none uses the driver’s own reconnect limit', () => {
+it('no source file except connect.ts imports the NATS driver’s connect functions', () => {
   const dials = /import (\* as \w+|\{[^}]*\b(connect|wsconnect)\b[^}]*\}) from '@nats-io\//;
   expect(filesWith(dials, 'src/**/*.ts', 'test/support/**/*.ts')).toEqual(['src/services/nats/connection/connect.ts']);
 });
 
-it('the import check fails on a tree without sources', () => {
+it('the import check fails when it is run on a folder without source files', () => {
   expect(faults('docs')).toEqual(['docs: has no sources']);
 });

@@ -67,7 +67,7 @@ describe('the result count of a test run', () => {
   it.each([
     ['no report', undefined],
     ['half a report', '{"testResults": ['],
-    ['something else', '[]'],
+    ['JSON that is not a report', '[]'],
   ])('the test summary counts one failure for a runner that left %s, even with exit code 0', (_, text) => {
     if (text !== undefined) writeFileSync(file, text);
     expect(countRun('unit', file, undefined)).toEqual({
@@ -77,7 +77,7 @@ describe('the result count of a test run', () => {
     });
   });
 
-  it('the test summary counts a standalone program as one test, and adds up all counts', () => {
+  it('the test summary counts each check that runs as its own program as one test, passed or failed by its exit status', () => {
     const counts = [countProgram('worker', undefined), countProgram('mutants', 'exit 1')];
     expect(sum(counts)).toEqual({ passed: 1, failed: 1, notes: ['mutants: ended with exit 1'] });
     expect(sum([])).toEqual({ passed: 0, failed: 0, notes: [] });

@@ -59,7 +59,7 @@ describe('the chart of a machine', () => {
 });
 
 describe('the folder diagrams/', () => {
-  it('diagrams/ has the current tree of actors, the current index, and exactly three files for each machine', async () => {
+  it('diagrams/ has an up-to-date system.svg and README.md, an .svg, .mmd and .md for each machine, and no stray file', async () => {
     const machines = catalogue.map(({ name }) => name);
     expect(treeOf(await instance(), machines)).toBe(readFileSync('diagrams/system.svg', 'utf8'));
     expect(indexOf(machines)).toBe(readFileSync('diagrams/README.md', 'utf8'));

@@ -8,11 +8,11 @@ const groupOf = new Map(
   groups.toReversed().flatMap((group) => globSync(patternsOf(group)).map((file) => [file, group])),
 );
 
-it('every test file is in a group', () => {
+it('every test file belongs to a group in test/groups.ts, so that the test runner runs it', () => {
   expect(filesMatching('test/**/*.test.ts').filter((file) => !groupOf.has(file))).toEqual([]);
 });
 
-it('every file that a test group names exists', () => {
+it('every test file that test/groups.ts names exists', () => {
   const expanded = (pattern: string): string[] => {
     const [list, names = ''] = /\{(.*?)\}/.exec(pattern) ?? [];
     return list === undefined ? [pattern] : names.split(',').flatMap((name) => expanded(pattern.replace(list, name)));
@@ -23,7 +23,7 @@ it('every file that a test group names exists', () => {
 it.each([
   [disks.what, disks, /Disk\.mount\(|execFileSync\('mount'/],
   [chromium.what, chromium, /openChromium\(/],
-])('a test that uses %s is in a long group that says so', (_, need, use) => {
+])('every test that needs %s is in a test:full group of test/groups.ts that declares this need', (_, need, use) => {
   const users = filesWith(use, 'test/**/*.test.ts');
   expect(users).not.toEqual([]);
   expect(users.filter((file) => !(groupOf.get(file)?.long && groupOf.get(file)?.needs?.includes(need)))).toEqual([]);
@@ -34,7 +34,7 @@ it('docs/testing.md lists every test group', () => {
   expect(groups.map(({ name }) => name).filter((name) => !page.includes(`| \`${name}\``))).toEqual([]);
 });
 
-it('CONTRIBUTING.md names every npm script, and nothing names a script that is not there', () => {
+it('CONTRIBUTING.md names every npm script, and no page or source file mentions an npm script that does not exist', () => {
   const scripts = Object.keys(JSON.parse(readFileSync('package.json', 'utf8')).scripts);
   const page = readFileSync('CONTRIBUTING.md', 'utf8');
   expect(scripts.filter((name) => !new RegExp(`\`(npm (run )?)?${name}[\` ]`).test(page))).toEqual([]);

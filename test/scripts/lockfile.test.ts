@@ -19,7 +19,7 @@ it('every dependency is locked by a checksum', () => {
   expect(installed.filter(([, { integrity = '' }]) => !integrity.startsWith('sha512-'))).toEqual([]);
 });
 
-it('only the packages that package.json names run install scripts', () => {
+it('the dependencies that have install scripts are the same as those listed under allowScripts in package.json', () => {
   const running = installed.filter(([, { hasInstallScript }]) => hasInstallScript === true);
   expect(running.map(([path]) => nameOf(path)).sort()).toEqual(Object.keys(allowScripts).sort());
 });

@@ -13,7 +13,7 @@ const linksOf = (page: string) =>
     anchor,
   }));
 
-it('no page for users names or links a file that the installed package lacks', () => {
+it('the documentation for users mentions no file that is left out of the npm package', () => {
   const packed = ['README.md', ...JSON.parse(textOf('package.json')).files];
   const lacking = pages
     .filter((page) => !FOR_CONTRIBUTORS.test(page))

@@ -69,7 +69,7 @@ describe('the files generated from the catalogue of metrics', () => {
     expect(new Set(cells).size, 'panels lie on each other').toBe(cells.length);
   });
 
-  it('the Grafana dashboard queries each metric once, by its own labels, and counters as rates', () => {
+  it('the Grafana dashboard has one query for each metric, grouped by that metric’s labels, with rate() for counters', () => {
     const targets = readBoard().panels.flatMap((panel) => panel.targets);
     const asked = targets.map(({ expr, legendFormat }) => {
       const [, labels = '', rate, counted, gauge] =

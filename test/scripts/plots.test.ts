@@ -42,7 +42,7 @@ it('a benchmark chart has a line for each series, keeps its points inside the fr
   expect(above(daemon[1]) / above(daemon[0])).toBeCloseTo(2, 1);
 });
 
-it('benchmark results get charts only for the measured parts, and malformed results are refused', () => {
+it('plotting benchmark results draws charts only for what was measured, and throws on malformed results', () => {
   const curve = [{ members: 10, daemonUs: 30, brokerUs: 20 }];
   expect(Object.keys(chartsOf('scale', { members: { curve } }))).toEqual(['scale-members']);
   const woken = curve.map((point) => ({ ...point, wakeDaemonUs: 2_000, wakeBrokerUs: 800 }));

@@ -24,7 +24,7 @@ const isSaid = (name: string): boolean => quoted.has(name) || templates.some((te
 it.each([
   ['error', errorCatalogue],
   ['log event', logCatalogue],
-])('every %s of the catalogue is raised somewhere', (_, catalogue) => {
+])('every %s that the catalogue defines is used somewhere in src', (_, catalogue) => {
   const planted = 'planted.unused';
   expect([...Object.keys(catalogue), planted].filter((name) => !isSaid(name))).toEqual([planted]);
 });
