@@ -25,13 +25,13 @@ export const samples = samplesOf(doorMachine, {
   promises: [
     {
       clause: 'I1',
-      says: 'the inspector or metrics port is opened at once',
+      says: 'the inspector or metrics server tries to open its port as soon as it starts',
       when: ({ before }) => !before.begun,
       holds: (step) => step.started('keepDoor')?.port === step.after.context.port || 'nobody opens it',
     },
     {
       clause: 'I1',
-      says: 'a port that is refused or lost is tried again, with growing pauses up to a limit',
+      says: 'an inspector or metrics port that cannot be opened, or closes unexpectedly, is retried after a backoff',
       when: (step) => step.before.is('Keeping') && step.heard('door.refused', 'door.lost', 'effect.failed'),
       holds: ({ after, before, armed, stopped }) => {
         if (!after.is('BackingOff') || !armed('backOff')) return 'it is not tried again';
@@ -41,7 +41,7 @@ export const samples = samplesOf(doorMachine, {
     },
     {
       clause: 'I1',
-      says: 'after the retry pause, it tries to open the same port again',
+      says: 'after the retry pause, the inspector or metrics server tries to open the same port again',
       when: (step) => step.elapsed === 'backOff',
       holds: (step) => step.started('keepDoor')?.port === step.before.context.port || 'it is not asked for',
     },
@@ -55,26 +55,26 @@ export const samples = samplesOf(doorMachine, {
     },
     {
       clause: 'I1',
-      says: 'it sends no event to any other actor',
+      says: 'the inspector or metrics server sends no event to any other actor, so its failures affect nobody',
       when: () => true,
       holds: ({ effects }) => !effects.some(({ kind }) => kind === 'report' || kind === 'send') || 'somebody is told',
     },
     {
       clause: 'I2',
-      says: 'a failure to open the port is logged once, and again only if the reason changes',
+      says: 'a failure to open the inspector or metrics port is logged once, and again only if the reason changes',
       when: (step) => step.before.is('Keeping') && step.heard('door.refused', 'door.lost'),
       holds: (step) =>
         acted(step, 'tellRefused') === (step.fact.why !== step.before.context.why) || 'it is told wrongly',
     },
     {
       clause: 'I3',
-      says: 'after a stop, nothing listens on the port',
+      says: 'after a stop request, nothing listens on the inspector or metrics port',
       when: (step) => step.heard('stop.requested') && step.before.status === 'active',
       holds: ({ after }) => (after.is('Closed') && !after.running('keepDoor')) || 'it goes on',
     },
     {
       clause: 'I3',
-      says: 'it ends only on a stop, never because the port failed',
+      says: 'the inspector or metrics server ends only on a stop request, never because its port failed',
       when: ({ before, after }) => before.begun && before.status === 'active' && after.status !== 'active',
       holds: ({ fact }) => fact.type === 'stop.requested' || `it ends on ${fact.type}`,
     },

@@ -26,7 +26,7 @@ export const samples = samplesOf(inboxCallMachine, {
   promises: [
     {
       clause: 'X1',
-      says: 'a call waits for earlier calls to finish, and then takes posts for its caller',
+      says: 'a call of the MCP inbox tool fetches posts only after the earlier calls have finished',
       when: () => true,
       holds: ({ before, after, from, started }) =>
         ((before.begun || after.running('awaitTurn')) &&
@@ -36,7 +36,7 @@ export const samples = samplesOf(inboxCallMachine, {
     },
     {
       clause: 'X1',
-      says: 'the next inbox call may start exactly when this one is done with its posts or was aborted while queued',
+      says: 'an MCP inbox call holds back the next call until it is done with its posts, or is aborted while still queued',
       when: ({ before }) => before.begun && !before.tagged('settled'),
       holds: (step) =>
         step.after.tagged('settled') ===
@@ -45,13 +45,13 @@ export const samples = samplesOf(inboxCallMachine, {
     },
     {
       clause: 'X2',
-      says: 'a call that is aborted while it fetches posts still waits for that fetch',
+      says: 'an MCP inbox call that is aborted while it fetches posts still waits for that fetch, so that no post is left held',
       when: (step) => step.before.is('Taking') && step.heard('call.aborted'),
       holds: ({ after }) => after.is('Taking.Unwanted') || 'posts are left held',
     },
     {
       clause: 'X2',
-      says: 'an inbox call returns what it fetched, unless it fetched posts and was aborted',
+      says: 'an MCP inbox call answers with the result of its fetch, but never delivers posts after it was aborted',
       when: ({ before }) => before.begun,
       holds: (step) => {
         const isShown = step.heard('posts.taken') && step.before.is('Taking.Wanted');
@@ -61,7 +61,7 @@ export const samples = samplesOf(inboxCallMachine, {
     },
     {
       clause: 'X2',
-      says: 'fetched posts stay unseen exactly if no answer that contains them is written to the MCP client',
+      says: 'posts that an MCP inbox call fetched are given back as unread if their answer was not written to the client',
       when: ({ before }) => before.begun,
       holds: ({ before, from, heard, started }) => {
         const isUnsent = from === 'takePosts' && !(heard('posts.taken') && before.is('Taking.Wanted'));
@@ -71,7 +71,7 @@ export const samples = samplesOf(inboxCallMachine, {
     },
     {
       clause: 'X3',
-      says: 'returned posts count as seen at once with explicit confirmation, else after a wait for a cancellation',
+      says: 'posts in an MCP inbox answer count as read after a short wait for a cancellation, or at once with --confirm explicit',
       when: ({ before }) => before.begun,
       holds: ({ before, after, heard, elapsed, armed, started }) => {
         const isWritten = before.is('Writing') && heard('answer.written');
@@ -86,7 +86,7 @@ export const samples = samplesOf(inboxCallMachine, {
     },
     {
       clause: 'X3',
-      says: 'returned posts are marked as possibly unseen only if the call is cancelled right after its answer',
+      says: 'if the client cancels an MCP inbox call just as its answer is written, the posts are treated as possibly unread',
       when: ({ before }) => before.begun,
       holds: ({ before, heard, started }) =>
         (started('doubtPosts')?.outcome === 'crossed') === (before.is('Crossing') && heard('call.cancelled')) ||
@@ -94,19 +94,19 @@ export const samples = samplesOf(inboxCallMachine, {
     },
     {
       clause: 'X4',
-      says: 'a cancelled call ends once its posts were queued to be shown again',
+      says: 'a cancelled MCP inbox call ends after it queues its posts to be shown again, so that it cannot queue them twice',
       when: (step) => did(step, 'repeat'),
       holds: ({ after }) => after.status === 'done' || 'it can repeat them again',
     },
     {
       clause: 'X4',
-      says: 'a cancellation is not missed while the posts are being marked as seen, or afterwards',
+      says: 'an MCP inbox call keeps listening for a cancellation while its posts are recorded as read, and afterwards',
       when: (step) => step.before.is('Keeping.Accepted') && (step.heard('call.cancelled') || isSettling(step)),
       holds: (step) => step.after.is(isSettling(step) ? 'Answered' : 'Keeping.Cancelled') || 'it is missed',
     },
     {
       clause: 'X4',
-      says: 'posts that count as seen are shown again exactly after a cancellation of their call',
+      says: 'if an MCP inbox call is cancelled after its posts were counted as read, they are queued to be shown again',
       when: ({ before }) => before.begun && before.status === 'active',
       holds: (step) => {
         const { before, after } = step;

@@ -43,7 +43,7 @@ export const samples = samplesOf(inventoryMachine, {
   promises: [
     {
       clause: 'V1',
-      says: "members' pending entries are read in groups, in order, each group as large as the size limit allows",
+      says: "the reader's startup scan reads members' entries in groups, each as large as the size limit allows",
       when: (step) => step.started('readRound') !== undefined,
       holds: (step) => {
         const { round, later, room } = step.after.context;
@@ -58,7 +58,7 @@ export const samples = samplesOf(inventoryMachine, {
     },
     {
       clause: 'V1',
-      says: 'after lanes took over a group of members, exactly the members after that group remain to be read',
+      says: "once lanes have taken over a group of members, the reader's startup scan keeps just the later members on its list",
       when: (step) => step.heard('round.taken'),
       holds: ({ before, after }) =>
         isSame(everybody(after.context), everybody(before.context).slice(before.context.round.length)) ||
@@ -66,7 +66,7 @@ export const samples = samplesOf(inventoryMachine, {
     },
     {
       clause: 'V1',
-      says: 'it reads the next group of members while any remain, and is idle otherwise',
+      says: "the reader's startup scan goes on to the next group of members, and becomes idle after the last one",
       when: (step) => step.heard('round.taken'),
       holds: (step) =>
         (step.before.context.later.length > 0
@@ -75,7 +75,7 @@ export const samples = samplesOf(inventoryMachine, {
     },
     {
       clause: 'V2',
-      says: "after a group of members' entries was read, it reports these members and passes the entries to their lanes",
+      says: "after reading a group of members' entries, the reader's startup scan requests lanes for them and hands over the entries",
       when: (step) => step.heard('round.read'),
       holds: (step) =>
         (isSame(toldOf(step), step.fact.members) &&
@@ -85,14 +85,14 @@ export const samples = samplesOf(inventoryMachine, {
     },
     {
       clause: 'V2',
-      says: 'a member is reported to the reader only after its entries were read, or if reading is given up',
+      says: "the reader's startup scan requests no lane for a member before it has read the member's entries or given up",
       when: (step) => step.before.begun,
       holds: (step) =>
         toldOf(step) === undefined || step.heard('round.read') || isGivenUp(step) || 'somebody is told of',
     },
     {
       clause: 'V3',
-      says: 'if a read of pending entries fails or is outdated, it stops and reports all remaining members to the reader',
+      says: "if the reader's startup scan fails or its data is outdated, it stops and requests lanes for all remaining members",
       when: (step) => isGivenUp(step) && !step.late,
       holds: (step) => {
         const { before, after, fact } = step;
@@ -106,7 +106,7 @@ export const samples = samplesOf(inventoryMachine, {
     },
     {
       clause: 'V4',
-      says: 'a new list of members with pending entries replaces all work in progress',
+      says: "given a new list of members, the reader's startup scan drops its work in progress and reads the new list",
       when: (step) => step.heard('members.counted'),
       holds: (step) =>
         (step.after.is('Reading') &&

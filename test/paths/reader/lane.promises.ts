@@ -66,7 +66,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R2',
-    says: 'a lane counts an entry as removable only if its copy was confirmed, refused or withdrawn',
+    says: "a lane's counts of waiting entries, unconfirmed copies, removable entries and failures are correct after every event",
     when: ({ before, ignored }) => before.begun && !ignored,
     holds: (step) => {
       const due = counted(step);
@@ -110,7 +110,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R3',
-    says: "a review of the member's copies is given the number of review requests that it covers",
+    says: 'a lane starts a review only when one is due, and passes it the number of open review requests',
     when: (step) => step.started('reviewCopies') !== undefined,
     holds: (step) =>
       (mustReview(step.after.context) && step.started('reviewCopies')?.reviews === step.after.context.reviews) ||
@@ -170,7 +170,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R2',
-    says: 'after a timeout or an unexpected failure it pauses, then recovers its state from the store',
+    says: 'after a timeout or an unexpected failure of a store operation, a lane pauses before it tries again',
     when: isTrouble,
     holds: (step) => (step.after.is('BackingOff') && step.armed('backOff')) || 'something is decided',
   },
@@ -191,7 +191,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R6',
-    says: 'all entries and copies of a retired agent are removed at once, with a fresh retry count',
+    says: 'a lane that learns that its member is retired starts removing all its entries and copies, with the failure count reset',
     when: (step) => step.heard('lifecycle.retired'),
     holds: (step) =>
       (step.started('removeEverything') !== undefined && step.after.context.failures === 0) || 'it is not removed',
@@ -209,7 +209,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R6',
-    says: "a failed removal of a retired agent's entries is retried up to a limit, then given up and logged",
+    says: "a failed removal of a member's entries is retried up to a limit, then given up and logged",
     when: (step) => step.heard('removal.failed'),
     holds: (step) => {
       const isOut = step.before.context.failures >= step.before.context.retries;
@@ -222,7 +222,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R6',
-    says: 'pending reviews for a retired agent are refused exactly when removing its entries is given up',
+    says: "a lane rejects open review requests only when it gives up removing a retired agent's entries, so no caller waits forever",
     when: (step) => step.heard('removal.failed') || acted(step, 'refuseReviews') !== undefined,
     holds: (step) => {
       const isGivenUp = step.before.is('Retired') && acted(step, 'tellRemovalGivenUp') !== undefined;
@@ -291,14 +291,14 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R5',
-    says: 'a lane counts every notification of new work, in every state',
+    says: 'a lane loses no notification of new work (entries, confirmations, permission changes), whatever it is busy with',
     when: (step) => step.heard(...nudges),
     holds: ({ before, after, ignored }) =>
       ignored ? 'it is lost' : after.context.nudges === before.context.nudges + 1 || 'it is not counted',
   },
   {
     clause: 'R5',
-    says: 'a lane offers to end only if it has handled every notification of new work, or has given up removing entries',
+    says: 'a lane does not ask the reader to stop it while it still has a review to run or entries that it could copy',
     when: (step) => step.reported('lane.quiet') !== undefined,
     holds: (step) => {
       const report = step.reported('lane.quiet');
@@ -315,7 +315,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R8',
-    says: 'after storing its progress, a lane offers to end exactly if its member is up to date and no work is left',
+    says: 'after storing its progress, a lane asks the reader to stop it if its member is up to date and no work is left',
     when: (step) => step.from === 'markHandedOff' && step.heard('mark.stored'),
     holds: ({ before: { context }, fact, reported }) =>
       (reported('lane.quiet') !== undefined) ===
@@ -324,26 +324,26 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R5',
-    says: 'a lane offers to end after its idle time, or at once if its member is retired or it has given up',
+    says: 'a lane asks the reader to stop it after its idle timeout, or at once if its member is retired or it has given up',
     when: (step) => step.elapsed === 'laneRest' || (isIn(step.after, over) && !isIn(step.before, over)),
     holds: (step) => step.reported('lane.quiet') !== undefined || 'nobody is told',
   },
   {
     clause: 'R5',
-    says: 'a lane that starts to wait for its member, the broker or permissions reports that its startup is over',
+    says: 'a lane that begins to wait for its member, the broker or permissions frees its startup slot, so that other lanes can start',
     when: ({ before, after }) => isIn(after, placed) && JSON.stringify(after.value) !== JSON.stringify(before.value),
     holds: (step) =>
       step.reported('lane.placed')?.member === step.after.context.member || 'its place in the queue is kept',
   },
   {
     clause: 'R5',
-    says: "a lane that has filled its member's window, or must repeat a review, reports that its startup is over",
+    says: "a lane that has filled its member's window, or must repeat a review, frees its startup slot, so that other lanes can start",
     when: (step) => hasFilled(step) || reviewsAgain(step),
     holds: (step) => step.reported('lane.placed') !== undefined || 'it keeps others from theirs',
   },
   {
     clause: 'R5',
-    says: 'a lane does not report its startup as over while it still reads its state or makes its first copies',
+    says: 'a lane does not tell the reader that it has started up while it still reads its state or makes its first copies',
     when: (step) => step.reported('lane.placed') !== undefined,
     holds: (step) =>
       isIn(step.after, placed) ||
@@ -354,14 +354,14 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R5',
-    says: 'after reading its state, a lane tells the reader if, and only if, its waiting entries are in memory',
+    says: 'a lane that has recovered its state tells the reader that its entries are already in memory only when that is true',
     when: (step) => step.heard('place.recovered'),
     holds: (step) =>
       (step.reported('lane.prepared') !== undefined) === (step.fact.prepared === true) || 'it says otherwise',
   },
   {
     clause: 'R5',
-    says: 'when a lane reports its startup as over, only an idle one adds how many notifications of work it handled',
+    says: 'when a lane tells the reader that it has started up, it claims to be idle only if it has nothing to do',
     when: (step) => step.reported('lane.placed') !== undefined,
     holds: (step) =>
       step.reported('lane.placed')?.rests === (isIn(step.after, resting) ? step.after.context.nudges : undefined) ||
@@ -369,7 +369,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R5',
-    says: 'an idle lane ends only after its idle time has passed',
+    says: 'a lane that becomes idle, or only waits for confirmations, starts its idle timeout, so that it does not run forever',
     when: ({ before, after }) => isIn(after, resting) && JSON.stringify(after.value) !== JSON.stringify(before.value),
     holds: (step) => step.armed('laneRest') || 'it lives for ever',
   },

@@ -93,7 +93,7 @@ export const samples = samplesOf(readerMachine, {
   promises: [
     {
       clause: 'R1',
-      says: 'the first scan for pending entries starts only after it has subscribed to confirmations',
+      says: "the reader starts its first scan for pending entries only after it has subscribed to members' confirmations",
       when: (step) => step.started('survey')?.all === true || step.heard('confirmations.bound'),
       holds: (step) =>
         !step.before.is('Listening.Binding') ||
@@ -102,13 +102,13 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R1',
-      says: 'it stays subscribed to confirmations for as long as it works',
+      says: "the reader stays subscribed to members' confirmations at all times, except during a retry pause",
       when: ({ before, after }) => before.is('Listening') || after.is('Listening'),
       holds: ({ after }) => after.running('hearConfirmations') === after.is('Listening') || 'nobody listens',
     },
     {
       clause: 'R1',
-      says: 'if confirmations may have been missed, or the first scan failed, it starts again after a pause',
+      says: 'if the reader may have missed confirmations, or its first scan for pending entries failed, it restarts after a pause',
       when: (step) =>
         step.before.is('Listening') &&
         (step.heard('confirmations.lost') ||
@@ -121,7 +121,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R1',
-      says: 'at its start and at every restart, it first subscribes to confirmations',
+      says: "at its start and at every restart, the reader first subscribes to members' confirmations",
       when: (step) => !step.before.begun || step.elapsed === 'backOff',
       holds: (step) =>
         (step.after.is('Listening.Binding') && step.started('hearConfirmations') !== undefined) || 'nobody listens',
@@ -162,7 +162,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R9',
-      says: 'it reports each subscription to confirmations, and logs and reports each loss of it',
+      says: 'the reader tells the daemon when its subscription to confirmations is established or lost, and logs each loss',
       when: (step) =>
         step.before.is('Listening') ||
         step.reported('confirmations.bound') !== undefined ||
@@ -195,7 +195,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R5',
-      says: 'a member without a lane gets one or waits for one, and reviews requested meanwhile run first',
+      says: "when work arrives for a member without a lane, the reader starts or queues one, and keeps the member's review requests",
       when: isNudge,
       holds: (step) => {
         for (const { member, nudge } of nudgesOf(step)) {
@@ -226,7 +226,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R8',
-      says: 'idle lanes stay within their limit, and a lane counts as idle only if it has started up and has no new work',
+      says: 'the reader keeps no more idle lanes than its limit, and never counts a starting or newly woken lane as idle',
       when: ({ after }) => after.status === 'active',
       holds: (step) => {
         const { resting, restingLimit, lanes, placing } = step.after.context;
@@ -266,13 +266,13 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R5',
-      says: 'every lane that it has on record is a running actor',
+      says: "every lane in the reader's table of lanes is still running",
       when: ({ after }) => after.status === 'active',
       holds: ({ after }) => Object.values(after.context.lanes).every(({ id }) => after.running(id)) || 'a lane is dead',
     },
     {
       clause: 'R5',
-      says: 'a lane is ended exactly when it has no work left, and its slot goes to the next waiting member',
+      says: 'the reader stops a lane that asks for it, but not if the lane was sent new work in the meantime',
       when: (step) => step.heard('lane.quiet') && step.before.context.lanes?.[step.fact.member] !== undefined,
       holds: (step) => {
         const { member, nudges } = step.fact;
@@ -289,7 +289,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R5',
-      says: 'when a lane fails, only its own member is affected, and waits for a new lane that begins with a review',
+      says: 'when a lane fails, its member is queued for a new lane that begins with a review, and other lanes are not affected',
       when: (step) => step.from?.startsWith('lane.') === true && step.heard('effect.failed'),
       holds: (step) => {
         const { before, after, from } = step;
@@ -304,13 +304,13 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R8',
-      says: 'a lane counts as starting up until it reports that it has read its state, or ends',
+      says: 'once a lane reports that it has started up, it no longer counts against the limit of lanes that may start at once',
       when: (step) => step.heard('lane.placed') && step.before.context.placing?.[step.fact.member] !== undefined,
       holds: ({ after, fact }) => after.context.placing[fact.member] === undefined || 'it counts as looking for ever',
     },
     {
       clause: 'R8',
-      says: 'a lane that has its entries in memory no longer counts against the limit of lanes searching the store',
+      says: 'a starting lane whose entries are already in memory no longer takes one of the limited slots for searching the store',
       when: (step) => step.heard('lane.prepared'),
       holds: ({ before, after, fact: { member } }) =>
         after.context.placing[member] === (member in before.context.placing ? false : undefined) || 'it is miscounted',

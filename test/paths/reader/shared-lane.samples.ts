@@ -39,7 +39,7 @@ export const samples = samplesOf(sharedLaneMachine, {
   promises: [
     {
       clause: 'U1',
-      says: 'entries are copied exactly when they passed the permission check, and progress is stored right afterwards',
+      says: 'the shared lane copies entries right after they pass the permission check, never otherwise, and then stores its progress',
       when: ({ before }) => before.begun,
       holds: ({ heard, fact, started }) =>
         ((started('handOffAll') !== undefined) === (heard('batches.authorized') && fact.count > 0) &&
@@ -48,7 +48,7 @@ export const samples = samplesOf(sharedLaneMachine, {
     },
     {
       clause: 'U1',
-      says: 'at most one step of copying entries runs at a time, and one always runs while entries wait',
+      says: 'the shared lane runs one copying step at a time, and is never idle while entries wait to be copied',
       when: ({ after }) => after.is('Running'),
       holds: ({ after }) => {
         const running = copies.filter((effect) => after.running(effect)).length;
@@ -57,7 +57,7 @@ export const samples = samplesOf(sharedLaneMachine, {
     },
     {
       clause: 'U1',
-      says: 'notifications of new work are counted, and only those that were handled are subtracted',
+      says: 'the shared lane does not lose a notification of new entries or confirmations that arrives while it is busy',
       when: ({ before }) => before.is('Running'),
       holds: ({ before, after, heard, fact }) => {
         const next = (count: number, nudge: string, answer: string) =>
@@ -72,7 +72,7 @@ export const samples = samplesOf(sharedLaneMachine, {
     },
     {
       clause: 'U1',
-      says: 'copying or removing entries starts only after notifications of new work, and is given their number',
+      says: 'the shared lane starts copying or removing entries only when notified of work, and passes on the count of notifications',
       when: ({ started }) => started('authorizeAll') !== undefined || started('removeAll') !== undefined,
       holds: ({ started, after: { context } }) => {
         const [chosen, removal] = [started('authorizeAll'), started('removeAll')];
@@ -85,20 +85,20 @@ export const samples = samplesOf(sharedLaneMachine, {
     },
     {
       clause: 'U2',
-      says: 'the removal of confirmed entries runs exactly while there are any, independently of copying',
+      says: 'the shared lane removes confirmed entries whenever there are any, without waiting for its copying to finish',
       when: ({ after }) => after.is('Running'),
       holds: ({ after }) => after.running('removeAll') === after.context.settled > 0 || 'it does not',
     },
     {
       clause: 'U2',
-      says: 'work that has begun is not interrupted, except by a failure',
+      says: 'no new event makes the shared lane cancel a running permission check, copy or removal; only a failure does',
       when: ({ before, after }) => before.is('Running') && after.is('Running'),
       holds: ({ stopped, from }) =>
         [...copies, 'removeAll', 'hearDue'].every((effect) => effect === from || !stopped(effect)) || 'it is',
     },
     {
       clause: 'U3',
-      says: 'exactly the members that are behind are reported, so that they get a lane of their own',
+      says: 'the shared lane requests a separate lane for each member that has fallen behind, and for no other member',
       when: ({ before }) => before.begun,
       holds: ({ heard, fact, reported }) => {
         const behind = heard(...answered) && fact.behind.length > 0 ? fact.behind : undefined;
@@ -107,7 +107,7 @@ export const samples = samplesOf(sharedLaneMachine, {
     },
     {
       clause: 'U4',
-      says: 'an unexpected failure, and nothing else, ends all work for good and is reported',
+      says: 'only an unexpected failure stops the shared lane; it then reports the failure and stays stopped',
       when: ({ before }) => before.begun,
       holds: ({ before, after, heard, reported }) => {
         const fails = before.is('Running') && heard('effect.failed');
@@ -120,7 +120,7 @@ export const samples = samplesOf(sharedLaneMachine, {
     },
     {
       clause: 'U4',
-      says: 'until it fails, it keeps listening for members that have work due',
+      says: 'the shared lane listens for new entries and confirmations for as long as it has not failed',
       when: ({ after }) => !after.is('Failed'),
       holds: ({ after }) => after.running('hearDue') || 'nobody listens',
     },

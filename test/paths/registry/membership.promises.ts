@@ -20,7 +20,7 @@ const isTrouble = (step: MembershipStep) => step.from !== undefined && step.hear
 export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'M1',
-    says: 'a join copies missed posts only once its membership is stored as pending, starting at the join cursor',
+    says: 'a join copies the posts after its join cursor only once the membership is stored as an unfinished join',
     when: (step) => step.started('catchUp') !== undefined,
     holds: (step) => {
       const cursor = written(step, 'openRow') ? step.fact.joinCursor : step.fact.row?.joinCursor;
@@ -30,7 +30,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M2',
-    says: 'a new membership gets the next serial number, and the join request cannot choose its join cursor',
+    says: 'a new membership gets the next generation number, and the join request cannot choose its join cursor',
     when: (step) => isPlan(step, 'open') || step.started('openRow') !== undefined,
     holds: (step) => {
       const { key, generation, ...more } = step.started('openRow') ?? {};
@@ -60,7 +60,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M3',
-    says: "the answer to a join has the stored membership's serial number and join cursor",
+    says: "the answer to a join has the stored membership's generation number and join cursor",
     when: (step) => isPlan(step, 'stands') || written(step, 'activateRow'),
     holds: (step) => {
       const read = isPlan(step, 'stands') ? step.fact.row : undefined;
@@ -122,7 +122,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M6',
-    says: 'requests are handled one at a time, in order, and each is answered once',
+    says: 'join and leave requests for a membership are handled one at a time, in order, and each is answered once',
     when: (step) => answerIn(step) !== undefined,
     holds: (step) => {
       const { asks, met } = step.before.context;
@@ -141,7 +141,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M6',
-    says: 'requests are queued in every state, and handled at once if nothing else is in progress',
+    says: 'a join or leave request is queued if the membership is busy with another one, and handled at once otherwise',
     when: (step) => step.heard('request.asked'),
     holds: (step) => {
       const queued = step.after.context.asks.at(-1) === step.fact.ask;
@@ -151,7 +151,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M6',
-    says: 'after answering a join or leave, it handles the next request, or offers to end if there is none',
+    says: "after answering a join or leave, a membership's actor takes the next request, or asks to be stopped if there is none",
     when: (step) => answerIn(step) !== undefined,
     holds: (step) => {
       if (step.after.context.asks.length > 0) return step.started('readRow') !== undefined || 'the next one waits';
@@ -161,7 +161,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M7',
-    says: "a leave is answered only after the member's copies and entries of the channel were removed, with their number",
+    says: "a leave is answered only after the member's copies and entries of the channel are removed, and says how many were dropped",
     when: (step) => answerIn(step)?.left === true || step.heard('member.withdrawn'),
     holds: (step) =>
       (step.heard('member.withdrawn') &&
@@ -201,7 +201,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M4',
-    says: 'every successful read or write resets the backoff',
+    says: 'successfully reading a membership, or storing a new one, resets the retry backoff',
     when: (step) => step.heard('row.read') || written(step, 'openRow'),
     holds: (step) => isPlan(step, 'refuse') || step.after.context.failures === 0 || 'the pauses stay long',
   },
@@ -213,7 +213,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M6',
-    says: 'it starts with no join or leave to handle, and tells its parent that it can be stopped',
+    says: "a membership's actor starts idle, and tells the registry that it has handled no requests and can be stopped",
     when: ({ before }) => !before.begun,
     holds: (step) =>
       (step.after.is('Settled') && step.reported('membership.quiet')?.asks === 0) || 'it begins elsewhere',

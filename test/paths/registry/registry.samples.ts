@@ -78,7 +78,7 @@ export const samples = samplesOf(registryMachine, {
     },
     {
       clause: 'M6',
-      says: 'all requests for one membership go to one actor, in order, in every state',
+      says: 'the registry sends every join or leave for one membership to the same actor, and starts that actor if there is none',
       when: (step) => step.heard('membership.asked'),
       holds: (step) => {
         const { key, ask } = step.fact;
@@ -91,7 +91,7 @@ export const samples = samplesOf(registryMachine, {
     },
     {
       clause: 'M6',
-      says: 'a membership actor is ended exactly when it has handled every request',
+      says: "the registry stops an idle membership's actor, but not while a join or leave sent to it is still unhandled",
       when: (step) => step.heard('membership.quiet') && knownRow(step, step.fact.key) !== undefined,
       holds: (step) => {
         const { key, asks } = step.fact;

@@ -20,7 +20,7 @@ export const samples = samplesOf(timerWriterMachine, {
   promises: [
     {
       clause: 'T1',
-      says: 'it starts by connecting',
+      says: 'the timer service begins by connecting to the broker, with a timeout',
       when: ({ before }) => !before.begun,
       holds: (step) =>
         (step.after.is('Working.Dialing') && step.started('writeTimers') !== undefined && step.armed('dialLimit')) ||
@@ -28,7 +28,7 @@ export const samples = samplesOf(timerWriterMachine, {
     },
     {
       clause: 'T4',
-      says: 'it counts as running once it pulls timer requests',
+      says: 'the timer service goes from connecting to running once it pulls timer requests from the broker',
       when: (step) => step.before.is('Working.Dialing') && step.heard('writer.running'),
       holds: (step) =>
         (step.after.is('Working.Running.Fresh') && step.armed('steady') && !step.stopped('writeTimers')) ||
@@ -36,7 +36,7 @@ export const samples = samplesOf(timerWriterMachine, {
     },
     {
       clause: 'T4',
-      says: 'any interruption of the handling of timer requests is logged with its reason and followed by a pause',
+      says: 'if the timer service fails or loses its connection, it logs the reason and pauses before it reconnects',
       when: isLost,
       holds: (step) => {
         const down = told(step, 'tellDown');
@@ -49,27 +49,27 @@ export const samples = samplesOf(timerWriterMachine, {
     },
     {
       clause: 'T4',
-      says: 'after the retry pause, it tries to connect again',
+      says: 'after the retry pause, the timer service tries to connect to the broker again',
       when: (step) => step.elapsed === 'dialAgain',
       holds: (step) =>
         (step.after.is('Working.Dialing') && step.started('writeTimers') !== undefined) || 'nobody dials',
     },
     {
       clause: 'T4',
-      says: 'every interruption is counted, so that the retry pauses get longer',
+      says: 'every failure of the timer service raises its failure count by one, so that its retry pauses get longer',
       when: ({ before, after }) => before.begun && !after.is('Working.Running.Steady'),
       holds: (step) =>
         step.after.context.failures === step.before.context.failures + (isLost(step) ? 1 : 0) || 'the count is wrong',
     },
     {
       clause: 'T4',
-      says: 'after running for some time without a failure, its backoff is reset',
+      says: 'after the timer service has run for some time without a failure, its backoff is reset',
       when: (step) => step.elapsed === 'steady',
       holds: ({ after }) => (after.is('Working.Running.Steady') && after.context.failures === 0) || 'it does not',
     },
     {
       clause: 'T4',
-      says: 'it logs that it has resumed handling timer requests only after a failure',
+      says: 'the timer service logs its recovery when it reconnects after a failure, but not at a clean start',
       when: (step) => step.heard('writer.running'),
       holds: (step) =>
         (told(step, 'tellAgain') !== undefined) ===

@@ -60,20 +60,20 @@ export const samples = samplesOf(workerMachine, {
   promises: [
     {
       clause: 'J1',
-      says: "a reply is posted exactly when the worker's command has succeeded",
+      says: 'the worker posts a reply after its command has succeeded, and in no other case',
       when: isFirstAsk,
       holds: (step) => starts(step, 'postReply') === step.heard('run.succeeded') || 'it is posted, or lost',
     },
     {
       clause: 'J1',
-      says: 'a post is confirmed exactly when its reply was stored or turns out to exist already',
+      says: 'the worker confirms a post once its reply is stored or found to exist already, and in no other case',
       when: isFirstAsk,
       holds: (step) =>
         starts(step, 'confirmPost') === step.heard('reply.settled', 'post.answered') || 'it is too early, or never',
     },
     {
       clause: 'J1',
-      says: 'a post is checked before the command first runs for it and before each retry',
+      says: 'before every run of the command, the worker checks that the post still needs to be handled',
       when: (step) => step.heard('post.taken') || (step.elapsed === 'rest' && step.before.is('Resting')),
       holds: (step) =>
         (starts(step, 'checkPost') && step.started('checkPost')?.retries > 0 === step.before.is('Resting')) ||
@@ -81,7 +81,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J1',
-      says: 'the command is started, with the attempt number, exactly when a post needs it and the worker is not stopping',
+      says: 'the worker runs its command, with the right attempt number, only for a post that needs it and never while stopping',
       when: () => true,
       holds: (step) =>
         step.started('runCommand')?.attempts ===
@@ -90,7 +90,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J2',
-      says: 'the worker lets go of a post exactly when it is done or withdrawn, or the worker ends with no command running',
+      says: 'the worker holds a post until it is confirmed, parked or withdrawn, or the worker stops, so no later post overtakes it',
       when: ({ before }) => before.begun && before.status === 'active' && !before.is('Releasing'),
       holds: (step) => {
         const { before } = step;
@@ -105,7 +105,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J2',
-      says: 'the worker takes a post exactly at its start, after a pause, or after the previous post if it goes on',
+      says: 'the worker takes the next post only after releasing the previous one, and not while paused, stopping or at its --limit',
       when: () => true,
       holds: (step) => {
         const { isStopping, remaining, streak } = step.after.context;
@@ -118,7 +118,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J2',
-      says: 'each post counts toward the limit of posts to handle, and begins with no failed attempts',
+      says: 'each post that the worker takes counts toward its --limit, and begins with no failed attempts',
       when: (step) => step.heard('post.taken'),
       holds: ({ before, after: { context } }) =>
         (context.remaining === (before.context.remaining && before.context.remaining - 1) && context.failures === 0) ||
@@ -133,7 +133,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J3',
-      says: 'a post is parked exactly after its last attempt, a rejection, or output that cannot be posted',
+      says: 'the worker parks a post only if its last attempt failed, the command rejected it, or the output cannot be posted',
       when: isFirstAsk,
       holds: (step) =>
         starts(step, 'parkPost') ===
@@ -142,7 +142,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J3',
-      says: 'a failed run that does not park the post is repeated after a wait that doubles and is reported',
+      says: 'a failed run of the command with attempts left is retried after a wait that doubles each time and is logged',
       when: (step) => step.heard('run.deferred') || (hasFailed(step) && !isSpent(step)),
       holds: (step) => {
         const { streak, retries } = step.before.context;
@@ -153,7 +153,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J4',
-      says: 'the count of posts that failed in a row grows with each final failure, and a confirmed post resets it',
+      says: "the worker's count of consecutive failed posts rises when a post fails for good, and is reset when one is confirmed",
       when: ({ before }) => before.begun,
       holds: (step) => {
         const isConfirmed = step.from === 'confirmPost' && step.heard('post.settled');
@@ -163,7 +163,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J4',
-      says: 'after three posts in a row have failed, it pauses before each post and reports that',
+      says: 'after three posts in a row have failed, the worker pauses before it takes each further post, and logs the pause',
       when: (step) => step.heard('post.released') && step.after.status === 'active' && step.after.context.streak >= 3,
       holds: (step) =>
         (restOf(step) >= times.pauseMs && told(step, 'tellPause')?.waitMs === restOf(step)) || 'it parks the inbox',
@@ -186,7 +186,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J5',
-      says: "SIGKILL is sent exactly if SIGTERM did not end the command's process group",
+      says: "the worker sends SIGKILL to the command's process group only when SIGTERM failed to end it in time",
       when: () => true,
       holds: (step) =>
         starts(step, 'killGroup') ===
@@ -203,7 +203,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J6',
-      says: 'the worker ends exactly when it holds no post and was stopped, has failed or has reached its --limit',
+      says: 'a worker that is stopped, fails or reaches its --limit exits once it has released its post, and not before',
       when: ({ before }) => before.begun && before.status === 'active',
       holds: (step) => {
         const { isStopping, remaining } = step.before.context;

@@ -60,7 +60,7 @@ export const samples = samplesOf(fanoutMachine, {
   promises: [
     {
       clause: 'F1',
-      says: 'a postponed round of posts is processed after a short delay, and the writer counts as serving meanwhile',
+      says: 'a round that the writer postpones to gather more posts runs after a short delay, and the writer stays ready meanwhile',
       when: (step) => step.heard('round.deferred') || step.elapsed === 'gatherFor',
       holds: (step) =>
         (step.heard('round.deferred')
@@ -122,7 +122,7 @@ export const samples = samplesOf(fanoutMachine, {
     },
     {
       clause: 'F1',
-      says: 'a finished round is counted and resets the backoff',
+      says: "a finished round adds its posts to the writer's total and resets the retry backoff",
       when: (step) => step.heard('posts.settled'),
       holds: ({ before, after, fact }) =>
         (after.context.failures === 0 && after.context.posts === before.context.posts + fact.posts) ||
@@ -136,14 +136,14 @@ export const samples = samplesOf(fanoutMachine, {
     },
     {
       clause: 'F1',
-      says: 'posts that arrive are counted as waiting in every state',
+      says: 'posts that arrive while the writer pulls are added to its count of waiting posts, even in the middle of a round',
       when: (step) => step.before.is('Pulling') && step.heard('posts.waiting'),
       holds: ({ before, after, fact }) =>
         after.context.waiting === before.context.waiting + fact.count || 'they are forgotten',
     },
     {
       clause: 'F1',
-      says: 'an empty round lowers the count of waiting posts only by those it handled, not by later arrivals',
+      says: 'if posts arrive during a round that finds nothing to do, the writer starts another round instead of going idle',
       when: (step) => step.heard('round.empty'),
       holds: ({ before, after, fact }) => {
         const left = Math.max(0, before.context.waiting - fact.met);
@@ -154,7 +154,7 @@ export const samples = samplesOf(fanoutMachine, {
     },
     {
       clause: 'F1',
-      says: 'an idle writer checks for posts that the broker sent but that never arrived, and continues whatever it finds',
+      says: 'an idle writer checks for posts that the broker sent but that never arrived, and resumes even if the check fails',
       when: (step) => step.elapsed === 'auditEvery' || step.from === 'auditPosts',
       holds: (step) => {
         if (step.elapsed === 'auditEvery') return step.started('auditPosts') !== undefined || 'nobody looks';
@@ -164,7 +164,7 @@ export const samples = samplesOf(fanoutMachine, {
     },
     {
       clause: 'F1',
-      says: 'the writer pulls posts from the broker exactly while it is able to process rounds',
+      says: 'the writer pulls posts from the broker while the stream of posts is open, and stops pulling while it reopens the stream',
       when: ({ before, after }) => after.is('Pulling') || before.is('Pulling'),
       holds: ({ after }) =>
         after.running('hearPosts') === after.is('Pulling') || 'nobody listens, or somebody still does',
@@ -194,7 +194,7 @@ export const samples = samplesOf(fanoutMachine, {
     },
     {
       clause: 'F1',
-      says: 'at its start and at every retry it opens the stream of posts, and reports its position',
+      says: 'at its start and at every retry, the writer opens the stream of posts and reports its read position to the daemon',
       when: (step) =>
         !step.before.begun || step.heard('posts.opened') || (step.before.is('Reopening') && step.elapsed === 'backOff'),
       holds: (step) =>
