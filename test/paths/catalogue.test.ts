@@ -8,7 +8,7 @@ it('every machine file is in the catalogue, with samples and a path test', () =>
   expect(unproved().join('\n')).toBe('');
 });
 
-it('the catalogue check names a machine that has no samples or no machine file', () => {
+it('the check of the machine catalogue reports a listed machine that has no sample events or no source file', () => {
   const [lease] = catalogue;
   if (lease === undefined) throw new Error('the catalogue is empty');
   const faults = unproved([...catalogue, { ...lease, name: 'ghost' }]);
@@ -16,7 +16,7 @@ it('the catalogue check names a machine that has no samples or no machine file',
   expect(faults).toContain('the catalogue lists "ghost", which has no machine file');
 });
 
-it('every machine is drawn in the tree of actors, with exactly the machines that it can start below it', () => {
+it('the diagram of the actor tree shows every machine, with the child machines that it can start and no others', () => {
   const drawn = drawnTree();
   const declared = catalogue.flatMap(({ name, machine }) =>
     Object.values(machine.implementations.actors).flatMap((child) => ('root' in child ? `${name} → ${child.id}` : [])),

@@ -56,7 +56,7 @@ describe('the path test kit on a correct example machine', () => {
     expect(only([...unsampled(whole), ...misnamed(whole), ...unhappy(whole), ...faultsOf(whole)])).toBe('');
   });
 
-  it('the path test kit predicts a running actor with spawned children, a replaced peer and stopped siblings', () => {
+  it("the path test kit's predicted steps match a real run in which child actors are spawned, replaced and stopped", () => {
     const routes = routesOver(whole);
     expect(only(routes.flatMap((route) => differences(whole, route)))).toBe('');
     const fired = new Set(routes.flatMap(({ shots }) => shots.map(({ label }) => label)));
@@ -118,7 +118,7 @@ describe('the path test kit on faulty machines', () => {
     expect(faults(machine, unreached)).toBe('never taken: Refused on always #3 → Dialing');
   });
 
-  it('the path test kit reports an "untaken" entry whose transition is taken or does not exist', () => {
+  it('the path test kit reports a transition that is declared as never taken, but is taken or does not exist', () => {
     const untaken = { 'Dialing on trunk.up → Open': 'why not', 'Dialing on nothing → Open': 'why not' };
     expect(faults(switchboardMachine, unreached, { ...samples, untaken })).toContain('taken, though the samples say');
     expect(faults(switchboardMachine, misnamed, { ...samples, untaken })).toContain('"Dialing on nothing → Open"');
@@ -183,7 +183,7 @@ describe('the path test kit on faulty machines', () => {
     expect(explore(machine, endless as unknown as AnySamples).limitHit).toBe(true);
   });
 
-  it('the path test kit reports a clamp that hides what a guard reads', () => {
+  it('the path test kit reports a test setup that treats two contexts as equal although a guard tells them apart', () => {
     expect(faults(switchboardMachine, hidden)).toBe('');
     const blind = { ...samples, clamp: ({ callers }: { callers: string[] }) => ({ callers: [...callers].sort() }) };
     expect(faults(switchboardMachine, hidden, blind as unknown as AnySamples)).toContain('the clamp hides');
@@ -210,7 +210,7 @@ describe('the path test kit on faulty machines', () => {
     );
   });
 
-  it('the path test kit reports a restorable machine with timers or eventless transitions', () => {
+  it('the path test kit reports timers and eventless transitions in a machine that is meant to be restored from a snapshot', () => {
     expect(faults(switchboardMachine, unrestorable)).toContain('the timer pause of switchboard.Pausing');
     expect(faults(switchboardMachine, unrestorable)).toContain('switchboard.Refused has `always`');
   });

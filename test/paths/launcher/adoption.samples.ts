@@ -5,6 +5,11 @@ import { done, ending, inOrder } from './steps.ts';
 const FIRST_WRITE = { empty: 'unpackKeys', restoring: 'abandonRestore', keyed: 'saveSettings' };
 const LATER = ['mergeRevocations', 'updateAgents', 'recordMesh'];
 const BEFORE_MERGE = { abandonRestore: 'unpackKeys', unpackKeys: LATER[0], saveSettings: LATER[0] };
+const WORDS = {
+  mergeRevocations: "copying the servers' revocations",
+  updateAgents: 'issuing up-to-date credentials to the agents',
+  recordMesh: 'recording the mesh for other commands',
+};
 
 export const samples = samplesOf(adoptionMachine, {
   inputs: { adoption: undefined },
@@ -18,24 +23,29 @@ export const samples = samplesOf(adoptionMachine, {
   promises: [
     {
       clause: 'AD1',
-      says: 'before anything is written, the servers are asked whether they have the space',
+      says: '"cotal adopt" asks the servers whether they have the space before it writes to the workspace',
       when: (step) => step.heard('workspace.read'),
       holds: (step) =>
         (step.started('askServers') !== undefined && step.after.context.state === step.fact.state) || 'they are not',
     },
     {
       clause: 'AD2',
-      says: "the workspace gets the backup's keys if it has none or a restore was unfinished, and otherwise keeps its own",
+      says: '"cotal adopt" keeps a workspace\'s own keys, and unpacks the backup\'s into an empty or half-restored workspace',
       when: (step) => step.from === 'askServers' && step.heard('step.done'),
       holds: (step) => step.started(FIRST_WRITE[step.before.context.state]) !== undefined || 'another step follows',
     },
     {
       clause: 'AD3',
-      says: "the servers' revocations are merged into the workspace as soon as it has keys and settings",
+      says: '"cotal adopt" copies the servers\' revocations into the workspace as soon as that has keys and settings',
       when: (step) => String(step.from) in BEFORE_MERGE && step.heard('step.done'),
       holds: (step) => step.started(BEFORE_MERGE[step.from]) !== undefined || `after ${step.from}`,
     },
-    ...inOrder('AD3', LATER),
-    ...ending('AD4', { recordMesh: 'Adopted' }),
+    ...inOrder('AD3', LATER, WORDS),
+    ...ending('AD4', '"cotal adopt"', {
+      recordMesh: {
+        state: 'Adopted',
+        says: '"cotal adopt" succeeds as soon as it has recorded the mesh so that other commands find it, and not before',
+      },
+    }),
   ],
 });

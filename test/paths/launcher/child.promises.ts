@@ -29,7 +29,7 @@ const failsAtFirst = (step: ChildStep) =>
 export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] = [
   {
     clause: 'U1',
-    says: 'the process counts as serving only after the broker showed that it does, and its pid is reported',
+    says: 'a child process counts as serving only after the broker confirmed it, and is then reported with its pid',
     when: ({ before, after }) => after.tagged('serving') && !before.tagged('serving'),
     holds: (step) =>
       (isProving(step) &&
@@ -40,19 +40,19 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U1',
-    says: 'serving is reported only when the process was proved to serve',
+    says: '"cotal up" is not told that a child process serves before that was confirmed',
     when: (step) => step.reported('child.serving') !== undefined,
     holds: ({ after }) => after.tagged('serving') || 'it is reported too early',
   },
   {
     clause: 'U1',
-    says: 'a process that was proved to serve always counts as serving',
+    says: 'a starting child process counts as serving as soon as the broker confirms that it serves',
     when: (step) => isProving(step) && step.heard('serving.proved'),
     holds: ({ after }) => after.is('Running.Serving') || 'it is not taken',
   },
   {
     clause: 'U1',
-    says: 'a running process is watched, and asked whether it serves until that is proved',
+    says: 'a running child process is watched for its exit, and polled until it is confirmed to serve',
     when: ({ after }) => lives(after),
     holds: ({ after }) =>
       (after.running('watchProcess') &&
@@ -70,7 +70,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U1',
-    says: 'the exit of a process that was already reported on is reported at once, before its cause is determined',
+    says: 'if a child process exits after its startup, "cotal up" is told at once, before the cause is determined',
     when: (step) => lives(step.before) && !step.before.is('Launching.Proving') && step.heard('process.exited'),
     holds: (step) =>
       (step.reported('child.lost')?.pid === step.before.context.pid &&
@@ -79,19 +79,19 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U1',
-    says: 'a process is reported as lost only after it has exited',
+    says: '"cotal up" is not told that a child process is gone while the process still runs',
     when: (step) => step.reported('child.lost') !== undefined,
     holds: (step) => step.heard('process.exited') || 'it lives',
   },
   {
     clause: 'U1',
-    says: 'a process is reported as unbound (not serving) only after the time limit',
+    says: 'a starting child process is not reported as "not serving" before its startup time limit has expired',
     when: (step) => step.reported('child.unbound') !== undefined,
     holds: (step) => step.elapsed === 'patience' || 'too early',
   },
   {
     clause: 'U1',
-    says: 'the time limit for serving starts with each start of the process and is not extended',
+    says: 'each start or restart of a child process starts a time limit within which it should serve',
     when: ({ before, after }) =>
       (after.is('Launching.Proving') && !before.is('Launching.Proving')) ||
       (after.is('Restarting.Proving') && !before.is('Restarting.Proving')),
@@ -99,7 +99,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U6',
-    says: 'it looks for a running process before it starts one, and adopts what it finds',
+    says: '"cotal up" first looks for a daemon or manager that already runs, and supervises it instead of starting a second',
     when: (step) => !step.before.begun || step.heard('process.running'),
     holds: (step) =>
       !step.before.begun
@@ -109,14 +109,14 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U6',
-    says: 'a process that was found running and fails before it has served is replaced by a new one',
+    says: 'a daemon or manager that was already running and crashes before it serves does not make "cotal up" fail',
     when: (step) => failsAtFirst(step) && !step.before.context.isOwn,
     holds: (step) =>
       (step.started('lookForProcess') !== undefined && step.reported('child.failed') === undefined) || 'it gives up',
   },
   {
     clause: 'U6',
-    says: 'a process counts as started by this "cotal up" exactly once this command has spawned one',
+    says: 'a child process counts as started by this "cotal up" if the command spawned it, but not if it was already running',
     when: ({ after }) => after.is('Launching'),
     holds: (step) =>
       step.after.context.isOwn ===
@@ -130,7 +130,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U6',
-    says: 'the first process that this "cotal up" started is reported as started, with its pid',
+    says: 'the first spawn of a child process is reported to "cotal up", with the pid',
     when: (step) => step.heard('process.spawned') && step.before.is('Launching.Spawning'),
     holds: (step) =>
       (step.reported('child.spawned')?.pid === step.fact.pid && step.reported('child.spawned')?.name === 'delivery') ||
@@ -138,7 +138,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U2',
-    says: 'the remembered pid is that of the latest process',
+    says: 'after a child process is spawned or restarted, the new pid is the one that is supervised',
     when: (step) => step.heard('process.spawned'),
     holds: ({ after, fact }) => (after.context.pid === fact.pid && lives(after)) || 'another one is watched',
   },
@@ -162,7 +162,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U2',
-    says: 'a failed attempt is logged with its reason, and the next one follows after the planned pause',
+    says: 'a failed restart of a child process is logged with its reason, and tried again after the logged pause',
     when: (step) =>
       (step.before.is('Restarting.Explaining') && step.heard('exit.explained') && !wasAskedFor(step)) ||
       (step.before.is('Restarting.Spawning') && step.heard('spawn.refused')),
@@ -238,7 +238,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U3',
-    says: 'once any stop has ended the process, it is reported as stopped and not restarted',
+    says: 'a child process that a stop has ended or found gone is reported as stopped and is not restarted',
     when: (step) => step.heard('stop.ended') && ['stopped', 'absent'].includes(String(step.fact.end)),
     holds: (step) =>
       (step.after.is('Stopped') && step.reported('child.stopped') !== undefined && !asks(step)) ||
@@ -246,7 +246,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U3',
-    says: 'while another command stops the process, it waits for a limited time and then tries to stop it once more',
+    says: 'if another command is already stopping a child process, "cotal up" waits for that command, with a time limit',
     when: (step) => step.heard('stop.ended') && step.fact.end === 'held' && !step.before.is('Dismissing.AskingLast'),
     holds: (step) =>
       (step.after.is('Dismissing.Resting') &&
@@ -257,7 +257,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U3',
-    says: "when another process's stop has ended or the wait is over, it tries to stop the process again",
+    says: 'after waiting for another command that is stopping a child process, "cotal up" tries to stop the process again',
     when: (step) =>
       (step.before.is('Dismissing.Resting') && step.heard('turn.free')) ||
       (step.elapsed === 'turnPatience' && !step.ignored),
@@ -283,13 +283,13 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U3',
-    says: 'once the supervision of a process has ended, no further action is started',
+    says: 'once the supervision of a child process has ended, no further action or timer is started',
     when: ({ after }) => after.status === 'done',
     holds: (step) => !asks(step) || 'something was asked for',
   },
   {
     clause: 'U1',
-    says: 'an unexpected failure ends it as failed, naming what failed',
+    says: 'an unexpected error ends the supervision of a child process, and is reported to "cotal up" with its message',
     when: (step) => step.heard('effect.failed'),
     holds: (step) =>
       (step.after.is('Failed') &&

@@ -154,7 +154,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U1',
-    says: '"up" prints its result as soon as the state of every child process is known, and then ends if detached',
+    says: 'once every child process has reported its state, "up" prints its result, and exits if it was run with --detach',
     when: (step) =>
       (isLaunching(step) || !step.before.is('Running')) &&
       step.after.status === 'active' &&
@@ -172,13 +172,13 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U1',
-    says: 'the mesh counts as healthy exactly while every child process serves',
+    says: 'the mesh counts as healthy while all child processes serve, and as unhealthy otherwise',
     when: ({ after }) => after.is('Running.Up'),
     holds: (step) => step.after.tagged('healthy') === everyServes(step) || 'green over something that does not serve',
   },
   {
     clause: 'U1',
-    says: "a child's state is taken from its latest report",
+    says: '"up" records the latest state that a child process reported: serving, not serving, exited or stopped',
     when: (step) =>
       step.before.is('Running') && step.heard('child.serving', 'child.unbound', 'child.lost', 'child.stopped'),
     holds: (step) => {
@@ -203,7 +203,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U1',
-    says: 'a failed child process ends "up" with the reason, after everything else that it started was stopped',
+    says: 'if a child process fails, "up" begins to stop the other processes that it started, and fails with the reason',
     when: (step) => step.before.is('Running') && step.heard('child.failed'),
     holds: (step) =>
       (begins(step) &&
@@ -214,7 +214,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U1',
-    says: 'an unexpected failure while it runs stops what was started, and ends it as failed',
+    says: 'on an unexpected error while the mesh runs, "up" stops the processes that it started and fails with the message',
     when: (step) => step.before.is('Running') && step.heard('effect.failed'),
     holds: (step) =>
       (begins(step) &&
@@ -225,7 +225,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U5',
-    says: 'a signal stops delivery, manager and broker, in this order; with a detached "up", only what it started',
+    says: 'on a stop signal, "up" stops daemon, manager and broker in this order, but a detached "up" only those that it started',
     when: (step) => step.heard('stop.requested') && (step.before.is('Preparing') || step.before.is('Running')),
     holds: (step) => {
       const wanted = step.before.is('Running') && step.before.context.isForeground ? all(step) : own(step);
@@ -271,7 +271,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U4',
-    says: 'the next process is stopped once stopping the previous one has ended or failed, also in another command',
+    says: 'during shutdown, "up" moves on to the next process after each stop, but first waits for a stop by another command',
     when: (step) => step.before.is('Stopping') && step.from === 'stop' && step.heard('stop.ended', 'effect.failed'),
     holds: (step) => {
       const { targets } = step.before.context;

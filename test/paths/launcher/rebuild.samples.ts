@@ -15,6 +15,14 @@ const REFILLS = {
 const PARTS = Object.keys(REFILLS);
 const BEFORE = ['confirmLoss', 'recordLoss', 'stopWriters', 'create'];
 const STEPS = ['complete', ...BEFORE, ...Object.values(REFILLS), 'restoreConsumers', 'finish'];
+const WORDS = {
+  confirmLoss: 'confirming that streams are really lost',
+  recordLoss: 'saving a record of the data loss',
+  stopWriters: 'stopping the daemon and the manager',
+  create: 'recreating the lost streams and buckets',
+  restoreConsumers: "restoring the members' consumers",
+  finish: 'recording the rebuild as finished',
+};
 
 export const samples = samplesOf(rebuildMachine, {
   inputs: { rebuild: undefined },
@@ -31,19 +39,19 @@ export const samples = samplesOf(rebuildMachine, {
   promises: [
     {
       clause: 'RB1',
-      says: 'a store that has lost nothing only gets its missing parts, without a rebuild',
+      says: 'if the store has lost no data, "cotal up" skips the rebuild and only creates streams and buckets that do not exist yet',
       when: (step) => step.heard('store.whole'),
       holds: (step) => step.started('complete') !== undefined || 'it is not',
     },
     {
       clause: 'RB2',
-      says: 'a lost stream or bucket is confirmed as lost before anything is rebuilt',
+      says: 'if a stream or bucket looks lost, the rebuild first checks that it is really gone',
       when: (step) => step.heard('store.damaged'),
       holds: (step) =>
         (step.started('confirmLoss') !== undefined && String(step.after.context.lost) === String(step.fact.lost)) ||
         'it is not',
     },
-    ...inOrder('RB2', BEFORE),
+    ...inOrder('RB2', BEFORE, WORDS),
     {
       clause: 'RB3',
       says: "lost streams and buckets are refilled in a fixed order, and the members' consumers last",
@@ -55,7 +63,16 @@ export const samples = samplesOf(rebuildMachine, {
         return step.started(next ? REFILLS[next] : 'restoreConsumers') !== undefined || `${next} is not next`;
       },
     },
-    ...inOrder('RB4', ['restoreConsumers', 'finish']),
-    ...ending('RB4', { complete: 'Whole', finish: 'Rebuilt' }),
+    ...inOrder('RB4', ['restoreConsumers', 'finish'], WORDS),
+    ...ending('RB4', 'the rebuild of lost streams', {
+      complete: {
+        state: 'Whole',
+        says: 'a store without data loss is reported as intact once its streams and buckets all exist, and not before',
+      },
+      finish: {
+        state: 'Rebuilt',
+        says: 'the rebuild of lost streams succeeds once its last step has recorded it as finished, and not before',
+      },
+    }),
   ],
 });

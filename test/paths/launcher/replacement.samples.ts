@@ -20,13 +20,13 @@ export const samples = samplesOf(replacementMachine, {
   promises: [
     {
       clause: 'RP1',
-      says: 'the lost node is removed from the cluster exactly when a check has found that safe and needed',
+      says: 'when a lost cluster node is replaced, it is removed only right after a check found that safe and needed',
       when: (step) => step.started('removePeer') !== undefined || step.heard('peer.removable'),
       holds: (step) => (step.started('removePeer') !== undefined && step.heard('peer.removable')) || step.fact.type,
     },
     {
       clause: 'RP2',
-      says: 'the new server list is saved exactly when the lost node has left the cluster',
+      says: "the settings get the new node's address as soon as the lost node has left the cluster, and not before",
       when: (step) => !step.ignored,
       holds: (step) => {
         const isGone = step.heard('peer.absent') || (step.from === 'removePeer' && step.heard('step.done'));
@@ -35,7 +35,7 @@ export const samples = samplesOf(replacementMachine, {
     },
     {
       clause: 'RP3',
-      says: 'a cluster that is not ready is asked again after a pause, and fails the run once the time is up',
+      says: 'a node replacement asks a cluster that is not ready again after a pause, and fails once its time limit has expired',
       when: (step) => step.heard('step.unready'),
       holds: ({ before, after }) =>
         (before.context.isDue
@@ -44,29 +44,29 @@ export const samples = samplesOf(replacementMachine, {
     },
     {
       clause: 'RP3',
-      says: 'an expired time limit is remembered, and does not cut off a request in progress',
+      says: 'when a time limit of a node replacement expires, the request in progress is allowed to finish',
       when: (step) => LIMITS.includes(step.elapsed),
       holds: ({ after, effects }) => (after.context.isDue && effects.length === 0) || 'it does otherwise',
     },
     {
       clause: 'RP3',
-      says: 'the wait for the cluster and the wait for the replicas each start with their full time limit',
+      says: "a node replacement's wait for the cluster and its wait for the replicas each get their own full time limit",
       when: (step) => ['checkNewNode', 'saveServers'].includes(step.from) && step.heard('step.done'),
       holds: (step) =>
         (!step.after.context.isDue && step.armed(LIMITS[step.from === 'checkNewNode' ? 0 : 1])) || 'it does not',
     },
     {
       clause: 'RP4',
-      says: 'replicas that are behind are counted again after a pause, until the time is up',
+      says: 'after a node is replaced, replicas that are behind are checked again after a pause, until the time limit expires',
       when: (step) => step.heard('replicas.behind'),
       holds: ({ before, after }) => after.is(before.context.isDue ? 'Behind' : 'Replicating.Resting') || 'they are not',
     },
     {
       clause: 'RP4',
-      says: 'the run ends as replaced exactly when no replica is behind',
+      says: 'a node replacement succeeds as soon as all replicas have caught up, and not before',
       when: (step) => step.after.is('Replaced') || step.heard('replicas.current'),
       holds: (step) => (step.after.is('Replaced') && step.heard('replicas.current')) || step.fact.type,
     },
-    ...ending('RP5', {}),
+    ...ending('RP5', 'replacing a cluster node', {}),
   ],
 });

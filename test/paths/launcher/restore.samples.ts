@@ -8,6 +8,11 @@ const surveyed = (...states: string[]) => ({
 });
 const FIRST_STEP = { absent: 'loadStream', begun: 'deleteStream', whole: 'awaitReplicas' };
 const NEXT_STEP = { deleteStream: 'loadStream', loadStream: 'noteWhole', noteWhole: 'awaitReplicas' };
+const WORDS = {
+  createRest: 'creating the streams that a backup leaves out',
+  placeConsumers: 'recreating the consumers',
+  finish: 'deleting the record of the unfinished restore',
+};
 
 export const samples = samplesOf(restoreMachine, {
   inputs: { restore: undefined },
@@ -44,7 +49,12 @@ export const samples = samplesOf(restoreMachine, {
       holds: (step) =>
         step.started(NEXT_STEP[step.from])?.name === step.before.context.streams[0]?.name || `after ${step.from}`,
     },
-    ...inOrder('RS3', ['createRest', 'placeConsumers', 'finish']),
-    ...ending('RS4', { finish: 'Restored' }),
+    ...inOrder('RS3', ['createRest', 'placeConsumers', 'finish'], WORDS),
+    ...ending('RS4', 'restoring a backup', {
+      finish: {
+        state: 'Restored',
+        says: 'restoring a backup succeeds once its last step has deleted the record of the unfinished restore, and not before',
+      },
+    }),
   ],
 });

@@ -3,33 +3,40 @@ import type { PathPromise } from '../../support/paths/samples.ts';
 
 export const done = [{ type: 'step.done' }];
 
+/** Effect → what it does, in the words of a test's title. */
+type Words = Readonly<Record<string, string>>;
+
 /** Each effect of the list starts when the one before it is done. All but the first start at no other time. */
-export const inOrder = <Context>(clause: string, effects: readonly string[]): PathPromise<Context>[] =>
+export const inOrder = <Context>(clause: string, effects: readonly string[], words: Words): PathPromise<Context>[] =>
   effects.slice(1).map((effect, nth) => {
     const before = effects[nth];
     return {
       clause,
-      says: `the step ${effect} starts when the step ${before} is done, and only then`,
+      says: `${words[effect]} starts right after ${words[String(before)]}, and at no other time`,
       when: (step) => step.started(effect) !== undefined || (step.from === before && step.heard('step.done')),
       holds: (step) => (step.from === before && step.started(effect) !== undefined) || `after ${step.from}`,
     };
   });
 
-/** @param ends The last effect of each way → its final state. */
+/**
+ * @param run What a title calls one run of the machine.
+ * @param ends The last effect of each way → its final state, and the title of that promise.
+ */
 export const ending = <Context extends { reason: string | null }>(
   clause: string,
-  ends: Readonly<Record<string, string>>,
+  run: string,
+  ends: Readonly<Record<string, { state: string; says: string }>>,
 ): PathPromise<Context>[] => [
   {
     clause,
-    says: 'a failure ends the run with its reason',
+    says: `if any step fails, ${run} ends as failed, with that step's error message`,
     when: (step) => step.heard('effect.failed'),
     holds: ({ after, fact }) => (after.is('Failed') && after.context.reason === fact.message) || 'it goes on',
   },
   ...Object.entries(ends).map(
-    ([effect, state]): PathPromise<Context> => ({
+    ([effect, { state, says }]): PathPromise<Context> => ({
       clause,
-      says: `the run ends as ${state} when the step ${effect} is done, and only then`,
+      says,
       when: (step) => step.after.is(state) || (step.from === effect && step.heard('step.done')),
       holds: ({ from, after }) => (from === effect && after.is(state) && after.context.reason === null) || `${from}`,
     }),

@@ -13,13 +13,13 @@ const acts = (step: StopStep) =>
 export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] = [
   {
     clause: 'S1',
-    says: 'it starts by taking the lock that allows only one stop at a time',
+    says: 'stopping a process begins with taking the lock that allows only one stop at a time',
     when: ({ before }) => !before.begun,
     holds: (step) => (step.started('reserve') !== undefined && !acts(step)) || 'it begins with something else',
   },
   {
     clause: 'S1',
-    says: 'without the stop lock it does nothing, and names the process that holds the lock',
+    says: "if another command holds the stop lock, the process is left alone and the result names that command's pid",
     when: (step) => step.heard('reservation.held'),
     holds: (step) =>
       (step.after.is('Ended') &&
@@ -43,7 +43,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   },
   {
     clause: 'S1',
-    says: 'it ends only after the stop lock was released, or releasing it has failed',
+    says: 'a stop ends only after it has released the stop lock, or has failed to release it',
     when: ({ before, after }) => before.is('Leaving') && !after.is('Leaving'),
     holds: (step) =>
       (step.after.is('Ended') && step.from === 'release' && step.heard('reservation.released', 'effect.failed')) ||
@@ -51,7 +51,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   },
   {
     clause: 'S1',
-    says: 'if taking the stop lock fails, it ends as failed',
+    says: "if taking the stop lock fails, the stop fails with the error's message",
     when: (step) => step.before.is('Reserving') && step.heard('effect.failed'),
     holds: ({ after, fact }) =>
       (after.is('Ended') && after.context.end === 'failed' && after.context.message === fact.message) ||
@@ -67,19 +67,19 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   },
   {
     clause: 'S6',
-    says: 'processes are looked for only after the do-not-restart mark was written',
+    says: 'the search for processes to stop waits until writing the do-not-restart mark has succeeded',
     when: (step) => step.started('findProcess') !== undefined && step.before.is('Reserved.Marking'),
     holds: (step) => step.heard('target.marked') || 'whoever starts it again would not see it',
   },
   {
     clause: 'S6',
-    says: 'the do-not-restart mark is written before any process is looked for',
+    says: 'if no other process needs the one to be stopped, the first step is to write its do-not-restart mark',
     when: (step) => step.before.is('Reserved.Checking') && step.heard('dependants.none'),
     holds: (step) => (step.started('mark') !== undefined && !step.after.is('Reserved.Looking')) || 'it is not marked',
   },
   {
     clause: 'S6',
-    says: 'after each process has died, it looks for remaining ones',
+    says: 'after a signalled process has died, the stop searches again for processes that still have to be stopped',
     when: (step) =>
       step.heard('process.gone') &&
       (step.from !== undefined || step.before.is('Reserved.Waiting') || step.before.is('Reserved.Confirming')),
@@ -87,7 +87,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   },
   {
     clause: 'S6',
-    says: 'it is finished only when no process is found',
+    says: "a stopped process's files are cleaned up only after a search finds no such process running",
     when: (step) => step.started('removeTraces') !== undefined,
     holds: (step) => step.heard('process.none') || `it is over by ${step.fact.type}`,
   },
@@ -121,7 +121,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   },
   {
     clause: 'S2',
-    says: 'after each signal it waits for the process to die, for a limited time',
+    says: 'after each SIGTERM or SIGKILL, the stop waits for the process to die, with a time limit',
     when: (step) => step.heard('signal.sent') && !step.ignored,
     holds: (step) =>
       (step.started('awaitDeath')?.pid === step.after.context.pid &&
@@ -130,7 +130,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   },
   {
     clause: 'S2',
-    says: 'if a signal is not permitted, it ends as failed, with the reason',
+    says: 'if the system does not permit signalling the process, the stop fails with the reason',
     when: (step) => step.heard('signal.denied') && !step.ignored,
     holds: ({ after, fact }) =>
       (after.is('Leaving') && after.context.end === 'failed' && after.context.message === fact.message) ||
@@ -170,7 +170,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   },
   {
     clause: 'S6',
-    says: 'an unexpected failure ends it as failed, naming what failed',
+    says: "an unexpected error while a process is being stopped makes the stop fail with the error's message",
     when: (step) => step.before.is('Reserved') && step.heard('effect.failed'),
     holds: ({ after, fact }) =>
       (after.is('Leaving') && after.context.end === 'failed' && after.context.message === fact.message) ||

@@ -11,7 +11,7 @@ const isGone = (data: unknown): boolean => JSON.stringify(data) === JSON.stringi
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'AT1',
-    says: "a client's session counts as open exactly when its credential was issued",
+    says: "a client's session counts as open only after its credential was issued",
     when: (step) => step.before.begun && step.after.is('Attached') !== step.before.is('Attached'),
     holds: (step) =>
       step.before.is('Attached') ||
@@ -114,7 +114,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'AT5',
-    says: "a session's result does not change while its credential is revoked, unless its record has to be kept",
+    says: 'the recorded reason why a session ended is not overwritten while its credential and record are cleaned up',
     when: (step) => step.before.begun && step.before.is('Ending') && !step.after.is('Kept'),
     holds: ({ before: { context: was }, after: { context: is } }) =>
       (is.end === was.end && is.reason === was.reason) || `${is.end}: ${is.reason}`,

@@ -12,7 +12,7 @@ const batchOf = ({ remaining, batch }: Context) => remaining.slice(0, batch);
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'E1',
-    says: 'a request to disconnect clients is sent only after the saved progress was read or updated',
+    says: 'the daemon is asked to disconnect revoked clients only after the saved list of those already done was read or updated',
     when: (step) => step.started('railWait') !== undefined,
     holds: (step) =>
       (step.before.is('Opening') && step.heard('cursor.opened')) ||
@@ -21,7 +21,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E1',
-    says: 'a request to disconnect clients names the first remaining ones, at most one batch',
+    says: 'a request to the daemon to disconnect revoked clients names the next ones in line, at most one batch',
     when: (step) => step.started('railWait') !== undefined,
     holds: (step) => {
       const { op, args } = step.started('railWait') as { op: string; args: { principals: string[] } };
@@ -34,7 +34,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E1',
-    says: 'clients that are proved disconnected are saved as progress at once, at the last known revision',
+    says: 'clients that the daemon confirmed as disconnected are saved at once, by compare-and-set on the last known revision',
     when: (step) => step.heard('wait.answered') && step.after.is('Recording'),
     holds: (step) => {
       const given = step.started('recordVerified') as { revision: number; verified: string[] } | undefined;
@@ -139,21 +139,21 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E3',
-    says: "if some clients are still not proved disconnected after the daemon's answer, it ends and names them",
+    says: 'if the daemon confirms only some clients as disconnected, the eviction ends as "unverified" with the reason',
     when: (step) => step.heard('cursor.recorded') && step.before.context.judged.why !== undefined,
     holds: ({ before, after }) =>
       (after.is('Unverified') && after.context.reason === before.context.judged.why) || 'it goes on',
   },
   {
     clause: 'E4',
-    says: 'if the saved progress is unreadable or belongs to another operation, it ends without writing',
+    says: 'if the saved list of disconnected clients is unreadable or belongs to another operation, the eviction ends without writing',
     when: (step) => step.heard('cursor.foreign', 'cursor.unreadable'),
     holds: (step) =>
       (step.after.is('Unverified') && step.effects.every(({ kind }) => kind !== 'start')) || 'it goes on',
   },
   {
     clause: 'E4',
-    says: 'if another process wrote the saved progress, it ends with the result "raced"',
+    says: 'if another process changed the saved list of disconnected clients, the eviction ends with a write conflict ("raced")',
     when: (step) => step.heard('cursor.conflicted'),
     holds: (step) =>
       (step.after.is('Raced') && step.after.context.end === 'raced' && step.after.context.reason !== '') ||

@@ -12,7 +12,7 @@ const FREEZE = { endpoint: 'manager', instance: 'i1', opId: 'op1', freezeToken: 
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'FA1',
-    says: 'exactly the listed clients are disconnected, and only after all their credentials were revoked',
+    says: 'the clients of an agent or manager are disconnected only after all of its credentials were revoked',
     when: (step) => step.started('eviction') !== undefined,
     holds: (step) => {
       const given = step.started('eviction') as { holders: string[]; freezeToken: string; opId: string; batch: number };
@@ -22,7 +22,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'FA1',
-    says: 'after listing the credentials of an agent or manager, it revokes exactly those',
+    says: 'after the credentials of an agent or manager were listed, all of them and no others are revoked',
     when: (step) => step.heard('family.listed'),
     holds: (step) => {
       const given = step.started('revokeFamily') as { credentials: string[] } | undefined;
@@ -31,7 +31,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'FA2',
-    says: 'it succeeds exactly if all clients with a revoked credential were proved disconnected',
+    says: "revoking a family's credentials succeeds when all its clients are confirmed disconnected, and in no other case",
     when: ({ after }) => after.status === 'done',
     holds: ({ after, fact, ...step }) => {
       const verified = step.heard('eviction.ended') && fact.end === 'verified';
@@ -40,7 +40,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'FA2',
-    says: 'if disconnecting the clients meets a concurrent write or is not verified, it ends with that result',
+    says: "if disconnecting a family's clients hits a write conflict or is not confirmed, that failure and its reason are passed on",
     when: (step) => step.heard('eviction.ended') && step.fact.end !== 'verified',
     holds: ({ after, fact }) => {
       const end = fact.end === 'raced' ? 'raced' : 'unverified';
@@ -50,7 +50,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'FA3',
-    says: 'an unreadable credential record, a refusal or an unexpected failure ends it at once with the reason',
+    says: "revoking a family's credentials fails at once, with the reason, on an unreadable record, a store refusal or an error",
     when: (step) => step.heard('row.unreadable', 'store.refused', 'effect.failed') && !step.ignored,
     holds: (step) => {
       const { end, reason } = step.after.context;
@@ -63,7 +63,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'FA3',
-    says: 'if the store does not answer, it lists the credentials again after a pause',
+    says: 'if the store does not answer while a family is revoked, its credentials are listed again after a pause',
     when: (step) => step.heard('store.unanswered') || step.elapsed === 'askAgain',
     holds: (step) =>
       step.elapsed === 'askAgain'

@@ -30,7 +30,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G1',
-    says: "the repair is refused with the reason unless a known manager's registration holds the lock",
+    says: 'the repair is refused with a reason if the registration lock is absent, free, unreadable or not held by a known manager',
     when: (step) =>
       step.heard('gate.absent', 'gate.otherwise', 'gate.unreadable') ||
       (step.heard('freeze.seen') && step.fact.holder === '') ||
@@ -106,7 +106,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G2',
-    says: 'the write that releases the registration lock names the very lock that was read',
+    says: 'an abandoned registration lock is released with the revision and operation id that the repair read at first',
     when: (step) => step.started('openGate') !== undefined || step.started('lookAtRegistration') !== undefined,
     holds: (step) => {
       const given = (step.started('openGate') ?? step.started('lookAtRegistration')) as Record<string, unknown>;
@@ -115,7 +115,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G3',
-    says: 'the write that releases the registration lock says whether the interrupted registration was committed',
+    says: "releasing an abandoned registration lock takes into account whether the dead manager's registration was stored",
     when: (step) => step.heard('registration.seen'),
     holds: (step) => step.started('openGate')?.landed === step.fact.landed || 'it is not',
   },
@@ -128,7 +128,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G3',
-    says: 'the result is "completed" if the interrupted registration was committed, otherwise "repaired"',
+    says: 'a successful repair reports "completed" if the dead manager\'s registration was already stored, otherwise "repaired"',
     when: ({ after }) => after.status === 'done' && after.is('Repaired'),
     holds: (step) =>
       (step.heard('cursor.forgotten') &&

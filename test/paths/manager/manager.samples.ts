@@ -39,7 +39,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG1',
-    says: 'the lease is marked ready once the manager listens for commands, and again after a lost lease is regained',
+    says: 'the manager marks its lease ready once it listens for commands, and again if it regains the lease before it serves',
     when: (step) =>
       told(step, 'service.ready') ||
       (step.before.begun && step.before.is(`${RAILED}.Binding`) && step.heard('rail.bound')) ||
@@ -52,7 +52,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG1',
-    says: 'it serves from the moment when its lease row says ready',
+    says: 'the manager starts to serve only after its lease was stored as ready',
     when: (step) => step.after.tagged('serving') && !(step.before.begun && step.before.tagged('serving')),
     holds: (step) =>
       (step.before.is(`${RAILED}.Declaring`) && step.heard('lease.ready') && told(step, 'tellServing')) ||
@@ -60,13 +60,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG1',
-    says: "the manager's services are opened with the number that its registration committed",
+    says: 'the manager opens its services with the epoch that its registration returned',
     when: (step) => step.started('openServices') !== undefined,
     holds: (step) => step.started('openServices')?.processEpoch === step.fact.processEpoch || 'another',
   },
   {
     clause: 'MG2',
-    says: 'if a startup step fails, it ends with the name of the step and the reason',
+    says: 'if a startup step fails, the manager shuts down and reports the step and the reason',
     when: (step) =>
       step.before.begun &&
       step.before.is('Running.Up') &&
@@ -89,7 +89,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG2',
-    says: 'an unexpected failure ends it as faulted, with the message',
+    says: "on an unexpected error, the manager shuts down and reports the error's message",
     when: (step) =>
       step.heard('effect.failed') &&
       step.before.begun &&
@@ -120,7 +120,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG2',
-    says: 'a stop signal is logged and ends it as stopped',
+    says: 'on SIGTERM, the manager shuts down and gives the signal as the reason',
     when: (step) => step.heard('stop.requested') && step.before.begun && step.before.is('Running.Up'),
     holds: (step) =>
       (step.after.is('Running.Ending') &&
@@ -130,13 +130,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG2',
-    says: 'its shutdown has a time limit',
+    says: 'when the time limit for its shutdown expires, the manager ends without waiting any longer',
     when: (step) => step.elapsed === 'drain',
     holds: (step) => step.after.is('Ended') || 'it is not',
   },
   {
     clause: 'MG3',
-    says: 'it subscribes to commands when its services open, its lease is regained, or a lost subscription is retried',
+    says: 'the manager subscribes to commands at startup, after regaining its lease and after losing the subscription, at no other time',
     when: (step) =>
       step.started('serveRail') !== undefined ||
       step.heard('services.open') ||
@@ -149,7 +149,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG3',
-    says: 'when the lease becomes uncertain, the rail and everything else that serves is stopped',
+    says: 'when the manager is no longer sure that it holds its lease, it stops answering commands and renewing credentials',
     when: (step) => step.before.begun && step.before.is(RAILED) && step.heard('lease.doubted'),
     holds: (step) =>
       (step.stopped('serveRail') && !step.after.running('renewal') && step.after.is('Running.Up.Doubted')) ||
@@ -157,7 +157,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG3',
-    says: 'after losing its subscription to commands, it checks its lease and subscribes again after a pause',
+    says: 'after losing its subscription to commands, the manager checks its lease and subscribes again after a pause',
     when: (step) =>
       (step.before.begun && step.before.is(RAILED) && step.heard('rail.lost')) || told(step, 'doubt.raised'),
     holds: (step) =>
@@ -170,19 +170,19 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG4',
-    says: 'it renews credentials exactly if the daemon proved that it reads the same credential store',
+    says: 'a serving manager runs credential renewal if the daemon proved that both use the same credential store, otherwise not',
     when: (step) => step.after.tagged('serving') && !(step.before.begun && step.before.tagged('serving')),
     holds: (step) => (step.started('renewal') !== undefined) === step.after.context.mayRenew || 'it does otherwise',
   },
   {
     clause: 'MG4',
-    says: 'only the proof that the daemon reads the same credential store permits it to renew credentials',
+    says: "nothing but the daemon's proof that both use the same credential store permits the manager to renew credentials",
     when: (step) => step.before.begun && step.before.context.mayRenew !== step.after.context.mayRenew,
     holds: (step) => (step.heard('proof.ended') && step.fact.end === 'matched') || step.fact.type,
   },
   {
     clause: 'MG6',
-    says: 'it keeps adjusting the size limit of CHAT exactly while it serves',
+    says: 'the manager adjusts the size limit of the stream CHAT while it serves, and at no other time',
     when: () => true,
     holds: ({ after }) => after.running('storeLimit') === after.tagged('serving') || 'it does otherwise',
   },
@@ -205,7 +205,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG5',
-    says: 'if the lease actor ends while the services are closed, no more events are sent to that actor',
+    says: 'a manager that loses its lease during shutdown does not try to release that lease',
     when: (step) =>
       step.before.begun &&
       step.before.is('Running.Ending') &&
@@ -215,7 +215,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG7',
-    says: 'a requested background task is started once with its input, unless the manager is shutting down',
+    says: 'the manager starts a requested background task, but not a second time and not during shutdown',
     when: (step) => step.heard('task.asked'),
     holds: ({ before, after, fact, effects }) => {
       const { id, kind: src, input } = fact;
@@ -240,7 +240,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG8',
-    says: 'background tasks are stopped exactly when the manager begins to shut down',
+    says: "the manager's background tasks keep running until it begins to shut down, and are stopped then",
     when: (step) => step.before.running(TASK) && step.from !== TASK,
     holds: ({ after }) => after.running(TASK) === after.is('Running.Up') || 'it does otherwise',
   },

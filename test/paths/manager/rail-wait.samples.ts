@@ -29,7 +29,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'W1',
-    says: 'a request that the daemon did not answer is counted, and its start time and remaining time are kept',
+    says: 'when the daemon does not answer a request, the attempt is counted and the time left until the deadline is recorded',
     when: (step) => step.heard('rail.silent'),
     holds: ({ before, after, fact }) =>
       (after.context.attempts === before.context.attempts + 1 &&
@@ -45,7 +45,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'W2',
-    says: 'an unanswered request is followed by a retry pause exactly if another could still be answered in time',
+    says: 'an unanswered request to the daemon is retried after a pause, but not if too little time is left for an answer',
     when: (step) => step.heard('rail.silent'),
     holds: (step) => {
       const hasRoom = (step.fact.leftMs as number) >= 100;
@@ -69,7 +69,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'W4',
-    says: 'every outcome of a request other than silence ends the wait at once, each with its own result',
+    says: 'an answer, a refusal or an error ends the wait for the daemon at once, each with its own result',
     when: (step) => step.heard(...Object.keys(ENDS)) && !step.ignored,
     holds: (step) => {
       const [state, type] = ENDS[step.fact.type as keyof typeof ENDS];
@@ -98,14 +98,14 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'W5',
-    says: 'an attempt that had no time left does not overwrite the reason of the last failure',
+    says: 'a request attempt that had no time left does not overwrite the recorded reason why the daemon did not answer before',
     when: (step) => step.heard('rail.silent'),
     holds: ({ before, after, fact }) =>
       after.context.why === (fact.why === '' ? before.context.why : fact.why) || after.context.why,
   },
   {
     clause: 'W5',
-    says: 'the result says how many attempts got no answer, and the last reason',
+    says: 'if the daemon has not answered by the deadline, the result gives the number of attempts and the last reason',
     when: (step) => step.elapsed === 'deadline',
     holds: ({ before, after }) => {
       const outcome = after.context.outcome;

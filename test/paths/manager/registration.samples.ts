@@ -17,7 +17,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG1',
-    says: 'the registration lock is released only after the commit, with the committed registration number',
+    says: "the registration lock is released only after the new manager's epoch was stored, and with that epoch",
     when: (step) => step.started('reopenGate') !== undefined,
     holds: (step) =>
       (step.heard('registration.committed') &&
@@ -26,7 +26,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG1',
-    says: 'it ends as registered only after its lock was released and its saved progress removed',
+    says: 'a manager counts as registered only after the last step: deleting the saved progress of disconnecting old clients',
     when: ({ after }) => after.status === 'done' && after.context.end === 'registered',
     holds: (step) =>
       (step.heard('cursor.forgotten') && step.after.is('Working') === false && step.after.is('Registered')) ||
@@ -43,7 +43,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG2',
-    says: 'every write to the store names the revision that was read last',
+    says: "every write of a manager's registration is a compare-and-set on the revision that was read last",
     when: (step) => WRITES.some((id) => step.started(id) !== undefined),
     holds: (step) =>
       WRITES.flatMap((id) => (step.started(id) as Given | undefined) ?? []).every(
@@ -52,7 +52,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG2',
-    says: "the revision and the counters of the registration lock's record are remembered as they were read",
+    says: 'a registering manager keeps the revision, generation and epoch that it read from the registration lock, unchanged',
     when: (step) => step.heard('gate.open', 'gate.ours'),
     holds: ({ after: { context }, fact }) =>
       (context.revision === fact.revision &&
@@ -72,7 +72,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG2',
-    says: 'if another process wrote first, it ends as raced and does nothing more',
+    says: "if another process wrote to the store first, the manager's registration ends with a write conflict and does nothing more",
     when: (step) =>
       step.heard('gate.raced', 'registration.raced') || (step.heard('family.ended') && step.fact.end === 'raced'),
     holds: (step) =>
@@ -90,7 +90,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG4',
-    says: 'if the clients of earlier managers are not proved disconnected, it ends with the reason',
+    says: "if the clients of earlier managers are not confirmed disconnected, the new manager's registration fails with the reason",
     when: (step) => step.heard('family.ended') && step.fact.end === 'unverified',
     holds: (step) =>
       (step.after.is('Unverified') &&
@@ -101,14 +101,14 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG4',
-    says: 'when its time limit expires, it ends in whatever state it is',
+    says: "a manager's registration is aborted when its time limit expires, whatever step it is in",
     when: (step) => step.elapsed === 'window',
     holds: (step) =>
       (step.after.is('CutShort') && step.after.context.end === 'cut-short' && !started(step.effects)) || 'it goes on',
   },
   {
     clause: 'RG4',
-    says: 'a refusal, an unusable lock record or an unexpected failure ends it as failed, with the reason',
+    says: "a manager's registration fails with the reason on a store refusal, an unusable lock record or an unexpected error",
     when: (step) => step.heard('store.refused', 'gate.unusable', 'effect.failed') && !step.ignored,
     holds: (step) => {
       const { end, reason } = step.after.context;
@@ -127,7 +127,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG5',
-    says: 'a retry does not repeat a write that was already stored',
+    says: 'a retried registration does not take the registration lock again if its earlier write was stored',
     when: (step) => step.heard('gate.ours', 'gate.settled'),
     holds: (step) =>
       (step.started('freezeGate') === undefined &&

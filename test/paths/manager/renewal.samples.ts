@@ -23,7 +23,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN1',
-    says: 'the renewal lock is requested only if a credential is due or the daemon has yet to load a renewed one',
+    says: 'the renewal lock is not requested while no credential is due and the daemon has loaded the last renewed one',
     when: (step) => step.started('ownRenewal') !== undefined,
     holds: (step) =>
       step.heard('credentials.due') ||
@@ -57,7 +57,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN3',
-    says: 'a renewed credential that the daemon did not load stays on offer, unless the store has a newer one',
+    says: 'a renewed credential that the daemon did not load is remembered for a retry, until the store has a newer one',
     when: (step) =>
       step.before.begun && step.before.context.offered !== '' && !step.heard('wait.answered', 'credentials.signed'),
     holds: (step) => {
@@ -69,7 +69,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN3',
-    says: 'if nothing else is due, a credential that the daemon did not load is offered again without a new signature',
+    says: 'a renewed credential that the daemon did not load is offered to it again, without being signed a second time',
     when: (step) => step.heard('renewal.ours') && step.before.context.names.length === 0,
     holds: (step) => step.started('railWait') !== undefined || 'it is signed',
   },
@@ -96,7 +96,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN4',
-    says: "if the daemon's credential was not among the signed ones, the outcome is recorded as signed",
+    says: 'if only credentials other than the daemon\'s were renewed, the outcome "signed" is recorded without asking the daemon',
     when: (step) => step.heard('credentials.signed') && step.after.is('Recording'),
     holds: (step) => {
       const given = step.started('recordOutcome');
@@ -105,13 +105,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN4',
-    says: 'it pauses after it has recorded the outcome of a renewal pass',
+    says: 'after the outcome of a credential renewal was recorded, a pause follows before the next check',
     when: (step) => step.heard('outcome.recorded'),
     holds: (step) => (step.after.is('Resting') && step.armed('rest')) || 'it is not',
   },
   {
     clause: 'RN5',
-    says: 'every pause raises the backoff count; only a check that finds nothing to renew resets it',
+    says: 'the backoff between renewal attempts grows with each attempt, and is reset when a check finds nothing to renew',
     when: (step) => step.before.begun && !step.ignored,
     holds: (step) => {
       const [before, after] = [step.before.context.passes, step.after.context.passes];
@@ -122,13 +122,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN5',
-    says: 'every check of the credentials sets how long it waits until the next one',
+    says: 'each check for expiring credentials updates the waiting time until the next check',
     when: (step) => step.heard('credentials.due', 'credentials.fresh'),
     holds: (step) => step.after.context.waitMs === step.fact.waitMs || 'it is not kept',
   },
   {
     clause: 'RN4',
-    says: 'if no credential is due for renewal, it waits until the first one is',
+    says: 'if no credential is due for renewal, the manager waits until the first one is',
     when: (step) => step.heard('credentials.fresh') && step.before.context.offered === '',
     holds: (step) =>
       (step.after.is('Waiting') && step.armed('untilDue') && step.after.context.waitMs === step.fact.waitMs) ||
@@ -136,7 +136,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN4',
-    says: 'after an unexpected failure, it pauses and then tries to renew again',
+    says: 'after an unexpected error, credential renewal pauses and then tries again',
     when: (step) => step.heard('effect.failed') && !step.ignored,
     holds: (step) =>
       (step.after.is('Resting') &&
@@ -146,7 +146,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN4',
-    says: 'when any timer expires, it checks which credentials are due',
+    says: 'after every pause or wait, the manager checks again which credentials are due for renewal',
     when: (step) => step.elapsed !== undefined,
     holds: (step) => step.started('lookAtCredentials') !== undefined || 'it is not',
   },

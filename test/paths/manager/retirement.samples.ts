@@ -30,7 +30,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RT1',
-    says: "the credentials to revoke are those of the lifecycle that is being retired, under this retirement's lock",
+    says: 'retiring an agent revokes the credentials of its current lifecycle, after that lifecycle was marked as retiring',
     when: (step) => step.started('family') !== undefined,
     holds: (step) => {
       const given = step.started('family') as Record<string, string>;
@@ -43,17 +43,17 @@ const promises: readonly PathPromise<Context>[] = [
     'writeTombstone',
     'belongings.removed',
     'RT2',
-    "the tombstone is written only after the agent's data was removed",
+    "a retired agent's tombstone record is written only after the agent's data was removed",
   ),
   follows(
     'settleRetirement',
     'tombstone.written',
     'RT3',
-    "the lifecycle's head row is marked retired only after the tombstone was written",
+    'an agent is marked as retired, which frees its name, only after its tombstone record was written',
   ),
   {
     clause: 'RT2',
-    says: "every write names the lifecycle and the revision of the agent's record",
+    says: "every write of a retirement carries the agent's lifecycle id, the operation id and the revision of the agent's record",
     when: (step) => WRITES.some((id) => step.started(id) !== undefined),
     holds: (step) =>
       WRITES.flatMap((id) => (step.started(id) as Given | undefined) ?? []).every(
@@ -67,7 +67,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RT2',
-    says: 'each write uses the revision that the last read or write returned',
+    says: "a retirement remembers the revision of the agent's record that its last read or write returned, for its next write",
     when: (step) =>
       step.heard('lifecycle.marked', 'belongings.removed') ||
       (step.heard('lifecycle.active', 'lifecycle.retiring') && !isSuccessor(step)),
@@ -85,7 +85,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RT3',
-    says: "it ends as retired only after the agent's record was marked retired, now or earlier",
+    says: "a retirement reports success only after the agent's record was marked retired, now or earlier",
     when: ({ after }) => after.status === 'done' && after.context.end === 'retired',
     holds: (step) =>
       (step.after.is('Retired') &&
@@ -121,7 +121,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RT5',
-    says: 'a connection that is not proved closed, a concurrent write or any other failure ends it with the reason',
+    says: 'a retirement stops with the reason if a connection is not confirmed closed, a write conflicts or another error occurs',
     when: (step) =>
       (step.heard('family.ended') && step.fact.end !== 'cleared') ||
       step.heard('lifecycle.raced', 'lifecycle.unreadable') ||
@@ -136,7 +136,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RT5',
-    says: 'if the store does not answer, it reads the lifecycle again after a pause',
+    says: "if the store does not answer during a retirement, the agent's record is read again after a pause",
     when: (step) => step.heard('store.unanswered') || step.elapsed === 'askAgain',
     holds: (step) =>
       step.elapsed === 'askAgain'
@@ -145,13 +145,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RT6',
-    says: 'once started, it never switches to another lifecycle of the agent',
+    says: 'a retirement in progress never switches to a newer agent that was added under the same name',
     when: (step) => step.before.begun && step.before.context.uid !== '',
     holds: (step) => step.after.context.uid === step.before.context.uid || `it is about ${step.after.context.uid}`,
   },
   {
     clause: 'RT6',
-    says: "if a new lifecycle has the agent's name, the old one counts as retired and nothing more is requested",
+    says: "if the agent's name was added again during its retirement, the retirement succeeds and leaves the new agent alone",
     when: isSuccessor,
     holds: (step) => {
       const { end, reason } = step.after.context;

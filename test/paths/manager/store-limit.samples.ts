@@ -36,7 +36,7 @@ export const samples = samplesOf(storeLimitMachine, {
     },
     {
       clause: 'SL1',
-      says: 'the size limit of CHAT is set exactly if a measurement finds it outdated or the fill level changed',
+      says: "the size limit of the stream CHAT is set again when it is outdated or the disk's fill level changed, otherwise not",
       when: (step) => step.heard('store.measured'),
       holds: (step) => {
         const { level, isTight } = step.after.context;
@@ -53,7 +53,7 @@ export const samples = samplesOf(storeLimitMachine, {
     },
     {
       clause: 'SL3',
-      says: 'after a successful check of the store, the next pause is short exactly if disk space is tight',
+      says: "the store's disk usage is checked again after a short pause if space is tight, otherwise after a long one",
       when: (step) => step.heard('history.aged'),
       holds: (step) =>
         (step.after.context.why === null && step.armed(step.before.context.isTight ? 'soon' : 'later')) ||
@@ -61,7 +61,7 @@ export const samples = samplesOf(storeLimitMachine, {
     },
     {
       clause: 'SL4',
-      says: "the store's fill level is logged exactly when it changes",
+      says: "the store's fill level is logged when it changes, and not while it stays the same",
       when: (step) => step.heard('store.measured'),
       holds: (step) => told(step, 'tellLevel') === (step.fact.level !== step.before.context.level) || 'it is not',
     },

@@ -15,7 +15,7 @@ const FINALS: Readonly<Record<string, readonly string[]>> = {
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'SP1',
-    says: 'it starts by challenging the daemon to prove that both read the same credential store',
+    says: 'the manager starts by challenging the daemon to prove that both read the same credential store',
     when: ({ before }) => !before.begun,
     holds: (step) => {
       const asked = step.started('railWait');
@@ -53,7 +53,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'SP3',
-    says: 'every final state gives a result and a message',
+    says: 'however the check that manager and daemon share a credential store ends, it gives the matching outcome and the reason',
     when: ({ after }) => after.status === 'done',
     holds: ({ after, fact }) => {
       const { end, message } = after.context.outcome;
@@ -64,7 +64,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'SP3',
-    says: 'the result is "refused" if the daemon refuses the challenge, and "undetermined" if the request fails',
+    says: 'the check for a shared credential store ends as "refused" if the daemon refuses, and as "undetermined" on an error',
     when: (step) =>
       step.heard(
         'wait.refused',
@@ -85,7 +85,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'SP4',
-    says: 'the result is "no-daemon" only if nobody holds the lease, and its message says that nobody answered',
+    says: 'if the challenge gets no answer, the result is "no-daemon" when the daemon\'s lease is free, and inconclusive otherwise',
     when: (step) => step.heard('holder.absent', 'holder.there', 'holder.unknown'),
     holds: (step) => {
       const { end, message } = step.after.context.outcome;
