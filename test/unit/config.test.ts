@@ -68,7 +68,7 @@ describe('the environment', () => {
     expect(readNumbers({ COTAL_DELIVERY_SURVEY_MS: '2147483647' }).surveyMs).toBe(2_147_483_647);
   });
 
-  it('the hard time limit for a broker outage defaults to four times the normal limit, and is never below it', () => {
+  it('the daemon setting brokerGoneBackstopMs defaults to four times brokerGoneMs, and is never less than brokerGoneMs', () => {
     const read = (env: Record<string, string>) => readNumbers(env).brokerGoneBackstopMs;
     expect(read({ COTAL_DELIVERY_BROKER_GONE_MS: '20000' })).toBe(80_000);
     expect(read({ COTAL_DELIVERY_BROKER_GONE_MS: '20000', COTAL_DELIVERY_BROKER_GONE_BACKSTOP_MS: '5' })).toBe(20_000);

@@ -11,12 +11,12 @@ import {
 } from '../../src/domain/names.ts';
 
 describe('names', () => {
-  it.each(['', '.', 'a.', '.a', 'a..b', 'a b', 'a.*', 'a.>', 'ü', 'a'.repeat(4097)])(
-    'the malformed channel name %j is refused and quoted in the error',
-    (input) => {
-      expect(() => parseChannel(input)).toThrow(`"${input}"`);
-    },
-  );
+  it.each([
+    ...['', '.', 'a.', '.a', 'a..b', 'a b', 'a.*', 'a.>', 'ü'].map((name) => [`"${name}"`, name]),
+    ['of 4097 characters', 'a'.repeat(4097)],
+  ])('the malformed channel name %s is refused and quoted in the error', (_, input) => {
+    expect(() => parseChannel(input)).toThrow(`"${input}"`);
+  });
 
   it('a channel name may have 4096 characters, but not 4097', () => {
     expect(parseChannel('a'.repeat(4096))).toHaveLength(4096);
@@ -33,17 +33,17 @@ describe('names', () => {
   });
 
   it.each([
-    ['a.>', 'a', false],
-    ['a.>', 'a.b', true],
-    ['a.>', 'a.b.c', true],
-    ['a.*', 'a.b', true],
-    ['a.*', 'a.b.c', false],
-    ['*', 'a', true],
-    ['>', 'a', true],
-    ['a', 'a', true],
-    ['a', 'a.b', false],
-    ['a.b', 'a', false],
-  ])('matching the pattern "%s" against the channel "%s" gives %s', (pattern, channel, expected) => {
+    ['a.>', 'does not match', 'a', false],
+    ['a.>', 'matches', 'a.b', true],
+    ['a.>', 'matches', 'a.b.c', true],
+    ['a.*', 'matches', 'a.b', true],
+    ['a.*', 'does not match', 'a.b.c', false],
+    ['*', 'matches', 'a', true],
+    ['>', 'matches', 'a', true],
+    ['a', 'matches', 'a', true],
+    ['a', 'does not match', 'a.b', false],
+    ['a.b', 'does not match', 'a', false],
+  ])('the channel pattern "%s" %s the channel "%s"', (pattern, _, channel, expected) => {
     expect(covers(pattern, channel)).toBe(expected);
   });
 

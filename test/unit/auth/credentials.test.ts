@@ -7,7 +7,7 @@ import { isPublicKey, newPair, pairFromSeed, readSeed } from '../../../src/servi
 
 describe('keys', () => {
   it.each(['operator', 'account', 'user'] as const)(
-    'our %s keys and signatures are compatible with the nkeys library',
+    '%s keys and signatures made by plane3 are compatible with the nkeys library',
     (kind) => {
       const pair = newPair(kind);
       const library = fromSeed(new TextEncoder().encode(pair.seed));
@@ -57,12 +57,12 @@ describe('claims', () => {
   });
 
   it.each([
-    ['an account', jwt({ sub: 'A', iss: 'O', name: 'n', iat: 1, nats: { type: 'account' } })],
-    ['nothing', ''],
-    ['two parts', 'a.b'],
-    ['characters outside the alphabet', 'a.b!.c'],
-    ['not JSON', `a.${Buffer.from('x').toString('base64url')}.c`],
-  ])('reading user claims from a JWT gives none for: %s', (_, text) => {
+    ['the JWT of an account', jwt({ sub: 'A', iss: 'O', name: 'n', iat: 1, nats: { type: 'account' } })],
+    ['an empty string', ''],
+    ['a JWT with only two parts', 'a.b'],
+    ['a JWT with characters that are not base64url', 'a.b!.c'],
+    ['a JWT whose payload is not JSON', `a.${Buffer.from('x').toString('base64url')}.c`],
+  ])('no user claims are read from %s', (_, text) => {
     expect(readUserClaims(text)).toBeUndefined();
   });
 });
@@ -96,17 +96,17 @@ describe('rights', () => {
   });
 
   it.each([
-    ['a.*', 'a.b', true],
-    ['a.*', 'a.*', true],
-    ['a.*', 'a.>', false],
-    ['a.>', 'a.>', true],
-    ['a.>', 'a', false],
-    ['a.b', 'a.*', false],
-  ])('the check that the permission "%s" covers the subject "%s" gives %s', (line, subject, expected) => {
+    ['a.*', 'covers', 'a.b', true],
+    ['a.*', 'covers', 'a.*', true],
+    ['a.*', 'does not cover', 'a.>', false],
+    ['a.>', 'covers', 'a.>', true],
+    ['a.>', 'does not cover', 'a', false],
+    ['a.b', 'does not cover', 'a.*', false],
+  ])('the NATS permission "%s" %s the subject "%s"', (line, _, subject, expected) => {
     expect(allows([line], subject)).toBe(expected);
   });
 
-  it('all credentials but an agent’s expire, those of the system account within 30 days', () => {
+  it('every kind of credential expires except an agent’s, and those of the system account do so within 30 days', () => {
     for (const profile of PROFILES) {
       if (profile === 'agent') expect(LIFE_S[profile]).toBeUndefined();
       else expect(LIFE_S[profile]).toBeGreaterThan(0);

@@ -57,7 +57,7 @@ it('merging two revocation lists after any order of additions and retirements ne
   fc.assert(property, { seed: 1, numRuns: 25 });
 });
 
-it('a long-lived agent keeps only the revocations of its own signing key in the account', () => {
+it('revocations are dropped with their signing key, so they do not pile up while one old key stays in use', () => {
   let state = NOBODY_REVOKED;
   for (let round = 0; round < 30; round++) {
     const users = Array.from({ length: REVOCATIONS_PER_KEY }, (_, nth) => `U${round}-${nth}`);

@@ -7,11 +7,23 @@ import { LIVE_CHANNEL } from '../../../src/client/plane-watch.ts';
 const out = new Output({ json: true });
 
 it.each([
-  ['durable', { state: 'durable', generation: 3 }, 'local.bob joined team.plan (durable)'],
-  ['live', { state: 'live', reason: 'no daemon' }, 'joined team.plan live, durable backstop unestablished: no daemon'],
-  ['live', { state: 'live', reason: LIVE_CHANNEL }, '✓ local.bob joined team.plan; it is a live channel'],
-  ['joining', { state: 'joining', reason: 'the connection is down' }, 'is not subscribed to team.plan yet'],
-] as const)('cotal join prints the text that explains the join result "%s"', (_, standing, says) => {
+  ['the membership is durable', { state: 'durable', generation: 3 }, 'local.bob joined team.plan (durable)'],
+  [
+    'the join is only live, not durable, when there is no daemon',
+    { state: 'live', reason: 'no daemon' },
+    'joined team.plan live, durable backstop unestablished: no daemon',
+  ],
+  [
+    'the join succeeded and the channel is a live one',
+    { state: 'live', reason: LIVE_CHANNEL },
+    '✓ local.bob joined team.plan; it is a live channel',
+  ],
+  [
+    'the agent is not subscribed yet when the connection is down',
+    { state: 'joining', reason: 'the connection is down' },
+    'is not subscribed to team.plan yet',
+  ],
+] as const)('cotal join says that %s', (_, standing, says) => {
   const text = textOf(out, 'local.bob', { channel: 'team.plan', ...standing }, false);
   expect(text).toContain(says);
   expect(text.includes('joined')).toBe(standing.state !== 'joining');

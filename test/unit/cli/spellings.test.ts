@@ -21,19 +21,19 @@ it.each([
 });
 
 it.each([
-  ['1896091200', '1896091200000'],
-  ['203001311200', '1976'],
-  ['2030-02-30T12:00:00Z', '28 days'],
-  ['31 Apr 2030 12:00 UTC', '30 days'],
-  ['Feb 29 2030 12:00 +0000', '28 days'],
-  ['2030-31-01 12:00Z', 'no month 31'],
-  ['01/02/2030 12:00 UTC', 'year-month-day'],
-  ['2030-01-31', 'time zone'],
-  ['2030-01-31 12:00 CST', 'time zone'],
-  ['2030-01-31T25:00Z', 'time of day'],
-  ['2030-01-31T12:00:61Z', 'time of day'],
-  ['2030-01-31T12:00+25:00', 'time zone'],
-])('the CLI refuses the time %s and names the cause: %s', (text, cause) => {
+  ['1896091200', 'seems to be in seconds', '1896091200000'],
+  ['203001311200', 'lies decades back if read as milliseconds', '1976'],
+  ['2030-02-30T12:00:00Z', 'has a day that February lacks', '28 days'],
+  ['31 Apr 2030 12:00 UTC', 'has a day that April lacks', '30 days'],
+  ['Feb 29 2030 12:00 +0000', 'is not in a leap year', '28 days'],
+  ['2030-31-01 12:00Z', 'has an invalid month', 'no month 31'],
+  ['01/02/2030 12:00 UTC', 'leaves the order of day and month open', 'year-month-day'],
+  ['2030-01-31', 'has no time zone', 'time zone'],
+  ['2030-01-31 12:00 CST', 'has an ambiguous time zone', 'time zone'],
+  ['2030-01-31T25:00Z', 'has an invalid hour', 'time of day'],
+  ['2030-01-31T12:00:61Z', 'has an invalid second', 'time of day'],
+  ['2030-01-31T12:00+25:00', 'has an invalid UTC offset', 'time zone'],
+])('the CLI refuses the time %s, which %s, and says why', (text, _, cause) => {
   expect(readTime(text)).toEqual({ why: expect.stringContaining(cause) });
 });
 

@@ -13,7 +13,7 @@ const golden = globSync('*.jsonl', { cwd: folder }).map((file) => ({
 const [first = { name: '', text: '' }] = golden;
 
 describe('recorded histories', () => {
-  it('every golden scenario has exactly one recording', () => {
+  it('every scripted daemon scenario has exactly one recording in test/golden', () => {
     expect(golden.map(({ name }) => name).sort()).toEqual(Object.keys(histories).sort());
   });
 
@@ -26,7 +26,7 @@ describe('recorded histories', () => {
     },
   );
 
-  it('a replay reports an actor’s first differing step, both outcomes, and how many steps it skipped', () => {
+  it('a replay that differs from its recording reports the first differing step, with the recorded and the new state', () => {
     const lines = first.text.trim().split('\n');
     const at = lines.findIndex((line) => line.includes('"row.stored"') && line.includes('"asked"'));
     const step = JSON.parse(lines[at] ?? '{}') as { actor: string; to: string[]; on: { type: string } };
@@ -40,7 +40,7 @@ describe('recorded histories', () => {
     );
   });
 
-  it('a replay accepts a recording truncated by a crash, and refuses a malformed one by line', () => {
+  it('a replay accepts a recording truncated by a crash, and refuses a malformed one with the line at fault', () => {
     const lines = first.text.trim().split('\n');
     const cut = [...lines.slice(0, 20), (lines[20] ?? '').slice(0, 15)].join('\n');
     expect(replay('x', cut).steps).toBe(19);

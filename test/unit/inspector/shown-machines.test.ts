@@ -8,9 +8,9 @@ import { samplesFor } from '../../support/paths/proved.ts';
 
 const isHidden = (field: string): boolean => (shownFields[field] ?? 'hidden') === 'hidden';
 
-describe('the context fields that the inspector shows', () => {
+describe('the inspector', () => {
   it.each(catalogue)(
-    'the inspector declares every context field of the machine $name, and no other, as shown or hidden',
+    'its lists of shown and hidden fields match the context fields of the state machine $name',
     async (entry) => {
       const review = contextReviews[entry.name];
       expect(review, `src/domain/inspector/machines.ts says nothing of "${entry.name}"`).toBeDefined();
@@ -31,7 +31,7 @@ describe('the context fields that the inspector shows', () => {
     },
   );
 
-  it('the inspector’s field lists cover exactly the machines of the catalogue', () => {
+  it('it has lists of shown and hidden fields for every state machine, and none for a machine that does not exist', () => {
     expect(Object.keys(contextReviews).sort()).toEqual(catalogue.map(({ name }) => name).sort());
   });
 });

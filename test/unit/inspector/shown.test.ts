@@ -21,7 +21,7 @@ function placesFor(field: string, secret: string): unknown[] {
   ];
 }
 
-describe('what is shown of a context or an event', () => {
+describe('redaction', () => {
   it.each(plantedSecrets)('the inspector never shows a secret planted in any field: $name', ({ secret }) => {
     for (const field of Object.keys(shownFields)) {
       for (const value of placesFor(field, secret)) {
@@ -43,7 +43,7 @@ describe('what is shown of a context or an event', () => {
     });
   });
 
-  it('the inspector hides an effect’s output unless it consists of known fields', () => {
+  it('the inspector hides the output of an invoked actor that is a bare string', () => {
     expect(shownEvent({ type: 'xstate.done.actor.read', output: 'hunter2' } as never)).toEqual({
       type: 'xstate.done.actor.read',
       [HIDDEN]: 1,
@@ -83,7 +83,7 @@ describe('what is shown of a context or an event', () => {
   });
 });
 
-describe('the catalogue of shown fields', () => {
+describe('redaction by field name', () => {
   it('the inspector never shows the raw value of a field named like a secret or a message body', () => {
     const suspicious = Object.keys(shownFields).filter((field) =>
       /token|jwt|seed|secret|cred|proof|challenge|signature|body|payload|parts|data|password/i.test(field),
@@ -92,7 +92,7 @@ describe('the catalogue of shown fields', () => {
     for (const field of suspicious) expect(['hidden', 'fields', 'verdict'], field).toContain(shownFields[field]);
   });
 
-  it("the inspector shows only the verdict of a daemon's reply", () => {
+  it('the inspector shows who was evicted according to a daemon’s reply, and hides the reply’s free text and ids', () => {
     const result = { principal: 'local.bob', verifiedGone: true };
     const data = { results: [{ ...result, note: 'a text', name: 'a-name' }], message: 'a text', id: 'an-id' };
     expect(shownObject({ data }, whole)).toEqual({ data: { results: [result] } });

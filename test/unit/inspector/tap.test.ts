@@ -90,8 +90,8 @@ const living = (ring: Ring) => ring.sessions.flatMap((session) => ring.liveActor
 const stepsOf = (records: readonly Seen[], session: string | undefined): Stepped[] =>
   records.filter((each) => each.kind === 'stepped' && each.session === session) as Stepped[];
 
-describe('the inspector’s tap on the actors', () => {
-  it('the inspector’s recorder records each actor’s start, events, transitions, effects, reports and end', async () => {
+describe('recording XState actors', () => {
+  it('the inspector’s recorder records an actor from start to end, with the event and the states of each step', async () => {
     const { ring, actor, records, failures } = watched();
     const child = () => living(ring).find(({ actor: { id } }) => id === 'lane.local.alice');
     const session = child()?.actor.session;
@@ -203,7 +203,7 @@ describe('the inspector’s tap on the actors', () => {
     expect(ring.skipped).toBe(980 + 98);
   });
 
-  it('the inspector’s ring buffer keeps every record while it is read, and samples only under heavy load', () => {
+  it('while somebody watches, the inspector’s ring buffer keeps all of 2,000 steps a second, and samples under heavier load', () => {
     let now = 1_000;
     const tap = new Tap({ now: () => now });
     const ring = new Ring(tap);
@@ -222,7 +222,7 @@ describe('the inspector’s tap on the actors', () => {
     expect(keptOf(2_000)).toBe(2_000);
   });
 
-  it('the inspector’s recorder follows a machine stepped without an actor, and forgets it when it ends', () => {
+  it('the inspector’s recorder also records a machine that is run by calls of transition(), and forgets it when it ends', () => {
     const { tap, ring, failures } = watched();
     const gate = setup({}).createMachine({
       id: 'test-gate',

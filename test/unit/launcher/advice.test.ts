@@ -11,7 +11,7 @@ const advice = (...names: string[]) =>
   );
 const DELIVERY = ['delivery.process', 'delivery.lease', 'delivery.rail', 'credential.delivery'];
 
-it('cotal doctor gives only the first advice when that also fixes the other failed checks', () => {
+it('cotal doctor advises only "cotal up" when a stopped broker or daemon makes several checks fail', () => {
   expect(advice('broker.process', 'broker.answers', 'manager.process', ...DELIVERY)).toEqual([
     'start the mesh with "cotal up"',
   ]);

@@ -11,10 +11,10 @@ beforeEach(() => {
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 it.each([
-  ['below a file', ['file', 'x'], 'EEXIST'],
-  ['whose name is too long for its temporary file', ['n'.repeat(250)], 'ENAMETOOLONG'],
-  ['that is a folder', ['folder'], 'EISDIR'],
-] as const)('an atomic write to a file %s fails with the reason and leaves no temporary file', (_, parts, reason) => {
+  ['a path whose parent is a regular file', ['file', 'x'], 'EEXIST'],
+  ['a name too long for the temporary file', ['n'.repeat(250)], 'ENAMETOOLONG'],
+  ['a path that is a folder', ['folder'], 'EISDIR'],
+] as const)('an atomic write to %s fails with the reason and leaves no temporary file', (_, parts, reason) => {
   writeFileSync(join(folder, 'file'), 'kept');
   writeAtomic(join(folder, 'folder', 'y'), 'kept');
   const path = join(folder, ...parts);

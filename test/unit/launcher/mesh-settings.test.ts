@@ -49,7 +49,7 @@ describe('the settings of a mesh', () => {
     expect(planned({ manager: false }, two, true).managers).toEqual({ main: false, other: false });
   });
 
-  it('a mesh setting that differs from the running broker is refused by name', () => {
+  it('asking for another host, port or TLS setting while the broker runs is refused, and the setting is named', () => {
     const kept = planned({});
     expect(planSettings({ ...bare, host: '0.0.0.0' }, kept, true)).toEqual({
       kind: 'otherwise',
@@ -82,7 +82,7 @@ describe('the settings of a mesh', () => {
   });
 });
 
-describe('a standing credential', () => {
+describe('stored credentials', () => {
   const nowMs = 1_000_000_000;
   const asked = { accounts: { agents: 'B', plane: 'A' }, system: 'SYS', nowMs, least: 0.25 };
   const { delivery, observer, evictor } = standingProfiles({ space: 'main', accounts: { agents: 'B', plane: 'A' } });
@@ -111,7 +111,7 @@ describe('a standing credential', () => {
     },
   );
 
-  it('the observer and evictor credentials are stale together if either is outdated or the observer is missing', () => {
+  it('the two credentials for listing and evicting connections are due for renewal together when either is outdated', () => {
     const [watching, evicting] = [found(observer), found(evictor)];
     const why = (pair: { observer: FoundCredential; evictor: FoundCredential }) => whyRenewPair(pair, asked);
     expect(why({ observer: watching, evictor: evicting })).toBeUndefined();

@@ -65,11 +65,11 @@ describe('the record of a process', () => {
   });
 
   it.each([
-    ['that is blank', 0, '', undefined],
-    ['that was blanked by its own process', 0, '\0\0\0\0', undefined],
-    ['of a thread of the kernel', 0x00200000, '', ['[node (x)]']],
-    ['as it is', 0x00400000, 'node\0deliver\0', ['node', 'deliver']],
-  ])('the launcher reads from /proc a command line %s', (_, flags, line, argv) => {
+    ['an empty command line as unknown', 0, '', undefined],
+    ['a command line of only NUL bytes as unknown', 0, '\0\0\0\0', undefined],
+    ['a kernel thread’s command line as its name in brackets', 0x00200000, '', ['[node (x)]']],
+    ['an ordinary command line as its list of arguments', 0x00400000, 'node\0deliver\0', ['node', 'deliver']],
+  ])('the launcher, inspecting a process in /proc, reads %s', (_, flags, line, argv) => {
     const proc = mkdtempSync(join(tmpdir(), 'plane3-proc-'));
     onTestFinished(() => rmSync(proc, { recursive: true }));
     mkdirSync(join(proc, '17'));
@@ -98,7 +98,7 @@ describe('the record of a process', () => {
     expect(readFileSync(recordPath(name), 'utf8')).toContain(`${process.pid}\n`);
   });
 
-  it('a stopping process turns its pid file into a starting marker, removes it at exit, and spares another’s', () => {
+  it('a stopping daemon gives up its own pid file, but never removes one that another process has written', () => {
     const root = mkdtempSync(join(tmpdir(), 'plane3-record-'));
     onTestFinished(() => rmSync(root, { recursive: true }));
     const name = { root, what: 'delivery', space: 'main' } as const;
@@ -150,7 +150,7 @@ describe('a command line', () => {
 });
 
 describe('the exit of a process', () => {
-  it('a process exit counts as requested after code 0, SIGTERM, SIGINT or a stop marker', () => {
+  it('a process exit counts as intended, not as a crash, after code 0, SIGTERM, SIGINT or a request to stop', () => {
     const end = { code: null, signal: null, asked: false };
     expect(isIntendedExit({ ...end, code: 0 })).toBe(true);
     expect(isIntendedExit({ ...end, signal: 'SIGTERM' })).toBe(true);
@@ -167,7 +167,7 @@ describe('the exit of a process', () => {
     expect(causeOf({ code: null, signal: null })).toBe('cause unknown');
   });
 
-  it('a restart waits until the lease can have expired, but no longer than the limit', () => {
+  it('the restart of a crashed process waits until its lease expires, but no longer than the maximum wait', () => {
     expect(restartWait({ expiresInMs: 700, most: 30_000 })).toBe(700);
     expect(restartWait({ expiresInMs: 90_000, most: 30_000 })).toBe(30_000);
     expect(restartWait({ expiresInMs: undefined, most: 30_000 })).toBe(30_000);

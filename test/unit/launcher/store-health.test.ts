@@ -48,15 +48,18 @@ describe('the health of a store', () => {
   });
 
   it.each([
-    ['an answer from a server version that may not report faults', reply(OK, { ver: '2.13.9' })],
+    ['the broker says ok but is too old to report write errors', reply(OK, { ver: '2.13.9' })],
     [
-      'an account that has no store yet',
+      'the account has no JetStream store yet',
       reply({ status: 'error', errors: [{ type: 'ACCOUNT', account: 'A', error: 'JetStream account "A" not found' }] }),
     ],
-    ['an error that concerns no stream', reply({ status: 'unavailable', error: 'JetStream is not current' })],
-    ['an answer of another shape', { error: { code: 400 } }],
-    ['no answer', undefined],
-  ])('the store’s health is unknown, not good, after %s', (_, answer) => {
+    [
+      'the broker reports an error that concerns no stream',
+      reply({ status: 'unavailable', error: 'JetStream is not current' }),
+    ],
+    ['the broker’s answer has an unexpected format', { error: { code: 400 } }],
+    ['the broker does not answer', undefined],
+  ])('the store’s health is reported as unknown when %s', (_, answer) => {
     expect(readHealth(answer).kind).toBe('unknown');
   });
 });

@@ -17,7 +17,7 @@ const names = fc.uniqueArray(
   { minLength: 1 },
 );
 
-it('a forced disconnect resumes with exactly the agents not yet verified as disconnected, in any order of verification', () => {
+it('an interrupted eviction resumes with exactly the holders that are not yet verified as disconnected', () => {
   const property = fc.property(names, fc.array(names), (set, rounds) => {
     const holders = holderSet(set);
     let standing = resumeProgress({ ...freeze, holders }, link);
@@ -35,7 +35,7 @@ it('a forced disconnect resumes with exactly the agents not yet verified as disc
   fc.assert(property, { verbose: true });
 });
 
-it('a forced disconnect never takes an unchecked agent for disconnected after the list of agents changed', () => {
+it('a resumed eviction never skips an unverified holder, even if the list of holders has changed', () => {
   const property = fc.property(names, names, fc.nat(61), (before, after, many) => {
     const was = holderSet(before);
     const gone = was.slice(0, many);
@@ -47,7 +47,7 @@ it('a forced disconnect never takes an unchecked agent for disconnected after th
   fc.assert(property, { verbose: true });
 });
 
-it('a forced disconnect keeps its progress if an agent is added later in its list, and restarts if an earlier one goes', () => {
+it('a resumed eviction keeps its progress when a holder is appended, and rechecks earlier holders when one is removed', () => {
   const holders = ['m.a', 'm.b', 'm.c', 'm.d'];
   const { cursor } = withVerified(resumeProgress({ ...freeze, holders }, link), ['m.a', 'm.b', 'm.d'], link);
   expect(cursor).toMatchObject({ through: 'm.b', count: 2, beyond: ['m.d'] });
@@ -61,7 +61,7 @@ it('a forced disconnect keeps its progress if an agent is added later in its lis
   ]);
 });
 
-it('a forced disconnect remembers at most 1024 agents that were verified out of order', () => {
+it('an eviction’s saved progress lists at most 1024 holders that were verified out of order', () => {
   const holders = Array.from({ length: 5_000 }, (_, n) => `m.h${String(n).padStart(4, '0')}`);
   const { cursor } = withVerified(resumeProgress({ ...freeze, holders }, link), holders.slice(1), link);
   expect(cursor.count).toBe(0);

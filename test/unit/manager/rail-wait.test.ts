@@ -37,7 +37,7 @@ async function waited(bindsAt: number, env = {}) {
 }
 
 it.each([500, 30_000, 59_000, 59_900])(
-  'the manager’s 60 s wait finds a daemon that starts answering at %i ms',
+  'the manager, waiting up to 60 s for the daemon, reaches one that starts answering after %i ms',
   async (bindsAt) => {
     const { asked, outcome } = await waited(bindsAt);
     expect(outcome).toEqual({ type: 'wait.answered', data: null });
@@ -94,7 +94,7 @@ it('the manager asks for the daemon at shorter intervals toward the end of its w
   expect(times.at(-1)).toBeLessThanOrEqual(59_950);
 });
 
-it('the COTAL_MANAGER_RAIL settings decide when the manager asks for the daemon', async () => {
+it('the COTAL_MANAGER_RAIL_* variables set how long the manager waits for the daemon, and its pauses between attempts', async () => {
   const { asked, endedAt } = await waited(Number.POSITIVE_INFINITY, {
     COTAL_MANAGER_RAIL_WAIT_MS: '2000',
     COTAL_MANAGER_RAIL_FIRST_GAP_MS: '200',

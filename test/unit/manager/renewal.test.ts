@@ -29,14 +29,14 @@ it('the manager renews a credential from half of its life on, and never one with
   });
 });
 
-it('the manager checks credentials more often than a daemon with an expired one takes to give up', () => {
+it('the manager’s interval between credential checks is shorter than the time after which a locked-out daemon gives up', () => {
   const { brokerGoneBackstopMs } = readNumbers({});
   for (const lifeS of [DAY_S, 30 * DAY_S]) {
     expect(duePlan(standing(0, lifeS), 0).waitMs).toBeLessThan(brokerGoneBackstopMs);
   }
 });
 
-it('the manager checks a credential between 75 % of its life and its expiry, however late its timers fire', () => {
+it('the manager checks a credential at least once in the last quarter of its life, even if its timers fire late', () => {
   const lives = fc.integer({ min: 20, max: DAY_S });
   const late = fc.infiniteStream(fc.double({ min: 0, max: 1, noNaN: true }));
   const property = fc.property(lives, late, fc.nat(2 ** 31), (lifeS, lateness, iat) => {
@@ -105,10 +105,13 @@ async function renewedFor(
 }
 
 it.each<[string, SignFact]>([
-  ['whose signing fails', { type: 'signing.failed', reason: 'the store does not have the delivery credential' }],
-  ['whose store never takes what is signed', { type: 'credentials.signed', names: ['delivery'], fingerprint: 'f1' }],
-  ['that is of no concern to the daemon', { type: 'credentials.signed', names: ['observer'], fingerprint: '' }],
-])('the manager retries, with growing pauses, the renewal of an expired credential %s', async (_, sign) => {
+  ['signing fails', { type: 'signing.failed', reason: 'the store does not have the delivery credential' }],
+  [
+    'the newly signed one never appears in the store',
+    { type: 'credentials.signed', names: ['delivery'], fingerprint: 'f1' },
+  ],
+  ['only another credential gets signed', { type: 'credentials.signed', names: ['observer'], fingerprint: '' }],
+])('the manager retries a due credential renewal with growing pauses when %s', async (_, sign) => {
   const { recorded } = await renewedFor(300_000, {
     look: () => ({ type: 'credentials.due', names: ['delivery'], waitMs: 3_600_000 }),
     sign: () => sign,

@@ -17,37 +17,37 @@ const read: ProofReading = {
   isAttested: true,
 };
 
-describe('a store proof', () => {
-  it('the check that daemon and manager share a credential store passes when challenge, daemon, signature and store agree', () => {
+describe('the manager’s check that the daemon uses the same credential store', () => {
+  it('it passes when the daemon with the lease answers the challenge, signed, and names the same store', () => {
     expect(judgeProof(read)).toEqual({ kind: 'matched', incarnation: 'i1' });
   });
 
   it.each([
-    ['another challenge was answered', { challenge: 'c2' }, 'the answer is to another challenge'],
+    ['the daemon’s answer is to a different challenge', { challenge: 'c2' }, 'the answer is to another challenge'],
     [
       'a daemon without the lease answered',
       { row: { holder: 'local.delivery', incarnation: 'i2' } },
       'answered by i1, but the lease is held by local.delivery, i2',
     ],
     [
-      'the signature is not that of the row',
+      'the answer is not signed with the key in the lease',
       { isSigned: false },
       'the answer is not signed by the key of the lease row',
     ],
-  ])('the check that daemon and manager share a credential store is undecided when %s', (_, change, reason) => {
+  ])('it neither passes nor fails when %s', (_, change, reason) => {
     expect(judgeProof({ ...read, ...change })).toEqual({ kind: 'undetermined', reason });
   });
 
-  it('the check that daemon and manager share a credential store names both folders when they differ', () => {
+  it('it fails, and names both folders, when the two use different folders', () => {
     expect(judgeProof({ ...read, ours: fs('/b') })).toEqual({ kind: 'mismatched', ours: '/b', theirs: '/a' });
   });
 
-  it('the check that daemon and manager share a credential store tells a folder from a custom store of that name', () => {
+  it('it fails when one uses a folder and the other a custom store of the same name', () => {
     const ours: StoreIdentity = { kind: 'injected', coordinate: '/a' };
     expect(judgeProof({ ...read, ours }).kind).toBe('mismatched');
   });
 
-  it('the check that daemon and manager share a credential store fails for the same path with another credential', () => {
+  it('it fails when the paths are equal but the daemon’s store holds another credential', () => {
     expect(judgeProof({ ...read, isAttested: false })).toMatchObject({
       kind: 'mismatched',
       theirs: '/a with another delivery credential in it',
@@ -55,11 +55,11 @@ describe('a store proof', () => {
   });
 });
 
-describe('a signed text', () => {
+describe('the daemon’s signed answer about its credential store', () => {
   const pair = newPair('user');
   const text = proofText({ space: 'main', incarnation: 'i', challenge: 'c', identity: fs('/a') });
 
-  it('a proof signature verifies only with its own public key and text', () => {
+  it('its signature verifies only with the signer’s public key and the unchanged text', () => {
     const signature = signText(pair, text);
     expect(isSignedBy(pair.publicKey, text, signature)).toBe(true);
     expect(isSignedBy(newPair('user').publicKey, text, signature)).toBe(false);
@@ -70,7 +70,7 @@ describe('a signed text', () => {
     ['', 'an empty'],
     ['AAAA', 'a short'],
     ['%%%', 'a malformed'],
-  ])('proof verification rejects %j, %s signature', (signature) => {
+  ])('verification rejects %j, %s signature', (signature) => {
     expect(isSignedBy(pair.publicKey, text, signature)).toBe(false);
     expect(isSignedBy('not a key', text, signText(pair, text))).toBe(false);
   });

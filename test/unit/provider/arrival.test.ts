@@ -17,19 +17,19 @@ const register = {
 };
 const heartbeat = { v: 1, type: 'node.heartbeat', active_agents: 0, handlers_live: true };
 
-describe('a frame that arrives at the provider plane', () => {
+describe('WebSocket frames', () => {
   it.each([
-    ['binary', new Uint8Array(3)],
-    ['not JSON', '{'],
-    ['an array', '[]'],
-    ['null', 'null'],
-    ['a number', '7'],
-    ['no type', '{"v":1}'],
-    ['a type that is no string', '{"v":1,"type":5}'],
-    ['version 2', JSON.stringify({ ...heartbeat, v: 2 })],
-    ['version "1"', JSON.stringify({ ...heartbeat, v: '1' })],
-    ['ten thousand open brackets', '['.repeat(10_000)],
-  ])('the provider plane refuses a frame (%s) as invalid_message, before and after registration', (_, data) => {
+    ['is binary', new Uint8Array(3)],
+    ['is not JSON', '{'],
+    ['is a JSON array', '[]'],
+    ['is JSON null', 'null'],
+    ['is a JSON number', '7'],
+    ['has no type', '{"v":1}'],
+    ['has a type that is not a string', '{"v":1,"type":5}'],
+    ['has protocol version 2', JSON.stringify({ ...heartbeat, v: 2 })],
+    ['has its protocol version as a string', JSON.stringify({ ...heartbeat, v: '1' })],
+    ['is ten thousand open brackets', '['.repeat(10_000)],
+  ])('the provider plane answers invalid_message to a frame that %s, before and after registration', (_, data) => {
     for (const bound of [true, false]) expect(judge(data, bound)).toMatchObject({ code: 'invalid_message' });
   });
 
@@ -42,20 +42,23 @@ describe('a frame that arrives at the provider plane', () => {
   it.each([
     ['an unknown key', { ...register, colour: 'red' }],
     ['a null provider', { ...register, provider: null }],
-    ['a missing instance', { ...register, provider: { name: 'broker' } }],
-    ['a huge number', { ...register, max_agents: 1e300 }],
-    ['a fraction', { ...register, max_agents: 1.5 }],
+    ['a provider without instance_id', { ...register, provider: { name: 'broker' } }],
+    ['a max_agents of 1e300', { ...register, max_agents: 1e300 }],
+    ['a fractional max_agents', { ...register, max_agents: 1.5 }],
     ['a name of 129 bytes', { ...register, name: `${'ä'.repeat(64)}a` }],
-    ['a control character', { ...register, name: 'a\u0000b' }],
-    ['a lone surrogate', { ...register, name: '\ud800' }],
+    ['a control character in its name', { ...register, name: 'a\u0000b' }],
+    ['a lone surrogate in its name', { ...register, name: '\ud800' }],
     ['an unknown type', { v: 1, type: 'toString', id: 'r1' }],
-    ['a negative ack', { v: 1, type: 'delivery.ack', id: 'r1', agent: 'a', up_to_seq: -1 }],
-    ['an ack beyond the safe integers', { v: 1, type: 'delivery.ack', id: 'r1', agent: 'a', up_to_seq: 2 ** 53 }],
+    ['a negative acknowledged sequence', { v: 1, type: 'delivery.ack', id: 'r1', agent: 'a', up_to_seq: -1 }],
     [
-      'a result with both output and error',
+      'an acknowledged sequence beyond the safe integers',
+      { v: 1, type: 'delivery.ack', id: 'r1', agent: 'a', up_to_seq: 2 ** 53 },
+    ],
+    [
+      'both output and error in an action.result',
       { v: 1, type: 'action.result', id: 'r1', invocation_id: 'x', output: 1, error: 'e' },
     ],
-    ['a result with neither output nor error', { v: 1, type: 'action.result', id: 'r1', invocation_id: 'x' }],
+    ['neither output nor error in an action.result', { v: 1, type: 'action.result', id: 'r1', invocation_id: 'x' }],
   ])('the provider plane refuses a frame with %s, and answers with the request’s id', (_, frame) => {
     expect(judge(JSON.stringify(frame))).toMatchObject({ outcome: 'refused', id: 'r1', code: 'invalid_message' });
   });

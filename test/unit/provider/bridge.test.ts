@@ -74,7 +74,7 @@ class Disk {
   }
 }
 
-describe('the bridge', () => {
+describe('the bridge that stores provider plane messages as entries for local members', () => {
   const bridges: Bridge[] = [];
   const confirmed: number[] = [];
   /** The principals of each call. */
@@ -116,7 +116,7 @@ describe('the bridge', () => {
     confirm: () => void confirmed.push(seq),
   });
 
-  it('the provider bridge acknowledges each message only once its entry is confirmed or removed, in any order', async () => {
+  it('it acknowledges a message to the provider plane only after its entry is confirmed or removed', async () => {
     const space = new Space();
     const bridge = bridgeTo(space);
     for (const seq of [1, 2, 3]) bridge.take(deliver(seq));
@@ -135,7 +135,7 @@ describe('the bridge', () => {
     expect(bridge.owed).toBe(0);
   });
 
-  it('the provider bridge notifies the daemon of each new entry once, and again after a restart', async () => {
+  it('it notifies the daemon of each new entry once, and again after its own restart', async () => {
     const space = new Space();
     const disk = new Disk();
     const first = bridgeTo(space, disk);
@@ -151,7 +151,7 @@ describe('the bridge', () => {
     await until(() => handedOff.length === 3, 'the daemon is told again');
   });
 
-  it('the provider bridge notifies the daemon in one call of messages that arrive together', async () => {
+  it('it notifies the daemon in a single call of messages that arrive together', async () => {
     const bridge = bridgeTo(new Space());
     bridge.take(deliver(1));
     bridge.take({ ...deliver(1), agentId: 'a2', agent: 'Bob' });
@@ -175,7 +175,7 @@ describe('the bridge', () => {
     return { space, second: bridgeTo(space, disk) };
   }
 
-  it('a restarted provider bridge does not store a redelivered message again, and acknowledges a settled one', async () => {
+  it('after a restart, it stores no redelivered message twice, and acknowledges one that was already confirmed', async () => {
     const { space, second } = await afterOneOfTwo();
     for (const seq of [1, 2]) second.take(deliver(seq));
     await until(
@@ -191,7 +191,7 @@ describe('the bridge', () => {
     );
   });
 
-  it('the provider bridge stores a new message that reuses a settled sequence after a database restore', async () => {
+  it('it stores a new message that has the sequence number of an old one, as after a database restore', async () => {
     const { space, second } = await afterOneOfTwo();
     for (const seq of [1, 2]) second.take({ ...deliver(seq), msgId: `new${seq}` });
     await until(
@@ -201,7 +201,7 @@ describe('the bridge', () => {
     expect([confirmed, space.for(member)]).toEqual([[1], ['m2', 'new1', 'new2']]);
   });
 
-  it('the provider bridge retries while the space does not answer, and acknowledges nothing meanwhile', async () => {
+  it('it retries while the broker does not answer, and acknowledges nothing meanwhile', async () => {
     const space = new Space();
     space.answers.push({ kind: 'silent', why: 'timeout' }, { kind: 'silent', why: 'timeout' });
     space.isSilent = true;
@@ -217,7 +217,7 @@ describe('the bridge', () => {
     );
   });
 
-  it('the provider bridge stores each entry once despite disk errors, and acknowledges only after saving its progress', async () => {
+  it('it stores each message only once when reading or saving its progress fails with disk errors', async () => {
     const space = new Space();
     const disk = new Disk();
     disk.fails.read.push('EIO', 'EIO');
@@ -240,7 +240,7 @@ describe('the bridge', () => {
     expect(disk.kept.get('a1')).toEqual({ held: {}, settled: ['m1', 'm2'] });
   });
 
-  it('the provider bridge moves unread messages to the new lifecycle of an agent that is retired and added again', async () => {
+  it('it moves unread messages to the new lifecycle of an agent that is retired and added again', async () => {
     const space = new Space();
     const disk = new Disk();
     const bridge = bridgeTo(space, disk);
@@ -274,7 +274,7 @@ describe('the bridge', () => {
     expect(told.filter(({ event }) => event === 'link.bridge-follows')).toHaveLength(1);
   });
 
-  it('a restarted provider bridge does not take the entry of a lifecycle retired meanwhile for settled', async () => {
+  it('after a restart, it stores an unread message again if its agent was retired and added again meanwhile', async () => {
     const space = new Space();
     const disk = new Disk();
     const first = bridgeTo(space, disk);
@@ -292,7 +292,7 @@ describe('the bridge', () => {
     expect(confirmed).toEqual([]);
   });
 
-  it('the provider bridge drops and acknowledges a message that can never become an entry', async () => {
+  it('it drops and acknowledges a message that is too large to store', async () => {
     const space = new Space();
     space.answers.push({ kind: 'unfit', why: 'too large' });
     const bridge = bridgeTo(space);
@@ -304,7 +304,7 @@ describe('the bridge', () => {
     expect(space.entries.size).toBe(0);
   });
 
-  it('the provider bridge holds messages for a member that may read no channel of the node, until it may again', async () => {
+  it('it holds messages back while their member may read none of the bridged channels, and stores them afterwards', async () => {
     const space = new Space();
     const bridge = bridgeTo(space);
     bridge.take(deliver(1));
@@ -328,7 +328,7 @@ describe('the bridge', () => {
     expect([[...space.entries.values()].toSorted(), confirmed]).toEqual([['m1', 'm2'], []]);
   });
 
-  it('the provider bridge drops and logs a message if its member may read other channels of the node, but not this one', async () => {
+  it('it drops and logs a message whose member may read some bridged channels, but not the message’s', async () => {
     const space = new Space();
     space.read = ['hosted.n1.general'];
     const bridge = bridgeTo(space);
@@ -341,7 +341,7 @@ describe('the bridge', () => {
     ]);
   });
 
-  it('the provider bridge forgets the messages of a closed connection without acknowledging them', async () => {
+  it('it forgets the messages of a closed connection without acknowledging them', async () => {
     const space = new Space();
     const bridge = bridgeTo(space);
     const ended = new AbortController();
@@ -357,14 +357,14 @@ describe('the bridge', () => {
   });
 });
 
-describe('a bridged post', () => {
+describe('bridging provider plane messages into a space', () => {
   const read = (data: unknown) => {
     const arrived = { msgId: 'm1', payload: { type: 'message', data } };
     const { channel, post } = bridgedPost({ arrived, space: 'main', node: 'node one', at: 5 });
     return { channel, message: JSON.parse(new TextDecoder().decode(post)) as Record<string, unknown> };
   };
 
-  it('a bridged post has the node’s channel, the message’s id and its text', () => {
+  it('a message becomes a post on hosted.NODE.CHANNEL with the same id, sender and text', () => {
     const { channel, message } = read({ channel: 'general', text: 'hello', from: 'Bob' });
     expect(channel).toMatch(/^hosted\.node_one_[a-z0-9]+\.general$/);
     expect(message).toMatchObject({
@@ -377,24 +377,24 @@ describe('a bridged post', () => {
     expect(read(7).message.parts).toEqual([{ kind: 'data', data: { type: 'message', data: 7 } }]);
   });
 
-  it('the provider bridge keeps channel names distinct that differ only in characters it must replace', () => {
+  it('the channel names "a b" and "a.b" stay distinct when they are converted to local names', () => {
     expect(segment('general')).toBe('general');
     expect(segment('a b')).not.toBe(segment('a.b'));
     expect(segment('ä'.repeat(60)).length).toBeLessThan(80);
   });
 
   it.each([
-    [['team.>', 'hosted'], false],
-    [['hosted.n2.>', 'hosted.n1', 'hosted.n1.general.>'], false],
-    [['team.>', 'hosted.n1.general'], true],
-    [['hosted.>'], true],
-    [['*.*.*'], true],
-    [['>'], true],
-  ])('the read patterns %j allow reading a bridged channel of node n1: %s', (patterns, isCovered) => {
+    [['team.>', 'hosted'], 'none', false],
+    [['hosted.n2.>', 'hosted.n1', 'hosted.n1.general.>'], 'none', false],
+    [['team.>', 'hosted.n1.general'], 'at least one', true],
+    [['hosted.>'], 'at least one', true],
+    [['*.*.*'], 'at least one', true],
+    [['>'], 'at least one', true],
+  ])('the read permissions %j cover %s of the bridged channels hosted.n1.*', (patterns, _, isCovered) => {
     expect(coverBridged(patterns, 'n1')).toBe(isCovered);
   });
 
-  it('the provider bridge parses name mappings and refuses malformed or repeated ones', () => {
+  it('--map NAME=PRINCIPAL options are parsed, and malformed or repeated ones are refused', () => {
     expect([...parseMap(['A=local.a', 'B c=x.y'])]).toEqual([
       ['A', 'local.a'],
       ['B c', 'x.y'],
@@ -404,7 +404,7 @@ describe('a bridged post', () => {
   });
 });
 
-it('the provider bridge keeps a channel named dm apart from direct messages', () => {
+it('a provider plane channel named "dm" is not mapped to the local channel for direct messages', () => {
   const channelOf = (data: object) => bridgedChannel({ type: 'message', data }, 'n1');
   expect([{ to: 'ann' }, { channel: 'dm' }, { channel_name: 'dm' }].map(channelOf)).toEqual([
     'hosted.n1.dm',

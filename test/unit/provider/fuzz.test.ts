@@ -91,7 +91,7 @@ const data = fc.oneof(
 const always = <T>(arbitrary: fc.Arbitrary<T>, holds: (value: T) => void): void =>
   fc.assert(fc.property(arbitrary, holds), { numRuns });
 
-it('any client frame is accepted as valid or refused, and an unregistered socket may only register', () => {
+it('given random frames, the provider plane accepts only valid ones, and only node.register on an unregistered socket', () => {
   let accepted = 0;
   always(fc.tuple(data, fc.boolean()), ([text, bound]) => {
     const arrival = judgeArrival({ data: text, bound, frameBytes: FRAME_BYTES });
@@ -113,7 +113,7 @@ it('any client frame is accepted as valid or refused, and an unregistered socket
   expect(accepted).toBeGreaterThan(0);
 });
 
-it('any frame from the provider plane is read as a valid delivery or answer, or as unreadable with a reason', () => {
+it('the provider plane’s client parses random frames without throwing, and gives a reason for each unreadable one', () => {
   always(fc.tuple(data, fc.oneof(frame, strange)), ([text, value]) => {
     const heard = readServerFrame(text);
     if (heard.kind === 'unreadable') expect(heard.why).not.toBe('');

@@ -10,7 +10,7 @@ import { conflictFrame } from '../../../src/domain/provider/server-frames.ts';
 
 const limits = parseLimits({});
 
-describe('arbitration', () => {
+describe('two connections to the provider plane claim the same provider name', () => {
   const contest = (age: number, instance = 'i2') =>
     arbitrate({
       incumbent: { connection: 'c1', instance: 'i1', lastSeen: 100_000 - age },
@@ -19,16 +19,16 @@ describe('arbitration', () => {
       limits,
     });
 
-  it('another provider instance is refused until the current one has been silent for 35 s', () => {
+  it('a second process is refused until the connected one has been silent for 35 s', () => {
     expect(contest(34_999)).toEqual({ outcome: 'conflict', retryAfterMs: 250 });
     expect(contest(35_000)).toEqual({ outcome: 'accepted', supersedes: 'c1' });
   });
 
-  it('a provider instance may replace its own connection at any time', () => {
+  it('a process that reconnects replaces its own earlier connection at once', () => {
     expect(contest(0, 'i1')).toEqual({ outcome: 'accepted', supersedes: 'c1' });
   });
 
-  it('the retry delay in a provider conflict is between 250 and 35,000 ms, even after a clock jump', () => {
+  it('the refused one is told to retry in 250 to 35,000 ms, even after a clock jump', () => {
     fc.assert(
       fc.property(fc.integer({ min: -1e12, max: 34_999 }), (age) => {
         const verdict = contest(age);
@@ -37,7 +37,7 @@ describe('arbitration', () => {
     );
   });
 
-  it('a provider conflict frame has retry_after_ms only in its message text, unless the field is enabled', () => {
+  it('the refusal has retry_after_ms in its message text by default, and as a field when that is enabled', () => {
     expect(Object.keys(conflictFrame('x', 300, false)).sort()).toEqual(['code', 'id', 'message', 'ok', 'type', 'v']);
     expect(conflictFrame('x', 300, false).message).toMatch(/ \(retry_after_ms=300\)$/);
     expect(conflictFrame('x', 300, true)).toMatchObject({ retry_after_ms: 300 });
@@ -61,7 +61,7 @@ describe('limits', () => {
 });
 
 describe('a connection', () => {
-  it('a provider connection is stale from HOSTED_ATTACH_MS on, and not before', () => {
+  it('the provider plane counts a connection as stale after HOSTED_ATTACH_MS of silence, and not before', () => {
     expect(isStale(1_000, 1_000 + limits.attachMs - 1, limits)).toBe(false);
     expect(isStale(1_000, 1_000 + limits.attachMs, limits)).toBe(true);
     // The clock went back.
@@ -69,21 +69,21 @@ describe('a connection', () => {
   });
 });
 
-describe('readiness', () => {
+describe('registering with the provider plane', () => {
   const provider = { name: 'broker', instance_id: 'i1' };
   const cursor = { name: 'relay:delivery-cursor-v1' };
 
-  it('a registration without a provider gets the provider "default", with its connection as the instance', () => {
+  it('a client that names no provider is registered as "default", with its connection id as its instance id', () => {
     expect(providerOf({}, 'c9')).toEqual({ name: 'default', instance: 'c9' });
     expect(modeOf({ capabilities: [cursor] })).toBe('immediate');
   });
 
-  it('a provider registration tracks delivery per agent only if it names a provider and the cursor capability', () => {
+  it('a provider with the delivery-cursor capability gets per-agent delivery, and one without it gets immediate delivery', () => {
     expect(modeOf({ provider, capabilities: [cursor] })).toBe('agent_scoped');
     expect(modeOf({ provider, capabilities: [] })).toBe('immediate');
   });
 
-  it('a new registration keeps the ready agents only for the same provider name, instance and mode', () => {
+  it('registering again keeps agents ready for delivery only if provider name, instance id and delivery mode are unchanged', () => {
     const as = (name: string, instance: string, mode: 'immediate' | 'agent_scoped' | 'unknown' = 'agent_scoped') => ({
       provider: { name, instance },
       mode,
@@ -95,7 +95,7 @@ describe('readiness', () => {
     expect(keepsReadiness(undefined, as('b', 'i'))).toBe(false);
   });
 
-  it('an agent that a provider declares is refused with a code for each mismatch with the stored agent', () => {
+  it('announcing an agent that is unknown, misnamed or registered elsewhere is refused with the matching error code', () => {
     const agent = { id: 'a', name: 'Ann', node: 'n', provider: 'broker', released: false, bound: true };
     const fault = (changed: object | undefined) =>
       declarationFault({ agent_id: 'a', name: 'Ann' }, changed === undefined ? undefined : { ...agent, ...changed }, {
@@ -114,13 +114,13 @@ describe('readiness', () => {
 });
 
 describe('cursors', () => {
-  it('a delivery cursor skips finished deliveries and stops below the lowest active one', () => {
+  it('an agent’s position in the provider plane advances over finished deliveries and stops before the first unfinished one', () => {
     expect(settled({ cursor: 3, lowestActive: 4, highWater: 9 })).toEqual({ cursor: 3, skipped: 0 });
     expect(settled({ cursor: 3, lowestActive: 7, highWater: 9 })).toEqual({ cursor: 6, skipped: 3 });
     expect(settled({ cursor: 3, lowestActive: undefined, highWater: 9 })).toEqual({ cursor: 9, skipped: 6 });
   });
 
-  it('a delivery cursor never moves back', () => {
+  it('an agent’s delivery position in the provider plane never moves back', () => {
     fc.assert(
       fc.property(
         fc.nat(100),
@@ -136,7 +136,7 @@ describe('cursors', () => {
 });
 
 describe('liveness', () => {
-  it('the provider plane stores a heartbeat only if its load or handlers changed or the last write is out of date', () => {
+  it('the provider plane writes a heartbeat to its database when the load changed or 20 s have passed, not every time', () => {
     const last = { at: 10_000, load: 1, handlers: 2, active: 3 };
     expect(isProjectionDue(last, { ...last, at: 29_999, active: 4 }, limits)).toBe(false);
     expect(isProjectionDue(last, { ...last, at: 30_000 }, limits)).toBe(true);
@@ -147,7 +147,7 @@ describe('liveness', () => {
 });
 
 describe('capabilities', () => {
-  it('the provider plane answers every advertised capability in order, and gives an action to one provider only', () => {
+  it('the provider plane accepts or refuses each capability a client offers, refusing unknown ones and taken action names', () => {
     const advertised = ['relay:delivery-cursor-v1', 'relay:made-up', 'spawn:claude', 'release', 'spawn:claude', 'own'];
     const { accepted, actions } = judgeCapabilities(
       advertised.map((name) => ({ name })),

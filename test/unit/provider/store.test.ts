@@ -53,18 +53,21 @@ it.each([
   [1, 10],
   [5, 2],
   [50, 1],
-])('a page of deliveries is bounded in bytes (agents: %i, large posts for each: %i)', async (agents, posts) => {
-  await addAgents(agents);
-  for (let n = 0; n < posts; n += 1) await post('世'.repeat(262_144));
-  const wanted = column('SELECT id FROM agents').map((agent) => ({ agent, after: 0, again: true }));
-  const at = { workspace: workspace.id, node: 'n1', provider: 'broker' };
-  const { pages } = await duePage(engine, at, { wanted, rows: 50, written: [], riding: [] });
-  // The third post of 768 KiB reaches the limit of 2 MiB. Nobody is told that nothing waits.
-  expect(pages.flatMap((page) => page ?? []).length).toBe(3);
-  expect(pages.filter((page) => page?.length === 0)).toEqual([]);
-});
+])(
+  'the provider plane stops loading due deliveries once a batch reaches 2 MiB (agents: %i, large posts for each: %i)',
+  async (agents, posts) => {
+    await addAgents(agents);
+    for (let n = 0; n < posts; n += 1) await post('世'.repeat(262_144));
+    const wanted = column('SELECT id FROM agents').map((agent) => ({ agent, after: 0, again: true }));
+    const at = { workspace: workspace.id, node: 'n1', provider: 'broker' };
+    const { pages } = await duePage(engine, at, { wanted, rows: 50, written: [], riding: [] });
+    // The third post of 768 KiB reaches the limit of 2 MiB. Nobody is told that nothing waits.
+    expect(pages.flatMap((page) => page ?? []).length).toBe(3);
+    expect(pages.filter((page) => page?.length === 0)).toEqual([]);
+  },
+);
 
-it('hosted retention is off unless set, and removes only old messages that everybody has acknowledged', async () => {
+it('the provider plane deletes only old messages that everybody has acknowledged, and none without HOSTED_RETAIN_DAYS', async () => {
   await addAgents(2);
   const unacknowledged = ['queued', 'delivered', 'dead_lettered'];
   for (const text of [...unacknowledged, ...Array(600).fill('read')]) await post(text);
@@ -90,7 +93,7 @@ it('hosted retention is off unless set, and removes only old messages that every
 const retained = (storage = engine.storage) =>
   applyRetention({ ...engine, storage, limits: parseLimits({ HOSTED_RETAIN_DAYS: '7' }) }, journal, () => true);
 
-it('hosted retention reads an unacknowledged message once, and removes it after its reader leaves or skips it', async () => {
+it('the provider plane’s cleanup keeps an old unacknowledged message until its recipient leaves the channel or skips it', async () => {
   await call('/v1/agents', { name: 'a0' });
   for (let n = 0; n < 1_100; n += 1) await post('unread');
   await call('/v1/dm', { to: 'a0', text: 'direct' });
@@ -114,7 +117,7 @@ it('hosted retention reads an unacknowledged message once, and removes it after 
   expect(column('SELECT id FROM messages UNION ALL SELECT id FROM deliveries')).toEqual([]);
 });
 
-it('hosted retention removes old events and finished invocations, and no others', async () => {
+it('the provider plane’s cleanup deletes old events and old finished action calls, and keeps recent or unfinished ones', async () => {
   await call('/v1/agents', { name: 'old' });
   const invoked = database.prepare(
     `INSERT INTO action_invocations (id, workspace_id, node_id, provider_name, action, created_at, completed_at)
@@ -130,7 +133,7 @@ it('hosted retention removes old events and finished invocations, and no others'
   expect(column('SELECT type FROM workspace_events')).toEqual(['agent.released']);
 });
 
-it('a delivery cursor counts as stuck a minute after its last move or the delivery, whichever is later', async () => {
+it('the provider plane reports an agent as stuck, once, when it makes no progress on its deliveries for over a minute', async () => {
   await addAgents(1);
   for (const text of ['one', 'two']) await post(text);
   database.exec(`UPDATE deliveries SET status = 'delivered', delivered_at = ${now / 1000}`);

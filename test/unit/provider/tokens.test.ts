@@ -10,7 +10,7 @@ import { hostedTokens } from '../../../src/services/local/provider-files.ts';
 
 const origin = 'https://plane.example';
 
-it('a node token is kept when another process stores its own at the same time', async () => {
+it('two processes that save their provider plane tokens to the same file at once both keep their token', async () => {
   const tokens = hostedTokens();
   const path = join(cotalHome(), 'hosted-tokens.json');
   const others = { version: 1, tokens: { [JSON.stringify([origin, 'other'])]: 'nt_other' } };
@@ -49,7 +49,7 @@ function tokensOver(call: (proof: string | undefined) => HttpAnswer) {
 }
 const refused: HttpAnswer = { kind: 'refused', status: 409, code: 'node_token_proof_required' };
 
-it('a node token whose write fails is kept in memory and stored at the next attempt', async () => {
+it('a provider plane token that cannot be saved is kept in memory and saved at the next attempt', async () => {
   let created = 0;
   const { store, read } = tokensOver(() =>
     created++ === 0 ? { kind: 'data', data: { token: 'nt_of_the_peer' } } : refused,
@@ -60,7 +60,7 @@ it('a node token whose write fails is kept in memory and stored at the next atte
   expect(store.token).toBe('nt_of_the_peer');
 });
 
-it('a node whose creation was unanswered is recovered with the token that was stored beforehand', async () => {
+it('when the provider plane’s reply to creating a node is lost, the retry succeeds with the token saved beforehand', async () => {
   let token: string | undefined;
   const { store, read } = tokensOver((proof) => {
     if (token !== undefined) return proof === token ? { kind: 'data', data: { token } } : refused;

@@ -26,12 +26,12 @@ function offer(window: Window, agent: string, seq = 1): boolean {
 
 const absent = Array.from({ length: 300 }, (_, nth) => `absent ${nth}`);
 
-it('the provider plane sends at most four windows of bytes to a peer that reads nothing', () => {
+it('the provider plane stops sending at four times its limit of unacknowledged bytes when a client reads nothing', () => {
   const window = new Window();
   expect(absent.filter((agent) => offer(window, agent))).toHaveLength((4 * limits.windowBytes) / BYTES);
 });
 
-it('the provider plane keeps sending to an agent that acknowledges, however many on its peer are absent', () => {
+it('the provider plane keeps sending to an agent that acknowledges, although 300 others on its socket never do', () => {
   const window = new Window();
   for (const [nth, agent] of absent.entries()) {
     expect(offer(window, agent)).toBe(true);
@@ -40,7 +40,7 @@ it('the provider plane keeps sending to an agent that acknowledges, however many
   }
 });
 
-it('clearing a peer’s full send window lets the provider plane write to it again', () => {
+it('the provider plane can send on a full socket again once its record of unacknowledged frames is cleared', () => {
   const window = new Window();
   for (const agent of absent) offer(window, agent);
   expect(offer(window, 'another')).toBe(false);

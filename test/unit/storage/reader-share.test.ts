@@ -15,7 +15,7 @@ async function shareOf(store: { copiesEach?: number; reads: number }) {
   return share;
 }
 
-it('a member’s disk allowance for copies is refreshed once after a burst, and not polled while the daemon is idle', async () => {
+it('the daemon rereads the byte limit for each member’s copies once after using it, and does not poll it while idle', async () => {
   const store = { copiesEach: 900, reads: 0 };
   const share = await shareOf(store);
   expect(share()).toBe(900);
@@ -25,7 +25,7 @@ it('a member’s disk allowance for copies is refreshed once after a burst, and 
   expect(share()).toBe(10);
 });
 
-it('a member’s disk allowance for copies keeps its last value while the broker does not answer', async () => {
+it('the daemon keeps the last known byte limit for each member’s copies while the broker does not answer', async () => {
   const store = { copiesEach: 900, reads: 0 };
   const share = await shareOf(store);
   share();

@@ -34,54 +34,54 @@ describe('the free space of a store', () => {
     expect(limitOf(roomOf(use, {}), { bytes: 5, mayLimitBytes: true })).toEqual({ max_bytes: -1, max_msg_size: -1 });
   });
 
-  it('the store’s allowance for posts follows the nearer of the disk and --max-store limits', () => {
+  it('the room for new posts is set by the free disk space or by --max-store, whichever leaves less', () => {
     const of = (maxStore: number) => roomOf({ ...use, disk: disk(364) }, { maxStore: maxStore * MIB });
     expect(of(100)).toMatchObject({ by: 'max-store', allowance: 10 * MIB });
     expect(of(1_000)).toMatchObject({ by: 'disk', allowance: 30 * MIB });
   });
 
-  it('the store’s allowance for posts excludes the room that uncopied posts will need', () => {
+  it('the room for new posts excludes what is needed to fan out the posts that are already stored', () => {
     const room = roomOf({ ...use, used: 10 * MIB, uncopied: 10 * MIB }, { maxStore: 100 * MIB });
     expect(room).toMatchObject({ level: 'ok', allowance: 0 });
   });
 
-  it('the store’s room for copies is shared equally among readers, and shares do not shrink as copies are made', () => {
+  it('the room for copies is split equally among reading members, and a share does not shrink as copies are made', () => {
     const of = (copies: number) => roomOf({ ...use, readers: 10, used: copies, copies }, { maxStore: 100 * MIB });
     expect([0, 60 * MIB].map((copies) => of(copies)?.copiesEach)).toEqual([10 * MIB, 10 * MIB]);
   });
 
-  it('the store’s level is low before it is full, also if other files fill the disk', () => {
+  it('the store is reported as "low" before it is "full", also when other files fill the disk', () => {
     const levels = [60, 70, 91].map((used) => roomOf({ ...use, used: used * MIB }, { maxStore: 100 * MIB })?.level);
     expect(levels).toEqual(['ok', 'low', 'full']);
     expect([130, 120, 70].map((free) => roomOf({ ...use, disk: disk(free) }, {})?.level)).toEqual(levels);
   });
 
-  it('the disk guard never lowers max_bytes on a broker that would delete posts to meet it', () => {
+  it('a full store sets no max_bytes on CHAT if the broker would delete posts to meet it', () => {
     const room = roomOf({ ...use, used: 95 * MIB }, { maxStore: 100 * MIB });
     expect(limitOf(room, { bytes: MIB, mayLimitBytes: false })).toMatchObject({ max_bytes: -1, max_msg_size: MIB / 2 });
   });
 
-  it('the size limit of CHAT is updated when it would refuse a post of the size announced to senders as allowed', () => {
+  it('the size limit of CHAT is updated when it would refuse a post of a size that senders were told is allowed', () => {
     const at = (bytes: number) =>
       limitOf(roomOf({ ...use, used: 95 * MIB + bytes }, { maxStore: 100 * MIB }), { bytes, mayLimitBytes: true });
     expect([0, 1_000].map((bytes) => isCloseEnough(at(0), at(bytes), bytes))).toEqual([true, false]);
   });
 
-  it('the size limit of CHAT is updated only if it is more than a tenth off', () => {
+  it('the size limit of CHAT is left alone after a small change in free disk space, and updated after a large one', () => {
     const at = (free: number) => limitOf(roomOf({ ...use, disk: disk(free) }, {}), { bytes: GIB, mayLimitBytes: true });
     expect([350, 300].map((free) => isCloseEnough(at(364), at(free), GIB))).toEqual([true, false]);
   });
 });
 
-describe('the bytes of uncopied posts', () => {
-  it('the bytes of uncopied posts are estimated from the growth of CHAT since the last copied post', () => {
+describe('the size of the posts that the writer has not fanned out yet', () => {
+  it('it is estimated from how much CHAT has grown since the writer’s floor', () => {
     const bytes = new UncopiedBytes();
     expect(bytes.estimate({ last_seq: 10, messages: 10, bytes: 10_000 }, { floor: 10, posts: 0 })).toBe(0);
     expect(bytes.estimate({ last_seq: 15, messages: 15, bytes: 10_050 }, { floor: 10, posts: 5 })).toBe(50);
     expect(bytes.estimate({ last_seq: 17, messages: 17, bytes: 10_070 }, { floor: 15, posts: 2 })).toBe(20);
   });
 
-  it('the bytes of uncopied posts are estimated from the average post size at the first check', () => {
+  it('it is estimated from the average post size when there is no earlier measurement', () => {
     expect(new UncopiedBytes().estimate({ last_seq: 9, messages: 4, bytes: 400 }, { floor: 6, posts: 3 })).toBe(300);
   });
 });

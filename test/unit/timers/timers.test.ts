@@ -22,20 +22,36 @@ describe('a request for a timer', () => {
   });
 
   it.each([
-    ['another timer in the body', { data: body({ ...timer, timerId: 'other' }) }, 'its body names the timer "other"'],
-    ['another subject', { subject: 'cotal.main.ept.flow.i1.3.pause.fire' }, 'its subject names no timer'],
-    ['a subject of another kind', { subject: 'cotal.main.chat.local.alice.team' }, 'its subject names no timer'],
-    ['a schedule smuggled in', { headers: ['Nats-Schedule'] }, 'it carries the header Nats-Schedule'],
-    ['a target smuggled in', { headers: ['nats-schedule-target'] }, 'it carries the header nats-schedule-target'],
-    ['a rollup smuggled in', { headers: ['Nats-Rollup'] }, 'it carries the header Nats-Rollup'],
-    ['a scheduler smuggled in', { headers: ['Nats-Scheduler'] }, 'it carries the header Nats-Scheduler'],
-    ['no JSON', { data: new Uint8Array([1]) }, 'its body is no timer'],
-    ['another version', { data: body({ ...timer, v: 2 }) }, 'its body is no timer: v'],
-    ['generation 0', { data: body({ ...timer, generation: 0 }) }, 'its body is no timer: generation'],
-    ['half a millisecond', { data: body({ ...timer, deadline: 1.5 }) }, 'its body is no timer: deadline'],
+    [
+      'different timer ids in subject and body',
+      { data: body({ ...timer, timerId: 'other' }) },
+      'its body names the timer "other"',
+    ],
+    [
+      'a subject ending in .fire instead of .schedule',
+      { subject: 'cotal.main.ept.flow.i1.3.pause.fire' },
+      'its subject names no timer',
+    ],
+    ['the subject of a chat post', { subject: 'cotal.main.chat.local.alice.team' }, 'its subject names no timer'],
+    ['its own Nats-Schedule header', { headers: ['Nats-Schedule'] }, 'it carries the header Nats-Schedule'],
+    [
+      'its own nats-schedule-target header',
+      { headers: ['nats-schedule-target'] },
+      'it carries the header nats-schedule-target',
+    ],
+    ['its own Nats-Rollup header', { headers: ['Nats-Rollup'] }, 'it carries the header Nats-Rollup'],
+    ['its own Nats-Scheduler header', { headers: ['Nats-Scheduler'] }, 'it carries the header Nats-Scheduler'],
+    ['a body that is not JSON', { data: new Uint8Array([1]) }, 'its body is no timer'],
+    ['an unknown format version', { data: body({ ...timer, v: 2 }) }, 'its body is no timer: v'],
+    ['0 in its "generation" field', { data: body({ ...timer, generation: 0 }) }, 'its body is no timer: generation'],
+    [
+      'a deadline in fractions of a millisecond',
+      { data: body({ ...timer, deadline: 1.5 }) },
+      'its body is no timer: deadline',
+    ],
     ['a negative deadline', { data: body({ ...timer, deadline: -1 }) }, 'its body is no timer: deadline'],
     [
-      'a deadline beyond what the broker counts',
+      'a deadline later than the broker can schedule',
       { data: body({ ...timer, deadline: LATEST_DEADLINE_MS + 1 }) },
       'its body is no timer: deadline',
     ],
@@ -54,19 +70,35 @@ describe('the plan for a timer request', () => {
   const armed = (generation: number, deadline = 1_000) => ({ seq: 9, timer: { ...timer, generation, deadline } });
   it.each(
     [
-      ['none is stored', { armed: undefined, fired: undefined }, { kind: 'arm', expect: 0 }],
+      ['no such timer is stored', { armed: undefined, fired: undefined }, { kind: 'arm', expect: 0 }],
       ['an older version of the timer is set', { armed: armed(1), fired: undefined }, { kind: 'arm', expect: 9 }],
       [
         'the stored timer is unreadable',
         { armed: { seq: 9, timer: undefined }, fired: undefined },
         { kind: 'arm', expect: 9 },
       ],
-      ['the same one is armed', { armed: armed(2), fired: undefined }, { kind: 'settled', why: 'armed' }],
-      ['a newer one is armed', { armed: armed(3), fired: undefined }, { kind: 'settled', why: 'superseded' }],
-      ['the same one has fired', { armed: undefined, fired: { ...timer } }, { kind: 'settled', why: 'fired' }],
-      ['an older one has fired', { armed: undefined, fired: { ...timer, generation: 1 } }, { kind: 'arm', expect: 0 }],
-    ].map((row) => [row[2].kind, ...row]),
-  )('a request to set a timer leads to the action "%s" when %s', (_kind, _when, standing, plan) => {
+      [
+        'the same version of the timer is already set',
+        { armed: armed(2), fired: undefined },
+        { kind: 'settled', why: 'armed' },
+      ],
+      [
+        'a newer version of the timer is set',
+        { armed: armed(3), fired: undefined },
+        { kind: 'settled', why: 'superseded' },
+      ],
+      [
+        'the same version of the timer has already fired',
+        { armed: undefined, fired: { ...timer } },
+        { kind: 'settled', why: 'fired' },
+      ],
+      [
+        'an older version of the timer has fired',
+        { armed: undefined, fired: { ...timer, generation: 1 } },
+        { kind: 'arm', expect: 0 },
+      ],
+    ].map((row) => [row[2].kind === 'arm' ? 'schedules it' : 'changes nothing', ...row]),
+  )('a request to set a timer %s when %s', (_kind, _when, standing, plan) => {
     expect(planTimer(timer, standing)).toEqual(plan);
   });
 

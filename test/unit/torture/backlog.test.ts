@@ -13,12 +13,15 @@ const brokerWith = (writerAt: number, leaderless = '') =>
     },
   }) as unknown as GatedBroker;
 
-it('a fault run counts its backlog up to the last sequence of CHAT, whatever the writer says is pending', async () => {
+it('a fault-injection run counts posts up to the end of CHAT as backlog, even if the writer reports none pending', async () => {
   const behind = await readBacklog(brokerWith(12), 'main');
   expect([behind?.posts, isEmpty(behind)]).toEqual([18, false]);
   expect(isEmpty(await readBacklog(brokerWith(30), 'main'))).toBe(true);
 });
 
-it.each(['CHAT', 'INBOX', 'DLV'])('a fault run’s backlog is not empty while %s has no leader', async (stream) => {
-  expect(isEmpty(await readBacklog(brokerWith(30, stream), 'main'))).toBe(false);
-});
+it.each(['CHAT', 'INBOX', 'DLV'])(
+  'a fault-injection run does not consider its backlog empty while the stream %s has no leader',
+  async (stream) => {
+    expect(isEmpty(await readBacklog(brokerWith(30, stream), 'main'))).toBe(false);
+  },
+);

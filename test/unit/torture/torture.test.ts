@@ -41,21 +41,21 @@ function seen() {
 const without = (...kinds: HistoryRecord['kind'][]) => story.filter(({ kind }) => !kinds.includes(kind));
 const charged = (history: readonly HistoryRecord[]) => judge(history).findings.map(({ charge }) => charge);
 
-describe('the fault-run checker', () => {
-  it('the fault-run checker finds nothing in a correct run', () => {
+describe('the checker of a fault-injection run', () => {
+  it('it reports no violation for a correct run', () => {
     expect(judge(story)).toMatchObject({ clean: true, posts: 1, surfaced: 1, duplicates: 0 });
   });
 
-  it('the fault-run checker reports a post as lost that never surfaced to a member', () => {
+  it('it reports a post as lost that never surfaced to a member', () => {
     expect(charged(without('surfaced', 'confirmed'))).toEqual(['lost']);
   });
 
-  it('the fault-run checker reports a post as lost that was acknowledged but not stored', () => {
+  it('it reports a post as lost that was acknowledged but not stored', () => {
     const posted = { kind: 'posted', at: 2_000, agent: 'alice', uid: 'a'.repeat(26), channel: 'ops', id: 'q' } as const;
     expect(charged([...story, { ...posted, seq: 6, duplicate: false, since: 1_999 }])).toEqual(['lost']);
   });
 
-  it('the fault-run checker reports a post that is handed off or surfaces after a leave was answered', () => {
+  it('it reports a post as unauthorized that is copied to a member, or surfaces, after the member left the channel', () => {
     const left: HistoryRecord[] = [
       { kind: 'leaving', at: 500, ...bob, channel: 'ops' },
       { kind: 'membership', at: 510, seq: 2, ...placed, state: 'left', joinCursor: 4, leaveCursor: 4 },
@@ -68,46 +68,43 @@ describe('the fault-run checker', () => {
   });
 
   it.each([
-    ['daemon.1', ['misordered']],
-    ['bob', []],
-    ['broker.2', []],
-  ])(
-    'the fault-test checker excuses out-of-order posts after a network cut, except at the daemon (cut: %s)',
-    (target, charges) => {
-      const later = { ...seen(), id: 'q', seq: 6 };
-      const history: HistoryRecord[] = [
-        ...story.map((record) => (record.at > 1_020 ? { ...record, at: record.at + 5_000 } : record)),
-        { kind: 'fault', at: 2_000, no: 1, verb: 'cut', target },
-        { kind: 'posting', at: 3_000, agent: 'alice', uid: 'a'.repeat(26), channel: 'ops', id: 'q' },
-        { kind: 'post', at: 3_001, ...later, mentions: [] },
-        {
-          kind: 'surfaced',
-          at: 3_002,
-          ...bob,
-          ...later,
-          life: 1,
-          asked: 900,
-          limit: 1,
-          source: 'live',
-          redelivered: false,
-        },
-      ];
-      expect(charged(history)).toEqual(charges);
-    },
-  );
+    ['reports', 'the daemon', 'daemon.1', ['misordered']],
+    ['excuses', 'the receiving agent', 'bob', []],
+    ['excuses', 'a broker', 'broker.2', []],
+  ])('it %s posts that surface out of order after the network of %s was cut', (_outcome, _who, target, charges) => {
+    const later = { ...seen(), id: 'q', seq: 6 };
+    const history: HistoryRecord[] = [
+      ...story.map((record) => (record.at > 1_020 ? { ...record, at: record.at + 5_000 } : record)),
+      { kind: 'fault', at: 2_000, no: 1, verb: 'cut', target },
+      { kind: 'posting', at: 3_000, agent: 'alice', uid: 'a'.repeat(26), channel: 'ops', id: 'q' },
+      { kind: 'post', at: 3_001, ...later, mentions: [] },
+      {
+        kind: 'surfaced',
+        at: 3_002,
+        ...bob,
+        ...later,
+        life: 1,
+        asked: 900,
+        limit: 1,
+        source: 'live',
+        redelivered: false,
+      },
+    ];
+    expect(charged(history)).toEqual(charges);
+  });
 
-  it('the fault-run checker reports a hand-off to a retired lifecycle', () => {
+  it('it reports a copy for a retired agent as unauthorized', () => {
     expect(charged([...story, { kind: 'tombstone', at: -9_000, seq: 1, member }])).toEqual(['unauthorized']);
   });
 
-  it('the fault-run checker reports an effect of one daemon while another holds the lease', () => {
+  it('it reports a daemon that stores entries or copies while another daemon holds the lease', () => {
     const other: HistoryRecord = { kind: 'lease', at: 1_015, seq: 2, incarnation: 'd2', ready: true };
     const early = { ...other, at: 500 };
     expect(charged([...story, early])).toEqual(['double-serving', 'double-serving', 'double-serving']);
     expect(judge([...story, early]).late).toBe(0);
   });
 
-  it('the fault-run checker counts an effect that a half-open connection delayed as late, not as a violation', () => {
+  it('it excuses a daemon’s writes that arrive after its lease ended because a half-open connection delayed them', () => {
     const held: HistoryRecord[] = [
       { kind: 'fault', at: 400, no: 1, verb: 'half-open', target: 'daemon.1' },
       { kind: 'fault-over', at: 1_005, no: 1 },
@@ -117,7 +114,7 @@ describe('the fault-run checker', () => {
     expect(judge([...story, ...held])).toMatchObject({ clean: true, late: 2 });
   });
 
-  it('the fault-run checker does not report effects during a gap in the observed lease rows', () => {
+  it('it does not blame a daemon for writing without the lease where the run’s record of lease changes has a gap', () => {
     const early: HistoryRecord = { kind: 'lease', at: 500, seq: 2, incarnation: 'd2', ready: true };
     const back: HistoryRecord = { kind: 'lease', at: 1_200, seq: 3, incarnation: 'd1', ready: true };
     const findings = (history: readonly HistoryRecord[]) => JSON.stringify(judge(history).findings);
@@ -125,7 +122,7 @@ describe('the fault-run checker', () => {
     expect(findings([...story, early, { ...back, seq: 5 }])).not.toContain('was stored while');
   });
 
-  it('the fault-run checker reports a copy stored after its grant was narrowed, unless a fault delayed it', () => {
+  it('it reports a copy stored after its member lost read permission, but excuses one that an injected fault delayed', () => {
     const grant = { ...bob, read: ['lobby'], turn: 1 };
     const narrowed: HistoryRecord[] = [
       { kind: 'granting', at: -9_001, ...grant },
@@ -145,7 +142,7 @@ describe('the fault-run checker', () => {
     expect(charged([...inFlight, ...narrowed, ...thawed])).toContain('unauthorized');
   });
 
-  it('the fault-run checker reports an unexplained duplicate, and names the cause of an explained one', () => {
+  it('it reports an unexplained duplicate, and names the cause of an explained one', () => {
     const again = { kind: 'surfaced', at: 2_000, ...bob, ...seen(), life: 1, asked: 900, limit: 1 } as const;
     const repeat: HistoryRecord = { ...again, source: 'durable', redelivered: true };
     expect(charged([...story, repeat])).toEqual(['duplicate']);
@@ -155,7 +152,7 @@ describe('the fault-run checker', () => {
     expect(judge([...without('confirmed'), repeat])).toMatchObject({ clean: true, reasons: { unconfirmed: 1 } });
   });
 
-  it('the fault-run checker allows a second copy of a resent post only after a broker restart, in a later process', () => {
+  it('it excuses a post stored twice only if the broker restarted and a later process of the agent saw the repeat', () => {
     const other = { kind: 'surfaced', ...bob, ...seen(), at: 2_000, seq: 9, life: 2, asked: 900, limit: 1 } as const;
     const again: HistoryRecord = { ...other, source: 'durable', redelivered: false };
     const restart: HistoryRecord = { kind: 'fault', at: 1_900, no: 1, verb: 'restart', target: 'broker.1' };
@@ -167,7 +164,7 @@ describe('the fault-run checker', () => {
     expect(judge([...story, restart, { ...again, life: 1 }]).charges.duplicate).toBe(1);
   });
 
-  it('the fault-run checker reports an unexplained refusal, and entries left at the end', () => {
+  it('it reports a refused join that no fault explains, and entries that are left at the end of the run', () => {
     const refused = { kind: 'refused', at: 9_000, ...bob, op: 'join', channel: 'ops', code: 'rail.silent' } as const;
     expect(charged([...story, { ...refused, reason: 'nobody', since: 8_000 }])).toEqual(['unexplained']);
     expect(charged(story.map((each) => (each.kind === 'drained' ? { ...each, entries: 1 } : each)))).toEqual([
@@ -176,7 +173,7 @@ describe('the fault-run checker', () => {
   });
 });
 
-describe('a fault-run script', () => {
+describe('the script of a fault-injection run', () => {
   const script = scriptOf({ seed: 11, minutes: 1, servers: 1, leaseTtlMs: 6_000 });
 
   it('a fault script is determined by its seed and survives a round trip through JSON', () => {
@@ -185,7 +182,7 @@ describe('a fault-run script', () => {
     expect(scriptSchema.parse(JSON.parse(JSON.stringify(script)))).toEqual(script);
   });
 
-  it('a fault script shrinks to the steps that a failure needs', async () => {
+  it('shrinking a failing script leaves only the steps that are needed to reproduce the failure', async () => {
     const needed = (steps: typeof script.steps) =>
       steps.filter((step) => step.do === 'kill' || step.do === 'retire').length;
     const clean = judge(story);
@@ -202,7 +199,7 @@ describe('a fault-run script', () => {
     expect(shortest.found).toContain('never saw');
   });
 
-  it('tightening a fault script removes only idle time', () => {
+  it('compressing a script shortens the idle time between steps, and keeps the timing of steps that overlap', () => {
     const steps = tightened([
       { at: 0, do: 'cut', target: 'agent0' },
       { at: 10_000, do: 'freeze', target: 'serving', forMs: 5_000 },
