@@ -31,7 +31,7 @@ export const samples = samplesOf(clientMachine, {
   promises: [
     {
       clause: 'C1',
-      says: 'the client starts its connection, post reading, presence announcements and checks of waiting posts at once',
+      says: 'a new client starts all its parts at once: connecting, reading posts, announcing presence, watching for waiting posts',
       when: ({ before }) => !before.begun,
       holds: ({ after }) =>
         (after.is(open) && ['connection', 'reading', 'announcePresence', 'watchRoutes'].every(after.running)) ||
@@ -39,7 +39,7 @@ export const samples = samplesOf(clientMachine, {
     },
     {
       clause: 'C1',
-      says: "a join or leave goes to its channel's actor, which is started on first use",
+      says: "a join or leave is passed to that channel's membership machine, which is started on first use",
       when: (step) => step.before.is(open) && step.heard('join.requested', 'leave.requested'),
       holds: (step) => {
         const { type, channel } = step.fact;
@@ -74,7 +74,7 @@ export const samples = samplesOf(clientMachine, {
     },
     {
       clause: 'C3',
-      says: 'the client stops its memberships and disconnects exactly when it has stopped reading posts for good',
+      says: 'a closing client waits until reading posts has stopped, then stops its memberships and disconnects',
       when: ({ before }) => before.is('Running'),
       holds: (step) =>
         (step.from === 'reading'
@@ -83,13 +83,13 @@ export const samples = samplesOf(clientMachine, {
     },
     {
       clause: 'C3',
-      says: 'it ends exactly when the connection has ended',
+      says: 'the client counts as closed once it has disconnected from the broker, and not before',
       when: ({ before }) => before.status === 'active',
       holds: (step) => (step.after.status === 'done') === (step.from === 'disconnect') || 'it is too early, or never',
     },
     {
       clause: 'C4',
-      says: 'it keeps the reason why it closes, and logs it unless the caller asked for the close',
+      says: 'the client keeps the reason why it closes, and logs that reason only for a close that the caller did not ask for',
       when: (step) => step.before.is(open) && step.heard('close.requested', 'connection.closed', 'effect.failed'),
       holds: (step) => {
         const { reason = '', asked } = step.after.context.closed ?? {};

@@ -22,7 +22,7 @@ export const samples = samplesOf(connectionMachine, {
     },
     {
       clause: 'N1',
-      says: 'the connection is reported as lost exactly when it stops being up',
+      says: 'when a working connection goes down, it is reported as lost, once and at no other time',
       when: ({ before, after }) => before.begun && after.is('Open'),
       holds: ({ before, after, reported }) =>
         (reported('connection.lost') !== undefined) === (before.is('Open.Up') && !after.is('Open.Up')) ||
@@ -30,7 +30,7 @@ export const samples = samplesOf(connectionMachine, {
     },
     {
       clause: 'N1',
-      says: 'the connection counts as restored, and waiting calls go on, exactly when the broker answers a ping',
+      says: 'a lost connection counts as restored as soon as the broker answers a ping, and not before',
       when: ({ before }) => before.begun,
       holds: (step) => {
         const signs = [
@@ -67,7 +67,7 @@ export const samples = samplesOf(connectionMachine, {
     },
     {
       clause: 'N3',
-      says: 'it ends exactly when the socket is closed or can no longer be watched, and reports why',
+      says: 'when the socket closes for good or watching it fails, the connection is reported as closed, with the reason',
       when: ({ before }) => before.is('Open'),
       holds: (step) => {
         const isOver = step.heard('socket.closed') || step.from === 'watchSocket';

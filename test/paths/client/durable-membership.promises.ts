@@ -55,7 +55,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A1',
-    says: 'live delivery starts only when the broker has accepted the subscription, or the connection is back',
+    says: 'live delivery of a channel never starts before the broker accepts the subscription or a lost connection is back',
     when: ({ before, after }) => after.tagged('live') && !before.tagged('live'),
     holds: (step) =>
       (step.heard('live.bound') && step.after.is(joinedLive)) ||
@@ -71,7 +71,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A1',
-    says: 'live delivery ends only if the subscription is refused or lost, the connection is lost, or the channel is left',
+    says: 'live delivery of a channel never stops without a cause: a leave, a refused or lost subscription, or a lost connection',
     when: ({ before, after }) => before.tagged('live') && !after.tagged('live'),
     holds: (step) =>
       step.heard('live.refused', 'live.lost', 'connection.lost', 'leave.requested', 'membership.closed') ||
@@ -80,7 +80,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A1',
-    says: 'if the broker refuses the subscription, the channel counts as left; for good if it had never accepted it',
+    says: "if the broker refuses the subscription, the channel counts as left, and the broker's reason is kept",
     when: (step) => step.heard('live.refused') && step.before.is('Subscribed'),
     holds: ({ before, after, fact }) =>
       (after.is(before.is('Subscribed.JoiningLive') ? 'Left' : 'Denied.Resting') &&
@@ -113,7 +113,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A1',
-    says: 'a lost subscription is repeated with back-off, and at once when the connection is back or join is called',
+    says: 'after losing its subscription, the client subscribes again with backoff, or at once on a reconnect or a call of join',
     when: (step) =>
       (step.before.is('Subscribed') && (step.heard('live.lost') || failing(step, 'subscribeLive'))) ||
       (step.before.is('SubscribingAgain') &&
@@ -145,7 +145,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A2',
-    says: 'a subscribed channel shows why and since when its membership is not durable; a durable one shows neither',
+    says: 'a subscribed channel shows a reason and a start time for "not durable" only while its membership is not durable',
     when: ({ after }) => after.tagged('live'),
     holds: ({ after }) => {
       const { reason, since } = after.context.backstop;
@@ -180,7 +180,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A2',
-    says: 'when a durable membership is rechecked with the daemon, it survives a timeout but not a refusal',
+    says: 'a durable membership stays durable if its recheck with the daemon goes unanswered, but not if the daemon refuses',
     when: (step) =>
       step.before.is(verifying) &&
       (step.heard('durable.unanswered', 'durable.withheld') || failing(step, 'askDurable')),
@@ -192,7 +192,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A2',
-    says: 'a join or leave counts as finished only while no request is in progress',
+    says: "a join or leave does not count as finished while the client still waits for the broker's or the daemon's answer",
     when: ({ after }) => after.tagged('settled'),
     holds: ({ after }) =>
       !(after.running('askDurable') || after.running('closeDurable') || after.is('Subscribed.JoiningLive')) ||
@@ -244,7 +244,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A3',
-    says: "the lease and the channel's settings are watched while joined or leaving, and polled until the daemon agrees",
+    says: "the client watches the daemon's lease and the channel's settings while joined or leaving, to learn when to ask again",
     when: () => true,
     holds: (step) => {
       const follows = step.after.is(joinedLive) || step.after.is(durable) || step.after.is('Closing');
@@ -258,7 +258,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A1',
-    says: 'it starts as not joined',
+    says: 'a channel starts as not joined',
     when: ({ before }) => !before.begun,
     holds: ({ after }) => after.is('Left') || 'it joins by itself',
   },
@@ -360,7 +360,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A5',
-    says: 'a join during an unanswered leave keeps that leave pending, and treats the old membership as ended',
+    says: 'joining again before the daemon has answered a leave does not cancel that leave: the old membership counts as ended',
     when: (step) => step.heard('join.requested') && step.before.is('Closing'),
     holds: (step) => {
       const asked = openGeneration(step.before.context.backstop);
@@ -370,13 +370,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A5',
-    says: 'an unanswered leave is sent along with every join request, until the join is granted or the leave answered',
+    says: 'a join request also carries any earlier leave that the daemon has not answered yet',
     when: (step) => asks(step, 'askDurable') !== undefined,
     holds: (step) => asks(step, 'askDurable')?.owedLeave === backstopOf(step).owedLeave || 'it is forgotten',
   },
   {
     clause: 'A5',
-    says: 'an unanswered leave is forgotten only when a join is granted or the old membership is known to be over',
+    says: 'the client remembers an unanswered leave until the old membership is known to be over or a new join is granted',
     when: ({ before }) => before.begun && before.context.backstop.owedLeave !== null,
     holds: (step) =>
       backstopOf(step).owedLeave !== null ||
@@ -410,7 +410,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A6',
-    says: 'a request to the daemon names the membership that the client knows of, unless join was called anew',
+    says: "a recheck or retry sends the membership's known generation to the daemon; a new call of join sends none",
     when: (step) => asks(step, 'askDurable') !== undefined,
     holds: (step) =>
       asks(step, 'askDurable')?.generation === (step.after.context.asked ? 0 : openGeneration(backstopOf(step))) ||
@@ -418,7 +418,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A6',
-    says: 'a call of join is remembered until the daemon grants it, in every state',
+    says: 'the client remembers that the agent asked to join until the daemon grants the membership',
     when: ({ before }) => before.begun,
     holds: (step) =>
       step.after.context.asked ===
@@ -471,7 +471,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A7',
-    says: 'while offline, it waits until the connection is restored, the broker refuses, or leave is called',
+    says: 'a channel whose connection is lost stays offline until a reconnect, a leave or the end of its subscription',
     when: (step) => isCutOff(step.before) && !isCutOff(step.after),
     holds: (step) =>
       step.heard('connection.restored', 'live.refused', 'live.lost', 'leave.requested') ||

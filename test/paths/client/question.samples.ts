@@ -25,7 +25,7 @@ export const samples = samplesOf(questionMachine, {
     },
     {
       clause: 'K2',
-      says: "once subscribed to replies, it posts the question, unless the history already has one with the caller's id",
+      says: 'the question is posted only after subscribing to replies, and not again if the history already has its id',
       when: ({ before }) => before.begun,
       holds: ({ before, heard, started }) => {
         const isBound = before.is('Open.Subscribing') && heard('live.bound');
@@ -63,7 +63,7 @@ export const samples = samplesOf(questionMachine, {
     },
     {
       clause: 'K5',
-      says: 'it ends as answered exactly when a reply to the stored question arrives',
+      says: 'a question counts as answered as soon as a reply arrives after it was stored, and never otherwise',
       when: ({ before }) => before.is('Open'),
       holds: ({ before, after, heard }) =>
         after.is('Answered') === (heard('reply.found') && (before.is('Open.Waiting') || before.is('Open.Overdue'))) ||

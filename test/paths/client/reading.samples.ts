@@ -67,7 +67,7 @@ export const samples = samplesOf(readingMachine, {
     },
     {
       clause: 'I1',
-      says: "the next read may begin exactly when the last one's copies were returned to the broker",
+      says: "a new read can begin once the previous read's unconfirmed copies are back at the broker, and not before",
       when: ({ before }) => before.begun && !before.is('Idle'),
       holds: (step) => step.after.is('Idle') === (step.from === 'returnAll') || 'it is too early, or never',
     },
@@ -79,13 +79,13 @@ export const samples = samplesOf(readingMachine, {
     },
     {
       clause: 'I1',
-      says: 'after a close, it ends exactly when the copies were returned to the broker',
+      says: 'when the client closes, reading ends once the unconfirmed copies are back at the broker, and not before',
       when: ({ before }) => before.status === 'active',
       holds: (step) => (step.after.status === 'done') === (step.from === 'settleCopies') || 'it is too early, or never',
     },
     {
       clause: 'I2',
-      says: 'copies that waited too long, or are from before a reconnect, are returned to the broker',
+      says: 'copies that sat in the client too long, or were fetched before a reconnect, are returned to the broker',
       when: (step) =>
         (step.before.is(pulling) && step.heard('copies.stale')) ||
         (step.before.is('Reading.Offline') && step.heard('connection.restored')),
@@ -99,7 +99,7 @@ export const samples = samplesOf(readingMachine, {
     },
     {
       clause: 'I3',
-      says: 'a read that has not failed is offline exactly while there is no connection',
+      says: 'a running read goes offline when the connection is lost, and online when it is back',
       when: ({ after }) => after.is('Reading') && !after.is('Reading.Failed'),
       holds: ({ after }) => after.is(online) === after.context.connected || 'it goes by the wrong connection',
     },
@@ -123,7 +123,7 @@ export const samples = samplesOf(readingMachine, {
     },
     {
       clause: 'I4',
-      says: 'posts are shown only while it is online and no copies are being returned or sorted',
+      says: 'no post is shown to the agent while the client is offline, or is returning or sorting fetched copies',
       when: () => true,
       holds: ({ after }) => {
         const isFree = after.is(online) && !['returnAhead', 'sortCopies', 'checkConsumer'].some(after.running);
@@ -133,7 +133,7 @@ export const samples = samplesOf(readingMachine, {
     },
     {
       clause: 'I4',
-      says: 'it pulls copies again after a retry pause, and after fetched copies were returned to the broker or sorted',
+      says: 'pulling copies resumes after a retry pause, and after fetched copies were returned to the broker or sorted',
       when: (step) => (isAfterOrdering(step) && step.heard('copies.settled')) || step.elapsed === 'pullAgain',
       holds: ({ after }) => after.is(pulling) || 'it is stuck',
     },
@@ -149,7 +149,7 @@ export const samples = samplesOf(readingMachine, {
     },
     {
       clause: 'I5',
-      says: 'a failed pull is retried after a pause, unless the consumer is gone or a read without follow failed three times',
+      says: 'failed pulls are retried after a pause; the read fails if its consumer is gone, or on the third failure without follow mode',
       when: (step) => step.from === 'checkConsumer',
       holds: (step) => {
         const { follow, failures, why } = step.after.context;

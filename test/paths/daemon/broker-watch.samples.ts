@@ -39,7 +39,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'B2',
-      says: 'the broker is reported gone exactly when an outage, minus stalls of this process, reaches the outage limit',
+      says: 'the broker is reported gone once an outage reaches its time limit, not counting time in which the daemon was stalled',
       when: (step) => step.heard('window.measured'),
       holds: ({ fact, after, reported, before }) => {
         const isGone = fact.elapsedMs - fact.stalledMs >= before.context.windowMs;
@@ -50,7 +50,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'B2',
-      says: 'a broker outage below the outage limit is measured again when the remaining time has passed',
+      says: 'a broker outage that has not reached its time limit yet is measured again when the remaining time has passed',
       when: (step) => step.heard('window.measured') && !step.after.is('Gone'),
       holds: ({ fact, before, after, armed }) =>
         (armed('window') &&
@@ -59,7 +59,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'B3',
-      says: 'a broker outage is reported at the hard time limit, even if this process was stalled meanwhile',
+      says: 'a broker outage is reported once it reaches the hard (wall-clock) limit, even if the daemon was stalled meanwhile',
       when: (step) => step.heard('backstop.measured'),
       holds: ({ fact, after, reported, before }) => {
         const isPast = fact.elapsedMs >= before.context.backstopMs;
@@ -69,7 +69,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'B3',
-      says: 'a broker outage below the hard time limit is measured again when the remaining time has passed',
+      says: 'a broker outage below the hard (wall-clock) limit is measured again when the remaining time has passed',
       when: (step) => step.heard('backstop.measured') && !step.after.is('PastBackstop'),
       holds: ({ fact, before, after, armed }) =>
         (armed('backstop') && after.context.backstopWaitMs === before.context.backstopMs - fact.elapsedMs) ||
@@ -156,7 +156,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'B4',
-      says: 'an outage ends only by one of its timers, a reconnect, an expired credential or a new connection',
+      says: 'the timing of a broker outage goes on until a limit is reached, the connection is back or replaced, or the credential expires',
       when: ({ before, after }) => before.is('Disconnected') && !after.is('Disconnected'),
       holds: ({ fact }) =>
         [

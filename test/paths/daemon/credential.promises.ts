@@ -73,7 +73,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'only one reload attempt runs at a time; requests that arrive during it wait',
+    says: "only one reload of the daemon's credential runs at a time; reload requests that arrive during it wait",
     when: (step) => isFlying(step) && asks(step),
     holds: (step) =>
       (step.after.is(`${FRESH}.Flying`) &&
@@ -84,7 +84,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'a reload attempt starts with a deadline and reads the stored credential anew, for all waiting callers',
+    says: "every reload of the daemon's credential reads the stored credential anew, under a time limit",
     when: ({ before, after }) =>
       after.is(`${FRESH}.Flying.Rereading`) && !(before.begun && before.is(`${FRESH}.Flying`)),
     holds: (step) =>
@@ -95,7 +95,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'when a reload attempt ends, every request that waited for it from the start is answered',
+    says: 'when a credential reload ends, every request that waited for it from the start is answered',
     when: (step) => ends(step) && step.before.context.asked.length > 0,
     holds: (step) => {
       const answered = answersOf(step).map(({ ticket }) => ticket);
@@ -109,7 +109,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'a request made during a reload waits for the next one, unless this reload finds the credential it expects',
+    says: 'a request that arrives during a credential reload is never refused by that reload: it succeeds or waits for the next',
     when: (step) => ends(step) && step.before.context.later.length > 0,
     holds: (step) => {
       const answers = new Map(answersOf(step).map(({ ticket, answer }) => [ticket, answer]));
@@ -126,7 +126,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C4',
-    says: 'before the daemon has started, a reload is refused at once and changes nothing',
+    says: 'before the daemon has started, a request to reload its credential is refused at once and changes nothing',
     when: (step) => step.before.begun && step.before.is('Living.reloads.Refused') && step.heard('reload.asked'),
     holds: (step) => {
       const [answer] = answersOf(step);
@@ -141,7 +141,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C4',
-    says: 'once the daemon has started, every reload request is accepted',
+    says: 'once the daemon has started, every request to reload its credential is accepted',
     when: (step) =>
       (step.before.begun && step.before.is('Living.reloads.Refused') && step.heard('daemon.started')) ||
       (step.before.begun &&
@@ -157,7 +157,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C4',
-    says: 'a reload does not use a credential that no caller expects, and tells the callers which one it found',
+    says: 'if the stored credential is not the one that a reload request names, it is not used, and the caller learns which was found',
     when: (step) =>
       step.before.begun &&
       step.before.is(`${FRESH}.Flying.Rereading`) &&
@@ -172,7 +172,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C5',
-    says: 'a new credential is tested against the broker if a periodic check found it or a reload request expects it',
+    says: 'a new credential that a periodic check found, or a reload request named, is first tested against the broker',
     when: (step) =>
       step.before.begun &&
       step.before.is(`${FRESH}.Flying.Rereading`) &&
@@ -184,7 +184,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C5',
-    says: 'a reload request that expects the credential already in use succeeds without a test connection',
+    says: 'a reload request that names the credential already in use succeeds without a test connection',
     when: (step) =>
       step.before.begun && step.before.is(`${FRESH}.Flying.Rereading`) && step.heard('credential.unchanged'),
     holds: (step) => {
@@ -212,7 +212,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'a periodic check that finds no renewed credential is logged and counted as a failure, unlike a requested reload',
+    says: 'a periodic check that finds no renewed credential is logged and counted as a failure; a requested reload is not counted',
     when: (step) =>
       fails(step) || (isFlying(step) && step.before.running('readCredential') && step.heard('credential.unchanged')),
     holds: (step) => {
@@ -223,7 +223,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'the next check for a renewed credential waits until it is due, or for a pause if the last one found none',
+    says: 'the daemon looks for a renewed credential only once renewal is due, and pauses first if its last look failed',
     when: (step) => step.before.begun && step.before.is(`${FRESH}.Measuring`) && step.heard('life.measured'),
     holds: (step) => {
       if (!step.fact.isDue) {
@@ -240,7 +240,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: "when a check timer expires, the credential's remaining lifetime is measured or the stored credential is read",
+    says: 'when the wait between two checks for a renewed credential is over, the next check starts',
     when: (step) => step.elapsed === 'tick' || step.elapsed === 'lookAgain',
     holds: (step) =>
       (step.elapsed === 'tick' ? step.after.is(`${FRESH}.Measuring`) : step.after.is(`${FRESH}.Flying`)) ||
@@ -248,7 +248,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'a reload that is requested between two regular checks starts at once',
+    says: 'a credential reload that is requested between two periodic checks starts at once',
     when: (step) =>
       step.before.begun &&
       ['Measuring', 'Waiting', 'Resting'].some((state) => step.before.is(`${FRESH}.${state}`)) &&
@@ -278,7 +278,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C7',
-    says: 'while the old connection still works, a failed attempt to open the new one is only retried',
+    says: 'if connecting with a renewed credential fails while the old connection works, it is retried and no outage is reported',
     when: (step) =>
       step.before.begun &&
       step.before.is(`${FRESH}.Swapping.Dialing`) &&
@@ -292,7 +292,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C7',
-    says: 'when connecting with a renewed credential after an expiry, only the first failure starts the outage timers',
+    says: 'if the broker is unreachable after an expired credential was renewed, the outage is reported once and connecting is retried',
     when: (step) => step.before.begun && step.before.is(RENEWED) && step.heard('resident.unreachable'),
     holds: (step) => {
       const report = step.reported('connection.replaced');
@@ -318,7 +318,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'B5',
-    says: 'when the credential in use expires, it logs that, drops waiting reloads and starts the time limit for renewal',
+    says: 'when the credential in use expires, the daemon logs that and starts the time limit for getting a renewed one',
     when: expires,
     holds: (step) => {
       const { since, asked, later, failures } = step.after.context;
@@ -352,7 +352,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'B5',
-    says: 'it logs and reports that an expired credential was not renewed exactly when the time limit is reached',
+    says: 'an expired credential is logged and reported as not renewed when the time limit for renewal is reached, and not before',
     when: (step) => step.before.begun && step.before.running('measureExpiry') && step.heard('expiry.measured'),
     holds: (step) => {
       const isPast = step.fact.elapsedMs >= step.before.context.backstopMs;
@@ -391,7 +391,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'B5',
-    says: 'while the credential is expired, the stored one is read after each pause, and tested if it may be valid',
+    says: 'while its credential is expired, the daemon rereads the stored one after each pause and tests it against the broker',
     when: (step) =>
       step.elapsed === 'waitForRenewal' ||
       (step.before.begun &&
@@ -415,7 +415,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C7',
-    says: 'if connecting with a renewed credential fails unexpectedly, it is tested again within the same time limit',
+    says: 'an unexpected error while connecting with a credential renewed after expiry leads to a retry, with no new time limit',
     when: (step) =>
       step.before.begun && step.before.is(RENEWED) && step.heard('effect.failed') && step.from === 'openResident',
     holds: (step) =>
@@ -425,7 +425,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'after the connection was replaced, a reload starts for the requests that arrived meanwhile',
+    says: 'requests to reload the credential that arrive while the connection is being replaced are handled right afterwards',
     when: (step) =>
       step.before.begun && step.before.is(`${FRESH}.Swapping`) && (asks(step) || step.heard('resident.opened')),
     holds: (step) => {

@@ -98,7 +98,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D1',
-    says: 'the writer and the reader start once the stores are open; if they cannot be opened, it is tried again',
+    says: "the writer and the reader start once the daemon's JetStream stores are open; a failure to open them is retried",
     when: (step) => step.from === 'openStores' && step.heard('step.done', 'stores.unopened'),
     holds: (step) =>
       (step.heard('step.done')
@@ -107,7 +107,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D7',
-    says: 'if the stores or the posts in them cannot be opened, each reason is logged once',
+    says: "a failure to open the daemon's JetStream stores is logged, but not again while the reason stays the same",
     when: (step) => step.heard('stores.unopened') && (isPreparing(step) || step.before.is('Leased.Serving')),
     holds: (step) =>
       told(step, 'tellUnopened') === (step.before.context.why !== step.fact.why) || 'it is not told, or again',
@@ -124,13 +124,13 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D7',
-    says: 'the reason for not serving is cleared when the posts are open and confirmations are received',
+    says: 'the daemon clears its reason for not serving once the writer and the reader are both ready',
     when: (step) => stands(step) || (step.before.is('Leased.Serving.Railed') && step.heard('fanout.opened')),
     holds: ({ after }) => after.context.why === null || 'it is told although it is over',
   },
   {
     clause: 'D1',
-    says: 'after failing to open the stores and pausing, it tries to open them again',
+    says: 'after failing to open its JetStream stores, the daemon tries again when the retry pause is over',
     when: (step) => step.elapsed === 'askAgain',
     holds: (step) => step.started('openStores') !== undefined || 'nobody asks',
   },
@@ -182,7 +182,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'K1',
-    says: 'losing the rails triggers a lease check, unless they had not subscribed yet',
+    says: 'if the rails lose their established subscriptions, the daemon checks that it still holds the lease',
     when: (step) => step.before.is('Leased.Serving.Railed') && step.heard('rails.lost'),
     holds: (step) => {
       const doubt = sent(step, 'lease', 'doubt.raised');
@@ -192,7 +192,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'L1',
-    says: 'it reports "serving" once the lease row is marked ready, and "started" once it watches that row',
+    says: 'the daemon reports "serving" once its lease row is marked ready, and "started" once it watches that row',
     when: (step) =>
       step.reported('daemon.serving') !== undefined ||
       step.reported('daemon.started') !== undefined ||
@@ -222,7 +222,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'L3',
-    says: 'whenever serving ends, the stores are closed',
+    says: 'whenever the daemon stops serving, it closes its JetStream stores',
     when: ({ before, after }) => before.is('Leased.Serving') && !after.is('Leased.Serving'),
     holds: (step) => told(step, 'closeStores') || 'late effects could land',
   },
@@ -235,7 +235,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D2',
-    says: 'a daemon that has to end before it claims the lease closes without releasing anything',
+    says: 'a daemon that has to end before it claims the lease closes directly, skipping the steps that release the lease',
     when: (step) => step.before.is('Starting') && (isReason(step) || step.after.is('Closing')),
     holds: (step) => (step.after.is('Closing') && !told(step, 'leaveRecord')) || 'it leaves a trace',
   },
@@ -301,7 +301,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D4',
-    says: 'the lease machine runs until the lease has ended',
+    says: 'the daemon keeps the machine that renews its lease running until the lease has ended',
     when: ({ before, after }) => after.is('Leased') && (!before.is('Leased') || before.running('lease')),
     holds: ({ after, from }) => after.running('lease') || from === 'lease' || 'nobody holds it',
   },
@@ -334,7 +334,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'R1',
-    says: 'while serving, it forwards new entries and review requests to the reader, and joins and leaves to their handler',
+    says: 'a serving daemon passes new entries and review requests to the reader, and joins and leaves to the membership registry',
     when: (step) =>
       (step.before.is('Leased.Serving') && step.heard('members.owed', 'rows.changed', 'review.asked')) ||
       (step.before.running('registry') && step.heard('membership.asked')),
@@ -346,7 +346,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'M1',
-    says: 'if the stores can no longer be watched, it stops being ready, checks the lease and restarts serving',
+    says: 'if the daemon can no longer watch its JetStream stores for changes, it checks that it still holds the lease',
     when: (step) =>
       (step.before.is('Leased.Serving') || step.before.is('Leased.Preparing')) && step.heard('stores.lost'),
     holds: (step) => {
@@ -356,7 +356,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'R9',
-    says: 'losing the subscription to confirmations triggers a lease check, unless the daemon is still starting to serve',
+    says: "if a serving daemon loses its subscription to members' confirmations, it checks that it still holds the lease",
     when: (step) => step.before.is('Leased.Serving') && step.heard('confirmations.lost'),
     holds: (step) => {
       const doubt = sent(step, 'lease', 'doubt.raised');
@@ -366,7 +366,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'R9',
-    says: 'it remembers that the writer or the reader is ready until that part reports a loss',
+    says: 'while starting to serve, the daemon remembers which of the writer and the reader is ready as it waits for the other',
     when: (step) =>
       step.before.is('Leased.Serving.Looping') &&
       step.heard('fanout.opened', 'confirmations.bound', 'confirmations.lost') &&

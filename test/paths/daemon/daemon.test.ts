@@ -16,7 +16,7 @@ describe('the life of the daemon', () => {
   });
   const phasesOf = ({ snapshot }: Spot) => phases.filter((phase) => snapshot.hasTag(phase));
 
-  it("the daemon's phases follow Starting → LeaseHeld → Serving → BrokerGone / CredExpired on every path", () => {
+  it('the daemon holds the lease before it serves, and a lost broker or expired credential can end it in any phase', () => {
     for (const { spot } of all.beginnings) expect(phasesOf(spot)).toEqual(['Starting']);
     expect(Object.fromEntries(phases.map((phase) => [phase, phasesAfter(all, phase)]))).toEqual({
       Starting: ['LeaseHeld', 'BrokerGone', 'CredExpired'],
@@ -27,13 +27,13 @@ describe('the life of the daemon', () => {
     });
   });
 
-  it('the daemon is in at most one phase, and enters LeaseHeld only when the lease is reported as held', () => {
+  it('the daemon is in at most one phase, and enters the phase LeaseHeld only on a report that it holds the lease', () => {
     expect(Math.max(...all.spots.map((spot) => phasesOf(spot).length))).toBe(1);
     const entering = all.edges.filter(({ step }) => !step.before.tagged('LeaseHeld') && step.after.tagged('LeaseHeld'));
     expect(new Set(entering.map(({ step }) => step.fact.type))).toEqual(new Set(['lease.held']));
   });
 
-  it('no phase of the daemon has a timer of its own, so the names of timer events do not change', () => {
+  it('the states that group the daemon machine into phases (Starting, Serving, ...) define no timers of their own', () => {
     expect(phases.flatMap((phase) => daemonMachine.getStateNodeById(phase).after)).toEqual([]);
   });
 

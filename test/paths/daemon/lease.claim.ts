@@ -22,7 +22,7 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L1',
-    says: 'it serves only after it has reported ready',
+    says: 'the lease does not count as serving before it was reported to the daemon as ready',
     when: ({ before, after }) => after.tagged('serving') && !before.tagged('serving'),
     holds: (step) => step.reported('lease.ready') !== undefined || 'serves without a report',
   },

@@ -9,7 +9,7 @@ const isMiss = (step) =>
 export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = [
   {
     clause: 'L3',
-    says: 'every event that suggests the lease may be lost makes the daemon treat it as uncertain',
+    says: 'a failed renewal, a lost watch, or a lease row that was taken or deleted makes a held lease count as uncertain',
     when: (step) =>
       step.before.is('Held') &&
       (step.heard('write.conflicted', 'write.unanswered', 'effect.failed', 'doubt.raised') ||
@@ -55,13 +55,13 @@ export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L3',
-    says: 'a second unanswered write or lost watch of the lease row is followed by a pause',
+    says: 'after a repeated unanswered write or lost watch of the lease row, the daemon pauses before it reads that row',
     when: (step) => isMiss(step) && step.before.context.misses > 0,
     holds: (step) => (step.armed('askAgain') && step.started('inquireLease') === undefined) || 'it spins',
   },
   {
     clause: 'L3',
-    says: 'unanswered writes and lost watches of the lease row are counted until that row is watched again',
+    says: 'the count of unanswered lease writes and lost lease watches rises with each, and resets once the row is watched again',
     when: () => true,
     holds: (step) => {
       const misses = step.before.context?.misses ?? 0;
@@ -71,7 +71,7 @@ export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L3',
-    says: 'an uncertain lease is read back at once, except after an unexpected failure or repeated timeouts',
+    says: 'when the lease becomes uncertain without an unexpected or repeated failure, its row is read at once',
     when: (step) =>
       !step.before.is('Doubtful') &&
       step.after.is('Doubtful') &&

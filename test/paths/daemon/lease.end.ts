@@ -53,7 +53,7 @@ export const ending: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = 
   },
   {
     clause: 'L5',
-    says: "a release ends if the lease row is gone or another daemon's, if the broker does not answer, or on timeout",
+    says: "releasing the lease is not retried if its row is gone or another daemon's, or if the broker does not answer in time",
     when: (step) =>
       step.before.is('Releasing') &&
       (step.elapsed === 'releaseGrace' ||

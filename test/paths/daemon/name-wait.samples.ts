@@ -20,7 +20,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'N1',
-    says: 'any result other than an unresolved host name ends the wait at once',
+    says: 'an attempt to connect is not retried if it succeeds, or fails for a reason other than an unresolved host name',
     when: (step) => step.heard('work.done', 'work.failed', 'effect.failed'),
     holds: ({ after, fact }) => after.is(ENDS[fact.type as keyof typeof ENDS]) || 'it waits',
   },

@@ -100,7 +100,7 @@ export const samples = samplesOf(systemMachine, {
     },
     {
       clause: 'B5',
-      says: 'an expired credential is reported only to the broker outage monitor and the credential renewal',
+      says: "a credential's expiry is passed to the broker outage monitor and the credential renewal, but not to the daemon machine",
       when: (step) => step.before.is('Watching') && step.heard('credential.expired') && isResident(step),
       holds: (step) =>
         (sentTo(step, 'brokerWatch')[0] === step.fact &&
@@ -133,13 +133,13 @@ export const samples = samplesOf(systemMachine, {
     },
     {
       clause: 'C4',
-      says: 'once the daemon has started, the credential machine is told to accept reloads',
+      says: 'once the daemon has started, the credential machine is told so, and may then accept requests to reload the credential',
       when: (step) => step.before.is('Watching.Serving') && step.heard('daemon.started'),
       holds: (step) => sentTo(step, 'credential')[0]?.type === 'daemon.started' || 'it is not told',
     },
     {
       clause: 'U1',
-      says: 'it counts as serving exactly while the daemon serves',
+      says: "the process counts as serving from the daemon's report that it serves until its report that it has stopped work",
       when: (step) =>
         step.before.is('Watching') && (step.heard('daemon.serving', 'daemon.quiesced') || step.after.tagged('serving')),
       holds: (step) => {
@@ -197,13 +197,13 @@ export const samples = samplesOf(systemMachine, {
     },
     {
       clause: 'D1',
-      says: 'it starts the daemon first',
+      says: 'when the process starts, it starts the daemon machine',
       when: ({ before }) => !before.begun,
       holds: (step) => (step.after.is('Starting') && step.started('daemon') !== undefined) || 'it is not',
     },
     {
       clause: 'T4',
-      says: 'the service that handles timer requests runs exactly while the daemon serves',
+      says: 'the service for workflow timers starts when the daemon begins to serve, and stops when serving ends',
       when: ({ before, after }) => before.is('Watching.Serving') || after.is('Watching.Serving'),
       holds: ({ before, after, from }) =>
         after.running('timerWriter') === (after.is('Watching.Serving') && from !== 'timerWriter') ||
@@ -212,7 +212,7 @@ export const samples = samplesOf(systemMachine, {
     },
     {
       clause: 'T4',
-      says: 'if the service that handles timer requests ends, that is logged and changes nothing else',
+      says: 'if the service for workflow timers fails, that is logged and the daemon keeps serving',
       when: (step) => step.from === 'timerWriter' && step.heard('effect.failed'),
       holds: (step) =>
         (told(step, 'tellTimersLost') && step.before.is('Watching.Serving') && step.after.is('Watching.Serving')) ||

@@ -27,7 +27,7 @@ export const promises: readonly PathPromise<AgentContext>[] = [
   },
   {
     clause: 'R1',
-    says: "an agent's state tags match its state, so that its stored messages are read at the right time",
+    says: "an agent's state tags (ready, replaying, draining, reading, full) always match the state that it is in",
     when: () => true,
     holds: ({ after }) => {
       const either = (name: string) => after.is(`Ready.Replaying.${name}`) || after.is(`Ready.Draining.${name}`);
@@ -43,7 +43,7 @@ export const promises: readonly PathPromise<AgentContext>[] = [
   },
   {
     clause: 'R2',
-    says: "an agent's first cursor, or one that skips messages, starts a replay of stored messages from there",
+    says: "stored messages are replayed from an agent's cursor (resume position) when it is first sent or jumps ahead",
     when: startsReplay,
     holds: ({ after, fact }) =>
       (after.is('Ready.Replaying.Reading') &&
@@ -53,7 +53,7 @@ export const promises: readonly PathPromise<AgentContext>[] = [
   },
   {
     clause: 'R2',
-    says: 'a replay of stored messages starts only with a first or skipping cursor, and ends only with an empty read',
+    says: "no unrelated event starts, moves or ends the replay of an agent's stored messages",
     when: (step) => step.after.is('Ready') && !startsReplay(step) && !isEmpty(step),
     holds: ({ before, after }) =>
       (before.is('Ready.Replaying') === after.is('Ready.Replaying') && before.context.base === after.context.base) ||
@@ -61,13 +61,13 @@ export const promises: readonly PathPromise<AgentContext>[] = [
   },
   {
     clause: 'R3',
-    says: 'an agent switches to live delivery exactly when no older stored message is waiting for it',
+    says: 'an agent switches to live delivery as soon as no older stored message is waiting for it, and not before',
     when: ({ before }) => before.is('Ready') && !before.is('Ready.Live'),
     holds: (step) => step.after.is('Ready.Live') === (isEmpty(step) || isAlone(step)) || 'a row may overtake or wait',
   },
   {
     clause: 'R3',
-    says: 'an agent on live delivery goes back to reading stored messages exactly when one may be waiting',
+    says: 'an agent on live delivery goes back to reading stored messages whenever it may have missed one, and only then',
     when: (step) => step.before.is('Ready.Live') && step.after.is('Ready') && !startsReplay(step),
     holds: (step) =>
       step.after.is('Ready.Draining') === step.heard('rows.queued', 'cursor.sent', 'window.filled') ||
@@ -90,7 +90,7 @@ export const promises: readonly PathPromise<AgentContext>[] = [
   },
   {
     clause: 'R5',
-    says: 'an agent\'s "sent" position is the highest sequence number known to be written to the socket',
+    says: 'the position recorded as sent to an agent follows the highest sequence number written to the socket, and never falls back',
     when: (step) => step.before.is('Ready') && !startsReplay(step),
     holds: (step) => {
       const written = step.heard('frames.written') ? Number(step.fact.seq) : 0;

@@ -34,7 +34,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H1',
-    says: 'an accepted registration puts the link into the state Ready',
+    says: 'once the server accepts the registration, the link is ready for deliveries',
     when: (step) => isUnregistered(step) && step.heard('register.accepted'),
     holds: ({ after }) => after.is('Attempt.Ready') || 'it is not',
   },
@@ -77,7 +77,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H3',
-    says: 'a delivery for an agent whose position is not yet known is logged and changes nothing',
+    says: 'a delivery for an agent whose resume position the server has not sent yet is logged, and the link stays connected',
     when: (step) => isReady(step) && step.heard('deliver.uncertified'),
     holds: (step) =>
       (step.after.is('Attempt.Ready') && told(step, 'tellUncertified')?.agentId === step.fact.agentId) ||
@@ -150,7 +150,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H5',
-    says: 'a refused registration is logged with the pause that the server asked for, and never ends the link',
+    says: 'a refused registration is retried, and is logged with its code and the pause that the server asked for',
     when: (step) => isUnregistered(step) && step.heard('register.refused'),
     holds: (step) =>
       (failing(step) &&
@@ -211,7 +211,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H6',
-    says: 'the failure count is reset only when the reply to the list of agents leaves no delivery missing',
+    says: 'the count of failed connections is not reset until the server answers the list of agents with no delivery missing',
     when: ({ before, after }) => before.begun && after.context.failures < before.context.failures,
     holds: (step) =>
       (step.heard('inventory.replied') && step.fact.gaps === 0 && step.after.context.failures === 0) ||
@@ -219,7 +219,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H6',
-    says: 'every reply to the list of agents that leaves no delivery missing resets the failure count',
+    says: 'when the server answers the list of agents and no delivery is missing, the count of failed connections is reset',
     when: (step) => isReady(step) && step.heard('inventory.replied') && step.fact.gaps === 0,
     holds: ({ after }) =>
       (after.context.failures === 0 &&
@@ -235,7 +235,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H7',
-    says: 'the timeout for a silent server starts only on registration and on each reply',
+    says: 'only an accepted registration or a reply from the server restarts the timeout for a silent server',
     when: (step) => step.armed('deadAfter'),
     holds: (step) => step.heard('register.accepted', 'reply.came') || `anew by ${step.fact.type}`,
   },
@@ -271,7 +271,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H8',
-    says: 'a refused list of agents is logged and soon sent again, unless the server no longer knows the provider',
+    says: 'if the server refuses the list of agents, the link sends it again soon, or reconnects if told it is not registered',
     when: (step) => isReady(step) && step.heard('inventory.refused'),
     holds: (step) =>
       step.fact.code === 'provider_not_registered'
@@ -283,7 +283,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H9',
-    says: 'an HTTP 401 fails only the connection attempt while token retries remain, and otherwise ends the link',
+    says: 'after an HTTP 401 the link connects again, and gives up once its retries for a new token are used up',
     when: (step) => step.before.begun && step.before.is('Attempt.Disconnected') && step.heard('dial.unauthorized'),
     holds: (step) =>
       step.before.context.unauthorized < step.before.context.tokenRereads
@@ -315,7 +315,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H9',
-    says: 'only a token that cannot be obtained ends the link as refused, and the reason is logged',
+    says: 'the link gives up as refused only if it cannot get a token that the server accepts, and logs the reason',
     when: ({ before, after }) => after.is('Refused') && !(before.begun && before.is('Refused')),
     holds: (step) => {
       const { end, failure } = step.after.context;
@@ -356,7 +356,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H11',
-    says: 'a missing delivery is logged, and the list of agents is sent unless that is in progress or due',
+    says: "a gap in the deliveries' sequence numbers is logged, and makes an idle link resend its list of agents to resynchronize",
     when: (step) => isReady(step) && step.heard('gap.met'),
     holds: (step) =>
       (step.after.is('Attempt.Ready') &&
@@ -366,7 +366,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H11',
-    says: 'the connection is closed if a delivery is still missing after the reply to the list of agents',
+    says: 'the connection is closed if a gap in the deliveries remains after the server has answered the list of agents',
     when: (step) => isReady(step) && step.heard('inventory.replied') && Number(step.fact.gaps) > 0,
     holds: (step) => (failing(step) && step.after.context.failure?.code === 'sequence_gap') || 'it is deaf for ever',
   },

@@ -21,7 +21,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'P1',
-    says: 'a socket takes the provider and the mode of its accepted registration',
+    says: 'once its registration is accepted, a socket belongs to the registered provider and uses that delivery mode',
     when: (step) => step.heard('register.accepted') && !step.ignored,
     holds: ({ after, fact }) => {
       const mode = fact.mode === 'agent_scoped' ? 'Bound.AgentScoped' : 'Bound.Immediate';
@@ -33,7 +33,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'P1',
-    says: 'only a registered socket can get deliveries, and it always has a provider',
+    says: 'only a registered socket can get deliveries, and a registered socket always belongs to a provider',
     when: ({ after }) => after.tagged('deliverable') || after.tagged('bound'),
     holds: ({ after }) => (after.tagged('bound') && after.context.provider !== null) || 'it is bound to nobody',
   },
@@ -73,7 +73,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'P4',
-    says: 'an unregistered socket is closed at its time limit, unless a pending registration still has time',
+    says: 'a socket that stays unregistered is closed at its time limit, but a registration in progress first gets its own time',
     when: (step) => step.heard('time.passed') && step.before.is('Unbound'),
     holds: (step) => {
       const { unboundMs, registerMs } = step.before.context.bounds;
@@ -92,20 +92,20 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'P5',
-    says: 'the passing of time can close an overdue socket, and changes nothing else',
+    says: 'a periodic timeout check changes nothing on a socket that it does not close',
     when: (step) => step.heard('time.passed') && !step.after.is('Reaped'),
     holds: (step) => step.ignored || 'time changed something',
   },
   {
     clause: 'P6',
-    says: 'a newly registered connection replaces an older socket only if that socket is registered',
+    says: 'when another connection takes over the provider, a registered socket is replaced and an unregistered one is left alone',
     when: (step) => step.heard('challenger.accepted'),
     holds: ({ before, after, ignored }) =>
       (before.tagged('bound') ? after.is('Superseded') : ignored) || 'the wrong one is superseded',
   },
   {
     clause: 'P6',
-    says: 'a close and an overflow end the connection in every state',
+    says: 'a socket ends, in every state, when it is closed or its queue overflows',
     when: (step) => step.heard('socket.closed', 'queue.overflowed') && !ended(step.before),
     holds: ({ after, fact }) =>
       after.is(fact.type === 'socket.closed' ? 'Closed' : 'Overloaded') || 'the connection goes on',

@@ -14,7 +14,7 @@ const wanted = (step: Step<Context>, news: number) =>
 export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'A1',
-    says: 'a new deadline sets the cleanup alarm to the earliest known deadline',
+    says: 'when a new socket timeout or other deadline becomes known, the cleanup alarm is set to the earliest deadline',
     when: (step) => step.heard('deadline.known'),
     holds: (step) =>
       (dueAt(step) === wanted(step, Number(step.fact.due)) && (step.after.is('Armed') || step.before.is('Sweeping'))) ||
@@ -30,7 +30,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A1',
-    says: 'in the state Armed, an alarm is set',
+    says: 'whenever the reaper waits for a deadline (state Armed), its cleanup alarm has a due time',
     when: ({ after }) => after.is('Armed'),
     holds: ({ after }) => after.context.dueAt !== null || 'it is armed for never',
   },
@@ -42,7 +42,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A3',
-    says: 'no cleanup alarm is set while there is no deadline to watch',
+    says: 'after a cleanup that leaves no deadline to wait for, no further alarm is set',
     when: (step) => step.heard('sweep.ended') && step.fact.next === null && step.before.context.dueAt === null,
     holds: ({ after, before }) =>
       !before.is('Sweeping') || (after.is('Resting') && after.context.dueAt === null) || 'it ticks on',
@@ -56,7 +56,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A3',
-    says: 'in the state Resting, no alarm is set',
+    says: 'while the reaper has no deadline to wait for (state Resting), no cleanup alarm is set',
     when: ({ after }) => after.is('Resting'),
     holds: ({ after }) => after.context.dueAt === null || 'an alarm is left',
   },
@@ -68,13 +68,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A4',
-    says: 'a deadline that became known during a cleanup is kept',
+    says: 'if a new deadline becomes known during a cleanup, an alarm is still set after that cleanup',
     when: (step) => step.heard('sweep.ended') && step.before.is('Sweeping') && step.before.context.dueAt !== null,
     holds: (step) => step.after.is('Armed') || 'it is lost',
   },
   {
     clause: 'A4',
-    says: "only the alarm starts a cleanup, and only the cleanup's result ends it",
+    says: 'a cleanup starts only when the alarm fires, and counts as running until it succeeds or fails',
     when: ({ before, after }) => before.is('Sweeping') !== after.is('Sweeping'),
     holds: (step) =>
       step.heard(...(step.before.is('Sweeping') ? ['sweep.ended', 'sweep.failed'] : ['alarm.fired'])) ||
