@@ -31,7 +31,7 @@ export const samples = samplesOf(clientMachine, {
   promises: [
     {
       clause: 'C1',
-      says: 'a new client starts all its parts at once: connecting, reading posts, announcing presence, watching for waiting posts',
+      says: 'a new client starts all its parts at once: connecting, reading posts, announcing presence, rechecking unread posts',
       when: ({ before }) => !before.begun,
       holds: ({ after }) =>
         (after.is(open) && ['connection', 'reading', 'announcePresence', 'watchRoutes'].every(after.running)) ||
