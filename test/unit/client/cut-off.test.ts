@@ -47,7 +47,7 @@ describe('a channel that is joined live, whose connection is lost', () => {
     );
   };
 
-  it('after a reconnect, a live channel is joining until the broker has answered its new subscription', async () => {
+  it('after a reconnect, the client reports a live channel as "joining" until the broker accepts its new subscription', async () => {
     await reconnected();
     expect(standing()).toEqual({ channel: CHANNEL, state: 'joining', reason: 'the connection is down' });
     expect(await agent.join(CHANNEL)).toMatchObject({ state: 'joining' });
@@ -56,7 +56,7 @@ describe('a channel that is joined live, whose connection is lost', () => {
     expect(told.map(({ state }) => state)).toEqual(['live', 'joining', 'live']);
   });
 
-  it('a live channel stays joining when the connection is lost again before it is resubscribed', async () => {
+  it('the client still reports a live channel as "joining" if the connection drops again before it is resubscribed', async () => {
     await reconnected();
     await reconnected();
     expect(standing()).toMatchObject({ state: 'joining' });

@@ -54,7 +54,7 @@ function reader() {
   return { inbox, receiver, stored, hasWaited };
 }
 
-it('the client’s inbox returns a batch that begins with a live post without waiting for the pull to end', async () => {
+it('the client’s inbox returns a live post at once, while its request for copies still waits at the broker', async () => {
   const { inbox, receiver, hasWaited } = reader();
   const taking = inbox.take({ waitMs: 60_000 });
   await hasWaited(2_000);
@@ -62,7 +62,7 @@ it('the client’s inbox returns a batch that begins with a live post without wa
   expect((await taking).posts).toMatchObject([{ message: { id: 'a' } }]);
 });
 
-it('the client’s inbox pulls again when a copy is overdue', async () => {
+it('the client’s inbox sends the broker a new pull request when an expected copy has not arrived in time', async () => {
   const { inbox, stored, hasWaited } = reader();
   const next = inbox.read({ follow: true }).next();
   await hasWaited(2_000);

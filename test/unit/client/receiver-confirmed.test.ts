@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { copyOf, post, receiverOf, uncopied } from '../../support/receiver.ts';
 
 describe('the receiver, when the caller confirms a post', () => {
-  it('the client confirms the copy of a post surfaced live only when the caller confirms the post', async () => {
+  it('the client does not confirm the copy of a post that surfaced live until the caller confirms that post', async () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerUncopied(uncopied(post('a')));
     const [live] = takeAll();
@@ -31,13 +31,13 @@ describe('the receiver, when the caller confirms a post', () => {
     expect([takeAll(), again.confirmed]).toEqual([[], 1]);
   });
 
-  it.each(['again', 'never again'])(
-    'the client eventually forgets a post whose confirmation was unanswered and that came %s',
+  it.each(['redelivered', 'never redelivered'])(
+    'a post whose confirmation got no answer eventually leaves the client’s duplicate filter when it is %s',
     async (comes) => {
       const { receiver, takeAll } = receiverOf({ remembered: 1 });
       receiver.offerCopy(post('a'), copyOf(1, { answer: { kind: 'unanswered', why: 'timeout' } }));
       await receiver.take('none')?.confirm();
-      if (comes === 'again') receiver.offerCopy(post('a'), copyOf(1, { redelivered: true }));
+      if (comes === 'redelivered') receiver.offerCopy(post('a'), copyOf(1, { redelivered: true }));
       for (const id of ['b', 'c']) {
         receiver.offerUncopied(uncopied(post(id)));
         await takeAll()[0]?.confirm();
@@ -58,7 +58,7 @@ describe('the receiver, when the caller confirms a post', () => {
     expect([takeAll(), again.confirmed]).toEqual([[], 1]);
   });
 
-  it('the client confirms the queued copy of a forgotten post when the caller confirms the original', async () => {
+  it('confirming a live post also confirms its queued copy, even after the post left the client’s duplicate filter', async () => {
     const { receiver, takeAll } = receiverOf({ remembered: 1 });
     receiver.offerUncopied(uncopied(post('a')));
     const [first] = takeAll();

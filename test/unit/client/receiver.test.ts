@@ -4,7 +4,7 @@ import type { Receiver } from '../../../src/client/receiver.ts';
 import { copyOf, post, receiverOf, uncopied } from '../../support/receiver.ts';
 
 describe('the receiver', () => {
-  it('the client surfaces a post once, whether it comes live, as history and as a copy, in any order', async () => {
+  it('the client surfaces a post only once when it arrives live, from history and as a copy, whichever is first', async () => {
     const ways = {
       live: (receiver: Receiver) => receiver.offerUncopied(uncopied(post('a'))),
       backfill: (receiver: Receiver) => receiver.offerUncopied(uncopied(post('a'), 101)),
@@ -25,7 +25,7 @@ describe('the receiver', () => {
     }
   });
 
-  it('the client surfaces a queued live post with the sequence of its copy once that arrives', () => {
+  it('a live post whose copy arrives while it is still queued surfaces once, as durable and with its sequence number', () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerUncopied(uncopied(post('a')));
     receiver.offerCopy(post('a'), copyOf(1));
@@ -54,7 +54,7 @@ describe('the receiver', () => {
     expect(takeAll()).toMatchObject([{ durable: true, redelivered: true }]);
   });
 
-  it('the client surfaces the first copy of a live post that a finished reader left unconfirmed', async () => {
+  it('a live post surfaces again when its copy arrives, if the caller stopped reading without confirming it', async () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerUncopied(uncopied(post('a')));
     receiver.offerUncopied(uncopied(post('b')));
@@ -100,25 +100,28 @@ describe('the receiver', () => {
   });
 
   it.each([
-    ['text', { parts: [{ kind: 'text' as const, text: 'RED' }] }],
-    ['time', { ts: 2 }],
-    ['sequence only', {}],
-  ])('the client surfaces a post once that reuses an earlier id with another %s', async (_, change) => {
-    const { receiver, takeAll } = receiverOf();
-    receiver.offerCopy(post('a'), copyOf(1));
-    await receiver.take('none')?.confirm();
-    const later = { ...post('a'), ...change };
-    const copy = copyOf(2);
-    receiver.offerCopy(later, copy);
-    const surfaced = takeAll();
-    expect([surfaced.map(({ message }) => message), copy.confirmed]).toEqual([[later], 0]);
-    await surfaced[0]?.confirm();
-    receiver.offerCopy(later, copyOf(2, { redelivered: true }));
-    receiver.offerCopy(post('a'), copyOf(1, { redelivered: true }));
-    expect(takeAll()).toEqual([]);
-  });
+    ['another text', { parts: [{ kind: 'text' as const, text: 'RED' }] }],
+    ['another time', { ts: 2 }],
+    ['another sequence number', {}],
+  ])(
+    'the client does not drop a new copy as a duplicate when it has an earlier post’s id but %s',
+    async (_, change) => {
+      const { receiver, takeAll } = receiverOf();
+      receiver.offerCopy(post('a'), copyOf(1));
+      await receiver.take('none')?.confirm();
+      const later = { ...post('a'), ...change };
+      const copy = copyOf(2);
+      receiver.offerCopy(later, copy);
+      const surfaced = takeAll();
+      expect([surfaced.map(({ message }) => message), copy.confirmed]).toEqual([[later], 0]);
+      await surfaced[0]?.confirm();
+      receiver.offerCopy(later, copyOf(2, { redelivered: true }));
+      receiver.offerCopy(post('a'), copyOf(1, { redelivered: true }));
+      expect(takeAll()).toEqual([]);
+    },
+  );
 
-  it('the client treats a live post with the same id and text as a retry, for two hours', () => {
+  it('the client drops a live post that repeats a recent id and text, but surfaces it three hours later', () => {
     const now = vi.spyOn(performance, 'now').mockReturnValue(1);
     onTestFinished(() => now.mockRestore());
     const { receiver, takeAll } = receiverOf();
@@ -131,7 +134,7 @@ describe('the receiver', () => {
     expect([hear(3), hear(4)]).toEqual([[3], []]);
   });
 
-  it('the client repeats only those live posts that it has forgotten when their copies arrive', async () => {
+  it('when late copies of confirmed live posts arrive, only those that left the client’s duplicate filter surface again', async () => {
     const { receiver, live, takeAll } = receiverOf({ remembered: 10_000 });
     const ids = Array.from({ length: 10_100 }, (_, n) => String(n));
     for (const id of ids) {
@@ -179,7 +182,7 @@ describe('the receiver', () => {
     expect(takeAll()).toHaveLength(3);
   });
 
-  it('the client gives back every copy that was not confirmed, taken or not, and keeps live posts', async () => {
+  it('when reading stops, the client returns every unconfirmed copy to the broker and keeps its queued live posts', async () => {
     const { receiver, takeAll } = receiverOf();
     const [confirmed, taken, waiting] = [copyOf(1), copyOf(2), copyOf(3)];
     receiver.offerCopy(post('a'), confirmed);
@@ -195,7 +198,7 @@ describe('the receiver', () => {
     expect(takeAll().map(({ message }) => message.id)).toEqual(['c']);
   });
 
-  it('the client gives back a copy during a leave, and surfaces it if it is redelivered afterwards', () => {
+  it('the client returns a copy to the broker without surfacing it while a leave of its channel is in progress', () => {
     let isLeaving = true;
     const { receiver, takeAll } = receiverOf({ isLeaving: ({ generation }) => isLeaving && generation === 1 });
     const left = copyOf(1, { generation: 1 });
@@ -221,7 +224,7 @@ describe('the receiver', () => {
     expect(seen.dropped).toBe(0);
   });
 
-  it('the client remembers a bounded number of posts, however many come', () => {
+  it('the client’s duplicate filter keeps only the most recent posts, however many arrive', () => {
     const { receiver, takeAll } = receiverOf({ remembered: 10 });
     for (let n = 0; n < 1_000; n++) {
       receiver.offerUncopied(uncopied(post(`p${n}`)));

@@ -22,7 +22,7 @@ describe('the schedule of credential checks', () => {
     fc.assert(property, { verbose: true });
   });
 
-  it('a credential is due for renewal at once past 75 % of its life, after its expiry, or if it expires before its issue', () => {
+  it('a credential is due for renewal at once when 75 % or more of its life has passed', () => {
     expect(nextLook({ iat: 0, exp: 100 }, 75_000)).toEqual({ isDue: true, waitMs: 0 });
     expect(nextLook({ iat: 0, exp: 100 }, 500_000).isDue).toBe(true);
     expect(nextLook({ iat: 100, exp: 50 }, 90_000).isDue).toBe(true);
@@ -57,7 +57,7 @@ describe('a credential reload request', () => {
     });
   });
 
-  it('a credential reload request for another credential is refused, or waits for the next reload if it came late', () => {
+  it('a request to reload is refused when the daemon adopts a credential other than the one that it expects', () => {
     expect(succeeded({ asked: [a, b], later: [b] }, 'A')).toEqual({
       answers: [
         { ticket: '1', answer: { kind: 'adopted', fingerprint: 'A' } },
@@ -67,7 +67,7 @@ describe('a credential reload request', () => {
     });
   });
 
-  it('a credential reload request is answered with the cause of a failure, or with the unexpected credential found', () => {
+  it('a request to reload the daemon’s credential is answered with the reason when the reload fails', () => {
     const answer = { kind: 'unusable', why: 'it is missing' } as const;
     expect(failed({ asked: [a], later: [b] }, answer)).toEqual({ answers: [{ ticket: '1', answer }], left: [b] });
     expect(unwanted({ asked: [a], later: [] }, 'B').answers).toEqual([
@@ -75,7 +75,7 @@ describe('a credential reload request', () => {
     ]);
   });
 
-  it('a credential reload adopts only a credential that some request expects, or any if there is no request', () => {
+  it('while reload requests wait, the daemon does not adopt a credential that none of them expects', () => {
     expect(isWanted({ asked: [] }, 'A')).toBe(true);
     expect(isWanted({ asked: [a, b] }, 'B')).toBe(true);
     expect(isWanted({ asked: [a] }, 'B')).toBe(false);

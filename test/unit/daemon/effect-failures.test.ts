@@ -6,7 +6,7 @@ import { Tally } from '../../../src/services/tally.ts';
 import { TestJournal } from '../../support/delivery/daemon.ts';
 import { until } from '../../support/until.ts';
 
-it('the daemon logs an unexpected failure of an effect with its stack trace, and backs off to retry', async () => {
+it('the daemon logs an exception thrown by a state machine’s task with its stack trace, and backs off to retry', async () => {
   const journal = new TestJournal();
   const period = () => {
     throw new Error('there is no period');

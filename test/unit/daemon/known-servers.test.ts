@@ -12,14 +12,38 @@ const here = { address: '10.0.0.1:4222', serverId: 'A' };
 describe('the servers that must answer a connection scan', () => {
   it.each(
     [
-      ['no server is known yet', undefined, [], [heard('A')], undefined],
-      ['a single server advertises no address', [], [], [heard('A')], undefined],
-      ['a server answers for each address', urls(2), [], [heard('A'), heard('B')], undefined],
-      ['more servers answer than there are addresses', urls(1), [], [heard('A'), heard('B')], undefined],
-      ['an address is advertised twice', [...urls(1), ...urls(1)], [], [heard('A')], undefined],
-      ['one of the addresses does not answer', urls(3), [], [heard('A'), heard('B')], 'only 2 of 3 servers answered'],
-      ['a server has an address for each of its interfaces', urls(3), [], [heard('A', { host: '0.0.0.0' })], undefined],
-      ['a server does not say where it listens', urls(3), [], [{ ...heard('A'), host: undefined }], undefined],
+      ['one server answers and no others are known', undefined, [], [heard('A')], undefined],
+      ['the only server answers and advertises no address', [], [], [heard('A')], undefined],
+      ['as many servers answer as the cluster advertises addresses', urls(2), [], [heard('A'), heard('B')], undefined],
+      ['more servers answer than the cluster advertises addresses', urls(1), [], [heard('A'), heard('B')], undefined],
+      [
+        'the only server answers and its address is advertised twice',
+        [...urls(1), ...urls(1)],
+        [],
+        [heard('A')],
+        undefined,
+      ],
+      [
+        'fewer servers answer than the cluster advertises addresses',
+        urls(3),
+        [],
+        [heard('A'), heard('B')],
+        'only 2 of 3 servers answered',
+      ],
+      [
+        'one server answers for three addresses and listens on all interfaces',
+        urls(3),
+        [],
+        [heard('A', { host: '0.0.0.0' })],
+        undefined,
+      ],
+      [
+        'one server answers for three addresses and does not say where it listens',
+        urls(3),
+        [],
+        [{ ...heard('A'), host: undefined }],
+        undefined,
+      ],
       ['a known server does not answer', undefined, ['B', 'C'], [heard('A'), heard('B')], 'server C did not answer'],
       [
         'a known server does not answer, and another listens on all interfaces',
@@ -28,8 +52,14 @@ describe('the servers that must answer a connection scan', () => {
         [heard('A', { host: '::' })],
         'server C did not answer',
       ],
-      ['a known server is no longer among the addresses', urls(2), ['C'], [heard('A'), heard('B')], undefined],
-      ['a known server is back with another id', undefined, ['C'], [heard('C2', { name: 'C' })], undefined],
+      [
+        'the only silent server is no longer advertised by the cluster',
+        urls(2),
+        ['C'],
+        [heard('A'), heard('B')],
+        undefined,
+      ],
+      ['a known server answers under a new id', undefined, ['C'], [heard('C2', { name: 'C' })], undefined],
     ].map((row) => [row[4] === undefined ? 'complete' : 'incomplete', ...row]),
   )('a scan of the broker’s client connections is %s when %s', (_is, _when, told, before, answered, why) => {
     const expected = before.map((id) => ({ id, name: id }));
@@ -60,7 +90,7 @@ describe('the servers known from earlier scans', () => {
     expect(ids(known)).toEqual(['A', 'C2']);
   });
 
-  it('a scan of the broker’s client connections stops expecting an unnamed server when another takes its address, but not a named one', () => {
+  it('a scan of the broker’s client connections stops expecting an unnamed server once another server has its address', () => {
     const known = new KnownServers(() => 0);
     expect(ids(known)).toEqual([]);
     known.keep([heard('A'), heard('C')]);

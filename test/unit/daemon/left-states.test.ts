@@ -9,8 +9,8 @@ import { until } from '../../support/until.ts';
 
 type News = { type: 'news.heard' } | { type: 'asked.again' };
 
-describe('the effects of a state that is exited', () => {
-  it('a state’s listener is stopped when an effect invoked beside it fails', async () => {
+describe('leaving a state of an XState machine', () => {
+  it('a listener that a state invoked is stopped when another actor’s failure makes the machine leave that state', async () => {
     let tell: (fact: News) => void = () => {};
     let stopped = 0;
     const machine = setup({
@@ -47,7 +47,7 @@ describe('the effects of a state that is exited', () => {
     actor.stop();
   });
 
-  it('re-entering a state stops its child before the new child takes the same system id', () => {
+  it('re-entering a state stops its invoked actor before a new one starts under the same system id', () => {
     const order: string[] = [];
     let count = 0;
     const machine = setup({
@@ -85,7 +85,7 @@ describe('the effects of a state that is exited', () => {
 });
 
 describe('the path explorer', () => {
-  it('the path explorer fires only the events that a machine’s samples give', async () => {
+  it('the path tests’ explorer sends a state machine only the sample events that are listed for it', async () => {
     const entry = catalogue.find(({ name }) => name === 'broker-watch');
     const samples = entry === undefined ? undefined : await samplesFor(entry);
     if (entry === undefined || samples === undefined) throw new Error('broker-watch has no samples');

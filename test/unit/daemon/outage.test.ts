@@ -8,16 +8,13 @@ import { until } from '../../support/until.ts';
 
 describe('a broker outage', () => {
   it.each([
-    [14_999, 0, 1],
-    [15_000, 0, 0],
-    [20_000, 6_000, 1_000],
-    [20_000, 99_000, 15_000],
-  ])(
-    'a broker outage of %i ms, less %i ms of process stalls, leaves %i ms of a 15 s limit',
-    (elapsedMs, stalledMs, left) => {
-      expect(windowLeft({ elapsedMs, stalledMs }, 15_000)).toBe(left);
-    },
-  );
+    ['has 1 ms left after 14,999 ms without the broker', 14_999, 0, 1],
+    ['is used up after 15 s without the broker', 15_000, 0, 0],
+    ['does not count the time in which the daemon’s own process was stalled', 20_000, 6_000, 1_000],
+    ['is not used at all if the daemon’s process was stalled for longer than the outage', 20_000, 99_000, 15_000],
+  ])('the daemon’s 15 s tolerance for a broker outage %s', (_, elapsedMs, stalledMs, left) => {
+    expect(windowLeft({ elapsedMs, stalledMs }, 15_000)).toBe(left);
+  });
   it('the hard time limit for a broker outage counts all elapsed time, including process stalls', () => {
     expect(backstopLeft({ elapsedMs: 60_000, stalledMs: 59_000 }, 60_000)).toBe(0);
   });
@@ -79,9 +76,9 @@ describe('back-off', () => {
   });
 });
 
-describe('the lease’s local expiry fence', () => {
+describe('the daemon’s lease', () => {
   const at = (monotonicMs: number, wallMs = monotonicMs) => ({ monotonicMs, wallMs });
-  it('the daemon’s own deadline for its lease expires by whichever of the monotonic and wall clocks has advanced more', () => {
+  it('the daemon treats its lease as expired as soon as either the monotonic or the wall clock passes its deadline', () => {
     expect(fenceHolds(undefined, at(0), 25_000)).toBe(false);
     expect(fenceHolds(at(0), at(24_999), 25_000)).toBe(true);
     expect(fenceHolds(at(0), at(25_000), 25_000)).toBe(false);

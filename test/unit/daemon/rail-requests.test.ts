@@ -81,7 +81,7 @@ it('a join still queued when the daemon stops serving is not carried out when it
   expect([joined, await ask('listMemberships', { lifecycleUid })]).toEqual([[], [{ memberships: [], unreadable: [] }]]);
 });
 
-it('a leave is answered while posts cannot be copied, and those posts are not pending once copying resumes', async () => {
+it('the daemon answers a leave while INBOX refuses writes, and leaves no entry for that member after it recovers', async () => {
   const { broker, daemon, grant, ask, faults, wait } = await serving();
   grant();
   await ask('durableJoin', { channel: 'ops' });
@@ -115,7 +115,7 @@ it('a leave that fails with an internal error is not answered, and does not bloc
   expect([left, told('daemon.fault'), told('rail.fault')]).toEqual([[], 1, 1]);
 });
 
-it('a leave is answered though the lane that had to withdraw the copies for it failed', async () => {
+it('the daemon answers a leave even if the lane that was removing the member’s copies crashes', async () => {
   const { daemon, grant, ask, faults, wait } = await serving();
   grant();
   await ask('durableJoin', { channel: 'ops' });
@@ -131,7 +131,7 @@ it('a leave is answered though the lane that had to withdraw the copies for it f
   expect(left).toEqual([{ left: true, dropped: 0 }]);
 });
 
-it('a request to recheck a member’s permissions is answered once they are stored, though its lane has ended', async () => {
+it('the daemon answers a request to recheck a member’s permissions once they are stored, even after the lane idled out', async () => {
   const { grant, ask, wait } = await serving();
   const answered = await ask('reauthorize', { principal: 'local.bob', lifecycleUid });
   await wait(numbers.laneRestMs);

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { numbers } from '../../../src/domain/daemon/numbers.ts';
 import { startAlone } from '../../support/world/alone.ts';
 
-it('a daemon is ready when its subscription to the confirmations is bound, and not before', async () => {
+it('a daemon reports ready only once it has subscribed to the members’ confirmations', async () => {
   const { ready, bind, wait } = await startAlone();
   await wait(numbers.leaseRenewMs);
   expect(await ready()).toEqual([false, false]);
@@ -43,8 +43,8 @@ it('a daemon denied its subscription to requests logs that and retries without a
 });
 
 it.each([
-  ['open its stores', 'rowWatch.follow'],
-  ['open the posts in them', 'posts.open'],
+  ['watch its key-value buckets', 'rowWatch.follow'],
+  ['open its consumer of posts', 'posts.open'],
 ])('a daemon that may not %s logs why, and becomes ready once it may', async (_what, denied) => {
   const { daemon, faults, ready, bind, wait, told } = await startAlone({ denied });
   await bind();
@@ -59,14 +59,14 @@ it.each([
   expect(daemon.actor.system.get('daemon').getSnapshot().context.why).toBeNull();
 });
 
-it.each(['rowWatch.follow', 'posts.open'])(
-  'a daemon that is repeatedly denied %s logs that only once',
-  async (denied) => {
-    const { wait, told } = await startAlone({ denied });
-    for (let i = 0; i < 5; i++) await wait(1_000);
-    expect(told('stores.unopened')).toBe(1);
-  },
-);
+it.each([
+  ['watch its key-value buckets', 'rowWatch.follow'],
+  ['open its consumer of posts', 'posts.open'],
+])('a daemon that is repeatedly denied permission to %s logs that only once', async (_what, denied) => {
+  const { wait, told } = await startAlone({ denied });
+  for (let i = 0; i < 5; i++) await wait(1_000);
+  expect(told('stores.unopened')).toBe(1);
+});
 
 it('a daemon that cannot reopen its consumer reports the number of waiting posts as unknown, not zero', async () => {
   const { daemon, faults, bind, wait } = await startAlone();

@@ -4,7 +4,7 @@ import { releaseLimit } from '../../../src/domain/daemon/lease.ts';
 import { numbers } from '../../../src/domain/daemon/numbers.ts';
 import { startAlone } from '../../support/world/alone.ts';
 
-it('a daemon that stops during a slow lease renewal reads the row again and releases the lease', async () => {
+it('a daemon that stops during a slow lease renewal still releases its lease', async () => {
   const { daemon, faults, bind, wait, row } = await startAlone();
   await bind();
   faults.delay(3_000, 'leaseRows.*');

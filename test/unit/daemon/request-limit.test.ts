@@ -61,7 +61,7 @@ describe('reads of the store', () => {
     return { clock, begun, replies, ask, finishOne };
   };
 
-  it('an agent’s read requests run one at a time and are refused above the limit, while its join and leave run', async () => {
+  it('an agent that floods the daemon with history requests has the excess refused, but can still join and leave', async () => {
     const { begun, replies, ask } = daemon();
     for (let n = 0; n <= IN_FLIGHT_MAX; n++) ask('local.eve');
     ask('local.eve', 'durableJoin');
@@ -71,9 +71,9 @@ describe('reads of the store', () => {
   });
 
   it.each([
-    ['follow each other at once while no other agent asks', false, 2],
-    ['are followed by a rest while another agent asks', true, 1],
-  ])('an agent’s slow read requests %s', async (_, isOtherActive, count) => {
+    ['does not pause between one agent’s slow history requests while no other agent sends requests', false, 2],
+    ['pauses between one agent’s slow history requests while another agent sends requests', true, 1],
+  ])('the daemon %s', async (_, isOtherActive, count) => {
     const { clock, begun, ask, finishOne } = daemon();
     for (let n = 0; n < 2; n++) ask('local.eve');
     clock.advance(50);

@@ -62,7 +62,7 @@ describe('a connection scan', () => {
       'server s2 still owes a page',
     ],
     [
-      'a server that was silent answers with a later page',
+      'a server misses the first page and answers the second',
       [
         [answer('s1', [1, 2, 3, 4], { total: 5 })],
         [answer('s2', [4, 5], { offset: 3, total: 5 }), answer('s1', [4, 5], { offset: 3, total: 5 })],
@@ -98,7 +98,7 @@ describe('a connection scan', () => {
       'more than 3 pages of connections',
     ],
     [
-      'a connection does not say whose it is',
+      'a listed connection names no user',
       [[{ server: { id: 's1' }, data: { offset: 0, total: 1, connections: [{ cid: 7 }] } }]],
       'connection 7 of server s1 does not say whose it is',
     ],
@@ -106,12 +106,12 @@ describe('a connection scan', () => {
     expect(why(scanned(...pages))).toBe(reason);
   });
 
-  it('a scan of the broker’s client connections of an account without connections is complete', () => {
+  it('a scan of the broker’s client connections is complete and empty when nobody is connected', () => {
     expect(scanned([answer('s1', [])])).toEqual({ kind: 'complete', connections: [] });
   });
 });
 
-describe('the verdict of a connection scan', () => {
+describe('what the daemon concludes from a connection scan', () => {
   const complete = scanned([answer('s1', [1, 2])]);
   const incomplete = scanned([answer('s1', [1, 2, 3, 4], { total: 9 })], []);
 
@@ -122,7 +122,7 @@ describe('the verdict of a connection scan', () => {
     expect(livenessIn(incomplete, 'local.c9')).toEqual({ liveness: 'unknown', note: 'server s1 still owes a page' });
   });
 
-  it('disconnecting agents by force reports on each in order, as verified only if a complete scan lacks it', () => {
+  it('an eviction reports a principal as verified gone only if a complete scan finds none of its connections', () => {
     const last = complete;
     const results = evictionResults(['local.c9', 'local.c2'], {
       last,

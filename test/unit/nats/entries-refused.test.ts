@@ -22,7 +22,7 @@ const answered = (...outcomes: EachOutcome[]) => {
   return natsEntries({ broker, space: 'main', incarnation: 'd' }).storeEach({ entries: outcomes.map(() => entry) });
 };
 
-it('the entries of a join are stored one by one if the broker refuses their batch as too large', async () => {
+it('the writer stores entries one by one if the broker refuses their batch as too large', async () => {
   const { period, faults, broker, entry: entryOf } = bench();
   const { entryWriter } = await period();
   faults.refuse('entries.storeAll', '10054');
@@ -32,13 +32,13 @@ it('the entries of a join are stored one by one if the broker refuses their batc
 });
 
 describe('entries that are stored one by one', () => {
-  it('entries stored one by one all count as unanswered when a broker-side failure refuses one', async () => {
+  it('when a temporary broker failure rejects one entry, the whole write is reported as unanswered, not as refused', async () => {
     for (const code of [10008, 10023, 10047, 10077]) {
       expect(await answered({ kind: 'stored', seq: 1 }, refusedWith(code))).toMatchObject({ kind: 'silent' });
     }
   });
 
-  it('entries stored one by one count as unanswered while the cluster still processes the same id', async () => {
+  it('a write of entries is reported as unanswered while the cluster still processes an earlier message with the same id', async () => {
     const inProcess: EachOutcome = { kind: 'unanswered', why: 'in-process' };
     expect(await answered({ kind: 'duplicate', seq: 1 }, inProcess)).toMatchObject({ kind: 'silent' });
   });

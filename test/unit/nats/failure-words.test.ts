@@ -8,6 +8,6 @@ it.each<[DriverFailure | { kind: string; failure: DriverFailure } | { kind: stri
   [{ kind: 'no-responders', subject: 'a.b' }, 'no responders on a.b'],
   [{ kind: 'unexpected', message: 'broken' }, 'broken'],
   [{ kind: 'silent', why: 'the reading was given up' }, 'the reading was given up'],
-])('a broker failure of the kind $kind is described in plain words', (failure, words) => {
+])('the error message for a broker failure gives its cause in words, for the failure kind $kind', (failure, words) => {
   expect(describeFailure(failure)).toBe(words);
 });

@@ -26,7 +26,7 @@ function slowBroker() {
 }
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 
-it('the write batcher sends queued groups in one batch and returns each group’s last sequence', async () => {
+it('the write batcher merges queued writes into one batch and tells each caller the sequence of its last message', async () => {
   const broker = slowBroker();
   const batcher = new WriteBatcher(broker);
   const first = batcher.store([message('a'), message('b')]);
@@ -70,7 +70,7 @@ it('the write batcher publishes a few single messages separately, and many in on
   expect(await many[0]).toEqual({ kind: 'stored', lastSeq: 11 });
 });
 
-it('the write batcher retries the groups of a refused batch one by one, so only the faulty one fails', async () => {
+it('the write batcher retries the writes of a refused batch separately, so only the faulty one fails', async () => {
   const broker = slowBroker();
   const batcher = new WriteBatcher(broker);
   const groups = [batcher.store([message('a'), message('b')]), batcher.store([message('c'), message('d')])];
@@ -88,7 +88,7 @@ it('the write batcher retries the groups of a refused batch one by one, so only 
   expect(broker.asked.map(({ subjects }) => subjects.join(''))).toEqual(['abcd', 'ab', 'cd']);
 });
 
-it('the write batcher stops retrying the groups of a refused batch once one is unanswered', async () => {
+it('the write batcher stops retrying the writes of a refused batch once a retry gets no answer', async () => {
   const broker = slowBroker();
   const batcher = new WriteBatcher(broker);
   const groups = ['ab', 'cd', 'ef'].map((subjects) => batcher.store([...subjects].map(message)));

@@ -59,7 +59,7 @@ function fixture() {
 }
 const silentOne: BatchOutcome = { kind: 'unanswered', why: 'timeout' };
 
-it('the guard against late writes stores only one marker message for consecutive writes', async () => {
+it('the stream’s write fence writes its barrier against delayed writes only once while all writes succeed', async () => {
   const { fence, stored } = fixture();
   expect(await fence.batch([message('a'), message('b')])).toMatchObject({ kind: 'stored', lastSeq: 18 });
   expect(await fence.each([message('c'), message('d')])).toEqual([
@@ -72,10 +72,10 @@ it('the guard against late writes stores only one marker message for consecutive
 });
 
 it.each([
-  ['batch', (fence: WriteFence) => fence.batch([message('late'), message('later')])],
-  ['messages', (fence: WriteFence) => fence.each([message('late'), message('later')])],
+  ['a batch', (fence: WriteFence) => fence.batch([message('late'), message('later')])],
+  ['single messages', (fence: WriteFence) => fence.each([message('late'), message('later')])],
 ])(
-  'the guard against late writes keeps out writes (%s) that arrive after its next marker message',
+  'the stream’s write fence keeps out %s that timed out and would arrive after the next barrier',
   async (_what, send) => {
     const { fence, stored, keep, pass, release } = fixture();
     await fence.batch([message('a')]);
@@ -89,7 +89,7 @@ it.each([
   },
 );
 
-it('the guard against late writes lets in a write that arrives before its next marker message', async () => {
+it('the stream’s write fence lets in a timed-out write that reaches the broker before the next barrier', async () => {
   const { fence, stored, keep, release } = fixture();
   await fence.barrier();
   keep();
@@ -99,7 +99,7 @@ it('the guard against late writes lets in a write that arrives before its next m
   expect(stored()).toEqual(['barrier', 'late', 'barrier']);
 });
 
-it('the guard against late writes reports a broker timeout for every write while its marker message is unanswered', async () => {
+it('the stream’s write fence reports a timeout for every write while the broker does not answer its barrier message', async () => {
   const { fence, keep } = fixture();
   keep();
   expect(await fence.barrier()).toEqual(silent);
@@ -107,7 +107,7 @@ it('the guard against late writes reports a broker timeout for every write while
   expect(await fence.each([message('a')])).toEqual(silent);
 });
 
-it('the guard against late writes reports each write as denied when its marker message is denied', async () => {
+it('the stream’s write fence reports each write as denied when it may not publish its barrier message', async () => {
   const { fence, refusals } = fixture();
   const denied = { kind: 'denied', subject: 'barrier', operation: 'publish' } as const;
   refusals.push(denied, denied, denied);
@@ -116,7 +116,7 @@ it('the guard against late writes reports each write as denied when its marker m
   expect(await fence.barrier()).toEqual(denied);
 });
 
-it('the guard against late writes stores a new marker message and retries after somebody else wrote to the stream', async () => {
+it('the stream’s write fence retries a write that hit a sequence conflict because somebody else wrote to the stream', async () => {
   const { fence, stored, steer } = fixture();
   await fence.batch([message('a')]);
   steer();
@@ -127,7 +127,7 @@ it('the guard against late writes stores a new marker message and retries after 
   expect(stored()).toEqual(['barrier', 'a', 'steered', 'barrier', 'b', 'steered', 'd', 'barrier', 'c']);
 });
 
-it('the guard against late writes is skipped after three conflicts in a row, so that nobody can block it', async () => {
+it('the stream’s write fence still gets a write stored after three sequence conflicts in a row', async () => {
   const { fence, refusals } = fixture();
   const conflict = { kind: 'conflict' } as const;
   // A turn is of sixteen messages, of which the first one decides.
@@ -138,7 +138,7 @@ it('the guard against late writes is skipped after three conflicts in a row, so 
   expect(await fence.each([message('b')])).toEqual([{ kind: 'stored', seq: 2 }]);
 });
 
-it('the guard against late writes stores the other messages when the broker refuses one of them', async () => {
+it('the stream’s write fence stores the other messages of a write when the broker refuses one as too large', async () => {
   const { fence, refusals, stored } = fixture();
   await fence.barrier();
   refusals.push({ kind: 'refused', code: 10_054, message: 'too large' });
@@ -150,12 +150,12 @@ it('the guard against late writes stores the other messages when the broker refu
   expect(stored()).toEqual(['barrier', 'b', 'c']);
 });
 
-it('the guard against late writes throws on more parallel messages than it has reserved sequences for', async () => {
+it('the stream’s write fence throws when it is asked to send more than 16 messages in parallel', async () => {
   const { fence } = fixture();
   await expect(fence.each(Array.from({ length: 17 }, () => message('a')))).rejects.toThrow('17 messages side by side');
 });
 
-it('the guard against late writes does not resend a conflicting message if another one beside it was unanswered', async () => {
+it('the stream’s write fence does not retry a sequence conflict if an earlier message of the same write timed out', async () => {
   const { fence, stored, refusals } = fixture();
   await fence.barrier();
   const unanswered = { kind: 'unanswered', why: 'timeout' } as const;

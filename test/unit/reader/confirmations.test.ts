@@ -29,10 +29,10 @@ async function awaiting(copies: number) {
 }
 
 it.each([
-  ['at once if they include the last copy', 3, 3, [3]],
-  ['at once if they fill a batch of removals', 9, 4, [4]],
-  ['after 250 ms if copies remain and no batch is full', 9, 3, []],
-])('the reader tells a lane of confirmations once: %s', async (_, copies, upTo, early) => {
+  ['at once when no copy is left unconfirmed', 3, 3, [3]],
+  ['at once when there are enough for a batch of entry removals', 9, 4, [4]],
+  ['after 250 ms when only a few of many copies are confirmed', 9, 3, []],
+])('the reader notifies a lane of its member’s confirmations %s', async (_, copies, upTo, early) => {
   const { counts, confirm } = await awaiting(copies);
   confirm(upTo);
   expect(counts).toEqual(early);
@@ -49,7 +49,7 @@ it('a restarted lane does not count earlier confirmations twice', async () => {
   expect(counts).toEqual([0]);
 });
 
-it('the reader reports the confirmations of a member on a busy channel at intervals', async () => {
+it('the reader starts to batch a member’s confirmations after eight of them in quick succession', async () => {
   const { serving, counts, confirm } = await awaiting(0);
   for (let entry = 1; entry <= 11; entry++) {
     serving.laneStates.of(key).awaiting.set(1, entry);

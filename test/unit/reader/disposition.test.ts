@@ -36,65 +36,150 @@ const unknown = { kind: 'unknown' };
 const withhold = { kind: 'withhold' };
 const retired = { kind: 'retired' };
 
-describe('the decision to release, refuse or hold an entry', () => {
-  it.each<[string, ReturnType<typeof entry>, AclState, MembershipState, object]>(
+describe('the reader’s delivery check', () => {
+  it.each<[string, ReturnType<typeof entry>, AclState, MembershipState, object]>([
+    ['delivers a post inside the member’s interval', entry(), grant(), member(), release],
     [
-      ['inside its interval', entry(), grant(), member(), release],
-      ['of a pending membership, inside its interval', entry(), grant(), member({ state: 'pending' }), release],
-      ['at the join cursor', entry({ seq: 10 }), grant(), member(), refuse('outside-interval')],
-      ['right above the join cursor', entry({ seq: 11 }), grant(), member(), release],
-      [
-        'at the leave cursor of a row that says active',
-        entry({ seq: 20 }),
-        grant(),
-        member({ leaveCursor: 20 }),
-        release,
-      ],
-      ['above the leave cursor', entry({ seq: 21 }), grant(), member({ leaveCursor: 20 }), refuse('outside-interval')],
-      [
-        'of a generation that left, inside its interval',
-        entry(),
-        grant(),
-        member({ state: 'left', leaveCursor: 20 }),
-        refuse('left'),
-      ],
-      ['of an older generation', entry({ generation: 1 }), grant(), member(), refuse('left')],
-      ['of a generation that the row does not know yet', entry({ generation: 3 }), grant(), member(), withhold],
-      ['without a membership', entry(), grant(), { kind: 'absent' }, refuse('no-membership')],
-      ['whose membership cannot be read', entry(), grant(), { kind: 'unknown' }, withhold],
-      ['that the row does not cover', entry(), grant(['dev']), member(), refuse('acl')],
-      [
-        'that the row covers and the credential was not issued for',
-        entry(),
-        grant(['>'], ['dev']),
-        member(),
-        refuse('acl'),
-      ],
-      [
-        'that the credential was issued for and the row does not cover',
-        entry(),
-        grant(['dev'], ['>']),
-        member(),
-        refuse('acl'),
-      ],
-      ['covered by no pattern', entry(), grant([]), member(), refuse('acl')],
-      ['that is a mention, covered', mention, grant(), { kind: 'absent' }, release],
-      ['that is a mention, covered, whatever the membership', mention, grant(), member({ state: 'left' }), release],
-      ['that is a mention, not covered', mention, grant(['dev']), { kind: 'absent' }, refuse('acl')],
-      ['of a retired lifecycle', entry(), { kind: 'retired' }, member(), retired],
-      ['of a retired lifecycle, without anything else', mention, { kind: 'retired' }, { kind: 'unknown' }, retired],
-      ['without an ACL row', entry(), { kind: 'unknown', why: 'absent' }, member(), unknown],
-      ['with a deleted ACL row', entry(), { kind: 'unknown', why: 'deleted' }, member(), unknown],
-      ['with an unreadable ACL row', mention, { kind: 'unknown', why: 'unreadable' }, { kind: 'absent' }, unknown],
-    ].map((row) => [row[0], row[4].kind, ...row.slice(1)]),
-  )(
-    'deciding whether to deliver an entry %s, the reader returns "%s"',
-    (_what, _verdict, what, acl, membership, expected) => {
-      expect(disposition(what, acl, membership)).toEqual(expected);
-    },
-  );
+      'delivers a post inside the member’s interval while the join is still being completed',
+      entry(),
+      grant(),
+      member({ state: 'pending' }),
+      release,
+    ],
+    [
+      'refuses to deliver the last post before the member joined',
+      entry({ seq: 10 }),
+      grant(),
+      member(),
+      refuse('outside-interval'),
+    ],
+    ['delivers the first post after the member joined', entry({ seq: 11 }), grant(), member(), release],
+    [
+      'delivers the post at the leave cursor while the membership is still active',
+      entry({ seq: 20 }),
+      grant(),
+      member({ leaveCursor: 20 }),
+      release,
+    ],
+    [
+      'refuses to deliver a post after the member’s leave cursor',
+      entry({ seq: 21 }),
+      grant(),
+      member({ leaveCursor: 20 }),
+      refuse('outside-interval'),
+    ],
+    [
+      'refuses to deliver a post to a member that has left, even one inside its interval',
+      entry(),
+      grant(),
+      member({ state: 'left', leaveCursor: 20 }),
+      refuse('left'),
+    ],
+    [
+      'refuses to deliver an entry from before the member left and joined again',
+      entry({ generation: 1 }),
+      grant(),
+      member(),
+      refuse('left'),
+    ],
+    [
+      'holds back an entry whose generation is newer than the stored membership’s',
+      entry({ generation: 3 }),
+      grant(),
+      member(),
+      withhold,
+    ],
+    [
+      'refuses to deliver a post to an agent that is not a member of the channel',
+      entry(),
+      grant(),
+      { kind: 'absent' },
+      refuse('no-membership'),
+    ],
+    ['holds back an entry whose membership row cannot be read', entry(), grant(), { kind: 'unknown' }, withhold],
+    [
+      'refuses to deliver a post on a channel that the member may not read',
+      entry(),
+      grant(['dev']),
+      member(),
+      refuse('acl'),
+    ],
+    [
+      'refuses to deliver a post that the member’s current permissions cover but its credential does not',
+      entry(),
+      grant(['>'], ['dev']),
+      member(),
+      refuse('acl'),
+    ],
+    [
+      'refuses to deliver a post that the member’s credential covers but its current permissions do not',
+      entry(),
+      grant(['dev'], ['>']),
+      member(),
+      refuse('acl'),
+    ],
+    [
+      'refuses to deliver a post to a member whose list of read permissions is empty',
+      entry(),
+      grant([]),
+      member(),
+      refuse('acl'),
+    ],
+    ['delivers a mention to a non-member that may read the channel', mention, grant(), { kind: 'absent' }, release],
+    [
+      'delivers a mention to an agent that has left the channel but may read it',
+      mention,
+      grant(),
+      member({ state: 'left' }),
+      release,
+    ],
+    [
+      'refuses to deliver a mention to an agent that may not read the channel',
+      mention,
+      grant(['dev']),
+      { kind: 'absent' },
+      refuse('acl'),
+    ],
+    [
+      'reports a retired agent as retired instead of delivering a post to it',
+      entry(),
+      { kind: 'retired' },
+      member(),
+      retired,
+    ],
+    [
+      'reports a retired agent as retired instead of delivering a mention to it',
+      mention,
+      { kind: 'retired' },
+      { kind: 'unknown' },
+      retired,
+    ],
+    [
+      'neither delivers nor refuses a post while the member has no ACL row',
+      entry(),
+      { kind: 'unknown', why: 'absent' },
+      member(),
+      unknown,
+    ],
+    [
+      'neither delivers nor refuses a post after the member’s ACL row was deleted',
+      entry(),
+      { kind: 'unknown', why: 'deleted' },
+      member(),
+      unknown,
+    ],
+    [
+      'neither delivers nor refuses a mention while the agent’s ACL row cannot be read',
+      mention,
+      { kind: 'unknown', why: 'unreadable' },
+      { kind: 'absent' },
+      unknown,
+    ],
+  ])('the reader %s', (_what, what, acl, membership, expected) => {
+    expect(disposition(what, acl, membership)).toEqual(expected);
+  });
 
-  it('the reader delivers an entry only if current and issued permissions cover it and its membership is current', () => {
+  it('for random permissions and memberships, the reader never delivers a post that the agent is not entitled to', () => {
     const acls = fc.oneof(
       fc.constant<AclState>({ kind: 'retired' }),
       fc.constant<AclState>({ kind: 'unknown', why: 'absent' }),

@@ -74,7 +74,7 @@ it('leaving the channel of an old copy does not remove a new entry that reuses i
   expect(await owedPosts(serving)).toEqual([2]);
 });
 
-it('an entry on a reused sequence stays pending when the lane rechecks a member that it gave up on', async () => {
+it('an entry on a reused INBOX sequence stays pending while its member’s ACL row is deleted and then restored', async () => {
   const world = bench();
   const before = await handed(world, 2);
   confirm(world, before, 2);
@@ -108,24 +108,21 @@ it('a mention that a leave dropped is not handed off, though the lane already ha
 });
 
 it.each([
-  ['entries.counts', 'silent'],
-  ['entries.purge', 'silent'],
-  ['copies.purge', 'lost'],
-  ['entries.purge', 'lost'],
-] as const)(
-  'a leave reports how many entries it dropped, though one call of %s gets no answer (%s)',
-  async (port, how) => {
-    const world = bench();
-    const serving = await handed(world, 4);
-    const answer = serving.memberships.withdraw(`ops/${key}`, 0);
-    if (how === 'silent') world.faults.silent(port, 1);
-    else world.faults.loseAnswer(port, 1);
-    expect(await serving.withdrawals.review(key, 1)).toEqual({ type: 'broker.silent' });
-    await serving.lanes.recover(key);
-    await serving.withdrawals.review(key, 1);
-    expect(await answer).toMatchObject({ dropped: 4 });
-  },
-);
+  ['a request to count entries times out', 'entries.counts', 'silent'],
+  ['a request to purge entries times out', 'entries.purge', 'silent'],
+  ['the answer to a successful purge of copies is lost', 'copies.purge', 'lost'],
+  ['the answer to a successful purge of entries is lost', 'entries.purge', 'lost'],
+] as const)('a leave reports how many entries it dropped, even if %s', async (_, port, how) => {
+  const world = bench();
+  const serving = await handed(world, 4);
+  const answer = serving.memberships.withdraw(`ops/${key}`, 0);
+  if (how === 'silent') world.faults.silent(port, 1);
+  else world.faults.loseAnswer(port, 1);
+  expect(await serving.withdrawals.review(key, 1)).toEqual({ type: 'broker.silent' });
+  await serving.lanes.recover(key);
+  await serving.withdrawals.review(key, 1);
+  expect(await answer).toMatchObject({ dropped: 4 });
+});
 
 it('a review after a grant change reports how many entries it removed, though a broker answer was lost', async () => {
   const world = bench();
@@ -141,7 +138,7 @@ it('a review after a grant change reports how many entries it removed, though a 
   expect(await answer).toMatchObject({ removed: 2 });
 });
 
-it('a lane does not hand off an entry again when the answer to the writer’s store arrives late', async () => {
+it('a lane does not hand off an entry again when the broker acknowledges the writer’s write of it late', async () => {
   const world = bench();
   world.grant(ann);
   const serving = await world.period();
@@ -158,7 +155,7 @@ it('a lane does not hand off an entry again when the answer to the writer’s st
   expect(world.broker.dlv.size).toBe(0);
 });
 
-it('a lane does not hand off an entry again whose copy is confirmed just after recovery', async () => {
+it('a lane does not hand off an entry again if its copy is confirmed just after a daemon restart', async () => {
   const { period, grant, entry, broker } = bench();
   grant(ann);
   const before = await period();
@@ -196,7 +193,7 @@ it('entries that a leave removes are subtracted from the pending count only once
   expect(owed.of(key)).toBe(2);
 });
 
-it('entries that a repeated catch-up finds stored are not counted again', async () => {
+it('storing the same entries again does not raise their member’s pending count', async () => {
   const world = bench();
   const { ports, lanes } = await world.period();
   const owed = new OwedCounts();
@@ -207,14 +204,14 @@ it('entries that a repeated catch-up finds stored are not counted again', async 
   expect(owed.of(key)).toBe(3);
 });
 
-it('removing a retired lifecycle reports a broker timeout if deleting its lane’s saved position is unanswered', async () => {
+it('the cleanup of a retired agent reports a timeout if the broker does not answer the deletion of its saved position', async () => {
   const world = bench();
   const serving = await handed(world, 1);
   world.faults.silent('rows.removeMark', 1);
   expect(await serving.withdrawals.removeEverything(key)).toMatchObject({ type: 'broker.silent' });
 });
 
-it('a lane finds a late batch from the previous lease owner after INBOX reused sequences', async () => {
+it('a lane hands off an entry that the previous daemon stored late, even after INBOX reused sequence numbers', async () => {
   const { period, grant, entry, broker } = bench();
   grant(ann);
   const late = await period();
@@ -279,7 +276,7 @@ async function withheld() {
   return { serving, write, told };
 }
 
-it('entries for an unreadable membership row wait, and are released or refused once it is readable', async () => {
+it('once an unreadable membership row is repaired, a lane hands off only the waiting entries inside its interval', async () => {
   const { serving, write, told } = await withheld();
   const row = { channel: 'ops', owner: 'local.ann', lifecycleUid: ann.uid, state: 'active', joinCursor: 1 };
   write({ ...row, generation: 3, writerIdentity: 'w', updatedAt: 1 });
@@ -295,7 +292,7 @@ it('entries that wait for an unreadable membership row are refused when the row 
   expect(await handOff(serving)).toMatchObject({ release: 0, refuse: 2 });
 });
 
-it('the writer routes a post to a new member though its row write was unanswered and the watch lags', async () => {
+it('the writer routes a post to a new member even if the broker neither acknowledged nor announced the membership write', async () => {
   let news = Promise.resolve();
   const world = bench({ pace: async (verb, leg) => (verb === 'rowWatch.follow' && leg === 'news' ? news : undefined) });
   world.grant(ann);

@@ -52,7 +52,7 @@ it('the reader’s startup scan finds an entry that its member confirmed while n
   expect(tally.get('lanes.placed', 'counted')).toBe(1);
 });
 
-it('a recovered lane hands off entries that reuse lost sequences, although the counts agree', async () => {
+it('after a restart, a lane hands off new entries on reused INBOX sequences, though it has as many copies as entries', async () => {
   const { broker, before, arrive, start } = await handedOff(200);
   broker.inbox.rewind(3 * 195);
   for (let seq = 201; seq <= 205; seq++) await arrive(before, seq);
@@ -61,7 +61,7 @@ it('a recovered lane hands off entries that reuse lost sequences, although the c
   expect(await lanes.authorize(key, 1)).toMatchObject({ release: 5 });
 });
 
-it('the reader’s startup scan finds a confirmed entry although the copy of a lost entry makes the counts agree', async () => {
+it('the reader’s startup scan notices a confirmed entry even if data loss left the member as many copies as entries', async () => {
   const { broker, arrive, start, confirm } = await handedOff(200);
   broker.inbox.rewind(3 * 199);
   const between = await start([]);
@@ -76,10 +76,10 @@ it('the reader’s startup scan finds a confirmed entry although the copy of a l
 });
 
 it.each([
-  ['by itself', []],
-  ['by the startup scan', keys],
+  ['without a startup scan', []],
+  ['with a startup scan', keys],
 ])(
-  'confirming the copy of a lost entry keeps a later entry on that sequence (lane recovered %s)',
+  'confirming the copy of an entry that INBOX lost keeps a newer entry with the same sequence, after a restart %s',
   async (_, counted) => {
     const { broker, arrive, start, confirm } = await handedOff(1);
     broker.inbox.rewind(0);

@@ -99,7 +99,7 @@ it('the reader’s startup scan reads each message once for all members, then an
   expect(tally.get('lanes.placed', 'counted')).toBe(members.length);
 });
 
-it('with too few members for a startup scan, the survey returns them at once and each lane reads its own state', async () => {
+it('the reader skips its startup scan when only a few members have entries, and each lane reads its own state', async () => {
   const { survey, serving, tally } = await backlog({ inventoryFrom: 7 });
   expect(((await survey()) as string[]).sort()).toEqual([...keys].sort());
   await serving.lanes.recover(key);
@@ -123,8 +123,8 @@ it('a lane that starts before the reader’s startup scan is complete reads its 
   expect(await serving.lanes.recover(key)).toMatchObject({ outstanding: 5 });
 });
 
-it.each(['before the inventory is read', 'after the inventory is read'])(
-  'a lane treats a copy as done that is confirmed %s',
+it.each(['while the reader’s startup scan runs', 'right after the reader’s startup scan'])(
+  'a lane removes the entry of a copy that is confirmed %s',
   async (when) => {
     const { serving, survey, isTold, faults, broker, copiesOf } = await backlog();
     const [first = 0] = await copiesOf(key);
@@ -135,10 +135,10 @@ it.each(['before the inventory is read', 'after the inventory is read'])(
     };
     const release = faults.hold('copies.pageOfAll', 1);
     await survey();
-    if (when === 'before the inventory is read') confirm();
+    if (when === 'while the reader’s startup scan runs') confirm();
     release();
     await isTold(keys);
-    if (when !== 'before the inventory is read') confirm();
+    if (when !== 'while the reader’s startup scan runs') confirm();
     expect(await serving.lanes.recover(key)).toMatchObject({ outstanding: 3, settled: 1 });
     expect(serving.laneStates.of(key).awaiting.has(first)).toBe(false);
     await serving.withdrawals.removeSettled(key, 1);
@@ -157,17 +157,19 @@ it('a lane recovered from the reader’s startup scan sees a later post and a gr
   expect(await serving.lanes.recover(keys[1] ?? '')).toMatchObject({ outstanding: 4, refused: 4 });
 });
 
-it.each(['copies.barrier', 'copies.pageOfAll', 'rows.mark', 'entries.pageOfAll'])(
-  'lanes read for themselves if the reader’s startup scan gets no answer to %s',
-  async (verb) => {
-    const { serving, survey, isTold, faults, tally } = await backlog();
-    faults.silent(verb, 1);
-    expect(await survey()).toEqual([]);
-    await isTold(keys);
-    expect(await serving.lanes.recover(key)).toMatchObject({ outstanding: 4 });
-    expect(tally.get('lanes.placed', 'counted')).toBe(0);
-  },
-);
+it.each([
+  ['writing to DLV', 'copies.barrier'],
+  ['reading copies', 'copies.pageOfAll'],
+  ['reading a saved position', 'rows.mark'],
+  ['reading entries', 'entries.pageOfAll'],
+])('each lane reads its own state from the broker if the reader’s startup scan times out %s', async (_, verb) => {
+  const { serving, survey, isTold, faults, tally } = await backlog();
+  faults.silent(verb, 1);
+  expect(await survey()).toEqual([]);
+  await isTold(keys);
+  expect(await serving.lanes.recover(key)).toMatchObject({ outstanding: 4 });
+  expect(tally.get('lanes.placed', 'counted')).toBe(0);
+});
 
 it('the reader’s startup scan is discarded when INBOX reuses sequences that it has read', async () => {
   const { serving, survey, isTold, told, broker, entry } = await backlog();
@@ -184,7 +186,7 @@ it('the reader’s startup scan is discarded when INBOX reuses sequences that it
   expect(serving.laneStates.of(key).settled).not.toContain(again);
 });
 
-it('the reader’s startup scan reads members beyond its capacity once the earlier lanes have taken their share', async () => {
+it('the reader’s startup scan pauses at its memory limit, and reads the remaining members once the first lanes have started', async () => {
   const { serving, survey, isTold, told, tally } = await backlog({ room: 3 * 4 });
   await survey();
   await isTold(keys.slice(0, 3));
@@ -204,7 +206,7 @@ it('the reader’s startup scan is discarded when the reader stops', async () =>
   expect(tally.get('lanes.placed', 'counted')).toBe(0);
 });
 
-it('a lane finds a batch from the previous lease owner that arrives while the reader’s startup scan runs', async () => {
+it('a lane hands off an entry that the previous daemon stores while the reader’s startup scan runs', async () => {
   const { serving, before, survey, isTold, faults, arrive } = await backlog();
   const release = faults.hold('entries.pageOfAll', 1);
   await survey();
@@ -216,7 +218,7 @@ it('a lane finds a batch from the previous lease owner that arrives while the re
   expect(await serving.lanes.authorize(key, 1)).toMatchObject({ release: 2 });
 });
 
-it('the reader’s startup scan gives each lane the sequences of its waiting entries, so it needs no page read', async () => {
+it('the reader’s startup scan gives each lane the sequences of its waiting entries, so the lane need not search INBOX', async () => {
   const { serving, survey, isTold, arrive, read, before } = await backlog();
   for (let seq = 5; seq <= 14; seq++) await arrive(before, seq);
   const at = vi.spyOn(serving.ports.entries, 'at');

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { planLane } from '../../../src/domain/reader/lane-plan.ts';
 
 describe('the plan of a lane after a restart', () => {
-  it('a restarted lane takes an entry for done only if it has no copy and is not beyond the lane’s saved position', () => {
+  it('a restarted lane treats entries up to its saved position as confirmed if their copies are gone', () => {
     const entries = [3, 4, 5, 6, 7].map((seq) => ({ seq, storedAt: 10 }));
     const plan = { settled: [3, 5], awaiting: [4, 7], waiting: [6], handedTo: 5 };
     expect(planLane(entries, new Set([4, 7]), { handedTo: 5, storedAt: 10 })).toEqual(plan);
@@ -15,13 +15,13 @@ describe('the plan of a lane after a restart', () => {
     expect(planLane(entries, new Set([4, 6]), { handedTo: 9, storedAt: 3 })).toEqual(plan);
   });
 
-  it('a restarted lane keeps an entry of a held-back channel waiting, even below the lane’s saved position', () => {
+  it('a restarted lane does not mistake an entry that it had held back for confirmed, even below its saved position', () => {
     const entries = [3, 4, 5, 6, 7].map((seq) => ({ seq, storedAt: 1, channel: seq === 6 ? 'fine' : 'broken' }));
     const plan = { settled: [3, 6], awaiting: [5], waiting: [4, 7], handedTo: 9 };
     expect(planLane(entries, new Set([5]), { handedTo: 9, storedAt: 3, withheld: [['broken', 4]] })).toEqual(plan);
   });
 
-  it('a restarted lane gives each entry one status, never "done" if it has a copy or is beyond the saved position', () => {
+  it('a restarted lane sorts every entry of a random backlog into exactly one of confirmed, handed off and waiting', () => {
     const seqs = fc.uniqueArray(fc.integer({ min: 1, max: 60 })).map((all) => all.sort((a, b) => a - b));
     fc.assert(
       fc.property(seqs, fc.uniqueArray(fc.integer({ min: 1, max: 60 })), fc.nat(60), (entries, copied, mark) => {

@@ -11,7 +11,7 @@ import { until } from '../../support/until.ts';
 const ann = memberNamed('ann');
 const key = memberKey(ann);
 
-it('two concurrent stores for one member lose no entry if answered out of order before a crash', async () => {
+it('no entry is lost in a crash after the broker answered two concurrent writes for one member out of order', async () => {
   const { period, grant, entry, faults, broker } = bench();
   grant(ann);
   const serving = await period();
@@ -31,7 +31,7 @@ it('two concurrent stores for one member lose no entry if answered out of order 
   await first;
 });
 
-it('a lane finds an entry whose store answer was lost, though it got later entries from the writer', async () => {
+it('a lane hands off an entry whose write the broker never acknowledged, together with the entries after it', async () => {
   const { period, grant, entry, faults } = bench();
   grant(ann);
   const serving = await period();
@@ -45,20 +45,20 @@ it('a lane finds an entry whose store answer was lost, though it got later entri
   expect(await serving.lanes.authorize(key, 1)).toMatchObject({ type: 'batch.authorized', release: 2 });
 });
 
-it.each([0, 1])(
-  'a first lane searches INBOX only if it holds more entries than the writer reported (%i more)',
-  async (more) => {
-    const { period, grant, entry } = bench();
-    grant(ann);
-    if (more > 0) await (await period()).entryWriter.store([entry(ann, { channel: 'ops', seq: 1, id: 'old' })]);
-    const serving = await period();
-    const page = vi.spyOn(serving.ports.entries, 'page');
-    await serving.entryWriter.store([entry(ann, { channel: 'ops', seq: 2, id: 'new' })]);
-    await serving.lanes.recover(key);
-    expect(await serving.lanes.authorize(key, 1)).toMatchObject({ release: 1 + more });
-    expect(page.mock.calls.length > 0).toBe(more > 0);
-  },
-);
+it.each([
+  ['does not search INBOX when the writer has told it of every entry', 0],
+  ['searches INBOX and finds an entry that an earlier daemon stored', 1],
+])('a member’s first lane after a daemon start %s', async (_, more) => {
+  const { period, grant, entry } = bench();
+  grant(ann);
+  if (more > 0) await (await period()).entryWriter.store([entry(ann, { channel: 'ops', seq: 1, id: 'old' })]);
+  const serving = await period();
+  const page = vi.spyOn(serving.ports.entries, 'page');
+  await serving.entryWriter.store([entry(ann, { channel: 'ops', seq: 2, id: 'new' })]);
+  await serving.lanes.recover(key);
+  expect(await serving.lanes.authorize(key, 1)).toMatchObject({ release: 1 + more });
+  expect(page.mock.calls.length > 0).toBe(more > 0);
+});
 
 /** Two posts to her, of which the second is stored, and not acknowledged yet. */
 async function unacknowledged() {
@@ -93,7 +93,7 @@ async function unacknowledged() {
   return { ...world, serving, told, deliver };
 }
 
-it('a lane does not hand off an entry twice whose store is acknowledged during authorization', async () => {
+it('a lane does not hand off an entry twice if the broker acknowledges its write during the lane’s permission check', async () => {
   const { serving, faults, told, deliver } = await unacknowledged();
   const judged = faults.hold('rows.acl', 1);
   const authorized = serving.lanes.authorize(key, 1);
@@ -108,7 +108,7 @@ it('a lane does not hand off an entry twice whose store is acknowledged during a
   expect(await serving.lanes.authorize(key, 1)).toEqual({ type: 'batch.empty', met: 1 });
 });
 
-it('a lane does not hand off an entry twice whose store is acknowledged after the lane went idle', async () => {
+it('a lane does not hand off an entry twice if the broker acknowledges its write after the lane went idle', async () => {
   const { serving, told, deliver } = await unacknowledged();
   expect(await serving.lanes.authorize(key, 1)).toMatchObject({ release: 2 });
   await deliver();
@@ -118,7 +118,7 @@ it('a lane does not hand off an entry twice whose store is acknowledged after th
   expect(await serving.lanes.authorize(key, 1)).toEqual({ type: 'batch.empty', met: 1 });
 });
 
-it('a lane finds a late batch from the previous lease owner, though it got later entries from the writer', async () => {
+it('a lane hands off an entry that the previous daemon stored late, between two entries of the current writer', async () => {
   const { period, grant, entry } = bench();
   grant(ann);
   const before = await period();
@@ -137,7 +137,7 @@ it('a lane finds a late batch from the previous lease owner, though it got later
   expect(await (await period()).lanes.recover(key)).toMatchObject({ settled: 0, outstanding: 3 });
 });
 
-it('a lane hands off an entry that the previous lease owner stores during a page read', async () => {
+it('a lane hands off an entry that the previous daemon stores while the lane reads INBOX', async () => {
   const { period, grant, entry, faults } = bench();
   grant(ann);
   const before = await period();
@@ -194,7 +194,7 @@ it('a lane hands off an entry on a reused INBOX sequence, though the lane’s sa
   expect(await (await period()).lanes.recover(key)).toMatchObject({ outstanding: 2, settled: 0 });
 });
 
-it('entries on reused sequences that arrive after lane recovery are handed off or stay pending', async () => {
+it('a lane does not mistake new entries for confirmed when INBOX reuses sequences after losing data', async () => {
   const { serving, arrive, period } = await rewound();
   expect(await serving.lanes.recover(key)).toMatchObject({ waiting: 0, settled: 0 });
   await arrive('three');
@@ -204,10 +204,10 @@ it('entries on reused sequences that arrive after lane recovery are handed off o
 });
 
 it.each([
-  ['tries again later when DLV does not answer', 'silent', 'broker.silent'],
+  ['reports a broker timeout when its write to DLV gets no answer', 'silent', 'broker.silent'],
   ['reads its state though DLV is full', 'refuse', 'place.recovered'],
   ['reads its state though it may not write to DLV', 'deny', 'place.recovered'],
-] as const)('during recovery, a lane %s', async (_what, fault, answer) => {
+] as const)('a starting lane %s', async (_what, fault, answer) => {
   const { period, grant, faults } = bench();
   grant(ann);
   const { lanes } = await period();
@@ -259,7 +259,7 @@ async function withheld({ window = 256, wrong = { state: 'nonsense' } as object 
 
 it.each([
   ['cannot be read', { state: 'nonsense' }],
-  ['is older than they are', { generation: 1 }],
+  ['has an older generation than theirs', { generation: 1 }],
 ])('a lane skips and keeps entries whose membership row %s, and logs that once', async (_what, wrong) => {
   const { serving, copied, confirm, broker, journal } = await withheld({ wrong });
   expect(await handOff(serving)).toMatchObject({ release: 2, refuse: 0 });
@@ -270,7 +270,7 @@ it.each([
   expect(journal.told('lane.withheld')).toEqual([{ member: key, channel: 'broken' }]);
 });
 
-it('a lane hands off withheld entries once their row is readable, and repeats no others', async () => {
+it('a lane hands off the entries that it held back once their membership row is readable, and repeats no others', async () => {
   const { serving, mend, copied, news } = await withheld();
   await handOff(serving);
   await mend();
@@ -286,8 +286,8 @@ it('a lane hands off withheld entries once their row is readable, and repeats no
 
 it.each([
   ['could not be read', { state: 'nonsense' }],
-  ['was too old', { generation: 1 }],
-])('a new post does not overtake those kept while their membership row %s', async (_what, wrong) => {
+  ['was out of date', { generation: 1 }],
+])('a new post does not overtake entries that a lane held back while their membership row %s', async (_what, wrong) => {
   const { serving, mend, copied, entry } = await withheld({ wrong });
   await handOff(serving);
   // The lane reads the mended row before the watch reports it.
@@ -298,7 +298,7 @@ it.each([
   expect(await copied()).toEqual([2, 4, 1, 3, 5, 6]);
 });
 
-it('a lane hands off a new post although earlier ones still wait for a newer membership row', async () => {
+it('a lane hands off a post of the stored membership’s generation while entries of a later generation are held back', async () => {
   const { serving, copied, entry } = await withheld({ wrong: { generation: 1 } });
   await handOff(serving);
   await serving.entryWriter.store([entry(ann, { channel: 'broken', seq: 6, id: 'p6', generation: 1 })]);
@@ -307,7 +307,7 @@ it('a lane hands off a new post although earlier ones still wait for a newer mem
 });
 
 it.each([1, 2, 256])(
-  'no withheld entry is lost or handed off twice if the daemon restarts after every %i entries',
+  'entries held back for an unreadable membership row are handed off exactly once across restarts, with a window of %i',
   async (window) => {
     const { serving, period, mend, confirm, broker, journal, tally } = await withheld({ window });
     const goOn = async (daemon: ServingPeriod) => {
@@ -334,7 +334,7 @@ it.each([1, 2, 256])(
   },
 );
 
-it('a lane recovered from the reader’s startup scan hands off withheld entries once their row is readable', async () => {
+it('a lane recovered from the reader’s startup scan hands off held-back entries once their membership row is readable', async () => {
   const { serving, period, mend, tally } = await withheld();
   await handOff(serving);
   await mend();

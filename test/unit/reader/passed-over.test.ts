@@ -46,14 +46,14 @@ it('copies that the member’s consumer skipped are handed off again after two s
   expect([await survey(), await survey()]).toEqual([1, 1]);
 });
 
-it('a skipped copy that is gone by the second survey causes no review', async () => {
+it('the survey asks for no review if a copy that the member’s consumer skipped is gone by the next survey', async () => {
   const { broker, copies, survey } = await passedOver(1);
   expect(await survey()).toBe(0);
   broker.dlv.remove(copies()[0] ?? 0);
   expect([await survey(), await survey(), copies()]).toEqual([0, 0, []]);
 });
 
-it('the survey asks for no review of a consumer that awaits confirmations or still has to deliver', async () => {
+it('the survey asks for no review of a member whose copies are merely not pulled or not confirmed yet', async () => {
   const world = bench();
   world.grant(ann);
   const serving = await world.period();
@@ -69,7 +69,7 @@ it('the survey asks for no review of a consumer that awaits confirmations or sti
   expect(asked()).toBe(0);
 });
 
-it('a review interrupted while it replaces a skipped copy leaves a duplicate that the next review removes', async () => {
+it('the next review removes the duplicate left by a review that timed out replacing a copy that the consumer skipped', async () => {
   const { serving, broker, copies, survey, faults } = await passedOver(1);
   await survey();
   await survey();
@@ -82,7 +82,7 @@ it('a review interrupted while it replaces a skipped copy leaves a duplicate tha
   expect(broker.deliveries.take(ann, 9).map(({ seq }) => seq)).toEqual([3]);
 });
 
-it('a review removes a skipped copy whose entry is gone, and does not replace it', async () => {
+it('a review removes a copy that the member’s consumer skipped, without replacing it, if its entry is gone', async () => {
   const { serving, broker, copies, survey } = await passedOver(1);
   broker.inbox.purge({ filter: '>', upTo: 99 });
   await survey();

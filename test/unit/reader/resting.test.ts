@@ -105,11 +105,11 @@ it('a survey omits a member whose window is full until one of its copies is gone
 it.each<[what: string, happen: (serving: ServingPeriod, grant: () => void) => unknown]>([
   ['its ACL row changed', (_serving, grant) => grant()],
   [
-    'a confirmation came of a copy that the lane did not know',
+    'its member confirms a copy that the lane does not know',
     ({ lanes }) => lanes.settled({ key, copySeq: 99, how: 'confirmed' }),
   ],
-  ['a survey of everybody was made', ({ survey }) => survey.make({ all: true })],
-  ['the lane was ended for good', ({ laneStates }) => laneStates.drop(key)],
+  ['a full survey of all members has run', ({ survey }) => survey.make({ all: true })],
+  ['its cached state was discarded', ({ laneStates }) => laneStates.drop(key)],
 ])('an idle lane reads its state from the store again when %s', async (_what, happen) => {
   const { serving, read, grant } = await away(3);
   await happen(serving, () => grant(ann, ['ops']));
@@ -120,7 +120,7 @@ it.each<[what: string, happen: (serving: ServingPeriod, grant: () => void) => un
   }, 'entries and copies were not read again');
 });
 
-it('idle lanes remember their state only up to a shared limit of copies', () => {
+it('an idle lane’s state is not cached if it would exceed the limit on copies that all idle lanes share', () => {
   const laneStates = new LaneStates({ restingCopies: 5 });
   const rest = (member: string, copies: number) => {
     const lane = laneStates.renew(member);
@@ -142,8 +142,16 @@ it('idle lanes remember their state only up to a shared limit of copies', () => 
 });
 
 it.each<[why: string, happen: (fixture: Awaited<ReturnType<typeof away>>) => unknown, read: number]>([
-  ['something else was stored before it', ({ broker, arrive }) => [broker.inbox.publish(FOREIGN), arrive()], 1],
-  ['its sequence is unknown', ({ serving, entry }) => serving.entryWriter.storeEach([entry(ann, next)]), 1],
+  [
+    'an unknown message reached INBOX before that entry',
+    ({ broker, arrive }) => [broker.inbox.publish(FOREIGN), arrive()],
+    1,
+  ],
+  [
+    'the writer did not learn that entry’s sequence',
+    ({ serving, entry }) => serving.entryWriter.storeEach([entry(ann, next)]),
+    1,
+  ],
 ])('a resumed lane reads a new entry from the store when %s', async (_why, happen, messages) => {
   const fixture = await away(3);
   await Promise.all([happen(fixture)].flat());
@@ -186,7 +194,7 @@ it('a lane whose window was full reads the entries that arrived meanwhile by seq
   expect(read()).toBe(0);
 });
 
-it('a lane skips remembered entries that were removed meanwhile and hands off the next ones', async () => {
+it('a lane skips cached entries that were removed from INBOX meanwhile, and hands off the next ones', async () => {
   const { serving, broker, read } = await drained(5);
   broker.inbox.remove(5);
   broker.inbox.remove(6);
@@ -194,7 +202,7 @@ it('a lane skips remembered entries that were removed meanwhile and hands off th
   expect(read()).toBe(0);
 });
 
-it('a lane searches INBOX when its remembered sequences now hold other entries', async () => {
+it('a lane searches INBOX again when the sequence numbers that it cached now belong to other entries', async () => {
   const { serving, broker, read } = await drained(5);
   const { data, header } = broker.inbox.get(5) ?? { data: new Uint8Array(), header: () => '' };
   broker.inbox.rewind(4);
@@ -204,13 +212,13 @@ it('a lane searches INBOX when its remembered sequences now hold other entries',
   expect(read()).toBe(1);
 });
 
-it('a lane reports a broker timeout when the read of its remembered sequences is unanswered', async () => {
+it('a lane reports a broker timeout when its read of entries by cached sequence number gets no answer', async () => {
   const { serving, faults } = await drained(5);
   faults.silent('entries.at', 1);
   expect(await serving.lanes.authorize(key, 1)).toEqual({ type: 'broker.silent' });
 });
 
-it('a lane drops its remembered sequences when an unknown write reaches INBOX while it reads them', async () => {
+it('a lane searches INBOX again when an unknown message arrives there while it reads entries by cached sequence number', async () => {
   const { serving, faults, broker, arrive, read } = await drained(5);
   const release = faults.hold('entries.at', 1);
   const authorized = serving.lanes.authorize(key, 1);
@@ -255,7 +263,7 @@ function resting(of: ConstructorParameters<typeof LaneStates>[0]) {
   return { laneStates, rest, offer, known };
 }
 
-it('idle lanes keep no more posts than fit their window, and stay within a shared byte limit', () => {
+it('idle lanes cache no more posts than fit their window, and stay within a shared byte limit', () => {
   const { laneStates, rest, offer, known } = resting({ restingBytes: 2.5 * POST_BYTES });
   rest('a', 2);
   offer('a', 1, 2);
@@ -275,7 +283,7 @@ it('idle lanes keep no more posts than fit their window, and stay within a share
   ]);
 });
 
-it('idle lanes remember sequences for at most 16 windows each, and within a shared limit', () => {
+it('an idle lane caches the sequence numbers of at most 16 windows of entries, within a limit shared by all lanes', () => {
   const { rest, offer, known } = resting({ restingEntries: 100 });
   const upTo = (count: number) => Array.from({ length: count }, (_, i) => i + 1);
   rest('a', 4);
@@ -291,7 +299,7 @@ it('idle lanes remember sequences for at most 16 windows each, and within a shar
   ]);
 });
 
-it('a lane that goes idle keeps the sequences of its entries, not their posts, and nothing beyond the limit', () => {
+it('a lane that goes idle drops its cached posts and keeps only their sequence numbers, up to a shared limit', () => {
   const { laneStates, rest, offer, known } = resting({ restingEntries: 3 });
   const again = (member: string) => {
     rest(member, 0);

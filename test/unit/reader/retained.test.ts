@@ -27,7 +27,7 @@ it('an idle lane keeps a post without retaining the socket’s buffer', () => {
 });
 
 it.each(['copies', 'entries'] as const)(
-  'the reader’s startup scan keeps %s without retaining the text that their channel name was sliced from',
+  'the reader’s startup scan caches %s without leaking the large strings that their channel names were cut from',
   (kind) => {
     const [name, count, textBytes] = ['deploys.production', 500, 100_000];
     const slice = new InventorySlice(count);

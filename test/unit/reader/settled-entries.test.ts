@@ -51,9 +51,9 @@ it('a lane keeps an unconfirmed entry and removes the confirmed ones around it',
 });
 
 it.each([
-  ['the first is not confirmed', [2, 3, 4]],
-  ['there is only one', [1]],
-])('a lane removes confirmed entries one by one when %s', async (_why, numbers) => {
+  ['the member’s oldest entry is still unconfirmed', [2, 3, 4]],
+  ['only one is confirmed', [1]],
+])('a lane removes confirmed entries one by one, not with a purge, when %s', async (_why, numbers) => {
   const { confirm, purge, remove } = await handedOff({ copies: 4 });
   await confirm(...numbers);
   expect(purge).not.toHaveBeenCalled();
@@ -67,7 +67,7 @@ it('a purge of confirmed entries keeps a newer entry that the lane has not read 
   expect([await left(), purge.mock.calls.length]).toEqual([[4], 1]);
 });
 
-it('a lane removes confirmed entries one by one above the backlog limit', async () => {
+it('a lane removes confirmed entries one by one when INBOX is so large that a purge would be slower', async () => {
   const { confirm, purge, remove } = await handedOff({ copies: 4, bobs: 995 });
   await confirm(1, 2);
   expect(purge).not.toHaveBeenCalled();
@@ -75,23 +75,23 @@ it('a lane removes confirmed entries one by one above the backlog limit', async 
   expect([purge.mock.calls.length, remove.mock.calls]).toEqual([0, [[{ seqs: [996, 997] }], [{ seqs: [998, 999] }]]]);
 });
 
-it('a lane purges confirmed entries in one request below the backlog limit', async () => {
+it('a lane purges confirmed entries in one request when INBOX is small enough for that to be faster', async () => {
   const { confirm, purge } = await handedOff({ copies: 4, bobs: 497 });
   await confirm(1, 2, 3);
   expect(purge).toHaveBeenCalledTimes(1);
 });
 
-it.each(['entries.purge', 'entries.remove'] as const)(
-  'confirmed entries left by an unanswered %s are removed at the next attempt',
-  async (port) => {
-    const { serving, key, confirm, left, faults, tally } = await handedOff({ copies: 5 });
-    faults.silent(port, 1);
-    expect(await confirm(1, 2, 4)).toEqual({ type: 'broker.silent' });
-    expect(await left()).toEqual(port === 'entries.purge' ? [1, 2, 3, 4, 5] : [3, 4, 5]);
-    expect(await serving.withdrawals.removeSettled(key, 3)).toEqual({ type: 'entries.removed', met: 3 });
-    expect([await left(), tally.get('entries.settled')]).toEqual([[3, 5], 3]);
-  },
-);
+it.each([
+  ['purge', 'entries.purge'],
+  ['delete request', 'entries.remove'],
+] as const)('confirmed entries left by an unanswered %s are removed at the next attempt', async (_, port) => {
+  const { serving, key, confirm, left, faults, tally } = await handedOff({ copies: 5 });
+  faults.silent(port, 1);
+  expect(await confirm(1, 2, 4)).toEqual({ type: 'broker.silent' });
+  expect(await left()).toEqual(port === 'entries.purge' ? [1, 2, 3, 4, 5] : [3, 4, 5]);
+  expect(await serving.withdrawals.removeSettled(key, 3)).toEqual({ type: 'entries.removed', met: 3 });
+  expect([await left(), tally.get('entries.settled')]).toEqual([[3, 5], 3]);
+});
 
 it('a leave removes confirmed entries of its channel too, but counts only the pending ones as dropped', async () => {
   const { serving, key, broker, entry, left, purge } = await handedOff({ copies: 4 });

@@ -55,7 +55,7 @@ it('the shared lane hands off a post and removes its confirmed entry without sta
   expect([confirm(bob), (await sharedLane.remove(1)).behind, await counted('entries')]).toEqual([[], [], [2, 0, 2]]);
 });
 
-it('the shared lane reads permissions after choosing a step, even if no watch reported a change', async () => {
+it('the shared lane rereads permissions before a hand-off, so it skips a member that was retired without notice', async () => {
   const { post, step, counted, ports, sharedLane } = await upToDate();
   await post();
   const { acl } = ports.rows;
@@ -143,7 +143,7 @@ async function busy() {
   return { ...world, elapse, keepUp, owed };
 }
 
-it('the shared lane removes the entries of a busy member once a second, and when it pauses', async () => {
+it('the shared lane removes the confirmed entries of a busy member once a second, and when that member pauses', async () => {
   const { keepUp, elapse } = await busy();
   const left = [];
   for (let posts = 0; posts < 12; posts++) left.push(await keepUp());
@@ -151,7 +151,7 @@ it('the shared lane removes the entries of a busy member once a second, and when
   expect([await elapse(750), await keepUp()]).toEqual([0, 0]);
 });
 
-it('the confirmed entries of a busy member are not pending while they are collected or removed', async () => {
+it('a busy member’s confirmed entries are not reported as pending while they wait for removal', async () => {
   const { keepUp, owed, post, step, ports, sharedLane } = await busy();
   await keepUp();
   expect([await keepUp(), await owed()]).toMatchObject([2, { pending: 0, oldestAgeMs: null }]);
@@ -183,7 +183,7 @@ it('confirmed entries do not count for the quota while they are being removed', 
   expect(await fanout.route()).toMatchObject({ posts: 1, entries: 1 });
 });
 
-it('the survey does not take the collected entries of a busy member for entries without a copy', async () => {
+it('the survey reports no mismatch for a busy member whose confirmed entries still wait for removal', async () => {
   const { keepUp, survey } = await busy();
   for (const collected of [1, 2]) {
     expect(await keepUp()).toBe(collected);

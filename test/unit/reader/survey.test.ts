@@ -4,7 +4,7 @@ import { bench, memberNamed } from '../../support/period.ts';
 
 const [ann, bob] = [memberNamed('ann'), memberNamed('bob')];
 
-it('a survey reports a member after seeing its backlog twice, and again only after its lane is gone', async () => {
+it('a member whose entries lack copies is reported once, by the second survey in a row that sees them', async () => {
   const { period, entry } = bench();
   const { entryWriter, survey } = await period();
   await entryWriter.store([entry(ann, { channel: 'ops', seq: 1, id: 'one' })]);
@@ -40,7 +40,7 @@ it('a survey lists the members with the fewest pending entries first', async () 
   });
 });
 
-it('an entry in transit during a survey does not invalidate the state of an idle lane', async () => {
+it('a survey keeps an idle lane’s cached state when a new entry is merely not handed off yet', async () => {
   const { period, entry, grant } = bench();
   grant(ann);
   const { entryWriter, survey, lanes, laneStates } = await period();

@@ -4,12 +4,12 @@ import { inInterval, isOpen } from '../../../src/domain/registry/interval.ts';
 
 describe('the membership interval', () => {
   it.each([
-    [9, 'below the join cursor', false],
-    [10, 'at the join cursor', false],
-    [11, 'right above the join cursor', true],
-    [20, 'at the leave cursor', true],
-    [21, 'right above the leave cursor', false],
-  ])('the check that a member is entitled to post %i (%s) gives %s', (seq, _where, inside) => {
+    ['is not entitled to a post before its join cursor', 9, false],
+    ['is not entitled to the post at its join cursor', 10, false],
+    ['is entitled to the first post after its join cursor', 11, true],
+    ['is entitled to the post at its leave cursor', 20, true],
+    ['is not entitled to the first post after its leave cursor', 21, false],
+  ])('a member %s', (_, seq, inside) => {
     expect(inInterval({ joinCursor: 10, leaveCursor: 20 }, seq)).toBe(inside);
   });
 
@@ -31,7 +31,7 @@ describe('the membership interval', () => {
     );
   });
 
-  it.each(['pending', 'active'] as const)('a membership is open while its row is %s', (state) => {
+  it.each(['pending', 'active'] as const)('a membership whose state is "%s" counts as open, not as left', (state) => {
     expect(isOpen({ state })).toBe(true);
   });
   it('a membership is closed once its member has left', () => {

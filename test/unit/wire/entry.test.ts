@@ -38,7 +38,7 @@ describe('an entry', () => {
     expect(read.kind === 'entry' && text(read.post)).toBe(raw);
   });
 
-  it('an entry survives encoding whatever its post says, even text that looks like an envelope', () => {
+  it('an entry is decoded unchanged whatever its post says, even text that imitates the entry’s own JSON fields', () => {
     const tail = ',"channel":"dev","seq":1,"reason":"live-mention","generation":0}';
     fc.assert(
       fc.property(
@@ -74,7 +74,7 @@ describe('an entry', () => {
       bytes('{"type":"io.nats.jetstream.api.v1.stream_info_response"}'),
     ],
     [
-      'an unknown reason',
+      'an unknown value in its "reason" field',
       'not-an-entry',
       subject,
       head,
@@ -125,7 +125,7 @@ describe('an entry', () => {
     );
   });
 
-  it('an entry’s deduplication id differs by sender, channel, post, member and join; a post with an empty id has none', () => {
+  it('an entry’s deduplication id changes with its sender, channel, post, member and generation', () => {
     const of = { sender: 'local.zoe', channel: 'ops', id: 'm', digest: 'a', member: ann, generation: 1 };
     expect(entryIdentity({ ...of, id: '' })).toBeUndefined();
     const others = [
@@ -149,7 +149,7 @@ describe('a copy', () => {
   const envelope = { channel: 'ops', seq: 9, generation: 2 };
   const good = encodeCopy(bytes(post()), envelope);
 
-  it('a copy can be read whole, or only its envelope', () => {
+  it('decoding a copy gives its member and sequence numbers, whether or not its post is parsed too', () => {
     const whole = readCopy(space, at, lookup(header), good);
     expect(whole).toMatchObject({
       kind: 'copy',
@@ -171,7 +171,7 @@ describe('a copy', () => {
     ['no headers', 'no-writer', at, {}, good],
     ['the entry sequence 0', 'no-writer', at, { ...header, [COPY_ENTRY_HEADER]: '0' }, good],
     ['an entry sequence that is no number', 'no-writer', at, { ...header, [COPY_ENTRY_HEADER]: 'x' }, good],
-    ['an unknown frame version', 'no-writer', at, { ...header, [COPY_FRAME_HEADER]: '2' }, good],
+    ['an unknown format version', 'no-writer', at, { ...header, [COPY_FRAME_HEADER]: '2' }, good],
     ['the header of another member', 'foreign-member', at, { ...header, [MEMBER_HEADER]: memberKey(bob) }, good],
     ['an empty object as its body', 'not-a-copy', at, header, bytes('{}')],
   ])('a copy with %s is rejected as forged (%s)', (_, why, place, heads, data) => {

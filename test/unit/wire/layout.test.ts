@@ -34,7 +34,7 @@ describe('the layout of a space', () => {
     ['KV_cotal_manager_main', { max_age: 10e9 }],
     ['KV_cotal_members_main', { max_age: 0, allow_direct: true, max_msgs_per_subject: 1 }],
     ['KV_cotal_auth_main', { allow_direct: false }],
-  ])('a space’s layout configures %s as the wire format says', (name, expected) => {
+  ])('a space’s layout gives the stream %s the JetStream settings that the protocol requires', (name, expected) => {
     expect(layout(name)).toMatchObject(expected);
   });
 
@@ -48,7 +48,7 @@ describe('the layout of a space', () => {
     expect(new Set(asked.map(({ num_replicas }) => num_replicas))).toEqual(new Set([3]));
   });
 
-  it('a space’s consumers have an ack deadline and no back-off list, and a member’s samples every ack', () => {
+  it('a space’s JetStream consumers are configured to redeliver without limit after a fixed ack deadline', () => {
     const configs = [...standingConsumers('main'), memberConsumer('main', member)].map(({ config }) => config);
     for (const config of configs) {
       expect(config).not.toHaveProperty('backoff');
@@ -66,14 +66,14 @@ describe('the layout of a space', () => {
 describe('a comparison with what the broker has', () => {
   const told = (have: object, wanted: object) => differencesOf('stream X', have, wanted).map(describeDifference);
 
-  it('a layout comparison names the field, its actual value and the wanted one', () => {
+  it('a stream setting that differs from the space’s layout is reported with its name, actual value and wanted value', () => {
     expect(told({ a: 1, subjects: ['x'] }, { a: 2, subjects: ['x', 'y'] })).toEqual([
       'stream X: a is 1, wanted 2',
       'stream X: subjects is ["x"], wanted ["x","y"]',
     ]);
   });
 
-  it('a layout comparison takes a field that the broker left out as false, zero or empty', () => {
+  it('the check of a stream’s settings treats a field that the broker left out as false, zero or empty', () => {
     expect(told({}, { off: false, none: 0, list: [], text: '' })).toEqual([]);
     expect(told({}, { on: true, max_age: 5e9, storage: 'file' })).toEqual([
       'stream X: on is false, wanted true',
@@ -82,7 +82,7 @@ describe('a comparison with what the broker has', () => {
     ]);
   });
 
-  it('a layout comparison ignores the broker’s own fields and metadata, and unknown flags', () => {
+  it('the check of a stream’s settings ignores fields and metadata that the space’s layout does not specify', () => {
     expect(
       told(
         { sealed: false, allow_msg_schedules: true, metadata: { _nats: '1', ours: 'x' } },

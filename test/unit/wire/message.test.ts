@@ -43,37 +43,43 @@ describe('a post', () => {
   });
 
   it.each<[string, string, Uint8Array]>([
-    ['foreign-subject', 'another space', bytes(post())],
-    ['not-json', 'nothing', bytes('')],
-    ['not-json', 'half an object', bytes('{"id":')],
+    ['foreign-subject', 'the subject of another space', bytes(post())],
+    ['not-json', 'an empty body', bytes('')],
+    ['not-json', 'truncated JSON', bytes('{"id":')],
     ['not-json', 'a byte order mark', bytes(`\ufeff${JSON.stringify(post())}`)],
     ['not-json', 'invalid UTF-8', new Uint8Array([0x22, 0xc3, 0x28, 0x22])],
-    ['not-json', 'an overlong encoding', new Uint8Array([0x22, 0xc0, 0xaf, 0x22])],
+    ['not-json', 'an overlong UTF-8 encoding', new Uint8Array([0x22, 0xc0, 0xaf, 0x22])],
     ['not-json', 'a lone surrogate in UTF-8', new Uint8Array([0x22, 0xed, 0xa0, 0x80, 0x22])],
-    ['not-a-message', 'a text', bytes('"hello"')],
-    ['not-a-message', 'null', bytes('null')],
-    ['not-a-message', 'a list', bytes('[]')],
+    ['not-a-message', 'a JSON string as its body', bytes('"hello"')],
+    ['not-a-message', 'null as its body', bytes('null')],
+    ['not-a-message', 'a list as its body', bytes('[]')],
     [
       'not-a-message',
-      'a reply of the broker',
+      'a reply of the broker as its body',
       bytes({ type: 'io.nats.jetstream.api.v1.pub_ack', stream: 'X', seq: 1 }),
     ],
     ['not-a-message', 'an id that is not a string', bytes(post({ id: 5 }))],
     ['not-a-message', 'no id', bytes(post({ id: undefined }))],
     ['not-a-message', 'a negative time', bytes(post({ ts: -1 }))],
-    ['not-a-message', 'invalid parts', bytes(post({ parts: 'x' }))],
+    ['not-a-message', 'parts that are not a list', bytes(post({ parts: 'x' }))],
     ['not-a-message', 'a part of an unknown kind', bytes(post({ parts: [{ kind: 'video' }] }))],
     [
       'not-a-message',
-      'an invalid digest',
+      'an artifact with an invalid digest',
       bytes(post({ parts: [{ kind: 'artifact', name: 'a', mediaType: 'b', digest: 'sha256:x', size: 1 }] })),
     ],
     ['not-a-message', 'a wildcard channel', bytes(post({ channel: 'ops.*' }))],
-    ['foreign-sender', 'another sender', bytes(post({ from: { id: 'local.bob', name: 'bob' } }))],
-    ['foreign-channel', 'another channel', bytes(post({ channel: 'dev' }))],
-    ['foreign-space', 'another space in the body', bytes(post({ space: 'other' }))],
-  ])('a malformed post is rejected (%s): %s', (why, what, data) => {
-    expect(read(data, what === 'another space' ? 'cotal.other.chat.local.ann.ops' : subject)).toMatchObject({
+    [
+      'foreign-sender',
+      'another sender in its body than in its subject',
+      bytes(post({ from: { id: 'local.bob', name: 'bob' } })),
+    ],
+    ['foreign-channel', 'another channel in its body than in its subject', bytes(post({ channel: 'dev' }))],
+    ['foreign-space', 'another space in its body than in its subject', bytes(post({ space: 'other' }))],
+  ])('a post is rejected as "%s" when it has %s', (why, what, data) => {
+    expect(
+      read(data, what === 'the subject of another space' ? 'cotal.other.chat.local.ann.ops' : subject),
+    ).toMatchObject({
       kind: 'poison',
       why,
     });

@@ -16,7 +16,7 @@ describe('a request', () => {
     ['readHistory', { channel: 'ops' }],
     ['readHistory', { channel: 'ops', limit: 200 }],
     ['pendingCount', {}],
-  ])('a valid %s request is accepted on the delivery rail', (op, args) => {
+  ])('the delivery rail accepts a %s request with the arguments %j', (op, args) => {
     expect(ask(op, args)).toMatchObject({ kind: 'request', op, args });
   });
 
@@ -27,10 +27,10 @@ describe('a request', () => {
   it.each<[string, unknown, unknown]>([
     ['a wildcard channel', 'durableJoin', { channel: 'ops.>' }],
     ['no channel', 'durableJoin', {}],
-    ['a cursor of its own', 'durableJoin', { channel: 'ops', joinCursor: 5 }],
+    ['a join cursor chosen by the caller', 'durableJoin', { channel: 'ops', joinCursor: 5 }],
     ['a generation of 0', 'durableLeave', { channel: 'ops', generation: 0, lifecycleUid: uid }],
     ['a fractional generation', 'durableLeave', { channel: 'ops', generation: 1.5, lifecycleUid: uid }],
-    ['an invalid uid', 'listMemberships', { lifecycleUid: 'x' }],
+    ['an invalid lifecycle id', 'listMemberships', { lifecycleUid: 'x' }],
     ['a limit above 200', 'readHistory', { channel: 'ops', limit: 201 }],
     ['a limit of 0', 'readHistory', { channel: 'ops', limit: 0 }],
     ['args that are no object', 'readHistory', 'x'],
@@ -39,7 +39,7 @@ describe('a request', () => {
   });
 
   it.each<[string, unknown]>([
-    ['nothing', undefined],
+    ['missing', undefined],
     ['null', null],
     ['a list', []],
     ['an object whose op is not a string', { op: 5, args: {} }],
@@ -48,7 +48,7 @@ describe('a request', () => {
   });
 
   it.each(['nonsense', 'constructor', '__proto__', 'toString', 'evictPrincipals'])(
-    'a rail request for the unknown operation %s is refused by name',
+    'a rail request for the unknown operation %s is refused with an error that names it',
     (op) => {
       expect(refusal(ask(op))).toMatch(/^rail\.unknown-op/);
       expect(refusal(ask(op))).toContain(op);
@@ -96,16 +96,16 @@ describe('a reply', () => {
 describe('a reply subject', () => {
   const request = 'cotal.main.ctl.delivery.local.ann';
   it.each([
-    [`${request}.reply.1`, true],
-    [`${request}.reply.a.b`, true],
-    [`${request}.reply.`, false],
-    [`${request}.reply`, false],
-    [`${request}x.reply.1`, false],
-    ['cotal.main.ctl.delivery.local.bob.reply.1', false],
-    ['cotal.main.dinbox.local.bob', false],
-    ['', false],
-    [undefined, false],
-  ])('the check that the reply subject %j belongs to the caller local.ann gives %s', (reply, inside) => {
+    ['accepted if it is the request’s subject plus ".reply" and one token', `${request}.reply.1`, true],
+    ['accepted if it is the request’s subject plus ".reply" and several tokens', `${request}.reply.a.b`, true],
+    ['rejected if the token after ".reply" is empty', `${request}.reply.`, false],
+    ['rejected if no token follows ".reply"', `${request}.reply`, false],
+    ['rejected if it belongs to an agent whose name only begins with the caller’s', `${request}x.reply.1`, false],
+    ['rejected if it belongs to another agent', 'cotal.main.ctl.delivery.local.bob.reply.1', false],
+    ['rejected if it points into the stream INBOX', 'cotal.main.dinbox.local.bob', false],
+    ['rejected if it is empty', '', false],
+    ['rejected if it is missing', undefined, false],
+  ])('a rail request’s reply subject is %s', (_, reply, inside) => {
     expect(isReplyOf(request, reply)).toBe(inside);
   });
 });

@@ -9,7 +9,7 @@ const step = fc.oneof(
   fc.record({ kind: fc.constant('lose'), posts: fc.nat(3) }),
 );
 
-it('every post keeps the channel class that applied when it was posted, even if CHAT loses its end', () => {
+it('a post stays durable or live as its channel was when it was posted, even if CHAT loses its newest posts', () => {
   const keepsClasses = fc.property(fc.array(step, { size: 'medium' }), (steps) => {
     const rows: Record<'own' | 'defaults', ChannelRow> = { own: {}, defaults: {} };
     const posts: DeliveryClass[] = [];
@@ -25,7 +25,7 @@ it('every post keeps the channel class that applied when it was posted, even if 
   fc.assert(keepsClasses, { seed: 1, numRuns: 300 });
 });
 
-it('a channel row keeps a bounded number of class changes, and older posts count as durable', () => {
+it('a channel remembers only its latest switches between durable and live, and older posts count as durable', () => {
   const posts = Array.from({ length: 10 * KEPT_CHANGES }, (_, at): DeliveryClass => (at % 2 ? 'durable' : 'live'));
   const row = posts.reduce<ChannelRow>((before, to, end) => withClass(before, to, end), { description: 'kept' });
   const classes = posts.map((_, at) => classAt(row, { deliveryClass: 'live' }, at + 1));

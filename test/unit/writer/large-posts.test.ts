@@ -99,7 +99,7 @@ it('many large posts for one member are stored in several rounds and handed off 
   expect(largest()).toBeLessThanOrEqual(BATCH_BYTES);
 });
 
-it('a large post has one body per batch of entries, and a later daemon hands off the whole post', async () => {
+it('a large post’s body is stored once per batch of entries, and a later daemon still hands the post to every member', async () => {
   const { copyAll, bodies, handOff, copies, keys, period } = await writing({ posts: 2, members: 9, batchSize: 7 });
   await copyAll();
   expect(bodies()).toHaveLength(4);
@@ -117,7 +117,7 @@ it('the writer does not store a large post again after the broker’s answer was
   expect(broker.inbox.size).toBe(7);
 });
 
-it('the writer still shares the body of a large post when a catch-up has stored it for one member', async () => {
+it('the other members’ entries still share a large post’s body when a join already stored the post for one member', async () => {
   const { fanout, serving, broker, bodies, handOff, copies, keys } = await writing({ posts: 1, members: 16 });
   await serving.memberships.catchUp(`ops/${keys[5]}`, 0);
   await fanout.route();
@@ -140,7 +140,7 @@ it('the shared body of a large post is removed with its last entry, and not befo
   await until(() => broker.inbox.size === 0, 'the first body is removed');
 });
 
-it('a shared body orphaned by a crash is removed after the next start, even if a request times out', async () => {
+it('a large post’s body that a crash left in INBOX without entries is removed after the next start, despite a timeout', async () => {
   const { broker, faults, copyAll, bodies, period } = await writing({ posts: 3, members: 2 });
   await copyAll();
   for (const seq of [3, 4, 9, 11, 12]) broker.inbox.remove(seq);
@@ -150,7 +150,7 @@ it('a shared body orphaned by a crash is removed after the next start, even if a
   expect(bodies().map(({ seq }) => seq)).toEqual([5]);
 });
 
-it('a lane reads a large post from CHAT if its body is lost, and skips it if that is lost too', async () => {
+it('a lane reads a large post from CHAT when INBOX lost its body, and skips a post that both streams lost', async () => {
   const { broker, journal, copyAll, handOff, copies, keys, period } = await writing({ posts: 3, members: 2 });
   await copyAll();
   for (const seq of [1, 5]) broker.inbox.remove(seq);
@@ -160,7 +160,7 @@ it('a lane reads a large post from CHAT if its body is lost, and skips it if tha
   expect(journal.told('entry.bodiless')).toHaveLength(1);
 });
 
-it('removing shared bodies spares an entry that reuses the sequence of a lost body', async () => {
+it('the cleanup of large posts’ bodies does not delete an entry that reuses the INBOX sequence of a lost body', async () => {
   const { serving, broker, fanout, post, copyAll, bodies } = await writing({ posts: 1, members: 2 });
   const { entries } = serving.ports;
   const copy = async (...ids: string[]) => {

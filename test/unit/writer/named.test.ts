@@ -34,7 +34,7 @@ async function mentioned() {
   return { ...world, fanout, tell };
 }
 
-it('the writer holds a mention until it has seen all earlier permission changes, but not a post without mentions', async () => {
+it('the writer waits for earlier permission changes before it routes a mention, so a newly permitted agent gets it', async () => {
   const { fanout, broker, tell } = await mentioned();
   expect(await fanout.route()).toMatchObject({ posts: 1, entries: 0 });
   await fanout.settle();
@@ -45,7 +45,7 @@ it('the writer holds a mention until it has seen all earlier permission changes,
   expect(broker.inbox.all().map(({ subject }) => subject.includes(memberKey(ann)))).toEqual([true]);
 });
 
-it('the writer retries a mention until it knows that its view of permissions is current, and then stops asking', async () => {
+it('the writer does not drop a mention while its check for permission changes times out, and routes it afterwards', async () => {
   const { fanout, faults, tally, tell } = await mentioned();
   tell();
   await fanout.route();

@@ -53,7 +53,7 @@ const names = (message: Message, seq = 5, sender = 'local.zoe') =>
     .sort();
 
 describe('a post on a durable channel', () => {
-  it('a durable post is routed to every member whose interval contains it, whatever the row’s state', () => {
+  it('a durable post is routed to every member whose interval contains it, even one that has left since', () => {
     join(ann, { joinCursor: 4 });
     join(bob, { joinCursor: 5 });
     join(cid, { joinCursor: 0, leaveCursor: 5, state: 'left' });
@@ -69,7 +69,7 @@ describe('a post on a durable channel', () => {
     expect(names(post('ops'), 5, 'local.ann')).toEqual(['bob']);
   });
 
-  it('a durable post is routed with the number of the member’s current join, without checking permissions', () => {
+  it('a durable post is routed with the member’s current generation, without checking permissions', () => {
     join(ann, { generation: 7 });
     expect(route(post('ops')).targets).toMatchObject([{ member: ann, generation: 7, reason: 'durable-channel' }]);
   });
@@ -130,7 +130,7 @@ describe('a mention on a live channel', () => {
 });
 
 describe('the class of a channel', () => {
-  it('a channel’s class is its own, else the default class, else durable', () => {
+  it('whether a channel is durable or live follows its own setting, then the space’s default, and is otherwise durable', () => {
     expect(index.classOf('ops')).toBe('durable');
     index.applyChannel(CHANNEL_DEFAULTS, { deliveryClass: 'live' }, ++revision);
     expect(index.classOf('ops')).toBe('live');
@@ -144,7 +144,7 @@ describe('the class of a channel', () => {
 });
 
 describe('the routing index', () => {
-  it('the routing index ignores a row that is older than the one it has', () => {
+  it('the writer’s routing index ignores a membership, channel or ACL update that is older than the one it has', () => {
     index.applyMember('ops', ann, row(ann, { joinCursor: 3 }), 9);
     index.applyMember('ops', ann, row(ann, { joinCursor: 0 }), 8);
     index.applyMember('ops', ann, undefined, 8);
@@ -163,7 +163,7 @@ describe('the routing index', () => {
     expect([index.membership('ops', ann), [...index.memberships()], names(post('ops'))]).toEqual([undefined, [], []]);
   });
 
-  it('the routing index gives revision 0 for the class of an unknown channel', () => {
+  it('the writer’s routing index reports revision 0 for the settings of a channel that it has never seen', () => {
     expect(index.classRevision('ops')).toBe(0);
   });
 });

@@ -34,7 +34,7 @@ async function writing() {
   return { ...world, fanout, memberships, post, hear, received, copied };
 }
 
-it('the writer buffers and copies a post once that is redelivered while it cannot be stored', async () => {
+it('the writer stores only one entry for a post that the broker redelivers while INBOX does not answer', async () => {
   const { fanout, faults, clock, post, hear, received, copied } = await writing();
   hear();
   post('');
@@ -81,7 +81,7 @@ async function strayed() {
   return writer;
 }
 
-it('the writer still copies an earlier post that it discovers while it stores a later one', async () => {
+it('the writer still stores an entry for an overlooked earlier post that it discovers while it stores a later one', async () => {
   const { fanout, faults, post, received, copied } = await strayed();
   post('p2');
   await received(2);
@@ -106,7 +106,7 @@ it('the writer takes over a post delivered to another daemon, and does not log i
   expect(journal.told('posts.skipped')).toEqual([]);
 });
 
-it('the writer logs posts that retention removed once, as soon as that is certain', async () => {
+it('the writer logs once that retention removed posts before it read them, and only after the broker confirms the gap', async () => {
   const { fanout, broker, faults, journal, post, hear, received } = await writing();
   for (const id of ['p1', 'p2', 'p3']) post(id);
   for (const seq of [1, 2]) broker.chat.remove(seq);
@@ -119,7 +119,7 @@ it('the writer logs posts that retention removed once, as soon as that is certai
   expect(journal.told('posts.skipped')).toMatchObject([{ count: 2, from: 1, to: 2 }]);
 });
 
-it('the writer reports members with new entries at once, even while its consumer info request hangs', async () => {
+it('the writer tells the reader at once which members have new entries, even while its consumer info request hangs', async () => {
   const { fanout, faults, clock, post, hear, received } = await writing();
   hear();
   post('p1');
@@ -133,7 +133,7 @@ it('the writer reports members with new entries at once, even while its consumer
   expect(await Promise.race([settled, 'nobody yet'])).toMatchObject({ members: [memberKey(ann)] });
 });
 
-it('an abandoned routing that finishes late does not replace the round that the writer is storing', async () => {
+it('the writer loses no post when an abandoned attempt to build a round finishes while it stores a newer round', async () => {
   const { fanout, faults, broker, post, hear, received, copied } = await writing();
   const live = keySubject(buckets(SPACE).channels, 'lobby');
   broker.channels.publish({ subject: live, data: encodeRow({ deliveryClass: 'live' }) });
@@ -157,7 +157,7 @@ it('an abandoned routing that finishes late does not replace the round that the 
   expect(copied()).toBe(2);
 });
 
-it('the writer pulls large posts ahead up to a byte limit, and more once some are acknowledged', async () => {
+it('the writer prefetches large posts up to a byte limit, and more once some are acknowledged', async () => {
   const { fanout, broker, hear, received } = await writing();
   const data = new Uint8Array(broker.maxPayload);
   for (let n = 0; n < 100; n++) broker.chat.publish({ subject: chatSubject(SPACE, 'local.bob', 'ops'), data });
@@ -183,9 +183,9 @@ it('the writer’s count of waiting posts is unknown while its consumer is gone'
 });
 
 it.each([
-  ['is not copied again by one that was frozen with it in hand', false, undefined],
-  ['is copied by it if retention removed the post, because it was perhaps never copied', true, { posts: 1 }],
-])('a post that another daemon has acknowledged %s', async (_, isRemoved, routed) => {
+  ['drops a buffered post that another daemon has fanned out meanwhile', false, undefined],
+  ['still fans out a buffered post that retention has removed from CHAT meanwhile', true, { posts: 1 }],
+])('a daemon that resumes after a pause %s', async (_, isRemoved, routed) => {
   const { period, broker, fanout, post, hear, received, copied } = await writing();
   hear();
   post('');
@@ -225,7 +225,7 @@ async function interrupted() {
 }
 
 it.each(['the same', 'the next'])(
-  '%s daemon repeats a round after its deduplication ids expired, and copies nothing twice',
+  'no entry is stored twice when %s daemon repeats a round after the broker’s deduplication window',
   async (who) => {
     const world = await interrupted();
     const { fanout } = who === 'the same' ? world : await world.period();
@@ -245,26 +245,27 @@ it('the writer stores the missing entries of a round that it repeats after its d
   expect(copied()).toBe(8);
 });
 
-it('a catch-up copies nothing twice after the deduplication ids expired', async () => {
+it('completing a join stores no entry twice, even after the broker’s deduplication window has passed', async () => {
   const { memberships, copied } = await interrupted();
   expect(await memberships.catchUp(memberRowKey('ops', ann), 0)).toMatchObject({ type: 'copies.complete' });
   expect(copied()).toBe(8);
 });
 
-it.each(['a catch-up follows it', 'the first reads fail', 'its entries are removed between two attempts'])(
-  'the writer does not copy a day-old unacknowledged round twice if %s',
-  async (what) => {
-    const { period, faults, broker, entry, tally } = await interrupted();
-    if (what.includes('catch-up'))
-      await (await period()).entryWriter.store([entry(memberNamed('cyd'), { channel: 'ops', seq: 1, id: 'a' })]);
-    if (what.includes('fail')) faults.silent('entries.pageOfAll', 2);
-    const stored = tally.get('copies.stored');
-    const { fanout } = await period();
-    await fanout.open();
-    expect(await fanout.route()).toMatchObject(what.includes('fail') ? { kind: 'silent' } : { posts: 3 });
-    if (what.includes('removed')) for (const { seq } of broker.inbox.all()) broker.inbox.remove(seq);
-    expect(await fanout.route()).toMatchObject({ posts: 3 });
-    await fanout.storeRound();
-    expect(tally.get('copies.stored')).toBe(stored);
-  },
-);
+it.each([
+  'another member’s entry was stored after it',
+  'its first reads of INBOX fail',
+  'the round’s entries are removed between two attempts',
+])('a restarted writer does not store a day-old unacknowledged round again, even if %s', async (what) => {
+  const { period, faults, broker, entry, tally } = await interrupted();
+  if (what.includes('another member'))
+    await (await period()).entryWriter.store([entry(memberNamed('cyd'), { channel: 'ops', seq: 1, id: 'a' })]);
+  if (what.includes('fail')) faults.silent('entries.pageOfAll', 2);
+  const stored = tally.get('copies.stored');
+  const { fanout } = await period();
+  await fanout.open();
+  expect(await fanout.route()).toMatchObject(what.includes('fail') ? { kind: 'silent' } : { posts: 3 });
+  if (what.includes('removed')) for (const { seq } of broker.inbox.all()) broker.inbox.remove(seq);
+  expect(await fanout.route()).toMatchObject({ posts: 3 });
+  await fanout.storeRound();
+  expect(tally.get('copies.stored')).toBe(stored);
+});
