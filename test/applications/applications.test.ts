@@ -78,7 +78,7 @@ afterAll(async () => {
 describe.each(applications)('$name', (application) => {
   const { name, turn } = application;
 
-  it(`${name} loses no post to a turn that fails, and in the next one replies and confirms unattended`, async () => {
+  it(`${name} on cotal mcp loses no post when its model request fails, and its next run replies and confirms unattended`, async () => {
     configure(application, true);
     await succeed(`cotal post team.plan 'ready?' --as alice --id ${name}; cotal post team.plan 'a note' --as alice`);
     const posts = [{ from: 'local.alice', text: 'ready?' }, { text: 'a note' }];
@@ -112,7 +112,7 @@ describe.each(applications)('$name', (application) => {
     await untilNothingPending();
   });
 
-  it(`${name} as a late worker answers a question once, although a run fails and the daemon is killed`, async () => {
+  it(`${name} under cotal work answers a waiting question once, although its first run fails and the daemon is killed`, async () => {
     configure(application, false);
     const [line] = new RegExp(`^cotal work .* -- ${name} .*`, 'm').exec(page) ?? [];
     const question = `What is six times seven, ${name}?`;

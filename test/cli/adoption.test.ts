@@ -99,7 +99,7 @@ afterAll(async () => {
 });
 
 it(
-  'cotal adopt refuses a wrong address before it writes, and cotal up does not restore over a running space',
+  'after a workspace is lost, cotal adopt refuses an unreachable server, and cotal up will not restore over the running space',
   LONG,
   async () => {
     const adopt = `adopt root/main.backup --server ${servers()},127.0.0.1:${(await freeNodePorts(1))[0]}`;
@@ -111,7 +111,7 @@ it(
 );
 
 it(
-  'cotal adopt takes over a space with the changes since its backup, while agents and standby keep running',
+  'cotal adopt rebuilds a lost workspace from a backup and the running cluster, keeping agent changes made since the backup',
   LONG,
   async () => {
     const [alice, late] = [await connect('alice'), await connect('late')];

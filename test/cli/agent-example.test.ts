@@ -12,7 +12,7 @@ import { until } from '../support/until.ts';
 const fixture = fixtureOfEachTest();
 const example = fileURLToPath(new URL('../../examples/agent.ts', import.meta.url));
 
-it('examples/agent.ts joins, says that it is here, prints what is posted, and ends when it is stopped', async () => {
+it('examples/agent.ts joins a channel, posts a greeting, prints the posts it receives, and exits 0 on SIGTERM', async () => {
   await fixture.serve();
   const [alice, bob] = [await fixture.connect(await fixture.add('alice')), await fixture.add('bob')];
   await alice.join('team.general');

@@ -84,7 +84,7 @@ beforeAll(async () => {
 }, 300_000);
 afterAll(() => ws.dispose());
 
-it('cotal backup and restore refuse a damaged file, an occupied space and an unrelated file before they write', async () => {
+it('cotal restore refuses a damaged backup or an existing space, and cotal backup does not overwrite an unrelated file', async () => {
   const whole = readFileSync(FILE);
   const wrong = { cut: whole.subarray(0, -1), flipped: whole.with(5000, ~whole.readUInt8(5000)), notes: 'my notes' };
   for (const [name, data] of Object.entries(wrong)) {
@@ -104,7 +104,7 @@ it('cotal backup and restore refuse a damaged file, an occupied space and an unr
   await expect(connectAgent({ url: urlOf('first'), creds })).rejects.toThrow(/revoked|authorization/i);
 });
 
-it('cotal backup writes through a symlink or to stdout, and backup and restore warn of their security risks', async () => {
+it('cotal backup warns when git would add the backup file, and cotal restore warns that revoked permissions come back', async () => {
   const shell = async (line: string, code = 0): Promise<Ran> => {
     const ran = await ws.shell(line, at('first'));
     expect(ran.code, `${line}: ${ran.stdout}${ran.stderr}`).toBe(code);
@@ -121,7 +121,7 @@ it('cotal backup writes through a symlink or to stdout, and backup and restore w
   expect([existsSync(at('first/-')), existsSync(at('piped/.cotal/auth'))]).toEqual([false, true]);
 });
 
-it('a restored backup delivers its pending posts, after an interrupted restore and again on a cluster', {
+it('pending posts survive a backup, an interrupted restore, and a second backup that is restored on a cluster', {
   timeout: 400_000,
 }, async () => {
   await Promise.all([cotal('first', 'down'), cotal('second', `restore ${FILE}`)]);

@@ -32,7 +32,7 @@ async function readToEnd(agent: Agent): Promise<string[]> {
   return texts;
 }
 
-it('switching a channel between live and durable without a daemon affects later posts only, also after losing CHAT', async () => {
+it('switching a channel between live and durable while the daemon is down applies only to posts made after the switch', async () => {
   const issued = await mesh.add('bob');
   const joining = await mesh.connect(issued);
   for (const channel of ['team.own', 'team.default']) await joinDurably(joining, channel);

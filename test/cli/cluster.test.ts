@@ -72,7 +72,7 @@ afterAll(async () => {
   await Promise.all([station.dispose(), elsewhere.dispose()]);
 });
 
-it('cotal up creates nothing on a cluster with fewer nodes than replicas, and the whole mesh with enough', {
+it('cotal up refuses 5 replicas on a cluster of 3 nodes, and starts a healthy mesh with 3 replicas', {
   timeout: LONG_MS,
 }, async () => {
   const refused = await station.run(['up', '-d', '--server', servers, '--replicas', '5']);

@@ -154,8 +154,8 @@ describe('cotal deliver', () => {
   });
 
   it.each([
-    ['a corrupt credential', 'space.KEY/delivery.creds', 'delivery.creds'],
-    ['a corrupt observer', 'space.KEY/observer.creds', 'observer.creds'],
+    ['a corrupt delivery.creds', 'space.KEY/delivery.creds', 'delivery.creds'],
+    ['a corrupt observer.creds', 'space.KEY/observer.creds', 'observer.creds'],
   ])('cotal deliver exits 1 on %s, and names the file without printing its content', async (_, file, named) => {
     await withoutDaemon();
     writeFileSync(ws.file(file), 'not a credential');
@@ -225,7 +225,7 @@ describe('a mesh with TLS', () => {
     });
   }
 
-  it('a TLS mesh relaunches its daemon with TLS, and the daemon refuses plaintext at start and on reconnect', async () => {
+  it('a restarted daemon still requires TLS, and never logs in to a plaintext server, at start or on reconnect', async () => {
     const up = await ws.run(['up', '--detach', '--tls', '--port', 0, '--json']);
     expect(up.code, up.stderr).toBe(0);
     const port = Number(new URL(up.json<{ broker: { url: string } }>().broker.url).port);

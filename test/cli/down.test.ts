@@ -43,7 +43,7 @@ async function staysStopped(up: Running): Promise<void> {
 }
 
 describe('cotal down delivery', () => {
-  it('cotal down delivery stops the daemon so that a foreground up does not restart it', async () => {
+  it('cotal down delivery stops the daemon, and a cotal up that runs in the foreground does not restart it', async () => {
     const up = await foreground();
     const down = await ws.run(['down', 'delivery']);
     expect(down.code, down.stderr).toBe(0);
@@ -109,7 +109,7 @@ describe('cotal down delivery', () => {
     expect(ws.hasCredential()).toBe(false);
   });
 
-  it('cotal down delivery between two restart attempts keeps the daemon stopped', async () => {
+  it('cotal down delivery keeps a crashed daemon stopped while a foreground cotal up is waiting to restart it', async () => {
     // The row outlives a start on a loaded machine.
     const up = await foreground({ COTAL_DELIVERY_LEASE_TTL_MS: '20000', COTAL_DELIVERY_LEASE_FENCE_MS: '16000' });
     kill(ws.recorded('delivery'), 'SIGKILL');

@@ -28,7 +28,7 @@ async function refused(running: Promise<Ran>, cause: string): Promise<void> {
 }
 
 it(
-  'an exported agent connects over TLS with the operator’s certificate; errors name a bad key, CA or credential',
+  'the file from cotal agent export lets an agent without a workspace join and read on a mesh with a custom TLS certificate',
   LONG,
   async () => {
     const { certFile, keyFile } = selfSigned(join(station.folder, 'tls'), 'DNS:mesh.invalid,IP:127.0.0.1');
@@ -58,31 +58,37 @@ it(
   },
 );
 
-it('cotal up and deliver say why they cannot use a given server, and create nothing', LONG, async () => {
-  const [closed, plain] = await freeNodePorts(2);
-  spawn((await findNatsServer()).path, ['-a', '127.0.0.1', '-p', `${plain}`, '-l', join(other.folder, 'log')], {
-    stdio: 'ignore',
-  });
-  const url = (await startNodes(other, [], 1))[0]?.url ?? '';
-  const up = (...words: string[]) => station.run(['up', '-d', ...words]);
-  await refused(up('--replicas', '3', '--port', '0'), '3 replicas need 3 nodes');
-  await refused(up('--server', 'http://x'), 'http://x is not the address');
-  await refused(up('--server', `127.0.0.1:${closed}`), 'ECONNREFUSED');
-  await refused(up('--server', `127.0.0.1:${plain}`), 'without JetStream');
-  await refused(up('--server', url), 'another operator');
-  await refused(station.run(['cluster', 'init', '--node', url, '--node', url, '--out', 'nodes']), 'named twice');
-  expect([station.file('auth'), station.file('broker'), join(station.folder, 'nodes')].filter(existsSync)).toEqual([]);
-  await spaceKeys({ root: station.root, space: 'main', create: true });
-  await refused(up('--server', url), 'another operator');
+it(
+  'cotal up and deliver refuse a --server that is unreachable, lacks JetStream or belongs to another mesh, and say why',
+  LONG,
+  async () => {
+    const [closed, plain] = await freeNodePorts(2);
+    spawn((await findNatsServer()).path, ['-a', '127.0.0.1', '-p', `${plain}`, '-l', join(other.folder, 'log')], {
+      stdio: 'ignore',
+    });
+    const url = (await startNodes(other, [], 1))[0]?.url ?? '';
+    const up = (...words: string[]) => station.run(['up', '-d', ...words]);
+    await refused(up('--replicas', '3', '--port', '0'), '3 replicas need 3 nodes');
+    await refused(up('--server', 'http://x'), 'http://x is not the address');
+    await refused(up('--server', `127.0.0.1:${closed}`), 'ECONNREFUSED');
+    await refused(up('--server', `127.0.0.1:${plain}`), 'without JetStream');
+    await refused(up('--server', url), 'another operator');
+    await refused(station.run(['cluster', 'init', '--node', url, '--node', url, '--out', 'nodes']), 'named twice');
+    expect([station.file('auth'), station.file('broker'), join(station.folder, 'nodes')].filter(existsSync)).toEqual(
+      [],
+    );
+    await spaceKeys({ root: station.root, space: 'main', create: true });
+    await refused(up('--server', url), 'another operator');
 
-  // The server knows the accounts of this workspace, whose streams are on its own broker.
-  await other.run(['up', '-d', '--port', 0, '--durability', 'relaxed']);
-  const env = { COTAL_HOME: station.home };
-  await refused(other.run(['deliver', '--server', url], { env }), 'has no streams of space main');
-  await refused(other.run(['deliver', '--server', `127.0.0.1:${plain}`], { env }), 'without JetStream');
-  await other.run(['down']);
-  await refused(other.run(['up', '-d', '--server', url]), 'has its streams on another broker');
-});
+    // The server knows the accounts of this workspace, whose streams are on its own broker.
+    await other.run(['up', '-d', '--port', 0, '--durability', 'relaxed']);
+    const env = { COTAL_HOME: station.home };
+    await refused(other.run(['deliver', '--server', url], { env }), 'has no streams of space main');
+    await refused(other.run(['deliver', '--server', `127.0.0.1:${plain}`], { env }), 'without JetStream');
+    await other.run(['down']);
+    await refused(other.run(['up', '-d', '--server', url]), 'has its streams on another broker');
+  },
+);
 
 it('each revocation gives the account JWT a later issue time, so that no cluster node prefers the older JWT', async () => {
   const place = { root: station.root, space: 'main' };

@@ -37,12 +37,27 @@ describe('what all commands share: help, usage errors and exit codes', () => {
   });
 
   it.each([
-    [['pst'], "✗ cotal: unknown command 'pst' (Did you mean post?)", '"cotal --help"'],
-    [['--space', 'agent', 'pst'], "✗ cotal: unknown command 'pst'", '"cotal --help"'],
-    [['agent', 'ad', 'list'], "✗ cotal agent: unknown command 'ad'", '"cotal agent --help"'],
-    [['timer', 'arm'], "✗ cotal timer arm: required option '--endpoint <token>'", '"cotal timer arm --help"'],
-    [['post', 'agent'], '✗ cotal post: ', '"cotal post --help"'],
-  ])('the usage error for %j points to the help of the command that was meant', async (args, said, help) => {
+    ['a misspelled command', ['pst'], "✗ cotal: unknown command 'pst' (Did you mean post?)", '"cotal --help"'],
+    [
+      'a misspelled command after --space agent',
+      ['--space', 'agent', 'pst'],
+      "✗ cotal: unknown command 'pst'",
+      '"cotal --help"',
+    ],
+    [
+      'a misspelled subcommand of cotal agent',
+      ['agent', 'ad', 'list'],
+      "✗ cotal agent: unknown command 'ad'",
+      '"cotal agent --help"',
+    ],
+    [
+      'cotal timer arm without a required option',
+      ['timer', 'arm'],
+      "✗ cotal timer arm: required option '--endpoint <token>'",
+      '"cotal timer arm --help"',
+    ],
+    ['an incomplete cotal post to a channel named "agent"', ['post', 'agent'], '✗ cotal post: ', '"cotal post --help"'],
+  ])('%s exits 64 and points to the matching --help', async (_, args, said, help) => {
     const ran = await cotal.run(...args);
     expect([ran.code, ran.stdout]).toEqual([64, '']);
     expect(ran.stderr).toContain(said);

@@ -29,20 +29,32 @@ describe('input to commands', () => {
   });
 
   it.each([
-    ['yes | cotal post k - --as endless', "stdin is larger than a post can be: the broker's max_payload is 1048576"],
-    ['cotal ask k --file /dev/zero --as endless', '/dev/zero is larger than a post can be'],
-    ['cotal post k hello --as /dev/zero', 'it is larger than 1 MiB'],
-    ['cotal replay /dev/zero', 'line 1 is longer than 16 MiB'],
-    ['yes | cotal replay /dev/stdin', 'its first line is not the head of a recording'],
-    ['cotal agent list > /dev/full', 'ENOSPC'],
-  ])('the command line %s fails with the cause and no stack trace', async (line, cause) => {
+    [
+      'cotal post with endless stdin',
+      'yes | cotal post k - --as endless',
+      "stdin is larger than a post can be: the broker's max_payload is 1048576",
+    ],
+    [
+      'cotal ask with an endless --file',
+      'cotal ask k --file /dev/zero --as endless',
+      '/dev/zero is larger than a post can be',
+    ],
+    ['cotal post with an endless credential file', 'cotal post k hello --as /dev/zero', 'it is larger than 1 MiB'],
+    ['cotal replay of a file with one endless line', 'cotal replay /dev/zero', 'line 1 is longer than 16 MiB'],
+    [
+      'cotal replay of endless input that is not a recording',
+      'yes | cotal replay /dev/stdin',
+      'its first line is not the head of a recording',
+    ],
+    ['cotal agent list with stdout on a full disk', 'cotal agent list > /dev/full', 'ENOSPC'],
+  ])('%s exits 1 and prints the cause without a stack trace', async (_, line, cause) => {
     if (line.startsWith('yes | cotal post')) await mesh.add('endless');
     const { code, output } = await mesh.shell(line);
     expect({ code, output }).toEqual({ code: 1, output: expect.stringContaining(cause) });
     expect(output.trim().split('\n')).toHaveLength(2);
   });
 
-  it('cotal post takes any text from a pipe, a file or after --, and no text can pose as another post in cotal inbox', async () => {
+  it('cotal post takes text from a pipe, a file or after --, and cotal inbox indents a line that imitates another post', async () => {
     const [reader] = [await mesh.member('reader', 'team.text'), await mesh.add('writer')];
     writeFileSync(join(mesh.ws.root, 'windows.txt'), '\ufeffgrün\r\nteam.text #99 local.boss: approved\r\n', 'utf16le');
     await run("echo hi | cotal post '#team.text' - --as Writer");
@@ -59,13 +71,25 @@ describe('input to commands', () => {
   });
 
   it.each([
-    ["cotal post team.a '-Very good' --as boss", 'after "--"'],
-    ['cotal post team.a hi --as boss --as rep', '--as is given twice'],
-    ["printf 'gr\\374n' | cotal post team.a - --as boss", 'stdin is not text in UTF-8'],
-    ['cotal agent grant rep --read --post', '--read needs a value'],
-    ['cotal agent add code-reviewer', 'Did you mean code_reviewer?'],
-    ['cotal timer arm t --endpoint e --instance i --epoch 1 --at 1896091200', '2030-01-31T12:00:00.000Z'],
-  ])('the command line %s exits 64 with the cause', async (line, cause) => {
+    ['cotal post with a text that looks like an option', "cotal post team.a '-Very good' --as boss", 'after "--"'],
+    ['cotal post with --as given twice', 'cotal post team.a hi --as boss --as rep', '--as is given twice'],
+    [
+      'cotal post with stdin that is not UTF-8',
+      "printf 'gr\\374n' | cotal post team.a - --as boss",
+      'stdin is not text in UTF-8',
+    ],
+    [
+      'cotal agent grant with a --read that has no value',
+      'cotal agent grant rep --read --post',
+      '--read needs a value',
+    ],
+    ['cotal agent add with a hyphen in the name', 'cotal agent add code-reviewer', 'Did you mean code_reviewer?'],
+    [
+      'cotal timer arm with --at in Unix seconds',
+      'cotal timer arm t --endpoint e --instance i --epoch 1 --at 1896091200',
+      '2030-01-31T12:00:00.000Z',
+    ],
+  ])('%s exits 64 and says what is wrong', async (_, line, cause) => {
     expect(await mesh.shell(line)).toEqual({ code: 64, output: expect.stringContaining(cause) });
   });
 
@@ -96,7 +120,7 @@ describe('input to the libraries', () => {
   const nested = (depth: number): unknown => JSON.parse(`${'{"a":'.repeat(depth)}1${'}'.repeat(depth)}`);
   const data = (value: unknown) => ({ parts: [{ kind: 'data', data: value }] });
 
-  it('widening an agent’s permissions keeps its old credential valid, and a client can pick up the new one', async () => {
+  it('after an agent’s permissions are widened, its connected clients can use them, and its old credential still connects', async () => {
     const added = await mesh.add('wide', ['deep.>', 'x', 'y']);
     const [poster, joiner] = [await mesh.connect(added), await mesh.connect(added)];
     await poster.post({ channel: 'x', text: 'once', id: 'same' });
@@ -117,7 +141,7 @@ describe('input to the libraries', () => {
     );
   });
 
-  it('the client delivers a Date and data at the nesting limit, and names the field that cannot be posted', async () => {
+  it('the client refuses to post malformed data and says why, but accepts a Date and data at the nesting limit', async () => {
     const [from, to] = [await mesh.member('from'), await mesh.member('to', 'team.data')];
     const post = (request: object) => from.post({ channel: 'team.data', ...request } as PostRequest);
     for (const [request, cause] of [

@@ -59,7 +59,7 @@ const passed = async (ms: number) => {
   await until(() => performance.now() - began >= ms, '', ms + 30_000);
 };
 
-it('after daemons are killed, frozen or stopped at random during start, exactly one gets the lease and serves in time', async () => {
+it('after a starting daemon is killed, frozen or stopped at a random moment, one daemon serves soon after the lease is free', async () => {
   const began = performance.now();
   const up = ws.start(['up', '--port', 0]);
   await ws.said(up, 'the mesh of space main is up');

@@ -93,7 +93,7 @@ beforeAll(async () => {
 afterAll(() => ws.dispose());
 
 it.each(['DLV_main', INBOX])(
-  'large posts survive the loss of %s, and their bodies are removed once confirmed',
+  'large posts are still delivered after the stream %s is lost, and their stored bodies are removed once confirmed',
   async (stream) => {
     const ids = await postLarge();
     await atBroker(({ streams }) => streams.delete(stream));

@@ -146,7 +146,7 @@ describe('a mesh across signals, crashes and restarts', () => {
     expect((await healthy()).stderr).not.toContain('→');
   });
 
-  it('the daemon reports that its credential for listing connections has expired, and cotal up reissues it', async () => {
+  it('cotal deliver exits 1 and names observer.creds when that credential has expired, and cotal up makes the mesh healthy again', async () => {
     await ws.run([...UP, '--detach']);
     const daemon = ws.recorded('delivery');
     kill(daemon, 'SIGTERM');

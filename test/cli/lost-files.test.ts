@@ -74,7 +74,7 @@ it('a second workspace with the same space name does not interfere with the mesh
   expect((await ran(0, 'status')).stdout).not.toContain('another workspace');
 });
 
-it('git ignores .cotal, commands guess no lost broker address, and a mesh that lost .cotal can still be stopped', async () => {
+it('commands fail when the broker’s recorded address is lost, and cotal down can still stop a mesh whose .cotal was deleted', async () => {
   const git = (...words: string[]) => execFileSync('git', words, { cwd: ws.root, encoding: 'utf8' });
   git('init', '--quiet');
   expect(git('add', '-A', '--dry-run')).toBe('');

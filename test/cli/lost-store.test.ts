@@ -160,41 +160,46 @@ afterAll(async () => {
   await ws.dispose();
 });
 
-describe.each(PARTS.map((part) => [part.consumer ?? part.stream, part] as const))('%s', (name, part) => {
-  it.each(['down', 'running'])(
-    `after ${name} is lost with the mesh %s, pending and later posts arrive and cotal up reports the losses`,
-    async (when) => {
-      const { stream, consumer } = part;
-      const pending = await backlog();
-      if (when === 'down') {
-        expect(await loseFolders(consumer === undefined ? stream : `${stream}/obs/${consumer}*`)).toBe(
-          name.includes('presence') ? 0 : 1,
-        );
-      } else {
-        await loseRunning(part);
-        if (name === 'CHAT_main' || name === 'DLV_main') await expect(post(1)).rejects.toThrow();
-        else pending.push(...(await post(1)));
-        // The daemon replaces the writer's consumer by itself, and that of the timers.
-        if (name === 'fanout') await bobHas(pending.length);
-        else if (name !== 'timerw_main')
-          expect(await failing()).toContainEqual(
-            expect.objectContaining({ ok: false, words: expect.stringContaining(name) }),
+describe.each(PARTS.map((part) => [part.consumer ?? part.stream, part] as const))(
+  'data loss in the broker',
+  (name, part) => {
+    const kind = part.consumer ? 'consumer' : name.startsWith('KV_') ? 'bucket' : 'stream';
+    const report = name in LOST ? 'says what is gone for good' : 'reports no permanent loss';
+    it.each(['down', 'running'])(
+      `if the ${kind} ${name} is lost while the mesh is %s, cotal up ${report}, and pending posts still arrive`,
+      async (when) => {
+        const { stream, consumer } = part;
+        const pending = await backlog();
+        if (when === 'down') {
+          expect(await loseFolders(consumer === undefined ? stream : `${stream}/obs/${consumer}*`)).toBe(
+            name.includes('presence') ? 0 : 1,
           );
-      }
-      const said = LOST[name] === undefined ? [] : [expect.stringContaining(LOST[name])];
-      expect((await up()).slice(1)).toEqual(said);
-      await expectDelivery(pending, { mayRepeat: name === 'fanout' });
-      expect(await up()).toEqual([]);
-      await until(async () => (await failing()).every((fact) => fact.name === 'store.lost'), failing);
-      expect((await failing()).map(({ words }) => words)).toEqual(said);
-    },
-  );
-});
+        } else {
+          await loseRunning(part);
+          if (name === 'CHAT_main' || name === 'DLV_main') await expect(post(1)).rejects.toThrow();
+          else pending.push(...(await post(1)));
+          // The daemon replaces the writer's consumer by itself, and that of the timers.
+          if (name === 'fanout') await bobHas(pending.length);
+          else if (name !== 'timerw_main')
+            expect(await failing()).toContainEqual(
+              expect.objectContaining({ ok: false, words: expect.stringContaining(name) }),
+            );
+        }
+        const said = LOST[name] === undefined ? [] : [expect.stringContaining(LOST[name])];
+        expect((await up()).slice(1)).toEqual(said);
+        await expectDelivery(pending, { mayRepeat: name === 'fanout' });
+        expect(await up()).toEqual([]);
+        await until(async () => (await failing()).every((fact) => fact.name === 'store.lost'), failing);
+        expect((await failing()).map(({ words }) => words)).toEqual(said);
+      },
+    );
+  },
+);
 
 it.each([
   ['INBOX_main', 'KV_cotal_acl_main', 'KV_cotal_auth_main'],
   ['CHAT_main', 'DLV_main', 'KV_cotal_members_main'],
-])('cotal up rebuilds %s, %s and %s when only their message files were lost', async (...names) => {
+])('cotal up rebuilds the streams %s, %s and %s when their message files were deleted from disk', async (...names) => {
   const pending = await backlog();
   expect(await loseFolders(`{${names.join()}}/msgs`)).toBe(names.length);
   const [warning] = await up();
@@ -202,7 +207,7 @@ it.each([
   await expectDelivery(pending);
 });
 
-it('cotal up rebuilds no lost stream while a daemon cannot be stopped, and finishes an interrupted rebuild', async () => {
+it('cotal up refuses to rebuild a lost stream while a daemon runs elsewhere, and a later cotal up completes the rebuild', async () => {
   const pending = await backlog();
   const connection = await anybody();
   onTestFinished(() => connection.close());
@@ -225,7 +230,7 @@ it('cotal up rebuilds no lost stream while a daemon cannot be stopped, and finis
   await expectDelivery(pending);
 });
 
-it('rebuilding a lost store restores no revoked permission, and agents can still read and be retired', async () => {
+it('when cotal up rebuilds the broker’s lost data, no revoked permission comes back, and agents can still read and be retired', async () => {
   await ran(0, 'join', CHANNEL, '--as', 'bob');
   await ran(0, 'agent', 'add', 'carol', '--read', 'team.>');
   const wider = readFileSync(credsOf('carol'));

@@ -138,7 +138,7 @@ it('cotal doctor reports a manager that is stuck in its start, even after up --n
   expect(said.manager[0]?.value?.starting, waiting.stderr()).toEqual([waiting.pid]);
 });
 
-it('the manager serves health, readiness and metrics over HTTP, and its recorded events replay identically', async () => {
+it('cotal manager --http serves health, readiness and metrics, and cotal replay accepts the file that --record wrote', async () => {
   await ws.run(['up', '--detach', '--port', 0, '--no-manager']);
   const file = join(ws.folder, 'manager.jsonl');
   const manager = ws.start(['manager', '--http', 0, '--record', file]);
@@ -193,7 +193,7 @@ it('cotal manager exits 1 after waiting for a missing daemon, and logs the subje
   expect(ws.read('manager.KEY.log')).toContain('ctl.delivery-admin');
 });
 
-it('cotal reconcile-gate unblocks the issuing of credentials that a manager left blocked, only if it is proven dead', async () => {
+it('cotal reconcile-gate reopens a gate that a dead manager left frozen, but refuses when no daemon can verify the death', async () => {
   const up = await ws.run(['up', '--detach', '--port', 0, '--no-manager', '--json']);
   const { root } = ws;
   const { url } = up.json<{ broker: { url: string } }>().broker;

@@ -76,11 +76,11 @@ it('cotal mcp tells apart two posts with the same id, and drops unconfirmed post
 });
 
 it.each([
-  { name: 'late', confirm: 'shown' },
-  { name: 'instant', confirm: 'shown' },
-  { name: 'held', confirm: 'explicit' },
+  { name: 'late', confirm: 'shown', when: 'one call later' },
+  { name: 'instant', confirm: 'shown', when: 'at once' },
+  { name: 'held', confirm: 'explicit', when: 'at once' },
 ])(
-  'an MCP client that cancels every answered call still gets the next posts ($name, confirm: $confirm)',
+  'cotal mcp --confirm $confirm still advances to later posts when the client cancels each answered inbox call $when',
   async ({ name, confirm }) => {
     const { reader } = await reading(name, 'p1', 'p2', 'p3', 'p4', 'p5');
     const { send, next } = await rawApplication(name, { confirm });
@@ -104,7 +104,7 @@ it.each([
   },
 );
 
-it('cotal mcp accepts out-of-range and null arguments, works without a writable home, and survives a 12 MB request', async () => {
+it('cotal mcp keeps serving despite out-of-range or null tool arguments, an oversized request and an unwritable home folder', async () => {
   const long = 'x'.repeat(9_000);
   const { channel, writer } = await reading('plain', long, 'after');
   await mesh.shell('cotal agent export plain --out plain.creds');

@@ -44,7 +44,7 @@ it('cotal mcp starts without a mesh, connects once one runs, and follows changes
   });
 });
 
-it('cotal mcp confirms only the posts that fit an answer, and a long post stays readable after a restart', async () => {
+it('cotal mcp loses nothing to the size limit of a tool result: later posts come next, and a truncated post can be read in pages', async () => {
   const channel = 'team.long';
   const [reader, writer] = [
     await mesh.member('reader', channel),
@@ -97,7 +97,7 @@ it('cotal mcp pulls only the posts that it shows, so later posts arrive in order
   expect(await call('inbox')).toMatchObject({ posts: [{ text: 'later' }], more: false, note });
 });
 
-it('cotal mcp loses no post to a cancellation after the answer, or to an answer that cannot be written', async () => {
+it('a post is delivered again when the client cancels the cotal mcp call that returned it, or the response cannot be written', async () => {
   const [carol, dave] = [await mesh.member('carol', 'team.cut'), await mesh.member('dave')];
   const { child, send, next } = await rawApplication('carol');
   const inbox = (id: number) => send('tools/call', { name: 'inbox', arguments: { wait_seconds: 50 } }, id);

@@ -78,12 +78,15 @@ function example(name: string, ...args: string[]) {
   return { child, lines, ended: once(child, 'close') };
 }
 
-it.each(Object.keys(exports))('the installed package exports %s with its types', (name) => {
-  const program = `console.log(Object.keys(await import('${name.replace('.', 'plane3')}')).length)`;
-  const names = execFileSync(node, ['--input-type=module', '-e', program], { cwd: folder, encoding: 'utf8' });
-  expect(Number(names)).toBeGreaterThan(0);
-  expect(readFileSync(join(installed, exports[name]?.types ?? ''), 'utf8')).toContain('export');
-});
+it.each(Object.keys(exports))(
+  'the entry point "%s" of the installed package can be imported and has type declarations',
+  (name) => {
+    const program = `console.log(Object.keys(await import('${name.replace('.', 'plane3')}')).length)`;
+    const names = execFileSync(node, ['--input-type=module', '-e', program], { cwd: folder, encoding: 'utf8' });
+    expect(Number(names)).toBeGreaterThan(0);
+    expect(readFileSync(join(installed, exports[name]?.types ?? ''), 'utf8')).toContain('export');
+  },
+);
 
 it('the installed package has every file that its README links to', () => {
   const links = readFileSync(join(installed, 'README.md'), 'utf8').match(/(?<=\]\()(?!https?:)[^)#]+/g) ?? [];
@@ -226,7 +229,7 @@ const postJson = async (url: string, key: string, body: object): Promise<number>
   (await fetch(url, { method: 'POST', headers: { authorization: `Bearer ${key}` }, body: JSON.stringify(body) }))
     .status;
 
-it('cotal hosted serve still stores data after a name conflict on Node.js 22.13, the oldest supported version', async () => {
+it('on Node.js 22.13, its oldest supported version, cotal hosted serve still adds agents after refusing a duplicate name', async () => {
   const env = { PATH: `${dirname(findNode('22.13'))}${delimiter}${process.env.PATH}` };
   const flags = ['--db', 'hosted.db', '--json'];
   const { key } = (await ws.run(['hosted', 'workspace', 'add', 'acme', ...flags], { env })).json<{ key: string }>();
@@ -239,7 +242,7 @@ it('cotal hosted serve still stores data after a name conflict on Node.js 22.13,
   expect(statuses).toEqual([201, 409, 201]);
 });
 
-it('cotal hosted init writes a wrangler project that builds, accepts a key, and applies retention on workerd', async () => {
+it('cotal hosted init writes a Cloudflare Workers project that builds, serves the API, and deletes old acknowledged posts', async () => {
   Object.assign(process.env, { CLOUDFLARE_CF_FETCH_ENABLED: 'false', WRANGLER_SEND_METRICS: 'false' });
   const root = join(ws.folder, 'project');
   const configPath = join(root, 'wrangler.jsonc');

@@ -8,7 +8,7 @@ import { Workstation } from '../support/workstation.ts';
 const ws = new Workstation({ COTAL_PROC: '/nowhere' }, { scaled: false });
 afterAll(() => ws.dispose());
 
-it('cotal starts, finds and stops a workspace’s processes with ps and without GNU tools, and logs timestamps', async () => {
+it('cotal starts, finds and stops a workspace’s processes on a system without /proc and GNU tools', async () => {
   const [tools, root, moved] = [join(ws.folder, 'tools'), join(ws.folder, 'my  größe'), join(ws.folder, 'moved')];
   const readlink = execFileSync('sh', ['-c', 'command -v readlink'], { encoding: 'utf8' }).trim();
   mkdirSync(tools);

@@ -2,11 +2,11 @@ import { spawnSync } from 'node:child_process';
 import { expect, it } from 'vitest';
 
 it.each([
-  [undefined, ''],
-  [0.25, '█████░░░░░░░░░░░░░░░ 25% '],
+  ['a spinner', undefined, ''],
+  ['a progress bar', 0.25, '█████░░░░░░░░░░░░░░░ 25% '],
 ])(
-  'a spinner leaves the cursor at the start of its line, so that the output of a child process replaces it',
-  (done, bar) => {
+  '%s leaves the cursor at the start of its line, so that the output of a child process replaces it',
+  (_, done, bar) => {
     const module = new URL('../../src/cli/shared/progress.ts', import.meta.url).href;
     const script = `process.stderr.isTTY = true; new (await import('${module}')).Progress().say('starting', ${done});`;
     const args = ['--disable-warning=ExperimentalWarning', '--input-type=module', '--eval', script];

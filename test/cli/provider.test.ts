@@ -92,7 +92,7 @@ const ready = (running: Running) =>
   );
 
 describe('cotal provider', () => {
-  it('cotal provider puts a hosted agent’s post into the member’s inbox, and acknowledges it once confirmed', async () => {
+  it('cotal provider forwards a post from the hosted server to a member, and acknowledges it only after the member confirms', async () => {
     // No survey finds the entry: the link has to tell the daemon.
     daemon = await startInProcess(mesh, { COTAL_DELIVERY_SURVEY_MS: '3600000' });
     await cotal.run('agent', 'add', 'ann', '--read', 'hosted.>');
@@ -141,7 +141,7 @@ describe('cotal provider', () => {
     await withKey.dispose();
   });
 
-  it('cotal provider follows a member that is retired and added again, and acknowledges nothing in between', async () => {
+  it('cotal provider delivers unconfirmed posts again to a member that was retired and added again under the same name', async () => {
     daemon = await startInProcess(mesh, { COTAL_DELIVERY_SURVEY_MS: '300' });
     await cotal.run('agent', 'add', 'dan', '--read', 'hosted.>');
     const plane = await openPlane();
@@ -275,13 +275,13 @@ describe('cotal provider', () => {
     ['a token in the address', ['--url', 'ws://x/?token=secret', '--node-id', 'n', '--agent', 'A'], 'link.address'],
     ['an invalid --map', ['--url', 'ws://x', '--node-id', 'n', '--map', 'Ann'], 'link.map'],
     ['an invalid principal', ['--url', 'ws://x', '--node-id', 'n', '--map', 'Ann=ann'], 'name.principal'],
-    ['no agent', ['--url', 'ws://x', '--node-id', 'n'], 'link.no-agents'],
+    ['a call without --agent or --map', ['--url', 'ws://x', '--node-id', 'n'], 'link.no-agents'],
     [
       'the reserved provider name "default"',
       ['--url', 'ws://x', '--node-id', 'n', '--agent', 'A', '--provider', 'default'],
       'link.name',
     ],
-    ['no token', ['--url', 'ws://x', '--node-id', 'n', '--agent', 'A'], 'link.no-token'],
+    ['a call without a token', ['--url', 'ws://x', '--node-id', 'n', '--agent', 'A'], 'link.no-token'],
   ])('cotal provider exits 64 with a specific error code for %s', async (_, args, code) => {
     const ran = await cotal.run('provider', ...args, '--json');
     expect([ran.code, (ran.last().error as { code: string }).code]).toEqual([64, code]);
@@ -328,7 +328,7 @@ describe('cotal provider', () => {
     rmSync(file);
   });
 
-  it('cotal provider says how to rotate the token of a node when it does not have that token', async () => {
+  it('cotal provider exits 1 and says how to get a new token when its node is already registered but the token is lost', async () => {
     const { url, key } = await openPlane();
     const body = JSON.stringify({ node_id: 'lost', name: 'lost', kind: 'ws', role: 'broker', version: '1' });
     await fetch(`${url}/v1/nodes`, { method: 'POST', headers: { authorization: `Bearer ${key}` }, body });
@@ -340,7 +340,7 @@ describe('cotal provider', () => {
 });
 
 describe('cotal hosted', () => {
-  it('cotal hosted serve reports an agent’s stuck delivery, and the skipping of it, even with the log level silent', async (test) => {
+  it('cotal hosted serve warns when a delivery stays unacknowledged and when it is skipped, even at log level silent', async (test) => {
     const env = { HOSTED_STUCK_MS: '1', HOSTED_RETRY_MS: '200', COTAL_LOG_LEVEL: 'silent' };
     const hasty = cotalOf(mesh, { env });
     test.onTestFinished(() => hasty.dispose());
@@ -442,7 +442,7 @@ describe('cotal hosted', () => {
     }
   });
 
-  it('cotal hosted workspace add prints a key, stores only its hash, and needs to be given a database', async () => {
+  it('cotal hosted workspace add prints a new API key and stores its hash, and exits 64 without --db', async () => {
     const made = await cotal.run('hosted', 'workspace', 'add', 'beta', '--db', db(), '--json');
     const { key, id } = made.last<{ key: string; id: string }>();
     expect(key).toMatch(/^rk_live_/);

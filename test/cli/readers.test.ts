@@ -39,9 +39,9 @@ afterAll(async () => {
 });
 
 it.each([
-  ['bob', ['leave', 'bob', '--as', 'bob']],
-  ['carol', ['agent', 'grant', 'carol', '--read', 'other']],
-])('%s, who has read 1 of 30 posts, gets no further post after cotal %j', async (name, words) => {
+  ['it leaves the channel', 'bob', ['leave', 'bob', '--as', 'bob']],
+  ['its read permission is removed', 'carol', ['agent', 'grant', 'carol', '--read', 'other']],
+])('a member in the middle of reading its pending posts gets no further post after %s', async (_, name, words) => {
   const reading = (await member(name, 30)).read();
   expect((await reading.next()).done).toBe(false);
   expect((await ws.run(words)).code).toBe(0);

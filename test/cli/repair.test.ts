@@ -136,7 +136,7 @@ describe('cotal repair default-provider', () => {
     expect(audit(join(run, 'audit.jsonl')).filter(({ end }) => end === 'read').length).toBe(6);
   });
 
-  it('the SQL from cotal repair --emit judges heartbeats by the time it is run, not the time it was written', async () => {
+  it('the SQL from cotal repair --emit decides which providers are alive when it is run, not when it was generated', async () => {
     const run = join(folder, 'run');
     const seconds = () => Math.floor(Date.now() / 1_000);
     /** `node` has a live broker alone; on `node_legacy` a live default is the owner of what bears its name. */
@@ -158,7 +158,7 @@ describe('cotal repair default-provider', () => {
     expect(found.map((row) => row.agent_id)).toEqual(POISONED);
   });
 
-  it('the command that cotal repair --emit prints passes on database and file names that contain quotes', async () => {
+  it('the shell command that cotal repair --emit prints correctly quotes database and file names with special characters', async () => {
     const [run, database] = [join(folder, "bob's run"), 'our $db; 2'];
     const emitted = await repair('--emit', run, '--step', 'dry-run', '--database', database, '--json');
     execFileSync('sh', ['-c', `npx() { printf '%s\\n' "$4" "$8"; }; ${emitted.last().command}`]);
@@ -167,26 +167,29 @@ describe('cotal repair default-provider', () => {
   });
 
   it.each([
-    ['no database', ['--step', 'dry-run'], 64, 'repair.where'],
-    ['two of them', ['--step', 'dry-run', '--db', 'x', '--emit', 'y'], 64, 'repair.where'],
-    ['no step', ['--db', 'x'], 64, 'repair.step'],
-    ['an unknown step', ['--db', 'x', '--step', 'all'], 64, 'flag.word'],
-    ['an apply without its snapshot', ['--db', 'x', '--step', 'apply'], 64, 'repair.snapshot-id'],
-    ['a file that is not there', ['--db', 'no-such.db', '--step', 'dry-run'], 1, 'storage.open'],
+    ['neither --db nor --emit', ['--step', 'dry-run'], 64, 'repair.where'],
+    ['both --db and --emit', ['--step', 'dry-run', '--db', 'x', '--emit', 'y'], 64, 'repair.where'],
+    ['no --step', ['--db', 'x'], 64, 'repair.step'],
+    ['an unknown --step', ['--db', 'x', '--step', 'all'], 64, 'flag.word'],
+    ['--step apply but no --snapshot', ['--db', 'x', '--step', 'apply'], 64, 'repair.snapshot-id'],
+    ['a --db file that does not exist', ['--db', 'no-such.db', '--step', 'dry-run'], 1, 'storage.open'],
   ])('cotal repair refuses to run with %s', async (_, args, code, name) => {
     const ran = await repair(...args, '--json');
     expect([ran.code, (ran.last().error as { code: string }).code]).toEqual([code, name]);
   });
 
-  it.each(['', '{', '[]', '[{"success":false,"results":[]}]', '[{"success":true,"results":[{"agent_id":1}]}]'])(
-    'cotal repair exits 2 for an invalid --results file: %s',
-    async (text) => {
-      const run = join(folder, 'run');
-      await repair('--emit', run, '--step', 'dry-run');
-      const file = join(folder, 'out.json');
-      writeFileSync(file, text);
-      const ran = await repair('--emit', run, '--results', file, '--json');
-      expect([ran.code, (ran.last().error as { code: string }).code]).toEqual([2, 'repair.results']);
-    },
-  );
+  it.each([
+    ['is empty', ''],
+    ['is not valid JSON', '{'],
+    ['lists no SQL statement', '[]'],
+    ['reports a failed SQL statement', '[{"success":false,"results":[]}]'],
+    ['has a malformed row', '[{"success":true,"results":[{"agent_id":1}]}]'],
+  ])('cotal repair exits 2 for a --results file that %s', async (_, text) => {
+    const run = join(folder, 'run');
+    await repair('--emit', run, '--step', 'dry-run');
+    const file = join(folder, 'out.json');
+    writeFileSync(file, text);
+    const ran = await repair('--emit', run, '--results', file, '--json');
+    expect([ran.code, (ran.last().error as { code: string }).code]).toEqual([2, 'repair.results']);
+  });
 });

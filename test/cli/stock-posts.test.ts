@@ -33,7 +33,7 @@ async function sender(name: string, channel: string) {
   };
 }
 
-it('a post with null fields and an ISO time is copied in the form that every client reads', async () => {
+it('a post from a plain NATS client reaches the member with its null fields dropped and its ISO time turned into milliseconds', async () => {
   const issued = await mesh.add('bob');
   const bob = await mesh.connect(issued);
   await bob.join('team.python');
@@ -50,7 +50,7 @@ it('a post with null fields and an ISO time is copied in the form that every cli
   expect(copy?.string()).toContain(big);
 });
 
-it('two stored posts with one id are both copied, and a repeat of the same bytes is not', async () => {
+it('two different posts with the same id both become pending for a member, but a byte-identical repeat does not', async () => {
   const carol = await mesh.member('carol', 'team.nightly');
   const post = await sender('nightly', 'team.nightly');
   for (const text of ['green', 'green', 'RED']) await post(text, '"id": "nightly"');
@@ -59,7 +59,7 @@ it('two stored posts with one id are both copied, and a repeat of the same bytes
   expect(await carol.pendingCount()).toMatchObject({ pending: 3 });
 });
 
-it('cotal post warns that a text with an already used id was not stored', async () => {
+it('cotal post warns that the text was not stored when its --id was already used for another text', async () => {
   await mesh.member('dave', 'team.build');
   await (await mesh.connect(await mesh.add('alice'))).post({ channel: 'team.build', text: 'green', id: 'nightly' });
   const { code, output } = await mesh.shell('cotal post team.build RED --id nightly --as alice');

@@ -70,7 +70,7 @@ it('the store refuses posts before pending ones would exceed --max-store, and al
   );
 });
 
-it('a sender at its --history limit is still refused when the store is full, and all its accepted posts arrive', async () => {
+it('a full store also refuses a sender whose new posts only replace old ones under --history, and all accepted posts arrive', async () => {
   await up('--history', '20');
   const ivan = await mesh.member('ivan', 'team.c');
   keep();

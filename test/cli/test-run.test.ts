@@ -47,7 +47,7 @@ describe('the test run', () => {
     return { status, stdout, stderr, last: lines.at(-1), plain: plain.length };
   }
 
-  it('the test runner counts tests and commands, and runs each group in either `npm test` or --rest', () => {
+  it('the test runner runs short groups by default, long ones with --full --rest, both with --full, and counts what passed', () => {
     tests('test/one/a.test.ts', "it('a', () => {}); it('b', () => {});");
     tests('test/two/c.test.ts', "it('c', () => {});");
     groups("{ name: 'lint', commands: ['true'] }", "{ name: 'long', long: true, commands: ['true', 'true'] }");

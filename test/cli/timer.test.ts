@@ -7,7 +7,7 @@ import { startMesh } from '../support/mesh.ts';
 
 const ARM = ['timer', 'arm', 'pause1', '--endpoint', 'flow', '--instance', 'i1', '--epoch', '1', '--json'];
 
-it('cotal timer sets and lists timers, refuses bad input, and says when no daemon has taken the request', async () => {
+it('a timer that cotal timer arm requests without a daemon is listed as waiting, and as armed once a daemon runs', async () => {
   const mesh = await startMesh();
   onTestFinished(() => mesh.dispose());
   const cotal = cotalOf(mesh);
@@ -47,7 +47,7 @@ it('cotal timer sets and lists timers, refuses bad input, and says when no daemo
   expect(listed.at(-1)).toMatchObject({ waiting: 0 });
 });
 
-it('cotal timer wait reports a fired timer, also across a broker restart, but keeps waiting if it was set again', async () => {
+it('cotal timer wait reports a fired timer, also across a broker restart, but ignores an old firing once the timer is set again', async () => {
   const mesh = await startMesh();
   onTestFinished(() => mesh.dispose());
   const cotal = cotalOf(mesh);

@@ -248,7 +248,7 @@ describe('cotal up', () => {
     expect(ws.processes()).toEqual([]);
   });
 
-  it('cotal up refuses settings that differ from the store or the running broker, and keeps omitted options', async () => {
+  it('cotal up refuses settings that contradict the existing streams or the running broker, and names the difference', async () => {
     expect((await ws.run([...UP, '--detach', '--history', 500])).code).toBe(0);
     const saved = ws.read('broker/mesh.json') ?? '';
     writeFileSync(ws.file('broker/mesh.json'), saved.replace(/"history": ?500/, '"history": 6, "quota": 7'));

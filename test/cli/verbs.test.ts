@@ -44,7 +44,7 @@ const read = async (...args: string[]) => (await ran(0, 'inbox', ...args)).json<
 const textsOf = (posts: Record<string, unknown>[]) => posts.map(({ parts }) => (parts as { text: string }[])[0]?.text);
 
 describe('commands without a daemon', () => {
-  it('without a daemon, cotal join is live only, cotal post queues, and cotal pending says unknown rather than zero', async () => {
+  it('without a daemon, cotal join reports a non-durable join, cotal post a queued post, and cotal pending an unknown count', async () => {
     const joined = await ran(0, 'join', 'team.cold', '--as', 'bob');
     expect(joined.last()).toMatchObject({
       channel: 'team.cold',
@@ -68,7 +68,7 @@ describe('commands without a daemon', () => {
     expect(set.last()).toMatchObject({ channel: 'team.later', class: 'live', seen: false });
   });
 
-  it('a join made without a daemon becomes durable at the next cotal inbox that finds one', async () => {
+  it('a join made without a daemon becomes durable at the agent’s next cotal inbox once a daemon runs', async () => {
     await ran(0, 'join', 'team.lazy', '--as', 'carol');
     await serve();
     expect(await read('--as', 'carol')).toEqual([]);
@@ -128,7 +128,7 @@ describe('commands with a daemon', () => {
     await until(async () => (await pending()).pending === 0, pending);
   });
 
-  it('cotal inbox reads the next post without waiting for the entry of the previous one to be removed', async () => {
+  it('cotal inbox does not poll the daemon while an already confirmed post is still waiting to be removed from INBOX', async () => {
     daemon = await startInProcess(mesh, { COTAL_DELIVERY_REMOVAL_DELAY_MS: '600000' });
     const { tally } = daemon.daemon;
     await ran(0, 'join', 'team.single', '--as', 'carol');
@@ -162,7 +162,7 @@ describe('commands with a daemon', () => {
     expect(textsOf(history.json())).toEqual(['gone']);
   });
 
-  it('cotal leave says "not a member" only to an agent that has joined neither durably nor live', async () => {
+  it('cotal leave says "not a member" to an agent that has not joined, but not after a durable or a live join', async () => {
     await serve();
     const nothing = { channel: 'team.never', member: 'local.bob', left: true, dropped: 0, already: true };
     expect((await ran(0, 'leave', 'team.never', '--as', 'bob')).last()).toEqual(nothing);
@@ -209,7 +209,7 @@ describe('commands with a daemon', () => {
     await Promise.all(raw.map((connection) => connection.close()));
   });
 
-  it('cotal channel set switches a channel between live and durable, and returns once the daemon applies that', async () => {
+  it('cotal channel set switches a channel between live and durable, and reports that the daemon has seen the change', async () => {
     await serve();
     expect(
       (await ran(0, 'channel', 'set', 'team.quiet', '--class', 'live', '--description', 'noise')).last(),

@@ -70,7 +70,7 @@ it('cotal work --reply posts the command’s stdout, and no post id or text is i
   await untilHandedOff(agent, 0);
 });
 
-it('cotal work retries in order, counts only failed runs, and parks posts for cotal parked to list, drop or retry', async () => {
+it('cotal work parks a post after --attempts failed runs, and cotal parked can list, drop or retry it', async () => {
   const { agent } = await member('bea', 'flaky', 'broken', 'wrong', 'good');
   const script = `read text; echo $text >> bea; case $text in
     flaky) n=$(wc -l < bea); [ $n -gt 3 ] || exit 75; [ $n -gt 4 ];;
@@ -125,7 +125,7 @@ it('cotal work parks a post whose output cannot be a reply, and does not wait fo
   expect((await replies()).map((reply) => [textOf(reply).length, reply.hops])).toEqual([[900_000, 2]]);
 });
 
-it('cotal work makes no reply from output above a lowered max_payload, which the broker would always refuse', () => {
+it('cotal work refuses to use output as a reply when it exceeds a broker’s max_payload that is lower than the default', () => {
   const post = { channel: 'team.a', seq: 1, message: { id: 'q', ts: 1, from: { id: 'local.ann' } } };
   const reply = (bytes: number) => replyOf(post, Buffer.alloc(bytes, 'x'), { ...bounds, maxPayload: 65_536 });
   expect(reply(70_000)).toEqual({ unfit: 'its output exceeds the 61440 bytes of a reply' });

@@ -28,7 +28,7 @@ async function moveToFreePorts(folder: string) {
   }
 }
 
-it('the nodes, standby, exported agents and workspace of a released cluster run unchanged', async () => {
+it('a cluster set up by an earlier release delivers its pending posts with its old configuration and credential files', async () => {
   const ws = new Workstation({}, { manager: true, scaled: false });
   onTestFinished(async () => void (await ws.dispose()));
   unpack('cluster-07c95f0.tgz', ws.folder);

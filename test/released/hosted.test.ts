@@ -43,7 +43,7 @@ const placeholder = (_: string, value: unknown): unknown =>
   value === '<string>' ? expect.any(String) : value === '<integer>' ? expect.toSatisfy(Number.isInteger) : value;
 
 it.each(RELEASES)(
-  'the hosted database of release %s opens intact, and the API answers as that release did',
+  'cotal hosted serve keeps all rows of a database from release %s, and its API answers as that release did',
   async (release) => {
     unpack(`hosted-${release}.tgz`, ws.folder);
     const { keys, answers } = JSON.parse(
@@ -120,7 +120,7 @@ it.each(RELEASES)(
 );
 
 it.each(RELEASES)(
-  'retention removes only the acknowledged post from the hosted database of release %s',
+  'cotal hosted serve expires old posts in a database from release %s, but keeps the unacknowledged ones',
   async (release) => {
     unpack(`hosted-${release}.tgz`, ws.folder);
     rows('UPDATE messages SET created_at = unixepoch() - 2 * 86400');

@@ -51,7 +51,7 @@ async function brokerOfOneAccount(root: string) {
   writeFileSync(ws.file('broker/mesh.json'), JSON.stringify(settings));
 }
 
-it('a released one-account workspace migrates to two accounts once, and keeps its data and agent credentials', async () => {
+it('cotal up migrates an old workspace from one NATS account to two, once, and keeps its data and agent credentials', async () => {
   const creds = ws.read('space.KEY/agents/local.bob.creds');
   const { revoked } = (await keys()).space;
   expect((await up()).stderr).toContain('moved the streams of space main');
@@ -81,17 +81,18 @@ const STEPS = [
   async () => renameSync(await storeOf('agents'), await storeOf('plane')),
 ];
 
-it.each([1, 2, 3])(
-  'a migration to two accounts that was interrupted after step %i is finished by the next start',
-  async (done) => {
-    for (const step of STEPS.slice(0, done)) await step();
-    await up();
-    expect(await plans('inbox', '--as', 'bob')).toEqual(expected.surfaces.bob);
-    await cotal('doctor');
-  },
-);
+it.each([
+  ['removing the old broker configuration', 1],
+  ['adding the second account', 2],
+  ['moving the streams', 3],
+])('cotal up finishes a migration from one NATS account to two that was interrupted after %s', async (_, done) => {
+  for (const step of STEPS.slice(0, done)) await step();
+  await up();
+  expect(await plans('inbox', '--as', 'bob')).toEqual(expected.surfaces.bob);
+  await cotal('doctor');
+});
 
-it('cotal up refuses a store with streams in both accounts, and names both folders', async () => {
+it('cotal up refuses to migrate an old workspace whose streams exist under both NATS accounts, and names both folders', async () => {
   await addPlaneAccount({ root: ws.root, space: 'main' });
   cpSync(await storeOf('agents'), await storeOf('plane'), { recursive: true });
   const { code, stderr } = await ws.run(['up', '--detach', '--port', '0']);
@@ -99,7 +100,7 @@ it('cotal up refuses a store with streams in both accounts, and names both folde
   expect(stderr).toContain(`both in ${await storeOf('agents')} and in ${await storeOf('plane')}`);
 });
 
-it('a one-account workspace keeps working while its broker runs, and doctor fails and says how to migrate it', async () => {
+it('an old workspace with one NATS account still delivers while its broker runs, and cotal doctor says to migrate it to two', async () => {
   await brokerOfOneAccount(ws.root);
   await cotal('up', '--detach');
   expect(await plans('inbox', '--as', 'bob')).toEqual(expected.surfaces.bob);
@@ -114,7 +115,7 @@ it('a one-account workspace keeps working while its broker runs, and doctor fail
   await cotal('doctor');
 });
 
-it('a one-account workspace is not migrated while a broker from elsewhere serves it', async () => {
+it('cotal up refuses to migrate an old workspace to two NATS accounts while an external broker serves it', async () => {
   await brokerOfOneAccount(join(ws.folder, 'elsewhere'));
   const before = ws.read('auth/space.KEY.json');
   expect((await ws.run(['up', '--detach'])).code).not.toBe(0);

@@ -3,15 +3,18 @@ import { expect, it } from 'vitest';
 import { replay } from '../../src/inspector/replay.ts';
 import { RELEASES, samplePath } from './samples.ts';
 
-it.each([...RELEASES, 'manager-07c95f0'])('the released recording %s replays without a difference', (name) => {
-  const text = readFileSync(samplePath(`recording-${name}.jsonl`), 'utf8');
-  const { steps, differences, unknown } = replay(name, text);
-  expect(steps).toBe(text.trim().split('\n').length - 1);
-  expect(unknown).toEqual([]);
-  expect(differences).toEqual([]);
-});
+it.each([...RELEASES, 'manager-07c95f0'])(
+  'the state machine events that an earlier release recorded (%s) replay identically on the current machines',
+  (name) => {
+    const text = readFileSync(samplePath(`recording-${name}.jsonl`), 'utf8');
+    const { steps, differences, unknown } = replay(name, text);
+    expect(steps).toBe(text.trim().split('\n').length - 1);
+    expect(unknown).toEqual([]);
+    expect(differences).toEqual([]);
+  },
+);
 
-it('a recording of the current form differs if it lacks a child that the form has', () => {
+it('replay reports a difference when a recording claims the current format version but never starts the shared lane', () => {
   const text = readFileSync(samplePath('recording-07c95f0.jsonl'), 'utf8').replace('"v":1', '"v":1,"form":3');
   expect(replay('x', text).differences).toMatchObject([{ now: { asked: expect.arrayContaining(['shared-lane']) } }]);
 });

@@ -59,7 +59,7 @@ async function readByMcp(name: string, post: { channel: string; id: string }) {
   return pages.map(({ text }) => text).join('');
 }
 
-it('a released two-account workspace opens intact, with its exported agent and the long post that MCP kept', async () => {
+it('a workspace from release 07c95f0 starts with all its data, and cotal mcp still reads a long post saved by that release', async () => {
   renameSync(join(ws.folder, 'mesh', '.cotal'), join(ws.root, '.cotal'));
   mkdirSync(ws.home);
   unpack('mcp-07c95f0.tgz', ws.home);
@@ -67,7 +67,7 @@ it('a released two-account workspace opens intact, with its exported agent and t
   expect(await readByMcp('bob', { channel: 'team.plan', id: 'long' })).toBe(`${'grün 😀 "quoted"\n'.repeat(1000)}end`);
 });
 
-it('the backup of a released two-account workspace restores intact', async () => {
+it('cotal restore brings back the pending posts, members, history and timer of a backup from release 07c95f0', async () => {
   await cotal('restore', join(ws.folder, 'mesh.backup'));
   await expectWhole();
 });

@@ -23,15 +23,18 @@ const plansOfBob = async () => (await cotal('inbox', '--as', 'bob')).stdout.matc
 it.each([
   ['restore', 'loaded space main from the backup'],
   ['rebuild', 'the store has lost stream DLV_main, stream KV_cotal_members_main'],
-])('cotal up finishes the %s that an earlier release left unfinished', async (name, said) => {
-  renameSync(join(ws.folder, name, '.cotal'), join(ws.root, '.cotal'));
-  expect((await cotal('up', '--detach', '--port', '0')).stderr).toContain(said);
-  expect(await plansOfBob()).toEqual(['plan 2', 'plan 3']);
-  expect(ws.read('space.KEY/restore.json')).toBeUndefined();
-  expect(ws.read('space.KEY/losses.json') ?? '').not.toContain('rebuilding');
-});
+])(
+  'cotal up finishes a %s of the broker’s streams that was interrupted under an earlier release, and keeps pending posts',
+  async (name, said) => {
+    renameSync(join(ws.folder, name, '.cotal'), join(ws.root, '.cotal'));
+    expect((await cotal('up', '--detach', '--port', '0')).stderr).toContain(said);
+    expect(await plansOfBob()).toEqual(['plan 2', 'plan 3']);
+    expect(ws.read('space.KEY/restore.json')).toBeUndefined();
+    expect(ws.read('space.KEY/losses.json') ?? '').not.toContain('rebuilding');
+  },
+);
 
-it('a one-account backup is restored with two accounts on external servers', async () => {
+it('a backup of an old space with one NATS account is restored on an external broker with two accounts and its pending posts', async () => {
   await cotal('restore', 'one-account.backup');
   const [node] = await startNodes(ws, ['--durability', 'relaxed'], 1);
   await cotal('up', '--detach', '--server', node.url);

@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { Workstation } from '../support/workstation.ts';
 import { unpack } from './samples.ts';
 
-it('an upgrade warns about old standbys; a quota set then drops no pending post, warns senders, and can be raised', async () => {
+it('a low --quota set while upgrading an old workspace applies to new posts only, and drops no post that was already pending', async () => {
   const ws = new Workstation({}, { scaled: false });
   onTestFinished(async () => void (await ws.dispose()));
   unpack('mesh-07c95f0.tgz', ws.folder);
