@@ -7,7 +7,7 @@ const FOUND: Record<string, Step[]> = {
     ['leaveElsewhere', 'slow', 'a'],
     ['join', 'slow', 'a'],
   ],
-  'after stream rebuilds a re-added agent gets its own mentions, and none of its retired predecessor': [
+  'after INBOX and CHAT are recreated, a re-added agent gets new mentions but none sent before its retirement': [
     ['setClass', 'a', 'live'],
     ['mention', 'a', 'quick'],
     ['post', 'b', 3],

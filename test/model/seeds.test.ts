@@ -19,13 +19,13 @@ const steps = process.env.MODEL_STEPS;
 
 if (steps) {
   it(
-    'a real mesh behaves like the reference model for the given steps',
+    'agents on a real mesh get the posts that a reference model predicts, in order, under the steps in MODEL_STEPS',
     () => expect(runSteps(JSON.parse(steps))).resolves.toBeUndefined(),
     timeoutMs,
   );
 } else if (minutes === undefined) {
   it.each(seed === undefined ? DEFAULT_SEEDS : [seed])(
-    'a real mesh behaves like the reference model in the random scenario of seed %i',
+    'agents on a real mesh get the posts that a reference model predicts, in order, under random operations (seed %i)',
     async (each) => expect(await runSeed(each, limits)).toBeUndefined(),
     timeoutMs,
   );

@@ -22,7 +22,7 @@ function asked(agent: Agent, id: string, waitMs = 60_000) {
   });
 }
 
-it('ask() works inside a read loop, ignores posts that are not its reply, and consumes no post', async () => {
+it('ask() inside a read loop returns only the reply to its own question, and leaves all posts pending', async () => {
   await fixture.serve();
   const [alice, bob, carol] = await agents('alice', 'bob', 'carol');
   await joinDurably(alice, channel);
@@ -61,7 +61,7 @@ it('a repeated ask() finds its reply among 600 posts without posting again, even
   expect((await api('INFO')).state.last_seq).toBe(before);
 });
 
-it('ask() gets a live reply without a daemon, and an earlier reply from history once a daemon serves', async () => {
+it('without a daemon, ask() gets a new reply at once, and finds an earlier reply once a daemon starts', async () => {
   const [alice, bob] = await agents('alice', 'bob');
   const live = await asked(alice, 'q');
   await bob.post({ channel, text: 'yes', replyTo: 'q' });

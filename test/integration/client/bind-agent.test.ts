@@ -8,7 +8,7 @@ import { bindAgent, createNode } from '../../../src/provider/engine/nodes.ts';
 import { sql } from '../../../src/provider/storage/port.ts';
 import { openSqlite, sqliteStorage } from '../../../src/provider/storage/sqlite.ts';
 
-it('when two hosted nodes claim one agent at once, one succeeds and the other gets a location conflict', async () => {
+it('when two nodes of the provider plane claim one agent at once, the first gets it and the second is refused', async () => {
   const storage = sqliteStorage(openSqlite(':memory:'));
   const engine: Engine = { storage, limits: parseLimits({}), now: () => Date.now(), newId: randomId };
   const { id: workspace } = await addWorkspace(engine, { name: 'test' });

@@ -50,7 +50,7 @@ describe('a client that is closed', () => {
 });
 
 describe('a leave', () => {
-  it('a leave that is called from the onStanding callback is answered by the daemon', async () => {
+  it('leave() succeeds when it is called inside the callback that reports the join (onStanding)', async () => {
     await fixture.serve();
     const leaving = Promise.withResolvers<Left>();
     const agent: Agent = await fixture.connect(await fixture.add('bob'), {

@@ -9,7 +9,7 @@ import { joinDurably, readAll, textOf, untilHandedOff } from '../../support/agen
 import { SERVERS, type ServerName, startCluster } from '../../support/cluster.ts';
 import { startInProcess } from '../../support/delivery/daemon.ts';
 
-it('in a cluster, copies arrive in order on first delivery, even if the end-of-pull status overtakes them', async () => {
+it('a client reads its copies in order and without redelivery through each server of a cluster', async () => {
   const cluster = await startCluster();
   onTestFinished(cluster.dispose);
   const space = cluster.at('broker.1');

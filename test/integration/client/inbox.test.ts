@@ -33,7 +33,7 @@ async function consumerOf(added: AddedAgent) {
 }
 
 describe('the inbox', () => {
-  it('the client surfaces nothing again that was confirmed just before the broker was killed', async () => {
+  it('a post that was confirmed just before the broker was killed does not surface again', async () => {
     const { bob, back } = await owed(['one', 'two', 'three']);
     for await (const post of back.read({ limit: 2 })) await post.confirm();
     await fixture.mesh.killBroker();
@@ -43,7 +43,7 @@ describe('the inbox', () => {
     expect((await readAll(await fixture.connect(bob))).map(textOf)).toEqual(['three']);
   });
 
-  it('the client surfaces posts that a member missed while offline once, and confirming clears them', async () => {
+  it('posts sent while a member was offline surface once, and are no longer pending when confirmed', async () => {
     const { back } = await owed(['one', 'two']);
     const read = await readAll(back);
     expect(read.map(textOf)).toEqual(['one', 'two']);
@@ -53,7 +53,7 @@ describe('the inbox', () => {
     await until(async () => (await back.pendingCount()).pending === 0, 'it is owed still');
   });
 
-  it('the client surfaces posts that one read left unconfirmed at once in the next read', async () => {
+  it('posts that one read left unconfirmed surface again in the next read, without a delay', async () => {
     const { bob, back } = await owed(['one', 'two']);
     for await (const post of back.read({ idleMs: 500 })) expect(textOf(post)).toMatch(/one|two/);
     const again = await readAll(await fixture.connect(bob), { idleMs: 500 });
@@ -151,7 +151,7 @@ describe('the inbox', () => {
     expect(await readAll(back, { idleMs: 0 })).toEqual([]);
   });
 
-  it('confirm() reports a broker that does not answer, and the post does not surface a second time', async () => {
+  it('confirm() returns "unanswered" while the broker is frozen, and the post does not surface again afterwards', async () => {
     const { bob } = await owed(['one']);
     const agent = await fixture.connect(bob, { timeoutMs: 2_000 });
     const reading = agent.read({ follow: true });
@@ -165,7 +165,7 @@ describe('the inbox', () => {
     await until(async () => (await agent.pendingCount()).pending === 0, 'it is owed still');
   });
 
-  it('a following read continues after a broker restart', async () => {
+  it('read({ follow: true }) keeps surfacing new posts after a broker restart', async () => {
     const { sender, back } = await owed(['before']);
     const seen: unknown[] = [];
     const abort = new AbortController();

@@ -97,7 +97,7 @@ describe('a leave', () => {
     expect(await joining).toEqual({ channel: CHANNEL, state: 'left' });
   });
 
-  it('a leave is not undone by a join that was still to be sent', async () => {
+  it('a leave is not undone by an automatic rejoin that the client was about to send', async () => {
     const { daemon, agent } = await start();
     await agent.join(CHANNEL);
     await fixture.setClass(CHANNEL, 'live');
@@ -115,7 +115,7 @@ describe('a leave', () => {
     expect(agent.standings()).toEqual([{ channel: CHANNEL, state: 'left' }]);
   });
 
-  it('a leave closes a membership whose join answer was lost, also after an earlier membership', async () => {
+  it('a leave ends the new membership although the daemon’s answer to the rejoin was lost', async () => {
     const { daemon, agent } = await start();
     await agent.join(CHANNEL);
     await agent.leave(CHANNEL);
@@ -126,7 +126,7 @@ describe('a leave', () => {
     expect(daemon.row).toMatchObject({ state: 'left', generation: 2 });
   });
 
-  it('an unanswered leave is completed before the next join, also if the last join’s answer was lost', async () => {
+  it('after the answers to a join and a leave were both lost, the next join starts a new membership', async () => {
     const { daemon, agent } = await start();
     await agent.join(CHANNEL);
     await agent.leave(CHANNEL);

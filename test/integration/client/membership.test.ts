@@ -31,7 +31,7 @@ describe('a membership', () => {
     await proxy.close();
   });
 
-  it('a join without a daemon is live, reports why, and becomes durable once a daemon starts', async () => {
+  it('a join without a daemon is only a live subscription, says why, and becomes durable once a daemon starts', async () => {
     const journal = new TestJournal();
     const standings: Standing[] = [];
     const carol = await fixture.add('carol');
@@ -54,7 +54,7 @@ describe('a membership', () => {
     expect(standings.map(({ state }) => state)).toEqual(['live', 'durable']);
   });
 
-  it('a joined client receives posts live when no daemon runs', async () => {
+  it('while no daemon runs, a joined client still gets new posts through its live subscription', async () => {
     const [alice, bob] = [
       await fixture.connect(await fixture.add('alice')),
       await fixture.connect(await fixture.add('bob')),
@@ -120,7 +120,7 @@ describe('a membership', () => {
     ]);
   });
 
-  it('a post that is too large for a copy surfaces live, also without an id and with preferDurableMs', async () => {
+  it('a post too large to be copied surfaces from the live subscription, without a wait for its copy', async () => {
     await fixture.serve();
     const stock = await fixture.mesh.connect((await fixture.add('alice')).credential);
     const bob = await fixture.connect(await fixture.add('bob'), { preferDurableMs: 600_000 });
@@ -134,7 +134,7 @@ describe('a membership', () => {
     }
   });
 
-  it('with preferDurableMs, the client waits for the copy of a live post and surfaces it with its sequence', async () => {
+  it('with preferDurableMs, the client waits for a new post’s durable copy instead of surfacing it live', async () => {
     await fixture.serve();
     const alice = await fixture.connect(await fixture.add('alice'));
     const bob = await fixture.connect(await fixture.add('bob'), { preferDurableMs: 30_000 });
@@ -242,7 +242,7 @@ describe('a membership', () => {
     await until(async () => (await resident.memberships())[0]?.state === 'left', 'it was opened again');
   });
 
-  it('join and leave still work after another process with the same identity has left or joined', async () => {
+  it('a client’s join or leave takes effect although another process of its agent changed the membership', async () => {
     await fixture.serve();
     const bob = await fixture.add('bob');
     const [resident, passing] = [await fixture.connect(bob), await fixture.connect(bob)];
@@ -255,7 +255,7 @@ describe('a membership', () => {
     expect(await resident.memberships()).toMatchObject([{ state: 'left', generation: 3 }]);
   });
 
-  it('a membership switches between live and durable when its channel does', async () => {
+  it('a joined client switches between live and durable delivery when its channel is reconfigured', async () => {
     await fixture.serve();
     const agent = await fixture.connect(await fixture.add('bob'));
     await fixture.setClass(CHANNEL, 'live');

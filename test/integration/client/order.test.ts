@@ -37,11 +37,11 @@ async function pending(count: number) {
 }
 
 it.each([
-  [24, [20]],
-  [240, [20, 21, 100, 230]],
+  [24, 'one of them', [20]],
+  [240, 'four of them', [20, 21, 100, 230]],
 ])(
-  '%i posts surface in order at their first attempt, with a handler that is slow at the posts %j',
-  async (count, slow) => {
+  '%i pending posts surface in order and without redelivery when the agent is slow to handle %s',
+  async (count, _, slow) => {
     const { connect } = await pending(count);
     // It has not joined, so no live post waits in it.
     const bob = await connect();
@@ -79,7 +79,7 @@ it('a post that reuses an id after the broker’s deduplication has expired surf
   }
 });
 
-it('the client’s `inspect` option gets the events of its actors, but not one for each post', async () => {
+it('the client’s `inspect` callback gets the XState events of joins and reads, but not an event for each post', async () => {
   const { bob, events } = await pending(15);
   expect(events).toEqual(expect.arrayContaining(['join.requested', 'live.bound']));
   events.length = 0;

@@ -20,7 +20,7 @@ const fixture = fixtureOfEachTest();
 const CHANNEL = 'team.general';
 
 describe('posting', () => {
-  it('post() reports the delivery of a post as durable, queued or live', async () => {
+  it('post() reports "durable" with a daemon, "queued" without one, and "live" on a channel that is not durable', async () => {
     const alice = await fixture.connect(await fixture.add('alice'));
     expect((await alice.post({ channel: CHANNEL, text: 'no daemon' })).delivery).toBe('queued');
     await fixture.serve();
@@ -29,7 +29,7 @@ describe('posting', () => {
     expect((await alice.post({ channel: 'team.live', text: 'live' })).delivery).toBe('live');
   });
 
-  it('post() refuses a post whose copy would exceed the size limit, unless the post needs no copy', async () => {
+  it('post() refuses a post whose copy would be too large, but accepts the same text where no copy is made', async () => {
     const alice = await fixture.connect(await fixture.add('alice'));
     await fixture.setClass('team.live', 'live');
     const text = 'x'.repeat(1_048_576 - 1_500);
@@ -39,7 +39,7 @@ describe('posting', () => {
     expect(await alice.post({ channel: 'team.live', text })).toMatchObject({ delivery: 'live', seq: 1 });
   });
 
-  it('post() reports a repeated id as a duplicate, and never posts without an id', async () => {
+  it('post() reports a repeated id on one channel as a duplicate, but not a repeated empty id', async () => {
     const alice = await fixture.connect(await fixture.add('alice'));
     const first = await alice.post({ channel: CHANNEL, text: 'one', id: 'same' });
     const again = await alice.post({ channel: CHANNEL, text: 'one', id: 'same' });

@@ -83,12 +83,12 @@ describe('after a clean close', () => {
 
 describe('a durable channel surfaces in order', () => {
   it.each([
-    { daemon: true, backfill: 0 },
-    { daemon: true, backfill: 10 },
-    { daemon: false, backfill: 0 },
+    ['while a daemon runs', { daemon: true, backfill: 0 }],
+    ['and asks for history', { daemon: true, backfill: 10 }],
+    ['while no daemon runs', { daemon: false, backfill: 0 }],
   ])(
-    'posts surface in order when a member joins with 100 pending and a new post arrives: %o',
-    async ({ daemon, backfill }) => {
+    '100 pending posts surface before a new post when their member joins again %s',
+    async (_, { daemon, backfill }) => {
       const { bob, reader, send } = await joined();
       await send(1, 100);
       await untilHandedOff(reader, 100);
@@ -101,7 +101,7 @@ describe('a durable channel surfaces in order', () => {
     },
   );
 
-  it('posts surface in order when live posts are still queued as the membership becomes durable', async () => {
+  it('posts received live before a daemon started surface before the durable copies of later posts', async () => {
     const { send } = await joined();
     await fixture.unserve();
     const carol = await fixture.connect(await fixture.add('carol'));
@@ -113,7 +113,7 @@ describe('a durable channel surfaces in order', () => {
     expect((await readAll(carol, { limit: 6, idleMs })).map(textOf)).toEqual(texts(1, 6));
   });
 
-  it('posts surface in order when the channel becomes live before the client has noticed', async () => {
+  it('posts surface in order when the channel stops being durable and the client has not noticed yet', async () => {
     const { bob, send } = await joined();
     const reader = await fixture.connect(bob, { watch: { urgentMs: 600_000, calmMs: 600_000 } });
     await joinDurably(reader, channel);
@@ -128,7 +128,7 @@ describe('while the agent handles a post', () => {
   const nothingComesTo = async (agent: Agent) => expect(await readAll(agent, { idleMs: 1_000 })).toEqual([]);
 
   it.each([1, 40])(
-    'a client stops surfacing a channel’s posts when another process of its agent leaves the channel at post %i',
+    'a client busy with post %i surfaces no more of the channel once another process of its agent leaves it',
     async (at) => {
       const { alice, bob, reader, send } = await joined();
       await joinDurably(reader, 'team.other');
@@ -192,7 +192,7 @@ describe('while the agent handles a post', () => {
 });
 
 describe('a handler that throws', () => {
-  it('the attempts of a failing post are counted across clients, and retryLater lets later posts through', async () => {
+  it('a failing post’s attempt count rises across clients, and later posts surface once retryLater() delays it', async () => {
     const { bob, send } = await joined();
     await send(1, 5);
     const seen: string[] = [];
@@ -225,7 +225,7 @@ describe('a handler that throws', () => {
   });
 });
 
-it('a live channel that always has a post waiting does not starve the copies', async () => {
+it('a constant flow of posts on a live channel does not keep the client from surfacing a durable post', async () => {
   const { alice, reader, send } = await joined();
   await fixture.setClass('team.live', 'live');
   await reader.join('team.live');
@@ -238,7 +238,7 @@ it('a live channel that always has a post waiting does not starve the copies', a
   expect([textOf(post), textOf(await next())]).toEqual(['1', 'chat']);
 });
 
-it('a denied acknowledgement is reported with its subject', async () => {
+it('confirm() names the denied subject when the agent’s credential may not acknowledge copies', async () => {
   const { bob, send } = await joined();
   const { claims, pair } = bob.credential;
   const { account, signing } = fixture.mesh.keys;
@@ -254,7 +254,7 @@ it('a denied acknowledgement is reported with its subject', async () => {
   expect(journal.count('client.ack-denied')).toBe(1);
 });
 
-it('a following read reports that its JetStream consumer is missing, and continues once the consumer is back', async () => {
+it('read({ follow: true }) logs that its JetStream consumer was deleted, and continues once it is recreated', async () => {
   const { reader, send, consumer, journal } = await joined();
   const coming = loopOf(reader)();
   await until(async () => (await consumer.info()).num_waiting > 0, 'nobody pulls');

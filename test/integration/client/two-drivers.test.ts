@@ -16,7 +16,7 @@ vi.mock('@nats-io/nats-core', async () => {
 const fixture = fixtureOfEachTest();
 const channel = 'team.general';
 
-it('with nats-core installed twice, live posts still surface and errors keep their codes', async () => {
+it('with two copies of the nats-core package installed, the client still surfaces posts and keeps its error codes', async () => {
   expect((await import('@nats-io/nats-core')).TimeoutError).not.toBe(transport.TimeoutError);
   await fixture.serve();
   const [alice, bob] = [

@@ -43,11 +43,11 @@ describe.concurrent('a lease row', () => {
   };
   const future = Date.now() + 365 * 24 * 3_600_000;
   it.for([
-    ['of somebody else', row, 'local.delivery'],
+    ['of another daemon', row, 'local.delivery'],
     ['that is dated in the future', { ...row, since: future, acquiredAt: future }, 'local.delivery'],
     ['that cannot be parsed', { holder: 7 }, '(an unreadable row)'],
   ] as const)(
-    'a lease row %s blocks a daemon’s start until it expires, then a standby takes over',
+    'a daemon refuses to start over a lease row %s, and a standby serves once the row expires',
     async ([, value, holder], context) => {
       const { expect } = context;
       const mesh = await open(context);
@@ -84,7 +84,7 @@ describe.concurrent('a misconfigured lease bucket', () => {
     ['never expire', 0, 'its rows never end'],
     ['expire too late', 3_600_000, 'its rows end after 3600 s, and a lease lives 10 s'],
     [
-      'expire while their holder may still write',
+      'expire while the serving daemon may still write',
       2_500,
       'its rows end after 2.5 s, and a holder goes by its lease for 2.5 s',
     ],
@@ -112,7 +112,7 @@ describe.concurrent('a misconfigured lease bucket', () => {
     },
   );
 
-  it('a daemon notices by its own clock that its lease expired when the broker does not say so, and serves again', async (context) => {
+  it('a daemon cut off from the broker stops serving when its lease runs out, and resumes when the link is back', async (context) => {
     const { expect } = context;
     const mesh = await startMesh({ leaseTtlMs: 2_000 });
     context.onTestFinished(() => mesh.dispose());

@@ -13,7 +13,7 @@ const CHANNEL = 'team.general';
 describe('a member at its quota', () => {
   const suite = deliverySuite({ daemonQuota: 3 });
 
-  it('a member at its quota misses posts, learns that from join and pendingCount, and gets new posts after reading', async () => {
+  it('a member at its quota of pending posts is told how many posts it missed, and gets new ones after reading', async () => {
     const [alice, bob, carol] = [await suite.agent('alice'), await suite.agent('bob'), await suite.agent('carol')];
     await bob.join(CHANNEL);
     await carol.join(CHANNEL);
@@ -52,7 +52,7 @@ describe('a member at its quota', () => {
 describe('a member at its quota over a restart of the daemon', () => {
   const suite = deliverySuite({ daemonQuota: 1 });
 
-  it('posts missed over quota are reported as one range across channels and daemon restarts, until a leave', async () => {
+  it('a member’s count of missed posts adds up across channels and daemon restarts, and drops a channel it leaves', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     const missed = async (count: number) => {
       await until(
@@ -85,7 +85,7 @@ describe('a member at its quota over a restart of the daemon', () => {
 describe('retention removes posts while no daemon runs', () => {
   const suite = deliverySuite({ history: 5 });
 
-  it('posts that retention removed before delivery are reported as a range that accumulates across restarts', async () => {
+  it('the daemon reports how many posts were lost to the history limit, and adds to that count across restarts', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     const manager = await suite.mesh.connect('manager');

@@ -99,7 +99,7 @@ describe.concurrent('a daemon whose broker fails', () => {
     await endsAsGone(running, context);
   });
 
-  it('the daemon delivers and discards no entry after the link held back the broker’s replies for a while', async (context) => {
+  it('the daemon delivers a post that was sent while the broker’s replies were held up, and discards nothing', async (context) => {
     const fixture = await open(context);
     const [alice, bob] = [await Agent.add(fixture.mesh, 'alice'), await Agent.add(fixture.mesh, 'bob')];
     const running = await serving(fixture, { ...QUICK, COTAL_DELIVERY_BROKER_GONE_MS: '30000' });
@@ -127,7 +127,7 @@ describe.concurrent('a daemon whose broker fails', () => {
 });
 
 describe.concurrent('a daemon whose process is stalled', () => {
-  it('a daemon paused past the outage limit survives if its broker is up, also after a cut connection', async (context) => {
+  it('a daemon that is paused for longer than the outage limit reconnects and serves if its broker is up', async (context) => {
     const fixture = await open(context);
     const bob = await Agent.add(fixture.mesh, 'bob');
     const daemon = process(fixture);
@@ -144,7 +144,7 @@ describe.concurrent('a daemon whose process is stalled', () => {
     context.expect(daemon.stderr()).not.toContain('✗');
   });
 
-  it('a daemon that was paused past its last-resort timeout while its broker is gone exits 1 and logs why', async (context) => {
+  it('a daemon that wakes from a long pause with its broker still gone exits 1 and logs why', async (context) => {
     const fixture = await open(context);
     // The window leaves a busy machine the time to stop it within.
     const daemon = process(fixture, { COTAL_DELIVERY_BROKER_GONE_MS: '5000' });

@@ -241,20 +241,20 @@ describe('reloadCreds', () => {
 
   it.for([
     [
-      'another one than the store has',
+      'is not the one that the request names',
       'reload.other',
       async (mesh: Mesh) => ({ kept: await mesh.credsFor('delivery'), expected: 'f'.repeat(64) }),
     ],
-    ['one that the broker refuses', 'reload.unproved', async (mesh: Mesh) => ({ kept: await forged(mesh) })],
+    ['is rejected by the broker', 'reload.unproved', async (mesh: Mesh) => ({ kept: await forged(mesh) })],
     [
-      'one that may not do what the daemon does',
+      'lacks the daemon’s permissions',
       'reload.unproved',
       async (mesh: Mesh) => ({ kept: await mesh.credsFor('manager') }),
     ],
-    ['one that cannot be read', 'reload.unusable', async () => ({ kept: 'no credential', expected: 'f'.repeat(64) })],
-    ['one that is gone', 'reload.unusable', async () => ({ kept: undefined, expected: 'f'.repeat(64) })],
+    ['cannot be parsed', 'reload.unusable', async () => ({ kept: 'no credential', expected: 'f'.repeat(64) })],
+    ['is missing', 'reload.unusable', async () => ({ kept: undefined, expected: 'f'.repeat(64) })],
     [
-      'one of another account',
+      'belongs to another account',
       'reload.unusable',
       async () => {
         const other = await startMesh({ provisioned: false });
@@ -264,7 +264,7 @@ describe('reloadCreds', () => {
       },
     ],
   ] as const)(
-    'asked to reload its credential, the daemon refuses a bad one and keeps its connection: %s',
+    'the daemon refuses a credential reload and keeps its connection when the stored credential %s',
     async ([, code, make], test) => {
       const fixture = await open(test);
       const running = await start(fixture, await fixture.mesh.credsFor('delivery'));

@@ -35,9 +35,9 @@ it('an embedded daemon delivers and stops cleanly although its logger throws at 
 });
 
 it.each([
-  ['open', /is an open mesh/],
-  ['auth', /"cotal down" removes it/],
-])('an embedded daemon says why a workspace in mode %s has no delivery credential', async (mode, reason) => {
+  ['that the mesh has no authentication', 'open', /is an open mesh/],
+  ['that "cotal down" removes the credential', 'auth', /"cotal down" removes it/],
+])('an embedded daemon that finds no credential fails to start and explains %s', async (_, mode, reason) => {
   const root = mkdtempSync(join(tmpdir(), 'plane3-embedded-'));
   onTestFinished(() => rmSync(root, { recursive: true }));
   const spaces = { main: { history: 10, quota: 10 } };

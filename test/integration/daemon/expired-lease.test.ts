@@ -33,7 +33,7 @@ it('a daemon starts although the broker still holds an expired lease row', async
   expect(await next.stop()).toMatchObject({ code: 0 });
 });
 
-it('a daemon whose clock is ahead neither takes a lease that is being renewed nor waits for ever', async () => {
+it('a second daemon whose clock is ahead refuses to start instead of taking a lease that is still being renewed', async () => {
   const { mesh } = await served({ COTAL_DELIVERY_LEASE_RENEW_MS: '300' }, 30_000);
   setClockAhead();
   const { space, root, url: server } = mesh;

@@ -72,7 +72,7 @@ it('the store format is not upgraded while an old daemon holds the lease, and th
   expect((await readRow(lease)).kind).toBe('found');
 });
 
-it('the daemon stores shared post bodies only after the format upgrade, and keeps serving through it', async () => {
+it('a running daemon begins to store one body for all members of a large post once the store format is upgraded', async () => {
   const { connection, upgrade, alice, bob, carol, pending } = await released();
   const { journal } = await fixture.serve({ COTAL_DELIVERY_LEASE_RENEW_MS: '100' });
   for (const member of [bob, carol]) await member.join('logs');
@@ -90,7 +90,7 @@ it('the daemon stores shared post bodies only after the format upgrade, and keep
   expect(journal.count('daemon.quiesced')).toBe(0);
 });
 
-it('after a store upgrade, the quota on pending posts is enforced exactly, but only for later posts', async () => {
+it('after a store upgrade, the quota on pending posts applies to new posts and spares those sent before', async () => {
   const { upgrade, alice, bob, pending } = await released();
   const post = (count: number) => Promise.all(Array.from({ length: count }, () => alice.post('logs')));
   await fixture.serve();

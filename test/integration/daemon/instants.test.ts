@@ -45,7 +45,7 @@ process.stdout.write(`INSTANTS_SEED=${seed}\n`);
 
 describe.concurrent('a daemon that is killed, stopped or frozen at random instants of its start', () => {
   it.for(LANES)(
-    'a standby takes over in time from a daemon signalled during its start, and both never write at once (run %i)',
+    'a standby takes over in time, and the two daemons never write at the same time (run %i)',
     { timeout: 600_000 },
     async (lane, { expect, onTestFinished }) => {
       const random = new Random(seed + lane);

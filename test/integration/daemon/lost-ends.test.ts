@@ -16,7 +16,7 @@ const CHANNEL = 'team.general';
 describe('entries that are stored late', () => {
   const suite = deliverySuite({ env: { COTAL_DELIVERY_LANE_REST_MS: '200' } });
 
-  it('an entry that the previous daemon stores late, between those of the current one, is still delivered', async () => {
+  it('an entry from the previous daemon that reaches INBOX after the takeover is still delivered', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     await alice.post(CHANNEL, { text: 'one' });

@@ -14,12 +14,12 @@ describe('ctl.delivery', () => {
   it.each([
     ['an unknown operation', 'fly', {}, 'ctl.delivery has no operation "fly"'],
     [
-      'an operation of the other rail',
+      'an operation that is only for managers',
       'evictPrincipals',
       { principals: ['a.b'] },
       'ctl.delivery has no operation "evictPrincipals"',
     ],
-    ['a wildcard', 'durableJoin', { channel: 'team.*' }, 'durableJoin: channel: not a channel'],
+    ['a join of a wildcard channel', 'durableJoin', { channel: 'team.*' }, 'durableJoin: channel: not a channel'],
     [
       'a missing argument',
       'durableJoin',
@@ -39,19 +39,24 @@ describe('ctl.delivery', () => {
       'durableJoin: Invalid input: expected object, received string',
     ],
     [
-      'a fractional generation',
+      'a leave with a fractional generation',
       'durableLeave',
       { channel: 'a', generation: 1.5, lifecycleUid: 'x'.repeat(26) },
       'durableLeave: generation: ',
     ],
     [
-      'a negative generation',
+      'a leave with a negative generation',
       'durableLeave',
       { channel: 'a', generation: -1, lifecycleUid: 'x'.repeat(26) },
       'durableLeave: generation: ',
     ],
-    ['a limit above 200', 'readHistory', { channel: 'a', limit: 201 }, 'readHistory: limit: '],
-    ['a limit of 0', 'readHistory', { channel: 'a', limit: 0 }, 'readHistory: limit: '],
+    [
+      'a request for more than 200 posts of history',
+      'readHistory',
+      { channel: 'a', limit: 201 },
+      'readHistory: limit: ',
+    ],
+    ['a request for 0 posts of history', 'readHistory', { channel: 'a', limit: 0 }, 'readHistory: limit: '],
   ])('the daemon’s rail for agents refuses %s and names the problem', async (_, op, args, message) => {
     const bob = await suite.agent('bob');
     const reply = await bob.ask(op, args);
@@ -91,7 +96,7 @@ describe('ctl.delivery', () => {
     expect(journal.told).toContainEqual({ name: 'rail.dropped', facts: { rail: 'delivery', subject } });
   });
 
-  it('readHistory trims its reply to the payload limit and marks it incomplete', async () => {
+  it('the daemon trims a channel’s history to the newest posts that fit one reply, and marks it incomplete', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     for (let i = 0; i < 3; i++) await alice.post(CHANNEL, { id: String(i), text: 'x'.repeat(500_000) });
     const history = await bob.asked('readHistory', { channel: CHANNEL });
@@ -99,7 +104,7 @@ describe('ctl.delivery', () => {
     expect(history.complete).toBe(false);
   });
 
-  it('readHistory reads from the broker little more than the history that it answers with', async () => {
+  it('the daemon reads at most three of twenty large posts for a history reply that has room for one', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     const size = 600_000;
     for (let i = 0; i < 20; i++) await alice.post(CHANNEL, { id: String(i), text: 'x'.repeat(size) });

@@ -15,7 +15,7 @@ import { until } from '../../support/until.ts';
 /** A cluster elects its leaders for as long as a busy machine lets it. */
 const PATIENCE_MS = 90_000;
 
-it('a subscriber scan is incomplete while a cluster server is frozen, and completes once it has left', {
+it('listing a cluster’s subscribers reports "incomplete" while one server is frozen, and succeeds once that server is gone', {
   timeout: 300_000,
 }, async () => {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-silent-'));

@@ -63,7 +63,7 @@ async function recorded(how: 'takes over' | 'leaves') {
   return { root, name, ...identity };
 }
 
-describe.each(['takes over', 'leaves'] as const)('a daemon process that %s during the lookup of its record', (how) => {
+describe.each(['takes over', 'leaves'] as const)('a daemon that %s just as a command looks for its pid file', (how) => {
   it('stopping the daemon finds and ends its process although its pid file is renamed during the lookup', async () => {
     const { root, name, pid } = await recorded(how);
     const journal = new TestJournal();
@@ -72,7 +72,7 @@ describe.each(['takes over', 'leaves'] as const)('a daemon process that %s durin
     expect(knownProcesses(name)).toEqual({ record: { kind: 'none' }, starting: [] });
   });
 
-  it('a daemon whose pid file is renamed during the lookup still counts as depending on the broker', async () => {
+  it('the daemon is still listed among the processes that need the broker, although its pid file is renamed', async () => {
     const { root, pid } = await recorded(how);
     expect(dependantsOf(root)).toEqual([`delivery of space main (process ${pid})`]);
   });

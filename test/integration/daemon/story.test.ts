@@ -52,19 +52,19 @@ describe.concurrent('a post reaches a member that was away', () => {
 
   // Named points of the daemon's work; at each it is killed with SIGKILL, and in half of the runs the broker is restarted too.
   const points = [
-    'before entries',
-    'after entries',
-    'before copies',
-    'after copies',
-    'before marks',
-    'after marks',
-    'before removal',
-    'after removal',
-  ];
+    ['before it stores the entries', 'before entries'],
+    ['after it stores the entries', 'after entries'],
+    ['before it stores the copies', 'before copies'],
+    ['after it stores the copies', 'after copies'],
+    ['before it saves its hand-off position', 'before marks'],
+    ['after it saves its hand-off position', 'after marks'],
+    ['before it removes confirmed entries', 'before removal'],
+    ['after it removes confirmed entries', 'after removal'],
+  ] as const;
   for (const broker of ['keeps running', 'is restarted', 'is killed'] as const) {
     it.for(points)(
-      `no post is lost if the daemon is killed at its write step "%s" and the broker ${broker}`,
-      async (killAt, test) => {
+      `no post is lost if the daemon is killed just %s, and the broker ${broker}`,
+      async ([, killAt], test) => {
         const { mesh, start, startOverDead, alice, bob } = await stage(test);
         const dying = start({ killAt });
         await dying.serving();
@@ -95,7 +95,7 @@ describe.concurrent('a post reaches a member that was away', () => {
     );
   }
 
-  it('a copy taken and not confirmed when the daemon dies surfaces once more, and is then gone', async (test) => {
+  it('a copy pulled before the daemon died can be confirmed under the next daemon, and does not come again', async (test) => {
     const { mesh, start, startOverDead, alice, bob } = await stage(test);
     const dying = start();
     await dying.serving();

@@ -39,7 +39,7 @@ async function untilLive(principal: string): Promise<void> {
 }
 
 describe('evictPrincipals', () => {
-  it('evicting revoked agents closes all their connections, in shared scans, and spares other agents', async () => {
+  it('evicting revoked agents closes all their connections and leaves other agents connected', async () => {
     const [alice, bob, carol] = [await connected('alice'), await connected('bob'), await connected('carol')];
     await suite.mesh.connect(alice.credential);
     await revoke(suite.mesh, alice.credential);
@@ -120,7 +120,7 @@ describe('evictPrincipals', () => {
     await stays.close();
   });
 
-  it('evicting agents reports an incomplete scan when a server omits a page of its connections', async () => {
+  it('an eviction is reported as unverified when a server sends only part of its list of connections', async () => {
     const { credential } = await suite.mesh.addAgent({ name: 'elsewhere' });
     const connections = [{ cid: 9, authorized_user: credential.publicKey, jwt: credential.jwt }];
     await secondServer(suite.mesh, ({ offset }) =>
@@ -135,7 +135,7 @@ describe('evictPrincipals', () => {
     });
   });
 
-  it('evicting agents reports an incomplete scan when a server known from an earlier scan does not answer', async () => {
+  it('an eviction is reported as unverified when a server that answered earlier no longer lists its connections', async () => {
     const { credential } = await suite.mesh.addAgent({ name: 'elsewhere' });
     const connections = [{ cid: 9, authorized_user: credential.publicKey, jwt: credential.jwt }];
     let isSilent = false;
@@ -230,7 +230,7 @@ describe('evictPrincipals', () => {
 });
 
 describe('reloadStoreIdentity', () => {
-  it('the daemon answers a challenge with the name of its credential store, signed by the key in its lease', async () => {
+  it('asked where it reads its credential from, the daemon names the place and signs with the key in its lease', async () => {
     const challenge = 'c'.repeat(32);
     const answer = await ask('reloadStoreIdentity', { challenge });
     const { connection } = await managerOf(suite.mesh);
@@ -247,7 +247,7 @@ describe('reloadStoreIdentity', () => {
     expect(isSignedBy(seed?.publicKey ?? '', attested, row.proofAttestation)).toBe(true);
   });
 
-  it('the daemon refuses to sign the name of its credential store for a challenge that is too short', async () => {
+  it('asked where it reads its credential from, the daemon refuses if the challenge to sign is too short', async () => {
     expect(await ask('reloadStoreIdentity', { challenge: 'x' })).toMatchObject({
       kind: 'refused',
       message: expect.stringContaining('reloadStoreIdentity: challenge: '),
@@ -265,7 +265,7 @@ describe('who is subscribed', () => {
     });
   };
 
-  it('a subscriber scan lists each connection with its subjects', async () => {
+  it('the list of a broker’s subscribers shows a connected agent with the subject that it subscribed to', async () => {
     const { credential, connection } = await connected('alice');
     connection.subscribe(`${inboxPrefix(credential.publicKey)}.there`);
     await connection.flush();
@@ -275,7 +275,7 @@ describe('who is subscribed', () => {
     expect(alice?.subjects).toContain(`${inboxPrefix(credential.publicKey)}.there`);
   });
 
-  it('a subscriber scan is incomplete when a server omits a page of its connections', async () => {
+  it('listing subscribers reports "incomplete" when a server sends only part of its list of connections', async () => {
     const connections = Array.from({ length: 1_024 }, (_, n) => ({ cid: n + 1, authorized_user: 'U', jwt: '' }));
     await secondServer(suite.mesh, ({ offset }) =>
       offset === 0 ? { server: { id: 'NSECOND' }, data: { offset, total: 1_025, connections } } : undefined,

@@ -80,7 +80,7 @@ describe('a daemon with a faulty store or faulty members', () => {
     expect(suite.running.daemon.tally.get('copies.settled', 'terminated')).toBe(1);
   });
 
-  it('the reader gives up a refused entry removal after ten retries, and the next daemon completes it', async () => {
+  it('the reader stops after ten refused retries to delete a confirmed entry, and the next daemon deletes it', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     await alice.post(CHANNEL, { text: 'one' });
@@ -101,7 +101,7 @@ describe('a daemon with a faulty store or faulty members', () => {
     expect(texts(await bob.take(1, 1_000))).toEqual([]);
   });
 
-  it('the reauthorize request fails with rail.not-removed until a retired agent’s copies can be purged', async () => {
+  it('the manager’s request to withdraw a retired agent’s copies fails for as long as the broker refuses the purge', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     await alice.post(CHANNEL, { text: 'one' });

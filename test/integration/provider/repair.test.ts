@@ -63,7 +63,7 @@ const applied = async (): Promise<string> => {
   return snapshot;
 };
 
-describe('the repair of agents bound to the provider "default"', () => {
+describe('the database repair for WebSocket agents that were wrongly stored with the provider "default"', () => {
   it('the provider repair’s dry run lists exactly the affected agents with their backlog, and writes nothing', async () => {
     const before = dumpOf(file);
     const { end, rows, report } = await run('dry-run');
@@ -107,7 +107,7 @@ describe('the repair of agents bound to the provider "default"', () => {
     expect(dumpOf(file, ['repair_audit'])).toBe(after);
   });
 
-  it('the provider repair keeps its first snapshot, however often one is taken', async () => {
+  it('repeating the provider repair’s snapshot step keeps the first snapshot and writes nothing', async () => {
     const first = await taken();
     changed(file, "UPDATE agents SET delivery_ack_seq = 4 WHERE id = 'agent_a'");
     const after = dumpOf(file);
@@ -175,7 +175,7 @@ describe('the repair of agents bound to the provider "default"', () => {
     expect(providersOf(file).agent_a).toBe('broker');
   });
 
-  it('rolling back the provider repair skips an agent that has since acknowledged posts, unless includeUsed is set', async () => {
+  it('a rollback skips an agent that acknowledged posts since the repair, and includes it with includeUsed', async () => {
     const snapshot = await applied();
     changed(file, "UPDATE agents SET delivery_ack_seq = 3 WHERE id = 'agent_c'");
     const first = await run('rollback', { snapshot });
@@ -198,7 +198,7 @@ describe('the repair of agents bound to the provider "default"', () => {
   });
 
   it.each(['', 'yes', 'apply snap_1 2', 'rollback snap_1 3', 'APPLY snap_1 3'])(
-    'the provider repair changes nothing when the wrong approval "%s" is typed',
+    'the provider repair changes nothing when the operator types "%s" instead of the exact approval phrase',
     async (typed) => {
       const snapshot = await taken();
       const before = dumpOf(file);
@@ -209,7 +209,7 @@ describe('the repair of agents bound to the provider "default"', () => {
   );
 
   it.each(['apply', 'verify', 'rollback'] as const)(
-    'the provider repair refuses the step %s without a snapshot, or out of order',
+    'the provider repair refuses its %s step when an earlier step has not been run',
     async (step) => {
       expect(await run(step, { snapshot: 'snap_none' })).toMatchObject({ end: 'refused', refusal: 'no-snapshot' });
       const snapshot = await taken();

@@ -34,7 +34,7 @@ describe('read authorization', () => {
     expect(texts(await bob.take(1, 1_000))).toEqual([]);
   });
 
-  it('stored permissions that are wider than the issued credential give no access to further channels', async () => {
+  it('an agent cannot join or read a channel that its stored permissions allow but its credential does not', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob', { read: ['team.>'] })];
     await changeAcl(suite.mesh, bob.member, (row) => ({ ...row, allowSubscribe: ['team.>', 'secret'], revision: 2 }));
     expect(await bob.join('secret')).toMatchObject({ durable: false });
@@ -69,7 +69,7 @@ describe('read authorization', () => {
     expect(suite.running.journal.count('lane.removal-given-up')).toBe(0);
   });
 
-  it('entries of a member without stored permissions are kept after eleven attempts, and surface once it has them', async () => {
+  it('a member’s entries are kept while its permissions row is missing, and are delivered once the row is back', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     let row: object = {};

@@ -68,7 +68,7 @@ it('a returning member gets all its large posts in one read, and the store keeps
   await until(async () => (await inInbox()) === 0, inInbox);
 });
 
-it('peek() and take() reach a returning member’s posts that have no copy yet, also behind postponed posts', async () => {
+it('peek() and take() also return the large posts that were not handed off while their member was away', async () => {
   const { bob, connect, has } = await away(20);
   const back = await connect(bob);
   const seen = [];
@@ -85,7 +85,7 @@ it('peek() and take() reach a returning member’s posts that have no copy yet, 
   expect((await back.pendingCount()).handedOff).toBeLessThan(16);
 });
 
-it('a member that is reading gets more copies than an absent member may have, before it confirms any', async () => {
+it('a member that is reading gets more than the 1 MiB of copies that an absent member may have', async () => {
   const { bob, connect, post, has } = await away(3);
   const read = (await connect(bob)).openRead();
   expect(await read.take({ limit: 4 })).toHaveLength(3);
@@ -95,7 +95,7 @@ it('a member that is reading gets more copies than an absent member may have, be
   await read.end();
 });
 
-it('a join by a client that does not report its reads lifts the copy limit for absent members, also after a restart', async () => {
+it('a member that joins with a plain NATS client is not held to 1 MiB of copies while away, also after a restart', async () => {
   const { bob, carol, post, has, restart } = await away(12);
   await bob.join(CHANNEL);
   expect((await bob.asked('pendingCount', {})).handedOff).toBe(12);
@@ -105,13 +105,13 @@ it('a join by a client that does not report its reads lifts the copy limit for a
   await has(carol, 13, 3);
 });
 
-it('one confirmation by a client that does not report its reads lifts the copy limit for absent members', async () => {
+it('a member that confirms a copy with a plain NATS client is no longer held to 1 MiB of copies while away', async () => {
   const { bob, has } = await away(12);
   await bob.read(1);
   await has(bob, 11, 11);
 });
 
-it('when an absent member at its copy limit leaves a channel, its posts of another channel are copied', async () => {
+it('when a member leaves the channel that fills its 1 MiB of copies, its post of another channel is handed off', async () => {
   const { bob, connect, has } = await away(4);
   const back = await connect(bob);
   await joinDurably(back, 'team.other');

@@ -8,7 +8,7 @@ import { until } from '../../support/until.ts';
 
 const CHANNEL = 'team.general';
 
-describe('messages steered into the store through reply subjects', () => {
+describe('an agent that forges messages by naming a stream’s subject as its reply subject', () => {
   const suite = deliverySuite({
     oneAccount: true,
     env: { COTAL_DELIVERY_SURVEY_MS: '200', COTAL_DELIVERY_LANE_REST_MS: '100' },
@@ -29,9 +29,13 @@ describe('messages steered into the store through reply subjects', () => {
     await mallory.connection.flush();
   }
 
-  it.each(['chat', 'dinbox', 'dlv'] as const)(
-    'broker replies redirected into %s never surface, block nothing, and are removed',
-    async (family) => {
+  it.each([
+    ['CHAT', 'chat'],
+    ['INBOX', 'dinbox'],
+    ['DLV', 'dlv'],
+  ] as const)(
+    'broker replies redirected into the stream %s never surface and do not block later posts',
+    async (_, family) => {
       const [alice, bob, mallory] = [
         await suite.agent('alice'),
         await suite.agent('bob'),

@@ -4,7 +4,7 @@ import { until } from '../../support/until.ts';
 
 const suite = deliverySuite({ daemonQuota: 5, env: { COTAL_DELIVERY_REMOVAL_DELAY_MS: '600000' } });
 
-it('a confirmed post is neither pending nor part of the quota, although its entry waits to be removed with others', async () => {
+it('a confirmed post stops counting as pending and against the quota even before its entry is deleted', async () => {
   const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
   await bob.join('team');
   for (let n = 0; n < 5; n++) await alice.post('team');

@@ -136,7 +136,7 @@ describe('membership intervals', () => {
     expect(await membershipOf(suite.mesh, connection, CHANNEL, bob.member)).toEqual({ torn: true });
   });
 
-  it('the next daemon completes a pending join, including posts that the writer had already passed', async () => {
+  it('a restarted daemon completes a half-finished join, and delivers the posts sent since that join began', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     const joinCursor = await alice.post(CHANNEL, { text: 'before' });
     for (const text of ['one', 'two']) await alice.post(CHANNEL, { text });
@@ -152,7 +152,7 @@ describe('membership intervals', () => {
     expect(row).toMatchObject({ state: 'active', generation: 1, joinCursor });
   });
 
-  it('posts that the writer copies late for a membership that has already ended never surface', async () => {
+  it('posts sent before a leave never surface when the writer gets to them only after the leave', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     const { joinCursor = 0 } = await bob.join(CHANNEL);
     await suite.running.stop();

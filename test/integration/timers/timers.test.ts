@@ -64,7 +64,7 @@ const settled = (left: () => Promise<number>, running?: InProcess) =>
     60_000,
   );
 
-describe('checkpoint timers', () => {
+describe('timers that the daemon sets on the broker to wake paused workflows', () => {
   it('timers fire once each and in deadline order, whatever order they were set in', async () => {
     const { mesh, ask, fired } = await open();
     const running = await daemonOf(mesh);
@@ -155,7 +155,7 @@ describe('checkpoint timers', () => {
     expect(running.journal.lines().join('\n')).toContain('.again.schedule: generation 3 is armed for');
   });
 
-  it('a timer request with a schedule header or a wrong body is refused and logged once, and arms nothing', async () => {
+  it('a timer request with its own NATS schedule header or a malformed body is refused, and sets no timer', async () => {
     const { mesh, connection, name, timer, last, left } = await open();
     const running = await daemonOf(mesh);
     const subject = (id: string) => timerSubject(mesh.space, name(id), 'schedule');

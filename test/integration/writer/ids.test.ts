@@ -49,8 +49,8 @@ describe('deduplication by the writer', () => {
   });
 
   it.each([
-    ['from its persisted floor', true, 'post 1'],
-    ['without one from the smallest join cursor', false, 'post 0'],
+    ['at its saved position', true, 'post 1'],
+    ['at the earliest join if no position is saved', false, 'post 0'],
   ])(
     'the writer’s deleted JetStream consumer is recreated %s, with a warning and no duplicates',
     async (_, floor, from) => {

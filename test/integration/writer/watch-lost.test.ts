@@ -10,7 +10,7 @@ import { until } from '../../support/until.ts';
 const CHANNEL = 'team.general';
 const suite = deliverySuite();
 
-it('a daemon that loses its watch on permissions pauses, resumes, and keeps delivering', async () => {
+it('a daemon pauses, then delivers again, when the consumer with which it watches permissions is deleted', async () => {
   const { mesh } = suite;
   const isStarted = () => suite.running.daemon.actor.system.get('daemon')?.getSnapshot().hasTag('started');
   const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
