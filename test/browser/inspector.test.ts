@@ -75,7 +75,7 @@ const litStates = () =>
   page.locator('#chart g.node.lit > title').evaluateAll((titles) => titles.map(({ textContent }) => textContent));
 
 describe('the inspector in a browser', () => {
-  it('the inspector shows brokerWatch as Disconnected when the broker is killed, and Connected once it is back', async () => {
+  it('the daemon’s broker connection is shown as Disconnected when the broker is killed, and Connected once it is back', async () => {
     workstation = new Workstation(PATIENT);
     const up = await workstation.run(['up', '--detach', '--port', 0, '--inspect', '--json']);
     expect(up, up.stderr).toMatchObject({ code: 0 });
@@ -132,7 +132,7 @@ describe('the inspector in a browser', () => {
     expect((await workstation.run(['down'])).code).toBe(0);
   }, 240_000);
 
-  it('a page that is opened after a retirement shows it under its manager, with its family once it is chosen', async () => {
+  it('a page opened after an agent was retired still shows the finished retirement in the manager’s tree of machines', async () => {
     const mesh = await startMesh();
     const name = { root: mesh.root, what: 'manager', space: mesh.space } as const;
     vi.stubEnv('COTAL_HOME', mesh.root);

@@ -63,12 +63,12 @@ afterAll(async () => {
   expect(errors).toEqual([]);
 });
 
-it('the overview page opens with the state of the daemon, its lease, its broker and its credential', async () => {
+it('the inspector’s overview shows a healthy daemon as serving, with its lease held, broker connected and credential valid', async () => {
   expect(await page.locator('#life [aria-current=true]').allInnerTexts()).toEqual(['Serving']);
   await shows('a.card .good', /^held\nconnected\nvalid for \d+/);
 });
 
-it('the overview page shows the backlog of an absent member rise and drain, as cotal pending counts it', async () => {
+it('the inspector’s overview shows the backlog of an absent member rise and drain, as cotal pending counts it', async () => {
   const bob = await agent('bob', 'plan');
   await shows('#members', /^alice.*bob\s+plan\s+0/s);
   for (let n = 0; n < 3; n++) await alice.post({ channel: 'plan', text: BODY });
@@ -81,7 +81,7 @@ it('the overview page shows the backlog of an absent member rise and drain, as c
   await shows('#backlog', /\s0\s.*peak 3/s);
 });
 
-it('the overview page shows a member’s lane by name, in a chart that fits, zooms and pans', async () => {
+it('clicking a member in the inspector’s overview opens the state chart of its lane, which fits the view, zooms and pans', async () => {
   await page.getByRole('link', { name: 'bob' }).click();
   await shows('#title', /^lane\.bob$/);
   await page.locator('#steps tr', { hasText: '→ AwaitingConfirm' }).first().click();
@@ -99,7 +99,7 @@ it('the overview page shows a member’s lane by name, in a chart that fits, zoo
   await page.click('#overview-tab');
 });
 
-it('the overview page drops no record at 10 posts a second to 10 members', async () => {
+it('the inspector keeps up with 10 posts a second to 10 members, and reports none of the daemon’s events as dropped', async () => {
   const readers = await Promise.all(Array.from({ length: 10 }, (_, n) => agent(`reader${n}`, 'busy')));
   const read = Promise.all(readers.map((reader) => readAll(reader, { limit: 50, idleMs: WAIT_MS })));
   let posted = 0;
@@ -113,7 +113,7 @@ it('the overview page drops no record at 10 posts a second to 10 members', async
   expect(await page.textContent('#dropped')).toBe('0 records dropped');
 });
 
-it('the inspector sends the machine definitions to Stately’s page each time that page becomes ready', async () => {
+it('the inspector sends its state machines to the embedded Stately visualizer each time the visualizer has loaded', async () => {
   // Chromium does not count a page that a route has answered as one from loopback.
   const outer = await browser.newPage({ permissions: ['local-network-access'] });
   const { origin } = new URL(url);
@@ -138,7 +138,7 @@ it('the inspector sends the machine definitions to Stately’s page each time th
   await outer.close();
 });
 
-it('the overview page lists the largest backlog of 1,000 members first, and finds any other by search', async () => {
+it('the inspector’s overview lists the largest backlog of 1,000 members first, and finds any other by search', async () => {
   const crowd = await addMembers(await atHand(mesh), { channel: 'crowd', count: 1_000 });
   await shows('#summary', /of 1,012/);
   for (const channel of ['crowd', 'plan', 'plan']) await alice.post({ channel, text: BODY });
@@ -152,14 +152,14 @@ it('the overview page lists the largest backlog of 1,000 members first, and find
   await page.goBack();
 });
 
-it('the overview page shows member and channel names as text, never as markup', async () => {
+it('the inspector’s overview shows member and channel names as text, never as markup', async () => {
   const row = { member: '<b>eve</b>', channels: ['<i>all</i>'], pending: 1, oldestAgeMs: 0 };
   await page.route('**/members?*', (route) => route.fulfill({ json: { kind: 'read', members: [row] } }));
   await shows('#members', /^<b>eve<\/b>\s+<i>all<\/i>/);
   await page.unrouteAll();
 });
 
-it('the overview page shows nothing as healthy while the daemon is frozen', async () => {
+it('the inspector’s overview shows nothing as healthy while the daemon is suspended by SIGSTOP', async () => {
   daemon.child.kill('SIGSTOP');
   try {
     await shows('#verdict', /does not answer/);
@@ -171,7 +171,7 @@ it('the overview page shows nothing as healthy while the daemon is frozen', asyn
   await shows('#verdict', /^Delivering/);
 });
 
-it('the overview page says that the daemon has ended, and why', async () => {
+it('the inspector’s overview says that the daemon has ended because its broker is gone', async () => {
   await Promise.all(agents.splice(0).map((each) => each.close()));
   process.kill(mesh.pid(), 'SIGKILL');
   await shows('#verdict', /^The daemon has ended/);

@@ -32,7 +32,7 @@ function withoutMount(): { PATH: string } {
   return { PATH: `${join(ws.folder, 'bin')}:${process.env.PATH}` };
 }
 
-it('cotal torture names the step and the logs when the broker does not restart', async () => {
+it('cotal torture fails, naming the failed step and the log folder, when the broker does not come back from a restart', async () => {
   const { path } = await findNatsServer();
   const once = `#!/bin/sh\n[ "$1" = -c ] && ! mkdir ${ws.folder}/started 2>/dev/null && exit 1\nexec ${path} "$@"\n`;
   const script = scriptWith(
@@ -47,14 +47,14 @@ it('cotal torture names the step and the logs when the broker does not restart',
   expect(ran.stderr).not.toMatch(/^\s+at /m);
 });
 
-it('a torture run fails without a verdict when its script partitions a single server', async () => {
+it('a torture run fails with an error when its script asks for a network partition but there is only one server', async () => {
   const script = scriptWith({ at: 0, do: 'partition', target: 'broker', forMs: 100 });
   await expect(run({ script, folder: ws.root, drainMs: 1_000 })).rejects.toThrow(
     'partition broker 100: a single server',
   );
 });
 
-it('cotal torture refuses a script with a disk fault when it may not mount', async () => {
+it('cotal torture refuses a script with a disk fault when it lacks the right to mount file systems', async () => {
   const env = withoutMount();
   const ran = await ws.run(['torture', '--script', file('script.json', JSON.stringify(FILL))], { env });
   expect([ran.code, ran.stderr]).toEqual([1, expect.stringMatching(/need the right to mount.*not permitted/)]);
@@ -62,7 +62,7 @@ it('cotal torture refuses a script with a disk fault when it may not mount', asy
   await expect(run({ script: FILL, folder: ws.root, drainMs: 1_000 })).rejects.toThrow('not permitted');
 });
 
-it('cotal torture says how many disk faults it leaves out of a random run when it may not mount', async () => {
+it('cotal torture says how many disk faults it leaves out of a random run when it lacks the right to mount', async () => {
   const minutes = 0.15;
   const diskFaults = (seed: number) =>
     scriptOf({ seed, minutes, servers: 1, leaseTtlMs: LEASE_TTL_MS }).steps.filter(needsDisk).length;

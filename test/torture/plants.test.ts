@@ -63,8 +63,8 @@ const scenes = {
   ],
 } satisfies Record<Plant, Step[]>;
 
-describe.concurrent('the checker of a torture run', () => {
-  it('the torture checker detects a daemon that ignores its lease fence and acts while another one serves', async () => {
+describe.concurrent('fault-injection runs', () => {
+  it('the torture checker detects a daemon that keeps working after it lost its lease to another one', async () => {
     expect(
       (await verdictOf(scenes['forgets-the-fence'], 'forgets-the-fence')).charges['double-serving'],
     ).toBeGreaterThan(0);
@@ -78,11 +78,11 @@ describe.concurrent('the checker of a torture run', () => {
     expect((await verdictOf(scenes['acks-before-stored'], 'acks-before-stored')).charges.lost).toBeGreaterThan(0);
   });
 
-  it('the torture checker detects unauthorized copies when the daemon ignores a leave', async () => {
+  it('the torture checker detects unauthorized copies when the daemon ignores that a member left the channel', async () => {
     expect((await verdictOf(scenes['ignores-the-leave'], 'ignores-the-leave')).charges.unauthorized).toBeGreaterThan(0);
   });
 
-  it('the torture checker detects wrong order and duplicates when the client surfaces live posts first', async () => {
+  it('the torture checker detects wrong order and duplicates when the client lets live posts overtake stored copies', async () => {
     const { charges } = await verdictOf(scenes['surfaces-live-first'], 'surfaces-live-first');
     expect(charges.misordered).toBeGreaterThan(0);
     expect(charges.duplicate).toBeGreaterThan(0);

@@ -14,11 +14,11 @@ const scripts = readdirSync(new URL('scripts/', import.meta.url)).map((file) => 
   return { name: file.replace('.json', ''), script: scriptSchema.parse(JSON.parse(text)) };
 });
 
-it('the saved torture scripts are found, including full-disk', () =>
+it('the folder of saved torture scripts, which these tests replay, contains the script "full-disk"', () =>
   expect(scripts.map(({ name }) => name)).toContain('full-disk'));
 
 it.each(scripts)(
-  'the torture script $name loses no post and shows none to an unauthorized agent',
+  'no post is lost or shown to an unauthorized agent under the faults of the saved torture script $name',
   async ({ script }) => {
     const folder = mkdtempSync(join(tmpdir(), 'plane3-torture-'));
     const { verdict } = await run({ script, folder, planted: [], drainMs: 120_000 });

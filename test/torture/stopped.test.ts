@@ -12,7 +12,7 @@ afterEach(async () => {
   await ws.dispose();
 });
 
-it('a fault run that is interrupted ends with 0 and leaves no process', async () => {
+it('cotal torture exits with code 0 on SIGINT, and leaves no process running', async () => {
   const run = ws.start(['torture', '--minutes', 5, '--keep', ws.root]);
   await until(() => existsSync(join(ws.root, 'run', 'histories', 'director.jsonl')), run.stderr, 60_000);
   run.kill('SIGINT');

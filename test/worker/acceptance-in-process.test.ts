@@ -1,4 +1,4 @@
 import { acceptanceOver } from './suite/register.ts';
 import { openInProcess } from './support/in-process-stage.ts';
 
-acceptanceOver('the in-process server', openInProcess);
+acceptanceOver('the hosted server on Node.js', openInProcess);

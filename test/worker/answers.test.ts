@@ -55,9 +55,9 @@ describe.each([
   };
 
   it.each([
-    [1, 500],
-    [1_200, 1],
-  ])('the hosted socket stays open when %i agents acknowledge %i posts each at once', async (agents, posts) => {
+    ['500 acks for one agent', 1, 500],
+    ['one ack each for 1,200 agents', 1_200, 1],
+  ])('a provider’s WebSocket is not closed as overloaded when it sends %s at once', async (_, agents, posts) => {
     const peer = await sent(agents, posts);
     await bunched(peer, () => acknowledgeEach(peer));
     await site.caughtUp();
@@ -88,7 +88,7 @@ describe.each([
     await until(async () => (await site.cursor(id)) === 399, 'the highest valid one is stored');
   });
 
-  it('the hosted server stores 300 action results sent at once, also after the socket has closed', async () => {
+  it('the hosted server stores the results of 300 remote calls that a provider sends at once just before it disconnects', async () => {
     await site.stage.sql(
       sql(
         `INSERT INTO action_invocations (id, workspace_id, node_id, provider_name, action, created_at)

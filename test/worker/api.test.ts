@@ -36,7 +36,7 @@ describe.each([
   const bind = async (name: string) =>
     (await site.api('POST', `/v1/nodes/${site.node}/agents`, { agent_name: name })).data;
 
-  it('the relay SDK registers an agent, posts, and sends a direct message once', async () => {
+  it('a channel post and a direct message sent with the Relaycast SDK each arrive once, although the latter is sent twice', async () => {
     const peer = await site.bound();
     await site.agent(peer, 'bob');
     const relay = new RelayCast({ apiKey: site.key, baseUrl: site.stage.url });
@@ -58,7 +58,7 @@ describe.each([
     ]);
   });
 
-  it('the hosted server sends each connection the payload format it speaks, also for old posts and after hibernation', async () => {
+  it('a third-party relay client gets posts in its own payload format, also earlier posts and after the server hibernated', async () => {
     const native = await site.bound();
     const id = await site.agent(native, 'bob');
     await site.post('before');
@@ -90,7 +90,7 @@ describe.each([
   });
 
   it.each(['takeover', 'rotate-token'])(
-    'the hosted %s route needs the workspace key, keeps the agent and invalidates its old token',
+    'POST /v1/agents/NAME/%s needs the workspace key, and replaces the agent’s token while keeping its id',
     async (verb) => {
       const { id, token } = await create('ann');
       const body = verb === 'takeover' ? { expected_agent_id: id } : {};
@@ -125,7 +125,7 @@ describe.each([
     expect(await site.dump()).toBe(before);
   });
 
-  it('a hosted agent is bound to the provider "default" only if its node has no other provider', async () => {
+  it('an agent added to a node is assigned to the fallback provider "default" only when that is the node’s sole provider', async () => {
     for (const name of ['ann', 'bob', 'cy']) await create(name);
     const peer = await site.open();
     expect(await peer.ask({ ...site.oldRegisterFrame(), node_id: 'other' })).toMatchObject({ ok: false });
@@ -159,7 +159,7 @@ describe.each([
   });
 
   it.each([1000, 1001, 4321])(
-    'the hosted server answers a socket close with code %i while another provider stays connected',
+    'the hosted server echoes a provider’s WebSocket close code %i while another provider is still connected',
     async (code) => {
       await site.bound({ provider: 'other' });
       const peer = await site.bound();

@@ -47,7 +47,7 @@ describe.each([
     expect(link.health).toMatchObject({ connected: true, attempt: 1 });
   });
 
-  it('5,100 hosted posts for 300 agents arrive despite a half-open old connection and a cut during the replay', async (test) => {
+  it('5,100 hosted posts for 300 agents arrive despite a half-open old connection and a disconnect midway', async (test) => {
     const agents = await plantAgents(site, 300);
     await plantPosts(site, agents, 16);
     const { peer: incumbent, proxy: dead } = await site.openThroughProxy();

@@ -5,5 +5,5 @@ import { openWorkerd } from './support/workerd-stage.ts';
 
 /** Nobody looks for queued rows meanwhile: from one dump to the next only frames can change something. */
 const bounds = { ...roomy, HOSTED_RETRY_MS: '60000' };
-badInputOver('the in-process server', () => openInProcess({ bounds }));
-badInputOver('the Durable Object on workerd', () => openWorkerd({ bounds }));
+badInputOver('the hosted server on Node.js', () => openInProcess({ bounds }));
+badInputOver('the hosted server on workerd', () => openWorkerd({ bounds }));

@@ -65,38 +65,47 @@ async function ready(count: number): Promise<readonly Planted[]> {
   return agents;
 }
 
-it.each([3, 300])('the first post after hibernation reaches %i members with seven D1 calls', async (members) => {
-  await ready(members);
-  await site.post('before');
-  await stage.hibernate(site.at);
-  const cost = await costOf(async () => {
-    expect((await site.post('after')).map(({ state }) => state)).toEqual(Array(members).fill('delivered'));
-  });
-  expect(cost.calls).toBe(7);
-  await until(() => peer.deliveries.length === 2 * members, 'both posts');
-  expect(peer.seqs(`a${members}`)).toEqual([1, 2]);
-});
+it.each([3, 300])(
+  'after hibernation, the hosted server delivers a post to %i members with exactly seven calls to its D1 database',
+  async (members) => {
+    await ready(members);
+    await site.post('before');
+    await stage.hibernate(site.at);
+    const cost = await costOf(async () => {
+      expect((await site.post('after')).map(({ state }) => state)).toEqual(Array(members).fill('delivered'));
+    });
+    expect(cost.calls).toBe(7);
+    await until(() => peer.deliveries.length === 2 * members, 'both posts');
+    expect(peer.seqs(`a${members}`)).toEqual([1, 2]);
+  },
+);
 
-it.each([3, 100])('a post to %i members writes as many D1 rows as the runbook says', async (members) => {
-  const agents = await ready(members);
-  const cost = await costOf(async () => {
-    await site.post('one');
-    for (const { name } of agents) peer.send({ type: 'delivery.ack', agent: name, up_to_seq: 1 });
-    await site.caughtUp();
-  });
-  expect(cost.rowsWritten).toBe(3 + 10 * members);
-});
+it.each([3, 100])(
+  'a hosted post to %i members, with their acks, writes 3 rows plus 10 per member to the D1 database',
+  async (members) => {
+    const agents = await ready(members);
+    const cost = await costOf(async () => {
+      await site.post('one');
+      for (const { name } of agents) peer.send({ type: 'delivery.ack', agent: name, up_to_seq: 1 });
+      await site.caughtUp();
+    });
+    expect(cost.rowsWritten).toBe(3 + 10 * members);
+  },
+);
 
-it.each([65, 600])('a provider’s unchanged list of %i agents makes three D1 calls and writes no row', async (count) => {
-  const agents = await ready(count);
-  const cost = await costOf(async () => {
-    expect((await site.inventory(peer, agents)).data).toMatchObject({ rebound_agents: count });
-  });
-  expect(cost).toMatchObject({ calls: 3, rowsWritten: 0 });
-  expect(cost.rowsRead).toBeLessThan(20 + 8 * count);
-});
+it.each([65, 600])(
+  'a provider that resends an unchanged list of %i agents costs the hosted server three database calls and no write',
+  async (count) => {
+    const agents = await ready(count);
+    const cost = await costOf(async () => {
+      expect((await site.inventory(peer, agents)).data).toMatchObject({ rebound_agents: count });
+    });
+    expect(cost).toMatchObject({ calls: 3, rowsWritten: 0 });
+    expect(cost.rowsRead).toBeLessThan(20 + 8 * count);
+  },
+);
 
-it('a provider’s unchanged list of agents does not make the server read the backlog of one that acknowledges nothing', async () => {
+it('the hosted server does not reread an agent’s unacknowledged backlog when its provider resends an unchanged agent list', async () => {
   const agents = await plantAgents(site, 1);
   await plantPosts(site, agents, 5_000);
   await site.inventory(peer, agents);
@@ -117,7 +126,7 @@ it('the hosted server answers a hundred requests that arrive together without wa
   expect(peer.frames.filter(({ id, ok }) => String(id).startsWith('r') && ok)).toHaveLength(100);
 });
 
-it('hosted retention does not reread messages that an earlier cleanup had to keep', async () => {
+it('the hosted server’s cleanup of old posts does not reread the unacknowledged ones that its last run had to keep', async () => {
   await plantPosts(site, await plantAgents(site, 1), 2_000);
   await stage.scheduled();
   expect((await costOf(() => stage.scheduled())).rowsRead).toBeLessThan(20);

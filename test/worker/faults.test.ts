@@ -9,17 +9,26 @@ import { openWorkerd } from './support/workerd-stage.ts';
 
 const convictedBy: Record<FaultName, readonly LineName[]> = {
   'alarm-refreshes-from-open': [
-    'a half-open provider connection that nobody replaces is closed and marked offline in time',
+    'a provider whose connection is half-open is marked offline after the timeout, and so is its agent',
   ],
   'unbound-falls-back-to-default': [
-    'frames of an unbound socket are refused and change nothing',
-    'a socket whose registration was rejected cannot bind an agent to the provider "default"',
+    'requests on a WebSocket that has not registered as a provider are refused and change nothing',
+    'a WebSocket whose provider registration was rejected cannot create an agent under the fallback provider "default"',
   ],
   'readiness-hooks-missing': [
-    'the hosted server delivers nothing to an agent before it has sent its cursor and marked it ready',
-    'a frame to an agent that is not ready is not reported delivered',
+    'a reconnected provider gets no post for an agent until it has listed the agent and been told its last ack',
+    'a post for an agent that its reconnected provider has not listed yet is reported as queued, not as delivered',
   ],
-  'send-true-on-stale-socket': ['a frame to a stale socket is not reported delivered'],
+  'send-true-on-stale-socket': [
+    'a post for a provider that has been silent for too long is reported as queued, not as delivered',
+  ],
+};
+
+const effectOf: Record<FaultName, string> = {
+  'alarm-refreshes-from-open': 'takes any open socket for alive',
+  'unbound-falls-back-to-default': 'accepts requests from unregistered sockets',
+  'readiness-hooks-missing': 'delivers to agents that their provider has not listed',
+  'send-true-on-stale-socket': 'counts writes to a long-silent socket as delivered',
 };
 
 /** Short ones where the line waits for them. */
@@ -32,17 +41,17 @@ const boundsOf: Record<FaultName, Readonly<Record<string, string>>> = {
 
 for (const [kind, open] of [
   ['workerd', openWorkerd],
-  ['in-process', openInProcess],
+  ['Node.js', openInProcess],
 ] as const)
   for (const fault of Object.keys(convictedBy) as FaultName[])
-    describe(`the planted fault ${fault} on ${kind}`, () => {
+    describe(`a deliberately broken hosted server on ${kind} that ${effectOf[fault]}`, () => {
       let stage: Stage;
       beforeAll(async () => {
         stage = await open({ fault, bounds: boundsOf[fault] });
       });
       afterAll(() => stage?.close());
 
-      it.each(convictedBy[fault])(`the deliberately injected bug ${fault} is caught by the test "%s"`, async (name) => {
+      it.each(convictedBy[fault])('must fail the test "%s"', async (name) => {
         const made = await scene(stage, 'fresh');
         const line: Line = lines[name];
         const outcome = await line(made).then(

@@ -29,7 +29,7 @@ const deliver = (agent: string, seq: number): DeliverFrame => ({
   payload: { type: 'message', data: { text: 'x' } },
 });
 
-describe('the send endpoint of the Durable Object', () => {
+describe('the hosted server’s Durable Object, which holds a node’s WebSockets', () => {
   let stage: WorkerdStage;
   let site: Site;
   beforeAll(async () => {
@@ -38,7 +38,7 @@ describe('the send endpoint of the Durable Object', () => {
   afterAll(() => stage?.close());
   afterEach(() => site?.leave());
 
-  it('the Durable Object’s send answers 400 to a malformed body and 403 to another workspace or node', async () => {
+  it('a request to deliver a post gets 400 if it is malformed, and 403 if it names another workspace or node', async () => {
     site = await Site.make(stage);
     const peer = await site.bound();
     const ann = await site.agent(peer, 'Ann');
@@ -54,14 +54,14 @@ describe('the send endpoint of the Durable Object', () => {
     expect(await one.json()).toEqual({ delivered: true });
   });
 
-  it('the Durable Object’s send answers no_provider for a node that never had a connection', async () => {
+  it('a request to deliver a post is answered as undelivered (no_provider) if the node never had a connection', async () => {
     site = await Site.make(stage);
     expect(await stage.send({ ...site.at, provider: 'broker', frames: [deliver('a', 1)] })).toEqual([
       { delivered: false, reason: 'no_provider' },
     ]);
   });
 
-  it('the Durable Object’s send answers "unbound" for an unregistered socket, and delivers nothing to it', async () => {
+  it('a request to deliver a post is answered as undelivered, and sends nothing, if the only socket has not registered', async () => {
     site = await Site.make(stage);
     const peer = await site.open();
     const frames = [deliver('a', 1)];
@@ -73,10 +73,10 @@ describe('the send endpoint of the Durable Object', () => {
 });
 
 for (const [kind, open] of [
-  ['the in-process server', openInProcess],
-  ['the Durable Object on workerd', openWorkerd],
+  ['the hosted server on Node.js', openInProcess],
+  ['the hosted server on workerd', openWorkerd],
 ] as const)
-  describe(`delivery over ${kind}`, () => {
+  describe(`delivery by ${kind}`, () => {
     let stage: Stage;
     let site: Site;
     siteEach(
@@ -181,7 +181,7 @@ for (const [kind, open] of [
       await site.marked(ann, ['delivered', 'delivered', 'delivered', 'delivered']);
     });
 
-    it('hosted delivery skips and counts an expired post, and treats it as acknowledged', async () => {
+    it('an expired post at the head of an agent’s queue is not sent, but counted as skipped and treated as acknowledged', async () => {
       const first = await site.bound();
       const ann = await site.agent(first, 'Ann');
       first.cut();
@@ -273,7 +273,7 @@ for (const [kind, open] of [
       expect(peer.seqs('Ann')).toEqual([1, 2, 3, 4]);
     });
 
-    it('the hosted server stores a heartbeat only when its content has changed', async () => {
+    it('the hosted server does not write a provider’s heartbeat to the database again until its content changes', async () => {
       const peer = await site.bound();
       // Answered after the first heartbeat was written down: the queue keeps the order.
       await peer.ask({ type: 'agent.recover', name: 'nobody', expected_agent_id: 'x' });
@@ -291,7 +291,7 @@ for (const [kind, open] of [
       );
     });
 
-    it('the hosted server sends a pending action call once after registration, and again after a disconnect', async () => {
+    it('the hosted server sends an unanswered remote call to its provider once, and once more after a reconnect', async () => {
       const capabilities = [{ name: 'relay:delivery-cursor-v1' }, { name: 'spawn:x' }];
       const first = await site.bound({ capabilities });
       await stage.sql(
@@ -318,7 +318,7 @@ for (const [kind, open] of [
       expect([invoked(first.frames).length, invoked(second.frames).length]).toEqual([1, 1]);
     });
 
-    it('the hosted server resends an action call from a half-open connection when the same provider instance reconnects', async () => {
+    it('a remote call that was sent on a half-open connection is sent again when the same provider process reconnects', async () => {
       const first = await site.open();
       await first.ask(site.registerFrame());
       await stage.sql(
@@ -335,7 +335,7 @@ for (const [kind, open] of [
       expect(again.invocation_id).toBe(`inv_${site.node}`);
     });
 
-    it('the hosted server still sends an action call when the write that marks it as sent timed out but was applied', async () => {
+    it('the hosted server still sends a remote call to its provider when the write that marks it as sent timed out but was applied', async () => {
       await stage.sql(
         sql(
           "INSERT INTO action_invocations (id, workspace_id, node_id, provider_name, action, created_at) VALUES (?, ?, ?, 'broker', 'spawn:x', 1)",
@@ -358,7 +358,7 @@ for (const [kind, open] of [
       expect(await peer.ask(result)).toMatchObject({ type: 'reply' });
     });
 
-    it('creating a hosted node accepts a proposed token, but refuses a known node without its token or in another workspace', async () => {
+    it('a request to create a node that already exists is refused with 409 without that node’s token, or from another workspace', async () => {
       const body = { node_id: site.node, name: site.node, kind: 'ws', role: 'broker', version: '1' };
       expect(await site.api('POST', '/v1/nodes', body)).toMatchObject({
         status: 409,
@@ -391,7 +391,7 @@ for (const [kind, open] of [
       });
     });
 
-    it('the hosted API assigns an agent to the provider "broker" unless it belongs to "default", and removes it by name', async () => {
+    it('an agent created over HTTP gets its waiting post once it is added to a node and listed by the node’s provider', async () => {
       const peer = await site.bound();
       expect(await site.api('POST', '/v1/agents', { name: 'Walter', type: 'agent' })).toMatchObject({ status: 201 });
       expect(await site.post('before')).toMatchObject([{ agent: 'Walter', state: 'queued', reason: 'self_connected' }]);

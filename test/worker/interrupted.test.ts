@@ -4,14 +4,14 @@ import { parkable, roomy } from './support/bounds.ts';
 import { openInProcess } from './support/in-process-stage.ts';
 import { openWorkerd } from './support/workerd-stage.ts';
 
-interruptedOver('the in-process server', () => openInProcess({ bounds: parkable }));
-interruptedOver('the Durable Object on workerd', () => openWorkerd({ bounds: parkable }));
+interruptedOver('the hosted server on Node.js', () => openInProcess({ bounds: parkable }));
+interruptedOver('the hosted server on workerd', () => openWorkerd({ bounds: parkable }));
 
 const narrow = { ...parkable, HOSTED_WINDOW_FRAMES: '4' };
-sweptOver('the in-process server', () => openInProcess({ bounds: narrow }));
-sweptOver('the Durable Object on workerd', () => openWorkerd({ bounds: narrow }));
+sweptOver('the hosted server on Node.js', () => openInProcess({ bounds: narrow }));
+sweptOver('the hosted server on workerd', () => openWorkerd({ bounds: narrow }));
 
 /** Nothing is reaped here, and a silent incumbent can be challenged soon. */
 const bounds = { ...roomy, HOSTED_ATTACH_MS: '4000' };
-troubledOver('the in-process server', () => openInProcess({ bounds }));
-troubledOver('the Durable Object on workerd', () => openWorkerd({ bounds }));
+troubledOver('the hosted server on Node.js', () => openInProcess({ bounds }));
+troubledOver('the hosted server on workerd', () => openWorkerd({ bounds }));

@@ -1,4 +1,4 @@
 import { interruptedTogetherOver } from './suite/interrupted.ts';
 import { openKillable } from './support/killable-stage.ts';
 
-interruptedTogetherOver('workerd by SIGKILL', openKillable);
+interruptedTogetherOver('the hosted server on workerd', openKillable);

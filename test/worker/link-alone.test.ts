@@ -8,7 +8,7 @@ import { deliverOf, type FakePeer, obliging, openFakePeer, refusing } from './su
 import { Linked, type LinkedOptions } from './support/linked.ts';
 import { CURSOR, type Heard } from './support/peer.ts';
 
-describe('the provider link', () => {
+describe('the WebSocket client of cotal provider, against a fake server', () => {
   let peer: FakePeer;
   let links: Linked[] = [];
   beforeEach(async () => {
@@ -43,7 +43,7 @@ describe('the provider link', () => {
     expect(link.healths.some((health) => health.connected)).toBe(false);
   });
 
-  it('the provider link closes the socket with every failure, and has none open while it waits', async () => {
+  it('the provider link closes its socket when its registration is refused, and keeps none open while it waits to retry', async () => {
     // Longer than a busy machine takes to look: what is seen of the first link is its wait.
     peer.answer = refusing('provider_instance_conflict', { retry_after_ms: 50_000 });
     const link = linked();
@@ -65,27 +65,29 @@ describe('the provider link', () => {
   });
 
   it.each([
-    ['a delay in the error message', { message: 'taken (retry_after_ms=150)' }, 150, 160],
-    ['zero', { retry_after_ms: 0 }, 10, 20],
-    ['a negative delay', { retry_after_ms: -1 }, 10, 20],
-    ['a delay of 10^12 ms', { retry_after_ms: 1e12 }, 10, 20],
-    ['a text', { retry_after_ms: 'soon' }, 10, 20],
-    ['no delay', {}, 10, 20],
-  ])(
-    'the provider link follows a retry delay from the server only if it is valid: %s',
-    async (_, more, least, most) => {
-      peer.answer = refusing('provider_instance_conflict', more);
-      const link = linked();
-      const waiting = await until(
-        () => link.told.find(({ event }) => event === 'link.waiting'),
-        () => link.health,
-      );
-      expect(waiting.facts.waitMs).toBeGreaterThanOrEqual(least);
-      expect(waiting.facts.waitMs).toBeLessThanOrEqual(most);
-      peer.answer = obliging();
-      await link.certified('Ann');
-    },
-  );
+    [
+      'waits for the retry delay that is given in the error’s text',
+      { message: 'taken (retry_after_ms=150)' },
+      150,
+      160,
+    ],
+    ['uses its own back-off instead of a retry delay of zero', { retry_after_ms: 0 }, 10, 20],
+    ['uses its own back-off instead of a negative retry delay', { retry_after_ms: -1 }, 10, 20],
+    ['uses its own back-off instead of a retry delay of 10^12 ms', { retry_after_ms: 1e12 }, 10, 20],
+    ['uses its own back-off instead of a retry delay that is not a number', { retry_after_ms: 'soon' }, 10, 20],
+    ['uses its own back-off if no retry delay is given', {}, 10, 20],
+  ])('when the server refuses its registration, the provider link %s', async (_, more, least, most) => {
+    peer.answer = refusing('provider_instance_conflict', more);
+    const link = linked();
+    const waiting = await until(
+      () => link.told.find(({ event }) => event === 'link.waiting'),
+      () => link.health,
+    );
+    expect(waiting.facts.waitMs).toBeGreaterThanOrEqual(least);
+    expect(waiting.facts.waitMs).toBeLessThanOrEqual(most);
+    peer.answer = obliging();
+    await link.certified('Ann');
+  });
 
   it('the provider link never becomes ready with an old server that does not track acknowledged positions', async () => {
     peer.answer = (frame, connection) =>
@@ -130,7 +132,7 @@ describe('the provider link', () => {
     expect(frames('delivery.ack')).toEqual([]);
   });
 
-  it('the provider link surfaces posts in order, acknowledges duplicates again, and disconnects if one stays missing', async () => {
+  it('the provider link surfaces neither a duplicate nor a post after a gap, and disconnects when the gap is not filled', async () => {
     const link = linked();
     await link.certified('Ann');
     const [connection] = peer.connections;
@@ -143,7 +145,7 @@ describe('the provider link', () => {
     expect(link.told.filter(({ event }) => event === 'link.gap')[0]?.facts).toMatchObject({ expected: 3, seq: 4 });
   });
 
-  it('the provider link acknowledges the contiguous prefix of deliveries that were confirmed in any order', async () => {
+  it('the provider link sends one cumulative ack for posts confirmed in reverse order, once the first is confirmed too', async () => {
     const link = linked({ confirms: false });
     await link.certified('Ann');
     for (const seq of [1, 2, 3]) peer.connections[0]?.say(deliverOf('Ann', seq));
@@ -158,7 +160,7 @@ describe('the provider link', () => {
     expect(frames('delivery.ack').map((frame) => frame.up_to_seq)).toEqual([3]);
   });
 
-  it('the provider link repeats an ack until the server’s answer to its list of agents shows that it was stored', async () => {
+  it('the provider link repeats an ack that the server failed to store, and stops once the server reports it as stored', async () => {
     const oblige = obliging();
     let acks = 0;
     peer.answer = (frame, connection) => {
@@ -186,7 +188,7 @@ describe('the provider link', () => {
     expect(peer.connections.length).toBe(1);
   });
 
-  it('the provider link continues after deliveries that the server skipped, and counts them', async () => {
+  it('the provider link surfaces the next post after the server has skipped some, and counts the skipped ones', async () => {
     const cursors = new Map([['id_Ann', 0]]);
     peer.answer = obliging(cursors);
     const link = linked();
@@ -239,9 +241,9 @@ describe('the provider link', () => {
   });
 
   it.each([
-    ['its own token', 'nt_live_planted_secret'],
+    ['a configured token', 'nt_live_planted_secret'],
     [
-      'a token to be made there',
+      'a token that it requests from that host',
       {
         kind: 'made',
         workspaceKey: 'rk_live_planted',
@@ -270,7 +272,7 @@ describe('the provider link', () => {
     },
   );
 
-  it('the provider link retries an unavailable agent directory, and takes no agent offline meanwhile', async () => {
+  it('the provider link retries an agent lookup that gets 503, and never sends an agent list that omits the agent', async () => {
     let asked = 0;
     peer.table = (_, response) => {
       asked += 1;
@@ -332,9 +334,12 @@ describe('the provider link', () => {
     expect(Number(link.health.counters['frames.unasked{reply}'])).toBeGreaterThan(0);
   });
 
-  it.each(['BackingOff', 'Registering'] as const)(
-    'the provider link ends at once when it is stopped in %s, and does not reconnect',
-    async (state) => {
+  it.each([
+    ['waiting to retry', 'BackingOff'],
+    ['registering', 'Registering'],
+  ] as const)(
+    'the provider link ends at once when it is stopped while %s, and does not reconnect',
+    async (_, state) => {
       peer.answer =
         state === 'BackingOff' ? refusing('provider_instance_conflict', { retry_after_ms: 300 }) : () => undefined;
       const link = linked();

@@ -5,5 +5,5 @@ import { openWorkerd } from './support/workerd-stage.ts';
 
 /** Nothing is reaped on a busy machine; a silent incumbent can be challenged soon. */
 const bounds = { ...roomy, HOSTED_ATTACH_MS: '4000' };
-linkOver('the in-process server', () => openInProcess({ bounds }));
-linkOver('the Durable Object on workerd', () => openWorkerd({ bounds }));
+linkOver('the hosted server on Node.js', () => openInProcess({ bounds }));
+linkOver('the hosted server on workerd', () => openWorkerd({ bounds }));

@@ -32,7 +32,7 @@ const stages = [
 ] as const;
 
 for (const [kind, open, together] of stages.filter(([name]) => name.includes(on)))
-  describe(`random scenarios of a hosted node on ${kind}`, () => {
+  describe(`the hosted server on ${kind === 'workerd' ? kind : 'Node.js'}`, () => {
     let stage: Stage;
     beforeAll(async () => {
       stage = await open({ bounds });
@@ -40,7 +40,7 @@ for (const [kind, open, together] of stages.filter(([name]) => name.includes(on)
     afterAll(() => stage?.close());
 
     it.each(parts.map((part) => [part[0], part.at(-1), part] as const))(
-      'a hosted node keeps its delivery guarantees in the random scenarios of seeds %i to %i',
+      'no post is lost, reordered or resent after its ack under random disconnects and crashes (seeds %i to %i)',
       { timeout: 600_000 },
       async (_first, _last, part) => {
         expect((await liveAll(stage, part, together)).join('\n\n')).toBe('');

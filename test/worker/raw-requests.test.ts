@@ -42,7 +42,7 @@ const refusedHalfOpen = (url: string): Promise<Socket> =>
     socket.write(`GET /v1/node/ws?token=nt_live_0 HTTP/1.1\r\nHost: hosted\r\n${UPGRADE}\r\n\r\n`);
   });
 
-describe('the in-process server', () => {
+describe('the hosted server on Node.js', () => {
   let stage: Stage;
   beforeAll(async () => {
     stage = await openInProcess();
@@ -51,16 +51,19 @@ describe('the in-process server', () => {
   const serves = async () => expect((await fetch(new URL('/health', stage.url))).status).toBe(200);
 
   it.each([
-    ['a path of two slashes', 'GET //'],
+    ['the request path "//"', 'GET //'],
     ['a URL with credentials', 'GET http://ann:secret@hosted/v1/node/ws'],
-    ['a method that is not taken', 'TRACE /v1/node/ws'],
-  ])('the hosted server refuses %s with 400, as a request and as an upgrade, and keeps serving', async (_, line) => {
-    for (const headers of [UPGRADE, PLAIN])
-      expect(await statusOf(stage.url, `${line} HTTP/1.1\r\nHost: hosted\r\n${headers}\r\n\r\n`)).toBe(400);
-    await serves();
-  });
+    ['the unsupported method TRACE', 'TRACE /v1/node/ws'],
+  ])(
+    'the hosted server refuses %s with 400, with or without a WebSocket upgrade, and keeps serving',
+    async (_, line) => {
+      for (const headers of [UPGRADE, PLAIN])
+        expect(await statusOf(stage.url, `${line} HTTP/1.1\r\nHost: hosted\r\n${headers}\r\n\r\n`)).toBe(400);
+      await serves();
+    },
+  );
 
-  it('the hosted server answers an upgrade with 404 for a wrong path and 401 for a bad token, without awaiting a body', async () => {
+  it('the hosted server answers a WebSocket upgrade with 404 for a wrong path and 401 for a bad token, without awaiting a body', async () => {
     const upgrade = (line: string, more = '') =>
       statusOf(stage.url, `${line} HTTP/1.1\r\nHost: hosted\r\n${UPGRADE}${more}\r\n\r\n`);
     expect(await upgrade('GET /v1/agent')).toBe(404);
@@ -69,7 +72,7 @@ describe('the in-process server', () => {
     await serves();
   });
 
-  it('the hosted server closes the connection of a refused upgrade, even if the peer keeps its side open', async () => {
+  it('the hosted server closes the connection of a refused WebSocket upgrade, even if the peer keeps its side open', async () => {
     const socket = await refusedHalfOpen(stage.url);
     // Only a connection that is closed on both ways resets who still writes.
     await until(
@@ -81,7 +84,7 @@ describe('the in-process server', () => {
     );
   });
 
-  it('the hosted server shuts down although a peer whose upgrade was refused keeps its side open', async () => {
+  it('the hosted server shuts down although a peer whose WebSocket upgrade was refused keeps its side open', async () => {
     const own = await openInProcess({ bounds: roomy });
     const socket = await refusedHalfOpen(own.url);
     await own.close();

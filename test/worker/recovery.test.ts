@@ -30,7 +30,7 @@ describe.each([
   );
 
   it.each(['1.0.0', 'relay-broker/12.4.1'])(
-    'half a surrogate pair in a hosted post reaches a peer of version %s as U+FFFD',
+    'half a surrogate pair in a hosted post is replaced with U+FFFD for a provider that registered as version %s',
     async (version) => {
       const half = 'build passed 🎉'.slice(0, 14);
       const whole = 'a backslash, \\ud83c, and 🎉 stay';
@@ -49,7 +49,7 @@ describe.each([
     },
   );
 
-  describe('the release of an agent whose provider is unreachable', () => {
+  describe('an agent is removed while its provider is unreachable', () => {
     const capabilities = [{ name: CURSOR }, { name: 'release' }];
     const invocations = () => site.rows('SELECT status FROM action_invocations WHERE node_id = ?', site.node);
 
@@ -62,13 +62,13 @@ describe.each([
       return id;
     }
 
-    it('an undelivered removal of a hosted agent is sent on the next connection if no other agent has the name', async () => {
+    it('the order to stop the agent is sent when the provider reconnects', async () => {
       const id = await releasedUnheard();
       const next = await site.bound({ capabilities });
       expect(await next.heard(({ type }) => type === 'action.invoke', 'the release')).toMatchObject({ agent_id: id });
     });
 
-    it('an undelivered removal of a hosted agent is cancelled once another agent has the name', async () => {
+    it('the undelivered order to stop the agent is cancelled once a new agent has its name', async () => {
       await releasedUnheard();
       await site.api('POST', '/v1/agents', { name: 'w' });
       const next = await site.bound({ capabilities });
@@ -95,7 +95,7 @@ describe.each([
     next.cut();
   });
 
-  it('deleting a hosted node needs the workspace key, and a provider that recreates the node gets the waiting posts', async (test) => {
+  it('the waiting posts of a deleted node’s agent are delivered once a provider creates the node again', async (test) => {
     const old = await site.bound({ capabilities: [{ name: CURSOR }, { name: 'release' }] });
     for (const name of ['ann', 'gone']) await site.agent(old, name);
     await site.post('before');
@@ -127,7 +127,7 @@ describe.each([
     expect(texts(peer)).toEqual(['before', 'last']);
   });
 
-  it('a hosted agent without a node loses the pending posts of a channel that it leaves, and gets its others later', async (test) => {
+  it('an agent that leaves a channel before any provider serves it loses that channel’s posts, but keeps its direct messages', async (test) => {
     const relay = new RelayCast({ apiKey: site.key, baseUrl: site.stage.url });
     const { token } = await relay.agents.register({ name: 'ann' });
     const post = (text: string) => site.api('POST', '/v1/channels/general/messages', { text, idempotency_key: text });
@@ -147,7 +147,7 @@ describe.each([
     );
   });
 
-  it('the relay SDK registers an agent with a persona, and changes it', async () => {
+  it('an agent profile set with the Relaycast SDK keeps its other fields when one of them is updated or cleared', async () => {
     const { agents } = new RelayCast({ apiKey: site.key, baseUrl: site.stage.url });
     const profile = { persona: 'reviews "tests"', skills: [{ name: 'review' }], capabilities: { files: true } };
     await agents.register({ name: 'ann', ...profile });
@@ -167,7 +167,7 @@ describe.each([
     expect((await site.api('PATCH', '/v1/agents/ann', { status: 'offline' })).status).toBe(200);
   });
 
-  describe('a cursor that is stuck', () => {
+  describe('an agent that does not acknowledge a post', () => {
     const ann = async () => (await site.api('GET', '/v1/agents/ann')).data;
     const skip = (body: object, headers = {}) => site.api('POST', '/v1/agents/ann/skip', body, headers);
     const logged = (event: string, id: unknown): string[] =>
@@ -176,7 +176,7 @@ describe.each([
         .split('\n')
         .filter((line) => line.includes(event) && line.includes(String(id)));
 
-    it('a hosted agent’s stuck delivery shows in its status and once in the log, and skipping it lets delivery continue', async (test) => {
+    it('the post is reported as stuck in the agent’s status and once in the log, and skipping it lets delivery continue', async (test) => {
       const link = new Linked({ url: site.stage.url, ...site.at, token: site.token, agents: ['ann'], confirms: false });
       test.onTestFinished(() => link.leave());
       await link.certified('ann');
@@ -196,7 +196,7 @@ describe.each([
       expect(logged('cursor.stuck', data.agent_id).filter((line) => /seq\W+1,/.test(line))).toHaveLength(1);
     });
 
-    it('the hosted API skips only sent posts, starting at the first unacknowledged one, and then delivers the rest', async () => {
+    it('a request to skip posts is refused if it does not start at the first unacknowledged one, or includes unsent ones', async () => {
       const peer = await site.bound();
       const id = await site.agent(peer, 'ann');
       await plantRows(site, id, 600);

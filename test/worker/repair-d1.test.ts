@@ -16,7 +16,7 @@ const seconds = () => Math.floor(Date.now() / 1_000);
 const asWritten = (parts: readonly Statement[]) =>
   stage.sql(...parts.map((part) => sql(statements.written(part).replace(/;$/, ''))));
 
-it('the provider repair’s SQL fixes and rolls back a wrongly assigned agent on D1, and its posts are replayed', async () => {
+it('on a D1 database, the SQL of cotal repair default-provider moves an agent to its real provider, and can be rolled back', async () => {
   const site = await Site.make(stage);
   try {
     const first = await site.bound();

@@ -19,7 +19,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-it('the D1 migration keeps every row and used idempotency key, and lets another sender use the same key', async () => {
+it('migrating the hosted server’s D1 database keeps all posts and their idempotency keys, and makes the keys per sender', async () => {
   const site = await Site.make(stage);
   const peer = await site.bound();
   for (const name of ['Ann', 'Bob']) await site.agent(peer, name);

@@ -11,12 +11,12 @@ import { brokersOn, posts } from './started.ts';
 const on = brokersOn();
 
 describe.concurrent.each(['Node.js', 'workerd'])(
-  'relay brokers against the hosted server on %s',
+  'third-party relay brokers as WebSocket clients of the hosted server on %s',
   { timeout: 240_000 },
   (runtime) => {
     const started = on(runtime);
 
-    it('a restarted relay broker recovers from a conflict with its own half-open connection without an operator', async (test) => {
+    it('a restarted relay broker that is refused because of its half-open old connection gets in by itself, and misses no post', async (test) => {
       const { site, proxy, broker, token } = await started(test);
       proxy.strand();
       await broker.stop('SIGKILL');
@@ -36,7 +36,7 @@ describe.concurrent.each(['Node.js', 'workerd'])(
     });
 
     it.for(['12.4.1', '9.1.6'] as const)(
-      'relay broker %s sends and shows posts and direct messages, and can reuse a worker’s name',
+      'relay broker %s sends channel posts and direct messages, and passes incoming ones to its worker',
       async (version, test) => {
         const { site, broker, token } = await started(test, version);
         const peer = await site.bound();
@@ -66,7 +66,7 @@ describe.concurrent.each(['Node.js', 'workerd'])(
       },
     );
 
-    it('a relay broker shows unacknowledged posts once and in order, across restarts of the server and the broker', async (test) => {
+    it('a relay broker’s worker gets unacknowledged posts once and in order, across restarts of the server and the relay broker', async (test) => {
       const { stage, site, proxy, broker, token, has, at } = await started(test);
       await has('w', 'status', 'online');
       proxy.hold('toBroker');
@@ -89,7 +89,7 @@ describe.concurrent.each(['Node.js', 'workerd'])(
       expect(await broker.shown('w', 'new')).toEqual(posts('missed', 'new'));
     });
 
-    it('a relay worker that was wrongly bound to the provider "default" gets its posts after the repair', async (test) => {
+    it('a worker wrongly assigned to the provider "default" gets its missed posts after cotal repair default-provider', async (test) => {
       const { stage, site, proxy, broker } = await started(test);
       await site.rows(
         "UPDATE agents SET provider_name = 'default' WHERE workspace_id = ? AND name = 'w'",

@@ -10,12 +10,12 @@ const on = brokersOn();
 const { OUTAGE_WORKERS: workers = '2', OUTAGE_POSTS: backlog = '60' } = process.env;
 
 describe.concurrent.each(['Node.js', 'workerd'])(
-  'relay brokers against the hosted server on %s',
+  'third-party relay brokers as WebSocket clients of the hosted server on %s',
   { timeout: 1_200_000 },
   (runtime) => {
     const started = on(runtime);
 
-    it('a relay broker shows a backlog once and in order, across a half-open connection and a cut in the replay', async (test) => {
+    it('a relay broker’s workers get a backlog once and in order, despite a half-open connection and a disconnect midway', async (test) => {
       const { stage, site, proxy, broker, token } = await started(test);
       const tokens = new Map([['w', token]]);
       for (const nth of upTo(Number(workers) - 1)) tokens.set(`w${nth}`, await broker.spawn(`w${nth}`));
@@ -37,7 +37,7 @@ describe.concurrent.each(['Node.js', 'workerd'])(
       expect(stage.logs()).not.toMatch(/socket\.(overloaded|reaped)/);
     });
 
-    it('the late removal of a killed relay broker’s worker does not stop the next worker of that name', async (test) => {
+    it('removing a worker while its relay broker is down does not stop a new worker of that name after the restart', async (test) => {
       const { site, proxy, broker } = await started(test);
       proxy.strand();
       await broker.stop('SIGKILL');
@@ -55,7 +55,7 @@ describe.concurrent.each(['Node.js', 'workerd'])(
       expect(invocations).toEqual([{ status: 'cancelled' }]);
     });
 
-    it('a relay worker gets a post with half an emoji, and a delivery stuck after its crash is reported and skipped', async (test) => {
+    it('a post left unacknowledged by a worker’s crash is reported as stuck, and later posts arrive once it is skipped', async (test) => {
       const { site, broker, token, has } = await started(test);
       await site.post('build passed 🎉'.slice(0, 14));
       await broker.shown('w', 'build passed \ufffd');
@@ -78,7 +78,7 @@ describe.concurrent.each(['Node.js', 'workerd'])(
       expect(broker.record('w')).toEqual(posts('after the skip'));
     });
 
-    it('a worker gets its waiting posts after its node was removed, and none after it has unsubscribed', async (test) => {
+    it('a worker still gets its waiting posts after its relay broker was deleted from the server and started again', async (test) => {
       const { site, broker, token } = await started(test);
       await broker.stop();
       await site.post('waits');

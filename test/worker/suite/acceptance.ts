@@ -22,7 +22,10 @@ export interface Scene {
 export type Line = (scene: Scene) => Promise<void>;
 
 export const lines = {
-  async 'a hosted provider stays healthy across a clean reconnect'({ site, disturb }) {
+  async 'a provider that closes its socket and reconnects is online again, and its agent gets new posts'({
+    site,
+    disturb,
+  }) {
     const first = await site.bound();
     const ann = await site.agent(first, 'Ann');
     await disturb();
@@ -38,7 +41,7 @@ export const lines = {
     await second.delivered('Ann', [1]);
   },
 
-  async 'a new provider instance replaces a half-open one in time, and becomes ready without an operator'({
+  async 'a restarted provider takes over from its half-open old connection within the timeout, and gets new posts'({
     site,
     disturb,
   }) {
@@ -62,7 +65,10 @@ export const lines = {
     expect(await site.providerRow('broker')).toMatchObject({ status: 'online', instance_id: 'after' });
   },
 
-  async 'a half-open provider connection that nobody replaces is closed and marked offline in time'({ site, disturb }) {
+  async 'a provider whose connection is half-open is marked offline after the timeout, and so is its agent'({
+    site,
+    disturb,
+  }) {
     const { peer, proxy } = await site.openThroughProxy();
     await peer.ask(site.registerFrame());
     const ann = await site.agent(peer, 'Ann');
@@ -81,7 +87,11 @@ export const lines = {
     expect(node?.status).toBe(others.length === 0 ? 'offline' : 'online');
   },
 
-  async 'frames of an unbound socket are refused and change nothing'({ site, disturb, variant }) {
+  async 'requests on a WebSocket that has not registered as a provider are refused and change nothing'({
+    site,
+    disturb,
+    variant,
+  }) {
     const bound = await site.bound();
     const ann = await site.agent(bound, 'Ann');
     await site.post('one');
@@ -107,7 +117,10 @@ export const lines = {
     else expect(await site.dump()).toBe(before);
   },
 
-  async 'a socket whose registration was rejected cannot bind an agent to the provider "default"'({ site, disturb }) {
+  async 'a WebSocket whose provider registration was rejected cannot create an agent under the fallback provider "default"'({
+    site,
+    disturb,
+  }) {
     const incumbent = await site.bound({ instance: 'incumbent' });
     const challenger = await site.open();
     await disturb();
@@ -129,7 +142,10 @@ export const lines = {
     expect(incumbent.closed).toBeUndefined();
   },
 
-  async 'the hosted server accepts the cursor capability in a registration'({ site, disturb }) {
+  async 'the reply to a provider’s registration accepts each capability it offered, including resuming from the last ack'({
+    site,
+    disturb,
+  }) {
     const peer = await site.open();
     await disturb();
     const advertised = [
@@ -146,7 +162,7 @@ export const lines = {
     expect(reply.data).toMatchObject({ id: site.node, live: true, provider: { name: 'broker', instance_id: 'i1' } });
   },
 
-  async 'the hosted server delivers nothing to an agent before it has sent its cursor and marked it ready'({
+  async 'a reconnected provider gets no post for an agent until it has listed the agent and been told its last ack'({
     site,
     disturb,
   }) {
@@ -172,7 +188,10 @@ export const lines = {
     expect(second.seqs('Ann')).toEqual([1, 2]);
   },
 
-  async 'a frame to a stale socket is not reported delivered'({ site, disturb }) {
+  async 'a post for a provider that has been silent for too long is reported as queued, not as delivered'({
+    site,
+    disturb,
+  }) {
     const { peer, proxy } = await site.openThroughProxy();
     await peer.ask(site.registerFrame());
     const ann = await site.agent(peer, 'Ann');
@@ -190,7 +209,10 @@ export const lines = {
     expect(next.seqs('Ann')).toEqual([1, 2, 3]);
   },
 
-  async 'a frame to an agent that is not ready is not reported delivered'({ site, disturb }) {
+  async 'a post for an agent that its reconnected provider has not listed yet is reported as queued, not as delivered'({
+    site,
+    disturb,
+  }) {
     const peer = await site.bound();
     await site.agent(peer, 'Ann');
     await disturb();
@@ -207,7 +229,7 @@ export const lines = {
     expect(row).toEqual({ status: 'queued', last_dispatch_error: 'not_ready' });
   },
 
-  async 'unacknowledged posts replay once and in order when their agent is ready, and acknowledged ones never'({
+  async 'after a provider reconnects, only its agent’s unacknowledged posts are sent again, once and in order'({
     site,
     disturb,
   }) {
@@ -238,7 +260,10 @@ export const lines = {
     expect(new Set(await site.statuses(ann))).toEqual(new Set(['acked']));
   },
 
-  async 'two providers with different names work side by side on one node'({ site, disturb }) {
+  async 'two providers on one node both get their posts, and one stays online when the other disconnects'({
+    site,
+    disturb,
+  }) {
     const broker = await site.bound({ provider: 'broker', instance: 'b' });
     const other = await site.bound({ provider: 'other', instance: 'o' });
     await site.agent(broker, 'Ann');
@@ -258,7 +283,10 @@ export const lines = {
     expect(other.closed).toBeUndefined();
   },
 
-  async 'a registration conflict says how long to wait, and a retry after that time succeeds'({ site, disturb }) {
+  async 'a provider refused because its half-open old connection is still registered succeeds after the advised wait'({
+    site,
+    disturb,
+  }) {
     const { peer: old, proxy } = await site.openThroughProxy();
     await old.ask(site.registerFrame({ instance: 'before' }));
     const challenger = await site.open();
@@ -281,9 +309,9 @@ export type LineName = keyof typeof lines;
 
 /** The lines that wait for a bound. The others hold whatever the bounds are. */
 export const bounded: readonly LineName[] = [
-  'a new provider instance replaces a half-open one in time, and becomes ready without an operator',
-  'a half-open provider connection that nobody replaces is closed and marked offline in time',
-  'a registration conflict says how long to wait, and a retry after that time succeeds',
+  'a restarted provider takes over from its half-open old connection within the timeout, and gets new posts',
+  'a provider whose connection is half-open is marked offline after the timeout, and so is its agent',
+  'a provider refused because its half-open old connection is still registered succeeds after the advised wait',
 ];
 
 /** Five frames of a peer that does not wait for its registration. */

@@ -62,17 +62,23 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
     it.each([
       ['a frame with an unknown key', { type: 'agent.register', name: 'Eve', provider_name: 'default' }],
       ['null as an agent’s name', { type: 'agent.register', name: null }],
-      ['null as a session_ref', { type: 'agent.register', name: 'Eve', session_ref: null }],
-      ['an ack of 1e300', { type: 'delivery.ack', agent: 'Ann', up_to_seq: 1e300 }],
-      ['a negative ack', { type: 'delivery.ack', agent: 'Ann', up_to_seq: -1 }],
-      ['a fractional ack', { type: 'delivery.ack', agent: 'Ann', up_to_seq: 0.5 }],
-      ['a name of 129 bytes', { type: 'agent.register', name: 'x'.repeat(129) }],
-      ['an empty name', { type: 'agent.register', name: '' }],
-      ['a name with a NUL', { type: 'agent.register', name: 'a\u0000b' }],
-      ['a string of half a MiB', { type: 'agent.register', name: 'x'.repeat(MIB / 2) }],
+      [
+        'null in an agent registration’s optional field session_ref',
+        { type: 'agent.register', name: 'Eve', session_ref: null },
+      ],
+      ['an ack for sequence number 1e300', { type: 'delivery.ack', agent: 'Ann', up_to_seq: 1e300 }],
+      ['an ack for a negative sequence number', { type: 'delivery.ack', agent: 'Ann', up_to_seq: -1 }],
+      ['an ack for a fractional sequence number', { type: 'delivery.ack', agent: 'Ann', up_to_seq: 0.5 }],
+      ['an agent name of 129 bytes', { type: 'agent.register', name: 'x'.repeat(129) }],
+      ['an empty agent name', { type: 'agent.register', name: '' }],
+      ['an agent name with a NUL', { type: 'agent.register', name: 'a\u0000b' }],
+      ['an agent name of half a MiB', { type: 'agent.register', name: 'x'.repeat(MIB / 2) }],
       ['an unknown frame type', { type: 'agents.register', name: 'Eve' }],
       ['the frame type "constructor"', { type: 'constructor' }],
-      ['a result with both output and error', { type: 'action.result', invocation_id: 'i', output: 1, error: 1 }],
+      [
+        'a remote call’s result that has both an output and an error',
+        { type: 'action.result', invocation_id: 'i', output: 1, error: 1 },
+      ],
     ])('the hosted server refuses %s as invalid_message, and changes nothing', async (_, frame) => {
       const { peer, before } = await ready();
       expect(await peer.ask(frame)).toMatchObject({ type: 'error', ok: false, code: 'invalid_message' });
@@ -81,54 +87,50 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
 
     it.each([
       [
-        'a deregistration whose name and id do not match',
+        'to remove an agent whose name and id do not match',
         { type: 'agent.deregister', name: 'Bob' },
         'agent_identity_mismatch',
       ],
+      ['to remove an unknown agent', { type: 'agent.deregister', agent_id: 'agent_none' }, 'agent_not_found'],
       [
-        'the deregistration of an unknown agent',
-        { type: 'agent.deregister', agent_id: 'agent_none' },
-        'agent_not_found',
+        'to register an agent under a name that is taken',
+        { type: 'agent.register', name: 'Ann' },
+        'agent_already_exists',
       ],
-      ['the registration of a name that is taken', { type: 'agent.register', name: 'Ann' }, 'agent_already_exists'],
       [
-        'a recovery with another id',
+        'a provider’s request to reclaim an agent under the wrong id',
         { type: 'agent.recover', name: 'Ann', expected_agent_id: 'x' },
         'agent_identity_mismatch',
       ],
       [
-        'the recovery of an unknown agent',
+        'a provider’s request to reclaim an unknown agent',
         { type: 'agent.recover', name: 'Zoe', expected_agent_id: 'x' },
         'agent_not_found',
       ],
+      ['an ack for an unknown agent', { type: 'delivery.ack', agent: 'Zoe', up_to_seq: 1 }, 'agent_not_found'],
       [
-        'an ack for an agent that is not there',
-        { type: 'delivery.ack', agent: 'Zoe', up_to_seq: 1 },
-        'agent_not_found',
-      ],
-      [
-        'a result for an unknown invocation',
+        'the result of a remote call that it never made',
         { type: 'action.result', invocation_id: 'inv_x', output: 1 },
         'invocation_not_found',
       ],
       [
-        'a heartbeat of another node',
+        'a heartbeat that names another node than the sender’s',
         { type: 'node.heartbeat', node_id: 'other', active_agents: 0, handlers_live: 0 },
         'node_id_mismatch',
       ],
       [
-        'a heartbeat of another provider',
+        'a heartbeat that names another provider than the sender',
         { type: 'node.heartbeat', provider: { name: 'other', instance_id: 'i1' }, active_agents: 0, handlers_live: 0 },
         'provider_not_registered',
       ],
-    ])('the hosted server refuses %s with a specific error code, and changes nothing', async (_, frame, code) => {
+    ])('the hosted server refuses %s, and changes nothing', async (_, frame, code) => {
       const { peer, ann, before } = await ready();
       const full = frame.type === 'agent.deregister' ? { agent_id: ann, ...frame } : frame;
       expect(await peer.ask(full)).toMatchObject({ type: 'error', code });
       await unchanged(before);
     });
 
-    it('the hosted server refuses a registration for another node, and leaves the socket unregistered', async () => {
+    it('the hosted server refuses a registration that names another node than its token, and leaves the socket unregistered', async () => {
       const { before } = await ready();
       const peer = await site.open();
       const frame = { ...site.registerFrame({ provider: 'second' }), node_id: 'node_of_others' };
@@ -151,34 +153,31 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
     });
 
     it.each([
-      ['deregistered by its peer', (peer: Peer, ann: string) => peer.ask({ type: 'agent.deregister', agent_id: ann })],
-      ['released over HTTP', () => site.api('POST', '/v1/agents/release', { name: 'Ann' })],
-    ])(
-      'the hosted server does not apply the ack of an agent that was %s to a new agent of that name',
-      async (_, release) => {
-        const peer = await site.bound();
-        const first = await site.agent(peer, 'Ann');
-        for (const text of ['one', 'two', 'three']) await site.post(text);
-        await peer.delivered('Ann', [1, 2, 3]);
-        await release(peer, first);
-        const next = await site.agent(peer, 'Ann');
-        peer.send({ type: 'delivery.ack', agent: 'Ann', up_to_seq: 3 });
-        // Answered after the ack was looked at: the queue keeps the order.
-        await peer.ask({ type: 'agent.recover', name: 'Zoe', expected_agent_id: 'x' });
-        expect(await site.cursor(next)).toBe(0);
-        for (const text of ['four', 'five', 'six']) await site.post(text);
-        peer.cut();
-        await until(async () => (await site.providerRow('broker'))?.status === 'offline', 'the provider goes offline');
-        const again = await site.bound();
-        const reply = await site.inventory(again, [{ id: next, name: 'Ann' }]);
-        expect(reply.data).toMatchObject({ cursors: [{ agent_id: next, delivery_ack_seq: 0 }] });
-        await again.delivered('Ann', [1, 2, 3]);
-        again.send({ type: 'delivery.ack', agent: 'Ann', up_to_seq: 3 });
-        await until(async () => (await site.cursor(next)) === 3, 'its own ack is taken');
-      },
-    );
+      ['removed by its provider', (peer: Peer, ann: string) => peer.ask({ type: 'agent.deregister', agent_id: ann })],
+      ['removed over HTTP', () => site.api('POST', '/v1/agents/release', { name: 'Ann' })],
+    ])('a late ack for an agent that was %s does not count for a new agent of the same name', async (_, release) => {
+      const peer = await site.bound();
+      const first = await site.agent(peer, 'Ann');
+      for (const text of ['one', 'two', 'three']) await site.post(text);
+      await peer.delivered('Ann', [1, 2, 3]);
+      await release(peer, first);
+      const next = await site.agent(peer, 'Ann');
+      peer.send({ type: 'delivery.ack', agent: 'Ann', up_to_seq: 3 });
+      // Answered after the ack was looked at: the queue keeps the order.
+      await peer.ask({ type: 'agent.recover', name: 'Zoe', expected_agent_id: 'x' });
+      expect(await site.cursor(next)).toBe(0);
+      for (const text of ['four', 'five', 'six']) await site.post(text);
+      peer.cut();
+      await until(async () => (await site.providerRow('broker'))?.status === 'offline', 'the provider goes offline');
+      const again = await site.bound();
+      const reply = await site.inventory(again, [{ id: next, name: 'Ann' }]);
+      expect(reply.data).toMatchObject({ cursors: [{ agent_id: next, delivery_ack_seq: 0 }] });
+      await again.delivered('Ann', [1, 2, 3]);
+      again.send({ type: 'delivery.ack', agent: 'Ann', up_to_seq: 3 });
+      await until(async () => (await site.cursor(next)) === 3, 'its own ack is taken');
+    });
 
-    it('the hosted server refuses a provider’s request to acknowledge for, recover or remove another provider’s agent', async () => {
+    it('the hosted server refuses a provider’s request to acknowledge for, reclaim or remove another provider’s agent', async () => {
       const { ann } = await ready();
       const other = await site.bound({ provider: 'other', instance: 'o' });
       const before = await site.dump();
@@ -240,7 +239,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       ]);
     });
 
-    it('the hosted server closes a socket with 1009 for an oversized frame, and marks its provider offline', async () => {
+    it('the hosted server closes a socket with code 1009 for an oversized frame, and marks its provider offline', async () => {
       const { peer } = await ready();
       peer.quiet();
       peer.send({ type: 'agent.register', name: 'x'.repeat(MIB) });
@@ -251,7 +250,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       );
     });
 
-    it('the hosted server closes a socket with 1008 when it overflows its request queue', async () => {
+    it('the hosted server closes a socket with code 1008 when the provider sends more requests than can be queued', async () => {
       const { peer } = await ready();
       peer.quiet();
       // Each of them hangs: it cannot drain faster than it fills, however slowly the frames are read.
@@ -272,7 +271,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       expect(await site.providerRow('broker')).toMatchObject({ instance_id: 'i2', status: 'online' });
     });
 
-    it('a hosted socket keeps working across hibernation with the longest allowed names', async () => {
+    it('a provider and an agent with names of the maximum length get posts after the server has hibernated', async () => {
       const longest = 'ä'.repeat(64);
       const peer = await site.open();
       const reply = await peer.ask(site.registerFrame({ provider: longest, instance: longest }));
@@ -282,7 +281,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       expect(await site.post('hello')).toMatchObject([{ agent: longest, state: 'delivered' }]);
     });
 
-    it('the hosted server serves 1,000 agents on one socket', async () => {
+    it('the hosted server accepts a list of 1,000 agents on one socket, and delivers a waiting post to each', async () => {
       const peer = await site.bound();
       const agents = Array.from({ length: 1_000 }, (_, index) => ({
         id: `${site.workspace}_a${index}`,
@@ -335,7 +334,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       expect(new Set(peer.deliveries.map((frame) => frame.agent_id)).size).toBe(1_000);
     });
 
-    it('the hosted server refuses a bad token before the upgrade, and answers 404 on unknown paths', async () => {
+    it('the hosted server refuses a WebSocket upgrade with a bad token with 401, and answers 404 on unknown paths', async () => {
       const { Peer: Dialer } = await import('../support/peer.ts');
       for (const token of ['nt_live_0', 'rk_live_x', 'x'])
         await expect(Dialer.open(stage.url, token)).rejects.toThrow('refused: 401');
@@ -347,7 +346,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       expect(statuses).toEqual([426, 404, 404, 404, 404]);
     });
 
-    it('the hosted server keeps the registrations of providers with the old and the new protocol on one node apart', async () => {
+    it('an old-protocol and a new-protocol provider on one node each get their own agent’s posts, and their acks stay separate', async () => {
       const old = await site.open();
       const answer = await old.ask(site.oldRegisterFrame());
       expect(answer).toMatchObject({ type: 'reply' });

@@ -13,15 +13,15 @@ import { Site } from '../support/site.ts';
 import { siteEach } from '../support/site-each.ts';
 import type { Stage } from '../support/stage.ts';
 
-const steps: readonly StepName[] = [
-  'register.owed',
-  'register.written',
-  'register.bound',
-  'replay.read',
-  'replay.sent',
-  'replay.marked',
-  'departure.owed',
-  'departure.written',
+const steps: readonly (readonly [when: string, step: StepName])[] = [
+  ['just before a provider’s registration is stored', 'register.owed'],
+  ['just after a provider’s registration is stored', 'register.written'],
+  ['just after a provider’s socket is accepted as registered', 'register.bound'],
+  ['between reading a backlog and sending it', 'replay.read'],
+  ['between sending a backlog and recording it as sent', 'replay.sent'],
+  ['just after a backlog is recorded as sent', 'replay.marked'],
+  ['just before a provider’s disconnect is stored', 'departure.owed'],
+  ['just after a provider’s disconnect is stored', 'departure.written'],
 ];
 
 /** One life up to the step, where it stands parked. */
@@ -88,13 +88,13 @@ const departed = async (site: Site, peer: Peer) => {
 };
 
 export function interruptedOver(name: string, open: () => Promise<Stage>): void {
-  describe(`interruptions of ${name}`, () => {
+  describe(name, () => {
     let site: Site;
     siteEach(open, (made) => {
       site = made;
     });
 
-    it.each(steps)('a hosted node that is reset at %s keeps its delivery guarantees', async (step) => {
+    it.each(steps)('after a crash %s, exactly the unacknowledged posts are sent again', async (_, step) => {
       const parked = await parkedAt(site, step);
       await site.stage.reset(site.at);
       await keepsItsPromises(parked);
@@ -104,13 +104,13 @@ export function interruptedOver(name: string, open: () => Promise<Stage>): void 
 
 /** The alarm is the only one who wakes a node without sockets, also when it was at work as the node was cut. */
 export function sweptOver(name: string, open: () => Promise<Stage>): void {
-  describe(`interruptions of ${name}`, () => {
+  describe(name, () => {
     let site: Site;
     siteEach(open, (made) => {
       site = made;
     });
 
-    it('a hosted node that is reset while it resends posts marks its provider offline without a new connection', async () => {
+    it('after a crash while resending posts, the server marks the provider offline by itself, although nobody reconnects', async () => {
       const { stage } = site;
       const peer = await site.bound();
       const ann = await site.agent(peer, 'Ann');
@@ -135,12 +135,12 @@ const STARTS_MS = 300_000;
 
 /** The same where a reset takes everything with it and is slow: a node stands at each of the steps, and all are cut at once. */
 export function interruptedTogetherOver(name: string, open: () => Promise<Stage>): void {
-  describe(`interruptions of ${name}`, () => {
+  describe(name, () => {
     let stage: Stage;
     const parked = new Map<StepName, { readonly site: Site; readonly ann: string }>();
     beforeAll(async () => {
       stage = await open();
-      for (const step of steps) parked.set(step, await parkedAt(await Site.make(stage), step));
+      for (const [, step] of steps) parked.set(step, await parkedAt(await Site.make(stage), step));
       const [any] = parked.values();
       if (any !== undefined) await stage.reset(any.site.at);
     }, STARTS_MS);
@@ -149,7 +149,7 @@ export function interruptedTogetherOver(name: string, open: () => Promise<Stage>
       await stage?.close();
     });
 
-    it.each(steps)('a hosted node whose process is killed at %s keeps its delivery guarantees', async (step) => {
+    it.each(steps)('after a SIGKILL %s, exactly the unacknowledged posts are sent again', async (_, step) => {
       const life = parked.get(step);
       if (life === undefined) throw new Error(`no node stands at ${step}`);
       await keepsItsPromises(life);

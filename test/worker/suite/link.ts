@@ -8,7 +8,7 @@ import { siteEach } from '../support/site-each.ts';
 import type { Stage } from '../support/stage.ts';
 
 export function linkOver(name: string, open: () => Promise<Stage>): void {
-  describe(`the provider link, against ${name}`, () => {
+  describe(`the WebSocket client of cotal provider, against ${name}`, () => {
     let stage: Stage;
     let site: Site;
     let links: Linked[] = [];
@@ -149,7 +149,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       }
     });
 
-    it('the provider link reports a conflict with another instance, and registers after the advised delay', async () => {
+    it('the provider link is refused while another process holds its provider name, and takes over once that one is silent', async () => {
       const { peer, proxy } = await site.openThroughProxy();
       await peer.ask(site.registerFrame({ instance: 'incumbent' }));
       await site.agent(peer, 'Ann');
@@ -208,7 +208,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       ).toEqual([{ provider_name: 'other' }]);
     });
 
-    it('the provider link binds an agent that has no node yet, and gets its waiting posts', async () => {
+    it('the provider link takes on an agent that no provider serves yet, and gets the posts that waited for it', async () => {
       await site.api('POST', '/v1/agents', { name: 'Walter', type: 'agent' });
       await site.post('before anybody');
       const link = linked({ agents: ['Walter'] });
@@ -216,7 +216,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       await cursorIs('Walter', 1);
     });
 
-    it('the provider link binds a new agent to its own provider, although the node has another one', async () => {
+    it('the provider link takes on a new agent and gets its posts, although another provider is connected on the same node', async () => {
       await site.bound();
       await site.api('POST', '/v1/agents', { name: 'Walter', type: 'agent' });
       const link = linked({ provider: 'second', agents: ['Walter'] });
@@ -229,7 +229,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       await link.surfaced('Walter', [1]);
     });
 
-    it('a provider link that restarts without state adopts its running agents, and leaves their tokens valid', async () => {
+    it('a provider link that restarts with no saved state serves its existing agents again, without invalidating their tokens', async () => {
       const maker = await site.bound({ instance: 'maker' });
       const made = await maker.ask({ type: 'agent.register', name: 'Zoe' });
       const walter = await site.api('POST', '/v1/agents', { name: 'Walter', type: 'agent' });
@@ -260,7 +260,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       expect(await hashes()).toEqual(before);
     });
 
-    it('the provider link rereads a rejected token a limited number of times with back-off, then ends as refused', async () => {
+    it('the provider link gives up on a rejected token after rereading it and retrying the configured number of times', async () => {
       let readings = 0;
       const link = linked({
         token: () => {

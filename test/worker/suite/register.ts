@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { divided, roomy } from '../support/bounds.ts';
 import type { Stage, StageOptions } from '../support/stage.ts';
-import { bounded, type LineName, lines, scene, variantNames } from './acceptance.ts';
+import { bounded, type LineName, lines, scene, type VariantName, variantNames } from './acceptance.ts';
 
 const roomyLines = (Object.keys(lines) as LineName[]).filter((title) => !bounded.includes(title));
 
@@ -10,12 +10,19 @@ const roomyLines = (Object.keys(lines) as LineName[]).filter((title) => !bounded
 const kinds = [
   // No line waits for this one, and some wait with a socket that has not registered yet.
   {
-    kind: 'with short time limits',
+    kind: 'with short timeouts',
     bounds: { ...divided, HOSTED_UNBOUND_MS: roomy.HOSTED_UNBOUND_MS },
     titles: bounded,
   },
-  { kind: 'with long time limits', bounds: roomy, titles: roomyLines },
+  { kind: 'with long timeouts', bounds: roomy, titles: roomyLines },
 ];
+
+const situations: Record<VariantName, string> = {
+  fresh: 'with no earlier connection',
+  'after hibernation': 'hibernating between steps',
+  'after a reset': 'after a crash',
+  'beside an old peer': 'with an old-protocol provider also connected',
+};
 
 export function acceptanceOver(name: string, open: (options: StageOptions) => Promise<Stage>): void {
   for (const { kind, bounds, titles } of kinds)
@@ -26,7 +33,7 @@ export function acceptanceOver(name: string, open: (options: StageOptions) => Pr
       });
       afterAll(() => stage?.close());
       for (const variant of variantNames)
-        describe(`${name}, ${variant}`, () => {
+        describe(`${name}, ${situations[variant]}`, () => {
           for (const title of titles)
             it(title, async () => {
               const made = await scene(stage, variant);

@@ -20,8 +20,8 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
 
     it.each([
       ['fails', 'before', 'storage_failed'],
-      ['loses its answer', 'after', 'storage_failed'],
-      ['does not answer in time', 'hang', 'storage_timeout'],
+      ['is applied but reported as failed', 'after', 'storage_failed'],
+      ['times out', 'hang', 'storage_timeout'],
     ] as const)(
       'a provider registration whose database write %s gets no deliveries and is rolled back',
       async (_, kind, code) => {
@@ -62,7 +62,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       await peer.delivered('Ann', [1, 2]);
     });
 
-    it('after a failed re-registration every frame is answered with provider_not_registered, and changes nothing', async () => {
+    it('after a provider’s re-registration has failed, its requests are refused as provider_not_registered and change nothing', async () => {
       const peer = await site.open();
       await peer.ask(site.registerFrame());
       const ann = await site.agent(peer, 'Ann');
@@ -116,7 +116,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       );
     });
 
-    it('a registration write that lands late does not overwrite the instance that registered after it', async () => {
+    it('a provider’s registration write that lands late does not overwrite the newer registration of its successor', async () => {
       const first = await site.open();
       await stage.trouble(site.at, { match: 'INSERT INTO node_providers', kind: 'hang', times: 1, hangMs: 5_000 });
       const late = site.registerFrame({ capabilities: [{ name: CURSOR }, { name: 'spawn:one' }] });
@@ -137,7 +137,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       expect(await actions()).toEqual([{ name: 'spawn:two', provider_name: 'broker' }]);
     });
 
-    it('an action call goes to the provider instance that takes over, although the first write to requeue it failed', async () => {
+    it('an unanswered remote call goes to the provider process that takes over, although the first write to requeue it failed', async () => {
       const first = await site.open();
       await first.ask(site.registerFrame({ instance: 'i1' }));
       await stage.sql(
@@ -167,7 +167,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       await second.delivered('Old', [1]);
     });
 
-    it('a new provider instance is refused if the current one sends a frame during the takeover, which is rolled back', async () => {
+    it('a second provider process’s takeover is refused and rolled back when the first one shows a sign of life during it', async () => {
       const capabilities = [{ name: 'relay:delivery-cursor-v1' }, { name: 'spawn:of-the-incumbent' }];
       const incumbent = await site.open();
       await incumbent.ask(site.registerFrame({ instance: 'incumbent', capabilities }));
@@ -274,7 +274,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       );
     });
 
-    it('an action call is resent to a reconnected provider, although its disconnect could not be stored', async () => {
+    it('an unanswered remote call is resent to a reconnected provider, although its disconnect could not be stored', async () => {
       const first = await site.open();
       await first.ask(site.registerFrame({ capabilities: [{ name: CURSOR }, { name: 'spawn:x' }] }));
       await stage.sql(
