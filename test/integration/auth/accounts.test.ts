@@ -42,28 +42,30 @@ const requestsOf = (agent: Agent, ack: string): [string, string][] => [
 
 /** Every kind of subject on which a message changes something in the plane. */
 const TARGETS: Record<string, (victim: Agent) => string[]> = {
-  'the API of streams': () =>
+  'the API that deletes and purges streams': () =>
     ['DELETE', 'PURGE'].flatMap((verb) => STREAMS.map((name) => `$JS.API.STREAM.${verb}.${name}`)),
-  'the API of consumers': (victim) => [
+  'the API that deletes consumers and pulls from them': (victim) => [
     '$JS.API.CONSUMER.DELETE.CHAT_main.fanout',
     `$JS.API.CONSUMER.DELETE.DLV_main.${deliveryConsumer(victim.member)}`,
     pullOf(victim),
   ],
-  rows: ({ principal, member }) => [
+  'key-value rows': ({ principal, member }) => [
     ...Object.values(buckets('main')).map((bucket) => `$KV.${bucket}.${principal}`),
     `$KV.cotal_acl_main.${principal}.${member.uid}`,
   ],
-  'posts, entries and copies': ({ principal, member }) => [
+  'the subjects of posts, entries and copies': ({ principal, member }) => [
     `cotal.main.chat.${principal}.team`,
     entrySubject('main', member, 'team'),
     copySubject('main', member, 'team'),
   ],
-  timers: () => ['schedule', 'armed', 'fire'].map((last) => `cotal.main.ept.a.b.1.c.${last}`),
-  rails: ({ principal }) =>
+  'the subjects of timers': () => ['schedule', 'armed', 'fire'].map((last) => `cotal.main.ept.a.b.1.c.${last}`),
+  'the rails of the daemon and the manager': ({ principal }) =>
     ['ctl.delivery', 'ctl.delivery-admin', 'ctl.manager', 'live.delivery'].map(
       (rail) => `cotal.main.${rail}.${principal}`,
     ),
-  confirmations: ({ member }) => [`$JS.EVENT.METRIC.CONSUMER.ACK.DLV_main.${deliveryConsumer(member)}`],
+  'the subject that reports a member’s confirmations': ({ member }) => [
+    `$JS.EVENT.METRIC.CONSUMER.ACK.DLV_main.${deliveryConsumer(member)}`,
+  ],
 };
 
 const BROKERS = {
@@ -77,7 +79,7 @@ const BROKERS = {
   },
 };
 
-describe.each(Object.entries(BROKERS))('two accounts on %s', (_, start) => {
+describe.each(Object.entries(BROKERS))('isolation of agents from the daemon’s NATS account, on %s', (_, start) => {
   let broker: { servers: MeshSpace[]; dispose(): Promise<void> };
   let mesh: MeshSpace;
   let daemon: InProcess;
@@ -133,31 +135,36 @@ describe.each(Object.entries(BROKERS))('two accounts on %s', (_, start) => {
     return [delivered.consumer_seq, subjects.filter(([subject]) => !/mallory|lanes_main\.local\.bob\./.test(subject))];
   }
 
-  it('the requests in the account isolation tests cover every publish permission of an agent', () => {
+  it('an agent may publish to no subject that the tests of forged reply subjects leave out', () => {
     const lines = mallory.credential.claims.nats.pub?.allow ?? [];
     const untried = lines.filter((line) => !requests.some(([subject]) => allows([line], subject)));
     // A broker uses one of the two formats of ack subjects.
     expect(untried.filter((line) => !line.startsWith('$JS.ACK.'))).toEqual([]);
   });
 
-  it.each(Object.entries(TARGETS))('an agent cannot redirect a broker reply to %s', async (_, of) => {
-    const before = await stored();
-    const arrived: string[] = [];
-    const watches = of(bob).map((subject) => plane.subscribe(subject, { callback: () => void arrived.push(subject) }));
-    await plane.flush();
-    await steer(of(bob));
-    for (const target of of(bob)) {
-      const head = headers();
-      head.set('Nats-Trace-Dest', target);
-      mallory.connection.publish(`cotal.main.chat.${mallory.principal}.own`, '', { headers: head });
-    }
-    await mallory.post('own');
-    expect(await stored()).toEqual(before);
-    await Promise.all(watches.map((watch) => watch.drain()));
-    expect(arrived).toEqual([]);
-  });
+  it.each(Object.entries(TARGETS))(
+    'an agent cannot use a forged reply subject to make the broker publish to %s',
+    async (_, of) => {
+      const before = await stored();
+      const arrived: string[] = [];
+      const watches = of(bob).map((subject) =>
+        plane.subscribe(subject, { callback: () => void arrived.push(subject) }),
+      );
+      await plane.flush();
+      await steer(of(bob));
+      for (const target of of(bob)) {
+        const head = headers();
+        head.set('Nats-Trace-Dest', target);
+        mallory.connection.publish(`cotal.main.chat.${mallory.principal}.own`, '', { headers: head });
+      }
+      await mallory.post('own');
+      expect(await stored()).toEqual(before);
+      await Promise.all(watches.map((watch) => watch.drain()));
+      expect(arrived).toEqual([]);
+    },
+  );
 
-  it('a member still gets its posts after another agent used its subjects as reply subjects', async () => {
+  it('a member still gets its posts after another agent named the member’s subjects as reply subjects', async () => {
     expect(texts(await bob.read(2, 30_000))).toEqual(['one', 'two']);
   });
 
@@ -194,7 +201,7 @@ describe.each(Object.entries(BROKERS))('two accounts on %s', (_, start) => {
 });
 
 describe('the acknowledgement of a post', () => {
-  it('a post is not acknowledged as a duplicate because another agent used its message id first', async () => {
+  it('a post is stored, not dropped as a duplicate, when another agent has already used the same message id', async () => {
     const mesh = await startMesh();
     onTestFinished(mesh.dispose);
     const [alice, mallory] = [await Agent.add(mesh, 'alice'), await Agent.add(mesh, 'mallory')];

@@ -127,7 +127,7 @@ describe('a credential', () => {
   });
 });
 
-describe('a revoked user', () => {
+describe('revocations and account updates', () => {
   it('a revoked user is locked out at once and after a broker restart, and other users are not', async () => {
     mesh = await startMesh();
     const [alice, bob] = [await mesh.addAgent({ name: 'alice' }), await mesh.addAgent({ name: 'bob' })];
@@ -244,7 +244,7 @@ describe('a revoked user', () => {
     });
   });
 
-  it('the broker rejects a user whose account was signed by another operator, even if it was sent that account', async () => {
+  it('the broker rejects a user whose account was signed by a foreign operator, even after that account was uploaded', async () => {
     mesh = await startMesh();
     const keys = {
       operator: await operatorKeys({ root, create: true }),
@@ -281,7 +281,7 @@ describe('a lock on a file', () => {
 
   it.each([
     ['of a process that is gone', () => `${spawnSync('true').pid} -`],
-    ['of a pid that is another process since the machine started again', () => `${process.pid} ${BEFORE} 1`],
+    ['from before a reboot, whose pid now belongs to another process,', () => `${process.pid} ${BEFORE} 1`],
   ])('a file lock %s is taken over', async (_, text) => {
     const path = join(root, 'x');
     symlinkSync(text(), `${path}.lock`);
@@ -289,7 +289,7 @@ describe('a lock on a file', () => {
     expect(readdirSync(root)).toEqual([]);
   });
 
-  it('a file lock is released when the work under it fails', async () => {
+  it('a file lock is released when the work that holds the lock throws', async () => {
     const path = join(root, 'x');
     await expect(withFileLock({ path, work: () => Promise.reject(new Error('no')) })).rejects.toThrow('no');
     expect(readdirSync(root)).toEqual([]);

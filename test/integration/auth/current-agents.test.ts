@@ -95,7 +95,7 @@ describe('an older copy of the workspace', () => {
     expect(await keysOf(older.root)).toMatchObject({ revoked: {}, droppedKeys: [0] });
   });
 
-  it('health checks detect a revocation that an older workspace copy overwrote, and retiring again restores it', async () => {
+  it('a revocation that an older workspace copy erased fails a health check, and is restored by retiring the agent again', async () => {
     const station = await open();
     const bob = await add(station, 'bob');
     const root = copy();
@@ -114,7 +114,7 @@ describe('an older copy of the workspace', () => {
   });
 });
 
-it('a connected agent with an unrecorded credential is reported, and locked out by retiring or rotating its name', async () => {
+it('an agent whose credential is not in the ledger fails a health check, and is locked out by a retirement or key rotation', async () => {
   const station = await open();
   const bob = await add(station, 'bob');
   const stray = async (actor: string) => {
@@ -136,7 +136,7 @@ it('a connected agent with an unrecorded credential is reported, and locked out 
 });
 
 describe('many revocations', () => {
-  it('revocations are dropped with their signing key when its last agent is retired, and not before', async () => {
+  it('the revocations under an old signing key are dropped once the last agent signed with that key is retired', async () => {
     const station = await open();
     const [old, away] = [await add(station, 'old'), await add(station, 'away')];
     rmSync(away.credsPath);
@@ -154,7 +154,7 @@ describe('many revocations', () => {
     expect(await getIn(fresh, brief, old, away)).toEqual([true, false, false, false]);
   });
 
-  it('the signing key that cotal up used for an agent is kept, also when the agent’s credential file is gone', async () => {
+  it('a credential that cotal up re-signed stays valid after its file is deleted and a newer signing key is added', async () => {
     const station = await open();
     const away = await add(station, 'away');
     await plantRevocations(suite.mesh.root, 11_500);
@@ -167,7 +167,7 @@ describe('many revocations', () => {
     expect(await getIn(away, exported)).toEqual([false, true]);
   });
 
-  it('re-signing agents includes an adopted agent whose credential still has the old signing key', async () => {
+  it('cotal agent resign also replaces the credential of an agent that cotal adopt left on the old signing key', async () => {
     const running = await add(await open(), 'late');
     rmSync(running.credsPath);
     await ringOf().change(withNewKey);
@@ -179,7 +179,7 @@ describe('many revocations', () => {
     expect(await getIn(running, fileOf(running))).toEqual([false, true]);
   });
 
-  it('a full revocation list makes retiring fail without changes until the agents are signed again', async () => {
+  it('with a full revocation list, retiring an agent fails and changes nothing until cotal agent resign makes room', async () => {
     const station = await open();
     const [alice, bob, away] = [await add(station, 'alice'), await add(station, 'bob'), await add(station, 'away')];
     rmSync(away.credsPath);
@@ -214,7 +214,7 @@ describe('many revocations', () => {
   });
 });
 
-it('a permission list that is too large changes nothing: the agent still connects and gets its pending posts', async () => {
+it('granting an agent too many permissions is refused, and the agent still connects and gets its pending posts', async () => {
   const station = await open();
   const [alice, bob] = [await connect(await add(station, 'alice')), await add(station, 'bob')];
   const first = await connect(bob);
@@ -276,7 +276,7 @@ describe('a new key', () => {
   });
 });
 
-it('a credential that was issued while the clock was ahead is covered by its revocation', async () => {
+it('revoking a credential locks it out even if it was issued while the clock was an hour ahead', async () => {
   const station = await open();
   vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 3_600_000 });
   const [alice, bob] = [await add(station, 'alice'), await add(station, 'bob')];

@@ -93,6 +93,26 @@ const TABLE: Record<ProfileName, Part> = {
   storage,
 };
 
+/** Who uses each credential, for the titles. */
+const USER: Record<ProfileName, string> = {
+  delivery: 'the daemon',
+  agent: 'an agent',
+  manager: 'the manager',
+  serve: 'the connection that answers the manager’s rail',
+  operator: 'a command that calls the manager',
+  session: 'a manager session',
+  observer: 'the client that lists the broker’s connections',
+  evictor: 'the client that closes revoked connections',
+  claims: 'the client that updates the broker’s accounts',
+  health: 'the broker’s health check',
+  peers: 'the client that removes cluster nodes',
+  provisioner: 'the client that creates a space’s streams',
+  scheduler: 'a client that requests timers',
+  backup: 'backup and restore',
+  storage: 'the client that measures and frees disk space',
+};
+const USERS = PROFILES.map((name) => [USER[name], name] as const);
+
 const facts = (): Facts => ({
   alice: alice.member,
   bob: bob.member,
@@ -101,7 +121,7 @@ const facts = (): Facts => ({
   systemAccount: mesh.operator.system.publicKey,
 });
 
-describe.each(PROFILES)('the credential %s', (name) => {
+describe.each(USERS)('the permissions of %s', (_user, name) => {
   it.each(TABLE[name].publish)(`the broker allows the ${name} credential: %s`, async (_, subjects) => {
     expect([...(await deniedPublishes(of(name).connection, subjects(facts())))]).toEqual([]);
   });
@@ -120,7 +140,7 @@ describe.each(PROFILES)('the credential %s', (name) => {
     expect([...(await deniedSubscriptions(of(name).connection, all))].sort()).toEqual([...new Set(all)].sort());
   });
 
-  it(`the ${name} credential may subscribe to its own reply inbox, and no other may`, async () => {
+  it(`the ${name} credential is the only one that may subscribe to its reply inbox`, async () => {
     const { credential, connection } = of(name);
     const inbox = `${inboxPrefix(credential.publicKey)}.>`;
     expect([...(await deniedSubscriptions(connection, [inbox]))]).toEqual([]);
@@ -129,7 +149,7 @@ describe.each(PROFILES)('the credential %s', (name) => {
     }
   });
 
-  it(`the ${name} credential has no permission that the permission table does not list`, () => {
+  it(`the ${name} credential is issued with no permission beyond those in the tests’ permission table`, () => {
     const rights = permissionsOf(profileOf(name), of(name).credential.publicKey);
     const inTable = (of: readonly Row[]) => of.flatMap(([, subjects]) => subjects(facts()));
     const unknown = (lines: readonly string[], subjects: readonly string[]) =>
@@ -138,7 +158,7 @@ describe.each(PROFILES)('the credential %s', (name) => {
     expect(unknown(rights.subscribe, inTable(TABLE[name].subscribe))).toEqual([]);
   });
 
-  it(`the broker allows the ${name} credential only its own permissions among the subjects of all credentials`, async () => {
+  it(`the broker lets the ${name} credential use its own subjects, and denies it those that only other credentials have`, async () => {
     const rights = permissionsOf(profileOf(name), of(name).credential.publicKey);
     const lists = PROFILES.map((each) => permissionsOf(profileOf(each), of(each).credential.publicKey));
     const published = [...new Set(lists.flatMap((list) => list.publish.map(under)))];
@@ -175,8 +195,8 @@ const asked = (stream: string): string[] => [
 ];
 
 // Last, because whoever may delete a stream does so here.
-describe.each(PROFILES)('the credential %s on the API of every stream and bucket', (name) => {
-  it(`the broker allows the ${name} credential exactly the stream and bucket API calls that it lists`, async () => {
+describe.each(USERS)('the JetStream API permissions of %s', (_user, name) => {
+  it(`the broker allows the ${name} credential the stream and bucket calls that its permissions name, and denies all others`, async () => {
     const rights = permissionsOf(profileOf(name), of(name).credential.publicKey);
     const subjects = [...everyStream.flatMap(asked), ...BUCKETS.map((bucket) => kv(bucket, 'some.key'))];
     const denied = await deniedPublishes(of(name).connection, subjects);

@@ -118,7 +118,7 @@ describe('metrics and health', () => {
     await ended;
   });
 
-  it('/readyz is 503 while the daemon cannot copy a post, and the rails keep answering', async () => {
+  it('/readyz is 503 while a full INBOX keeps the daemon from storing entries, and the rails keep answering', async () => {
     const ended = start();
     const becomesReady = (status: number) =>
       until(

@@ -184,7 +184,7 @@ describe('access to the inspector', () => {
 });
 
 describe('what a viewer is shown', () => {
-  it('an inspector viewer that connects late sees every live actor, its state, and later transitions', async () => {
+  it('an inspector viewer that connects late sees every running state machine, its state, and later transitions', async () => {
     const { url, actor } = await inspectedProcess();
     const actors = Array.from({ length: 300 }, (_, n) => actor({ id: `a${n}` }));
     for (const each of actors) each.send({ type: 'tick' });
@@ -317,7 +317,7 @@ describe('a viewer that reads nothing', () => {
     );
   });
 
-  it('a stalled inspector viewer that resumes gets the number of missed frames and the current states', async () => {
+  it('a stalled inspector viewer that resumes gets the number of missed updates and the current states', async () => {
     const { url, actor } = await inspectedProcess();
     const root = actor();
     const { socket, frames } = await view(url);

@@ -13,10 +13,16 @@ beforeEach(async () => {
 });
 afterEach(() => mesh.dispose());
 
+const SITUATIONS: Record<string, string> = {
+  'a-quiet-day': 'a member joins, reads and leaves',
+  'the-broker-restarts': 'the broker restarts',
+  'the-lease-is-lost': 'the daemon loses its lease',
+};
+
 describe('a recording of a real daemon', () => {
-  it.each(Object.keys(histories))(
-    'a daemon recording of %s replays identically and contains no body, token or key',
-    async (name) => {
+  it.each(Object.keys(histories).map((name) => [SITUATIONS[name] ?? name, name]))(
+    'the state transitions recorded while %s replay identically, and contain no post body, token or key',
+    async (_, name) => {
       const file = await recordHistory({ mesh, name, folder: mesh.root });
       const text = readFileSync(file, 'utf8');
       const { actors, steps, differences, unknown } = replay(file, text);

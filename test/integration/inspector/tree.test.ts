@@ -158,7 +158,7 @@ async function runLauncher(): Promise<void> {
   });
 }
 
-it('the actors that each program starts at run time match the diagram of the actor tree', async () => {
+it('the state machines that each program starts at run time match those drawn in diagrams/system.svg', async () => {
   const mesh = await startMesh();
   const { root, space } = mesh;
   onTestFinished(async () => {

@@ -55,7 +55,7 @@ describe('starting a broker', () => {
     await until(() => log().includes('Server is ready'), log);
   });
 
-  it('the timeout of a broker start begins only once the broker listens', async () => {
+  it('the time that a broker needs to open its port does not count towards its start timeout', async () => {
     expect(await start({ timeoutMs: 0 })).toMatchObject({ kind: 'started' });
   });
 
@@ -101,7 +101,7 @@ describe('starting a broker', () => {
     expect(await start({ binary })).toMatchObject({ kind: 'exited', code: null });
   });
 
-  it('a started broker is ended when its process cannot be recorded', async () => {
+  it('a broker that was just spawned is killed when its pid cannot be saved', async () => {
     let pid = 0;
     const unrecorded = (started: number) => {
       pid = started;

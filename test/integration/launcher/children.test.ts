@@ -32,7 +32,7 @@ const children = (plane: PlaneProbe = noBroker) =>
   });
 const spawn = (): Promise<unknown> => children().spawn('delivery', new AbortController().signal);
 
-it('the launcher ends a child process that it cannot record before it fails the start', async () => {
+it('when the launcher cannot write a child’s pid file, it kills the child before it reports the failure', async () => {
   writeFileSync(join(root, '.cotal'), 'not a folder');
   const error = await spawn().catch((thrown: unknown) => thrown);
   if (!(error instanceof Plane3Error)) throw error;
@@ -45,7 +45,7 @@ it('the launcher reports a child process that cannot be spawned as a failed star
   await expect(spawn()).rejects.toThrow('could not be started');
 });
 
-it('the launcher waits for the remaining lease time before it restarts a daemon, but not a manager', async () => {
+it('the launcher delays a daemon’s restart by what is left of its lease, and a manager’s restart by a full 30 s', async () => {
   const lease = { kind: 'held', holder: 'local.delivery', incarnation: 'a', ready: true, ageMs: 29_000 } as const;
   const { explain } = children({ ...noBroker, look: async () => ({ lease, answers: [] }) });
   const exit = { pid: 0, code: 1, signal: null };

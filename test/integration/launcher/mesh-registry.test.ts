@@ -39,7 +39,7 @@ describe('the registry of meshes', () => {
     expect(listMeshes({ home })).toHaveLength(2);
   });
 
-  it('the mesh registry keeps the record of each workspace, until another mesh takes its address', () => {
+  it('the mesh registry keeps one record per workspace, and drops a record when another mesh starts on the same URL', () => {
     const start = (root: string, port: number) =>
       recordMesh({ record: record({ root, url: `nats://h:${port}` }), home });
     const found = () => ['/a', '/b', '/c', undefined].map((root) => findMesh({ space: 'main', root, home })?.root);
@@ -59,11 +59,11 @@ describe('the registry of meshes', () => {
 
   it.each([
     ['is not JSON', '{'],
-    ['has a URL of another kind', JSON.stringify({ version: 1, ...record({ url: 'http://x' }) })],
-    ['has a root that is not absolute', JSON.stringify({ version: 1, ...record({ root: 'here' }) })],
-    ['is of another version', JSON.stringify({ ...record(), version: 2 })],
-    ["is another space's", JSON.stringify({ version: 1, ...record({ space: 'other' }) })],
-  ])('the mesh registry reports a record that %s by path, and still lists the valid ones', (_, text) => {
+    ['has an http:// URL for the broker', JSON.stringify({ version: 1, ...record({ url: 'http://x' }) })],
+    ['has a relative workspace path', JSON.stringify({ version: 1, ...record({ root: 'here' }) })],
+    ['has an unknown format version', JSON.stringify({ ...record(), version: 2 })],
+    ['names a different space than its file name', JSON.stringify({ version: 1, ...record({ space: 'other' }) })],
+  ])('the mesh registry names the file of a record that %s, and still lists the valid records', (_, text) => {
     recordMesh({ record: record({ space: 'good' }), home });
     writeFileSync(pathOf('space.6d61696e.json'), text);
     expect(() => findMesh({ space: 'main', home })).toThrow(pathOf('space.6d61696e.json'));

@@ -88,32 +88,33 @@ describe('the search for a nats-server', () => {
   });
 
   it.each([
-    [{ HTTP_PROXY: 'http://PROXY' }, true],
-    [{ all_proxy: 'PROXY' }, true],
-    [{ ALL_PROXY: 'socks5h://PROXY' }, false],
-    [{ http_proxy: 'http://PROXY', NO_PROXY: 'example.com, 127.0.0.1' }, false],
-  ])(
-    'the nats-server download follows the proxy variables %j (through the proxy: %s)',
-    async (variables, isProxied) => {
-      const { name, archive, sha } = releaseFiles();
-      const releases = await serveRelease({ SHA256SUMS: `${sha}  ${name}\n`, [name]: archive });
-      const tunnels = [];
-      const proxy = createServer().on('connect', ({ url }, socket) => {
-        tunnels.push(`http://${url}`);
-        socket.write('HTTP/1.1 200 OK\r\n\r\n');
-        pipeline(socket, connect(Number(new URL(releases).port), '127.0.0.1'), socket, () => {});
-      });
-      await once(proxy.listen(0, '127.0.0.1'), 'listening');
-      onTestFinished(() => void proxy.close());
-      onTestFinished(() => void vi.unstubAllEnvs());
-      for (const key of Object.keys(process.env).filter((key) => /_proxy$/i.test(key))) vi.stubEnv(key, undefined);
-      for (const [key, value] of Object.entries(variables)) {
-        vi.stubEnv(key, value.replace('PROXY', `127.0.0.1:${proxy.address().port}`));
-      }
-      expect((await search({ sources: ['release'], releases })).source).toBe('release');
-      expect(tunnels).toEqual(isProxied ? [releases, releases] : []);
-    },
-  );
+    ['uses the proxy in HTTP_PROXY', { HTTP_PROXY: 'http://PROXY' }, true],
+    ['uses a proxy that all_proxy names without a scheme', { all_proxy: 'PROXY' }, true],
+    ['ignores a SOCKS proxy in ALL_PROXY', { ALL_PROXY: 'socks5h://PROXY' }, false],
+    [
+      'bypasses the proxy for a host in NO_PROXY',
+      { http_proxy: 'http://PROXY', NO_PROXY: 'example.com, 127.0.0.1' },
+      false,
+    ],
+  ])('the nats-server download %s', async (_, variables, isProxied) => {
+    const { name, archive, sha } = releaseFiles();
+    const releases = await serveRelease({ SHA256SUMS: `${sha}  ${name}\n`, [name]: archive });
+    const tunnels = [];
+    const proxy = createServer().on('connect', ({ url }, socket) => {
+      tunnels.push(`http://${url}`);
+      socket.write('HTTP/1.1 200 OK\r\n\r\n');
+      pipeline(socket, connect(Number(new URL(releases).port), '127.0.0.1'), socket, () => {});
+    });
+    await once(proxy.listen(0, '127.0.0.1'), 'listening');
+    onTestFinished(() => void proxy.close());
+    onTestFinished(() => void vi.unstubAllEnvs());
+    for (const key of Object.keys(process.env).filter((key) => /_proxy$/i.test(key))) vi.stubEnv(key, undefined);
+    for (const [key, value] of Object.entries(variables)) {
+      vi.stubEnv(key, value.replace('PROXY', `127.0.0.1:${proxy.address().port}`));
+    }
+    expect((await search({ sources: ['release'], releases })).source).toBe('release');
+    expect(tunnels).toEqual(isProxied ? [releases, releases] : []);
+  });
 
   it('the nats-server search prefers a download to older installed binaries, and downloads only once', async () => {
     fakeServer('old', '2.15.0');
@@ -147,12 +148,20 @@ describe('the search for a nats-server', () => {
 
 describe('the Debian mirror of the machine', () => {
   it.each([
-    ['one-line form', 'deb [signed-by=/k.gpg] http://mirror.test/debian bookworm main', 'http://mirror.test/debian'],
-    ['deb822 form', 'Types: deb\nURIs: https://mirror.test/debian/\nSuites: bookworm', 'https://mirror.test/debian/'],
-    ['a comment', '# deb http://mirror.test/debian bookworm main', undefined],
-    ['the security archive', 'URIs: http://mirror.test/debian-security', undefined],
-    ['a vendor', 'deb http://vendor.test/apt stable main', undefined],
-  ])('the Debian mirror lookup handles apt sources with %s', (_, text, expected) => {
+    [
+      'finds the mirror in a one-line apt source',
+      'deb [signed-by=/k.gpg] http://mirror.test/debian bookworm main',
+      'http://mirror.test/debian',
+    ],
+    [
+      'finds the mirror in a deb822 apt source',
+      'Types: deb\nURIs: https://mirror.test/debian/\nSuites: bookworm',
+      'https://mirror.test/debian/',
+    ],
+    ['ignores an apt source that is commented out', '# deb http://mirror.test/debian bookworm main', undefined],
+    ['ignores the apt source of the security archive', 'URIs: http://mirror.test/debian-security', undefined],
+    ['ignores a third-party apt source', 'deb http://vendor.test/apt stable main', undefined],
+  ])('the Debian mirror lookup %s', (_, text, expected) => {
     expect(mirrorIn(['', text])).toBe(expected);
   });
 });

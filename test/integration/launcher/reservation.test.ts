@@ -14,7 +14,7 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 const MODULE = new URL('../../../src/services/local/reservation.ts', import.meta.url).href;
 
-describe('a lock reservation', () => {
+describe('lock files', () => {
   it('a lock file belongs to one process at a time, names its pid to others, and is removed on release', () => {
     const path = join(folder, 'lock');
     const first = reserve(path);
@@ -27,14 +27,14 @@ describe('a lock reservation', () => {
   });
 
   it.each([
-    ['a process that is gone', (path: string) => symlinkSync(`${spawnSync('true').pid} -`, path)],
+    ['whose process is gone', (path: string) => symlinkSync(`${spawnSync('true').pid} -`, path)],
     [
-      'a pid that is another process by now',
+      'whose pid now belongs to another process',
       (path: string) => symlinkSync(`${process.pid} ffffffff-0000-0000-0000-000000000000 1`, path),
     ],
-    ['an unreadable owner', (path: string) => symlinkSync('rubbish', path)],
-    ['an unknown format', (path: string) => writeFileSync(path, `${process.pid} -`)],
-  ])('a lock file of %s is taken over', (_, leave) => {
+    ['whose owner cannot be parsed', (path: string) => symlinkSync('rubbish', path)],
+    ['in an unknown format', (path: string) => writeFileSync(path, `${process.pid} -`)],
+  ])('a lock file %s is taken over', (_, leave) => {
     const path = join(folder, 'lock');
     leave(path);
     expect(holderNow(path)).toBeUndefined();

@@ -59,43 +59,44 @@ const results = (give: (principals: string[]) => object) => (asked: Asked) => ({
   data: { results: give(asked.args.principals) },
 });
 
-describe('a bad reply to evictPrincipals', () => {
+describe('a bad reply to the manager’s eviction request', () => {
   it.each<[string, (asked: Asked, nth: number) => object | string | undefined, string]>([
     [
-      'truncated',
+      'sends truncated JSON',
       () => '{"ok":true,"data":{"results":[',
       'the reply to evictPrincipals on ctl.delivery-admin cannot be read',
     ],
-    ['of another shape', results(() => ({ all: true })), 'cannot be read'],
-    ['of another length', results((names) => names.slice(1).map(gone)), '3 principals were asked for, 2 were answered'],
+    ['sends a reply of the wrong shape', results(() => ({ all: true })), 'cannot be read'],
     [
-      'in another order',
+      'answers for too few clients',
+      results((names) => names.slice(1).map(gone)),
+      '3 principals were asked for, 2 were answered',
+    ],
+    [
+      'answers for the clients in the wrong order',
       results((names) => [...names].reverse().map(gone)),
       'local.h0 was asked for, local.h2 was answered',
     ],
     [
-      'from an incomplete scan',
+      'could not list all connections',
       results((names) => names.map((name) => ({ ...gone(name), verifiedGone: false, scanComplete: false }))),
       'the sweep was incomplete',
     ],
     [
-      'a refusal: an old daemon',
+      'is too old to know the request',
       ({ op }) => ({ ok: false, error: { code: 'rail.unknown-op', message: `${op} is not served` } }),
       'evictPrincipals is not served',
     ],
-    ['silence', () => undefined, 'nobody answered evictPrincipals on ctl.delivery-admin within 6 s'],
-  ])(
-    'a starting manager exits 1 and keeps new credentials blocked after a bad reply to its eviction request (%s)',
-    async (_, reply, reason) => {
-      await fakeHolder(mesh, reply);
-      const { end, code, message, log } = await start(SHORT);
-      expect([end, code]).toEqual(['registration', 1]);
-      expect(message).toContain(reason);
-      expect(log).toContain(reason);
-      expect(await stand.row(gate)).toMatchObject({ state: 'frozen', op: { kind: 'registration' } });
-      expect(await stand.row(registrationKey('manager', instance))).toBeUndefined();
-    },
-  );
+    ['does not answer', () => undefined, 'nobody answered evictPrincipals on ctl.delivery-admin within 6 s'],
+  ])('a starting manager exits 1 and keeps new credentials blocked when the daemon %s', async (_, reply, reason) => {
+    await fakeHolder(mesh, reply);
+    const { end, code, message, log } = await start(SHORT);
+    expect([end, code]).toEqual(['registration', 1]);
+    expect(message).toContain(reason);
+    expect(log).toContain(reason);
+    expect(await stand.row(gate)).toMatchObject({ state: 'frozen', op: { kind: 'registration' } });
+    expect(await stand.row(registrationKey('manager', instance))).toBeUndefined();
+  });
 
   it('the manager ignores an eviction reply that arrives after its attempt timed out', async () => {
     let again = () => {};
@@ -124,55 +125,59 @@ describe('a bad reply to evictPrincipals', () => {
 describe('an unverified responder on the daemon’s rail', () => {
   it.each<[string, object, string]>([
     [
-      'that is not the holder of the lease',
+      'the daemon that answers does not hold the lease',
       { incarnation: 'another' },
       'answered by fake, but the lease is held by local.delivery, another',
     ],
     [
-      'whose key is not the one of the lease row',
+      'the daemon’s answer is not signed with the key in the lease row',
       { proofKey: `U${'A'.repeat(55)}` },
       'not signed by the key of the lease row',
     ],
-    ['beside a lease row that cannot be read', { incarnation: 7 }, 'the lease row cannot be read'],
-  ])(
-    'a starting manager exits 1 with the reason, and does not register, when answered by a daemon %s',
-    async (_, row, reason) => {
-      const daemon = await fakeHolder(mesh, provesAll, row);
-      const { end, code, message, log } = await start();
-      expect([end, code]).toEqual(['rail', 1]);
-      expect(message).toContain(reason);
-      expect(log).toContain(reason);
-      expect(await stand.row(gate)).toBeUndefined();
-      expect(daemon.asked.every(({ op }) => op === 'reloadStoreIdentity')).toBe(true);
-    },
-  );
+    ['the daemon’s lease row cannot be read', { incarnation: 7 }, 'the lease row cannot be read'],
+  ])('a starting manager exits 1 with the reason, and does not register, when %s', async (_, row, reason) => {
+    const daemon = await fakeHolder(mesh, provesAll, row);
+    const { end, code, message, log } = await start();
+    expect([end, code]).toEqual(['rail', 1]);
+    expect(message).toContain(reason);
+    expect(log).toContain(reason);
+    expect(await stand.row(gate)).toBeUndefined();
+    expect(daemon.asked.every(({ op }) => op === 'reloadStoreIdentity')).toBe(true);
+  });
 });
 
-describe('an unusable row in a gate repair', () => {
+describe('a gate that a dead manager left frozen', () => {
   it.each<[string, () => string, object, string]>([
-    ['of the gate', () => gate, { state: 'ajar' }, 'the gate cannot be read'],
-    ['of the ledger', () => endpointLedgerKey('manager', instance, 'Ux'), { state: 'lost' }, 'cannot be read'],
-    ['of the cursor', () => cursorKey('manager', instance), { v: 9 }, 'the repair cursor cannot be read'],
+    ['the gate’s row is unreadable', () => gate, { state: 'ajar' }, 'the gate cannot be read'],
     [
-      'of the cursor of another freeze',
+      'a ledger row is unreadable',
+      () => endpointLedgerKey('manager', instance, 'Ux'),
+      { state: 'lost' },
+      'cannot be read',
+    ],
+    [
+      'the saved eviction progress is unreadable',
+      () => cursorKey('manager', instance),
+      { v: 9 },
+      'the repair cursor cannot be read',
+    ],
+    [
+      'the saved eviction progress belongs to another operation',
       () => cursorKey('manager', instance),
       { v: 2, opId: 'op1', freezeToken: '1', through: '', count: 0, digest: '', beyond: [] },
       'the repair cursor belongs to another freeze (operation op1)',
     ],
-  ])(
-    'a manager exits 2 instead of unblocking the issuing of credentials when it finds an unusable row %s',
-    async (_, key, row, reason) => {
-      await fakeHolder(mesh, provesAll);
-      await stand.put(gate, frozenBy('local.dead'));
-      await stand.put(key(), row);
-      const before = [await stand.row(gate), await stand.row(key())];
-      const { end, code, message, log } = await start();
-      expect([end, code]).toEqual(['repair-refused', 2]);
-      expect(message).toContain(reason);
-      expect(log).toContain(reason);
-      expect([await stand.row(gate), await stand.row(key())]).toEqual(before);
-    },
-  );
+  ])('a starting manager exits 2 and leaves the gate unchanged when %s', async (_, key, row, reason) => {
+    await fakeHolder(mesh, provesAll);
+    await stand.put(gate, frozenBy('local.dead'));
+    await stand.put(key(), row);
+    const before = [await stand.row(gate), await stand.row(key())];
+    const { end, code, message, log } = await start();
+    expect([end, code]).toEqual(['repair-refused', 2]);
+    expect(message).toContain(reason);
+    expect(log).toContain(reason);
+    expect([await stand.row(gate), await stand.row(key())]).toEqual(before);
+  });
 });
 
 it('a manager does not unblock the issuing of credentials while the manager that blocked it may be alive', async () => {

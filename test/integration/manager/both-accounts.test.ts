@@ -12,10 +12,14 @@ import { until } from '../../support/until.ts';
 
 const suite = deliverySuite();
 const principal = 'local.holder';
+const ACCOUNTS = [
+  ['the agents’', 'agents'],
+  ['its own', 'plane'],
+] as const;
 const liveness = async () => (await managerOf(suite.mesh)).ask('principalLiveness', { principal });
 
 it.each(['session', 'serve'] as const)(
-  'a connected %s credential is reported live, and gone and locked out once revoked',
+  'the daemon reports a client with a "%s" credential as connected, and as evicted once that credential is revoked',
   async (profile) => {
     const credential = await suite.mesh.credsFor(profile, { principal });
     await suite.mesh.connect(credential);
@@ -28,9 +32,9 @@ it.each(['session', 'serve'] as const)(
   },
 );
 
-it.each(['agents', 'plane'] as const)(
-  'the daemon answers "unknown" to whether a client is connected while the scan of the %s account fails',
-  async (which) => {
+it.each(ACCOUNTS)(
+  'the daemon answers "unknown" to whether a client is connected when listing the connections of %s account fails',
+  async (_, which) => {
     const server = await systemUser(suite.mesh);
     server.subscribe(`$SYS.REQ.ACCOUNT.${accountsOf(suite.mesh.keys)[which]}.CONNZ`, {
       callback: (_, message) => void message.respond('{}'),
@@ -40,9 +44,9 @@ it.each(['agents', 'plane'] as const)(
   },
 );
 
-it.each(['agents', 'plane'] as const)(
-  'the daemon refuses to say whether a client is connected when it can list only the %s account’s connections',
-  async (which) => {
+it.each(ACCOUNTS)(
+  'the daemon refuses to say whether a client is connected when it may list the connections of only %s account',
+  async (_, which) => {
     const { root, space, keys, credsFor } = suite.mesh;
     keepCreds(credsPath(root, space, 'observer'), await credsFor('observer', { account: accountsOf(keys)[which] }));
     expect(await liveness()).toMatchObject({

@@ -84,7 +84,7 @@ const giveHolder = (instance: string) =>
 
 it.each<[string, (nth: number) => Promise<Work>]>([
   [
-    'a registration',
+    'a manager’s registration',
     async (nth) => {
       const of = { endpoint: 'manager', instance: `i${nth}` };
       await giveHolder(of.instance);
@@ -92,7 +92,7 @@ it.each<[string, (nth: number) => Promise<Work>]>([
     },
   ],
   [
-    'a repair',
+    'the repair of a frozen gate',
     async (nth) => {
       const of = { endpoint: 'manager', instance: `i${nth}` };
       await giveHolder(of.instance);
@@ -107,52 +107,49 @@ it.each<[string, (nth: number) => Promise<Work>]>([
     },
   ],
   [
-    'a retirement',
+    'an agent’s retirement',
     async (nth) => {
       await mesh.addAgent({ name: `a${nth}` });
       return (ports, cancel) => retire(ports, { principal: `local.a${nth}` }, cancel);
     },
   ],
-])(
-  'cancelling %s at any point rejects it with the given reason, and no further request is sent',
-  async (_, prepare) => {
-    const daemon = await fakeDaemon(mesh, provesAll);
-    let [sent, revoked, wanted] = [0, 0, 0];
-    const ends: string[] = [];
-    while (ends.at(-1) !== 'done') {
-      const nth = ends.length + 1;
-      const work = await prepare(nth);
-      const stop = new AbortController();
-      const rows = new CancellingRows({ nth, stop });
-      const before = daemon.asked.length + revoked;
-      let at: number | undefined;
-      stop.signal.addEventListener('abort', () => {
-        at = daemon.asked.length + revoked;
-      });
-      const revoke = async () => {
-        revoked++;
-        return { type: 'revoked' } as const;
-      };
-      const ended = await work({ ...stand.ports, rows, revoke }, { signal: stop.signal }).then(
-        () => 'done',
-        ({ message }: Error) => message,
-      );
-      expect(rows.strays, `request ${nth}`).toEqual([]);
-      wanted += (at ?? daemon.asked.length + revoked) - before;
-      ends.push(ended);
-      await new Promise((resolve) => setImmediate(resolve));
-      sent = daemon.asked.length;
-    }
-    // What was sent before has arrived when this has.
-    await waitForRail(stand.ports, { waitMs: 30_000 });
-    expect(daemon.asked.length + revoked).toBe(wanted + 1);
-    expect(sent).toBeGreaterThan(0);
-    expect(ends.length).toBeGreaterThan(8);
-    expect(new Set(ends)).toEqual(new Set(['somebody pressed Ctrl-C', 'done']));
-  },
-);
+])('cancelling %s at any point rejects with the abort reason and sends no further request', async (_, prepare) => {
+  const daemon = await fakeDaemon(mesh, provesAll);
+  let [sent, revoked, wanted] = [0, 0, 0];
+  const ends: string[] = [];
+  while (ends.at(-1) !== 'done') {
+    const nth = ends.length + 1;
+    const work = await prepare(nth);
+    const stop = new AbortController();
+    const rows = new CancellingRows({ nth, stop });
+    const before = daemon.asked.length + revoked;
+    let at: number | undefined;
+    stop.signal.addEventListener('abort', () => {
+      at = daemon.asked.length + revoked;
+    });
+    const revoke = async () => {
+      revoked++;
+      return { type: 'revoked' } as const;
+    };
+    const ended = await work({ ...stand.ports, rows, revoke }, { signal: stop.signal }).then(
+      () => 'done',
+      ({ message }: Error) => message,
+    );
+    expect(rows.strays, `request ${nth}`).toEqual([]);
+    wanted += (at ?? daemon.asked.length + revoked) - before;
+    ends.push(ended);
+    await new Promise((resolve) => setImmediate(resolve));
+    sent = daemon.asked.length;
+  }
+  // What was sent before has arrived when this has.
+  await waitForRail(stand.ports, { waitMs: 30_000 });
+  expect(daemon.asked.length + revoked).toBe(wanted + 1);
+  expect(sent).toBeGreaterThan(0);
+  expect(ends.length).toBeGreaterThan(8);
+  expect(new Set(ends)).toEqual(new Set(['somebody pressed Ctrl-C', 'done']));
+});
 
-it('retiring an agent succeeds on the next attempt, whichever request the first attempt was cancelled before', async () => {
+it('retiring an agent succeeds on the second attempt, at whichever step the first was cancelled', async () => {
   await fakeDaemon(mesh, provesAll);
   const ports: EmbeddedPorts = { ...stand.ports, revoke: async () => ({ type: 'revoked' }) };
   const next: string[] = [];
@@ -173,7 +170,7 @@ it('retiring an agent succeeds on the next attempt, whichever request the first 
   expect(new Set(next)).toEqual(new Set(['retired ']));
 });
 
-it('opening a manager session that is cancelled while its credential is issued revokes it and leaves no record', async () => {
+it('cancelling a manager session while its credential is being issued revokes the credential and leaves no ledger row', async () => {
   await fakeDaemon(mesh, provesAll);
   const family = { endpoint: 'manager', instance: 'i1' };
   await stand.put(endpointGateKey('manager', 'i1'), { state: 'open', generation: 1, processEpoch: 1 });

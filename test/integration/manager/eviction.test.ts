@@ -98,20 +98,20 @@ describe('eviction', () => {
   });
 
   it.each<[string, (asked: Asked) => object | string, string]>([
-    ['truncated', () => '{"ok":true,"data":{"results":[', 'cannot be read'],
-    ['of another shape', () => ({ ok: true, data: { results: 'all of them' } }), 'cannot be read'],
+    ['is truncated', () => '{"ok":true,"data":{"results":[', 'cannot be read'],
+    ['has the wrong shape', () => ({ ok: true, data: { results: 'all of them' } }), 'cannot be read'],
     [
-      'of another length',
+      'covers too few clients',
       ({ args }) => ({ ok: true, data: { results: args.principals.slice(1).map(gone) } }),
       '3 principals were asked for, 2 were answered',
     ],
     [
-      'in another order',
+      'lists the clients in the wrong order',
       ({ args }) => ({ ok: true, data: { results: [...args.principals].reverse().map(gone) } }),
       'local.h0000 was asked for, local.h0002 was answered',
     ],
     [
-      'with a negative count',
+      'has a negative count of connections',
       ({ args }) => ({
         ok: true,
         data: { results: args.principals.map((name) => ({ ...gone(name), remaining: -1 })) },
@@ -119,7 +119,7 @@ describe('eviction', () => {
       'cannot be read',
     ],
     [
-      'based on an incomplete connection scan',
+      'is based on an incomplete list of connections',
       ({ args }) => ({
         ok: true,
         data: { results: args.principals.map((name) => ({ ...gone(name), scanComplete: false })) },
@@ -127,12 +127,12 @@ describe('eviction', () => {
       'contradicts itself about local.h0000',
     ],
     [
-      'a refusal by a daemon without that operation',
+      'says that it does not know the request',
       () => ({ ok: false, error: { code: 'rail.unknown-op', message: 'evictPrincipals is not known' } }),
       'evictPrincipals is not known',
     ],
   ])(
-    'the manager counts no client as evicted, and reports why, when the daemon’s reply is %s',
+    'the manager counts no client as evicted, and reports why, when the daemon’s reply %s',
     async (_, reply, reason) => {
       await fakeDaemon(mesh, reply);
       const outcome = await evictHolders(stand.ports, { ...FREEZE, holders: namesOf(3) });
@@ -143,23 +143,23 @@ describe('eviction', () => {
 
   it.each([
     [
-      'of another freeze',
+      'belongs to another operation',
       { v: 2, opId: 'op0', freezeToken: '7', through: '', count: 0, digest: '', beyond: [] },
       'another freeze (operation op0)',
     ],
     [
-      'of the same operation in an earlier freeze',
+      'dates from an earlier time that the gate was frozen',
       { v: 2, opId: 'op1', freezeToken: '6', through: '', count: 0, digest: '', beyond: [] },
       'another freeze (operation op1)',
     ],
-    ['that cannot be read', { v: 2 }, 'cannot be read'],
+    ['cannot be read', { v: 2 }, 'cannot be read'],
     [
-      'that contradicts itself',
+      'contradicts itself',
       { v: 2, opId: 'op1', freezeToken: '7', through: 'local.b', count: 1, digest: '', beyond: ['local.a'] },
       'cannot be read',
     ],
   ])(
-    'the manager evicts nobody when it finds an eviction progress record %s, and leaves the record unchanged',
+    'the manager evicts nobody and keeps its saved eviction progress when that record %s',
     async (_, cursor, reason) => {
       await stand.put(CURSOR, cursor);
       const daemon = await fakeDaemon(mesh, provesAll);
@@ -221,9 +221,12 @@ describe('registration', () => {
     expect(await stand.row(GATE)).toMatchObject({ state: 'frozen' });
   });
 
-  it.each(['lost', 'unanswered'] as const)(
-    'a manager whose final registration write is %s still registers once and can issue credentials',
-    async (trouble) => {
+  it.each([
+    ['is lost on its way to the broker', 'lost'],
+    ['is stored but not acknowledged', 'unanswered'],
+  ] as const)(
+    'a manager registers exactly once and opens its gate when the write of its registration row %s',
+    async (_, trouble) => {
       await fakeDaemon(mesh, provesAll);
       let left = 1;
       const rows = new TroubledRows({ space: mesh.space, connection: () => stand.connection }, (key) =>
@@ -254,7 +257,7 @@ describe('registration', () => {
 });
 
 describe('a real daemon', () => {
-  it('a registering manager revokes its predecessor’s credentials, and issues none while one is still connected', async () => {
+  it('a registering manager revokes its predecessor’s credentials, and issues no new ones while an old holder is connected', async () => {
     const running = await startInProcess(mesh);
     const stale = await mesh.credsFor('manager', { principal: 'local.stale' });
     const connection = await mesh.connect(stale);
@@ -284,7 +287,7 @@ describe('a real daemon', () => {
     await running.stop();
   });
 
-  it('the manager keeps new credentials blocked when a server omits a page of its connections during a check', async () => {
+  it('the manager keeps new credentials blocked when a server lists only part of its connections during an eviction', async () => {
     const running = await startInProcess(mesh);
     await giveHolders(stand, INSTANCE, ['local.h0']);
     const { publicKey, jwt } = await mesh.credsFor('session');
@@ -336,7 +339,7 @@ describe('gate repair', () => {
     ...more,
   });
 
-  it('lifting a dead manager’s block on new credentials completes its registration if that was already stored', async () => {
+  it('repairing the gate of a manager that died after storing its registration opens the gate with that manager’s epoch', async () => {
     await stand.put(GATE, frozen());
     await stand.put(registrationKey('manager', 'i1'), {
       opId: 'op9',
@@ -350,23 +353,24 @@ describe('gate repair', () => {
   });
 
   it.each([
-    ['no-gate', undefined],
-    ['not-frozen', { state: 'open', generation: 1 }],
-    ['wrong-op-kind', frozen({ op: { opId: 'op9', kind: 'takeover' } })],
-    ['holder-unknown', frozen({ principal: undefined })],
-    ['store', { state: 'ajar' }],
-  ])(
-    'lifting a block on new credentials is refused with the reason "%s" when it does not apply, and changes nothing',
-    async (end, gate) => {
-      if (gate !== undefined) await stand.put(GATE, gate);
-      const before = await stand.row(GATE);
-      await fakeDaemon(mesh, provesAll);
-      expect(await repairGate(stand.ports, INSTANCE)).toMatchObject({ end });
-      expect(await stand.row(GATE)).toEqual(before);
-    },
-  );
+    ['the gate does not exist', 'no-gate', undefined],
+    ['the gate is not frozen', 'not-frozen', { state: 'open', generation: 1 }],
+    [
+      'the gate was frozen for something other than a registration',
+      'wrong-op-kind',
+      frozen({ op: { opId: 'op9', kind: 'takeover' } }),
+    ],
+    ['the gate does not say who froze it', 'holder-unknown', frozen({ principal: undefined })],
+    ['the gate’s row is unreadable', 'store', { state: 'ajar' }],
+  ])('repairing a manager’s gate is refused and changes nothing when %s (reason "%s")', async (_, end, gate) => {
+    if (gate !== undefined) await stand.put(GATE, gate);
+    const before = await stand.row(GATE);
+    await fakeDaemon(mesh, provesAll);
+    expect(await repairGate(stand.ports, INSTANCE)).toMatchObject({ end });
+    expect(await stand.row(GATE)).toEqual(before);
+  });
 
-  it('lifting a block on new credentials is refused, naming the daemon’s missing lease, when no daemon answers', async () => {
+  it('repairing a frozen gate is refused when no daemon runs, and the reason says that nobody holds the lease', async () => {
     await stand.put(GATE, frozen());
     expect(await repairGate(stand.ports, { ...INSTANCE, waitMs: 500 })).toMatchObject({
       end: 'liveness-unestablishable',
@@ -374,7 +378,7 @@ describe('gate repair', () => {
     });
   });
 
-  it('lifting a block on new credentials ends as "raced" when somebody else changes the block meanwhile', async () => {
+  it('repairing a frozen gate reports a race and leaves it frozen when another operation rewrites the gate meanwhile', async () => {
     await stand.put(GATE, frozen());
     await fakeDaemon(mesh, async (asked) => {
       if (asked.op === 'principalLiveness')

@@ -190,10 +190,10 @@ class UnheardRows extends ManagerRows {
 }
 
 it.each([
-  ['stored without an answer', 'write', false],
-  ['not removed after the gate changed', 'remove', true],
+  ['its ledger row is stored but not acknowledged', 'write', false],
+  ['the gate changes and the first removal of its ledger row is lost', 'remove', true],
 ] as const)(
-  'a failed opening of a manager session revokes its credential and can be repeated (session record %s)',
+  'opening a manager session fails, revokes its credential and can be retried when %s',
   async (_, verb, moves) => {
     const stand = await standOf(suite.mesh, patient);
     const family = { endpoint: 'manager', instance: 'i1' };

@@ -28,7 +28,7 @@ const authRow = async (key: string) => {
 };
 
 describe('adding an agent', () => {
-  it('on a cluster, adding an agent distinguishes its own unanswered write from another writer’s row', async () => {
+  it('on a cluster, a row write that timed out counts as stored if the row has its value, and as a conflict if not', async () => {
     const connection = await mesh.connect('manager');
     const rows = patientRows({ info: { cluster: 'c' }, isClosed: () => false } as typeof connection);
     const request = connection.request.bind(connection);
@@ -107,12 +107,12 @@ describe('adding an agent', () => {
   });
 
   it.each([
-    [{ name: 'a.b' }, '"a.b"'],
-    [{ name: '' }, '""'],
-    [{ name: 'x', read: ['a..b'] }, '"a..b"'],
-    [{ name: 'x', post: ['>.a'] }, '">.a"'],
-    [{ name: 'x', owner: 'a-b' }, '"a-b"'],
-  ])('adding the invalid agent %j names the bad value and writes nothing', async (asked, named) => {
+    ['a dot in its name', { name: 'a.b' }, '"a.b"'],
+    ['an empty name', { name: '' }, '""'],
+    ['an empty segment in a read pattern', { name: 'x', read: ['a..b'] }, '"a..b"'],
+    ['a post pattern that continues after ">"', { name: 'x', post: ['>.a'] }, '">.a"'],
+    ['a hyphen in its owner’s name', { name: 'x', owner: 'a-b' }, '"a-b"'],
+  ])('adding an agent with %s is refused, names the bad value and writes nothing', async (_, asked, named) => {
     const connection = await mesh.connect('manager');
     const uids = async () => listKeys({ connection, bucket: bucket.auth, filter: 'uid.*' });
     const before = await uids();

@@ -174,7 +174,7 @@ it('adding an agent fails and leaves no active credential when it is retired bef
   await stand.ports.close();
 });
 
-it('a join that the daemon still carries out while its agent is retired leaves no membership', async () => {
+it('a membership row that the daemon writes while the agent is being retired is removed by that retirement', async () => {
   await suite.running.stop();
   const daemon = await fakeDaemon(suite.mesh, provesAll);
   const stand = await standOf(suite.mesh, patient);
@@ -195,9 +195,9 @@ it('a join that the daemon still carries out while its agent is retired leaves n
 });
 
 it.each([
-  ['leaves the successor alone', true],
-  ['needs no successor for that', false],
-])('a retirement that another attempt has overtaken reports success, and %s', async (_, reused) => {
+  ['a new agent with the same name stays active', true],
+  ['the agent stays retired', false],
+])('retiring an agent reports success when a concurrent retirement finishes first, and %s', async (_, reused) => {
   const stand = await standOf(suite.mesh, patient);
   const first = await suite.mesh.addAgent({ name: 'bob', read: ['team.>'], post: [] });
   const head = headKey('local.bob');

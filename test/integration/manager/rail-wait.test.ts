@@ -28,7 +28,7 @@ const identity = ({ args }: Asked) => ({
   data: { identity: { kind: 'fs', root: '/x' }, challenge: args.challenge, incarnation: 'i', signature: 's' },
 });
 
-it('the wait for the daemon’s rail finds a daemon that starts after the wait began', async () => {
+it('a manager that waits for the daemon gets an answer from one that starts after the wait began', async () => {
   const waiting = waitForRail(stand.ports, { waitMs: 30_000 });
   const spy = await mesh.connect('manager');
   await spy.flush();
@@ -37,14 +37,14 @@ it('the wait for the daemon’s rail finds a daemon that starts after the wait b
   expect(daemon.asked).toHaveLength(1);
 });
 
-it('the wait for the daemon’s rail asks a silent daemon again, and accepts its later answer', async () => {
+it('a manager that waits for the daemon repeats an unanswered request, and accepts the later answer', async () => {
   stand = await standOf(mesh, { numbers: { railAttemptMs: 100 } });
   const daemon = await fakeDaemon(mesh, (asked, nth) => (nth < 3 ? undefined : identity(asked)));
   expect(await waitForRail(stand.ports, { waitMs: 30_000 })).toMatchObject({ type: 'wait.answered' });
   expect(daemon.asked.length).toBeGreaterThanOrEqual(3);
 });
 
-it('the wait for the daemon’s rail sends its request again after a lost connection', async () => {
+it('a manager that waits for the daemon sends its request again after a lost connection', async () => {
   const proxy = await TcpProxy.to(mesh.url);
   const cut = await standOf(mesh, { url: proxy.url });
   const daemon = await fakeDaemon(mesh, (asked, nth) => {
@@ -65,15 +65,15 @@ it.each([
     { type: 'wait.refused', code: 'rail.not-wired', message: 'there is no store' },
   ],
   ['a truncated reply', () => '{"ok":true,"data":{"ident', { type: 'wait.unreadable' }],
-  ['a reply of another shape', () => ({ ok: true, data: { identity: 7 } }), { type: 'wait.unreadable' }],
+  ['a reply of the wrong shape', () => ({ ok: true, data: { identity: 7 } }), { type: 'wait.unreadable' }],
   ['a refusal without a reason', () => ({ ok: false }), { type: 'wait.unreadable' }],
-])('%s ends the wait for the daemon’s rail at once', async (_, reply, outcome) => {
+])('a manager that waits for the daemon gives up without retrying when it gets %s', async (_, reply, outcome) => {
   const daemon = await fakeDaemon(mesh, reply);
   expect(await waitForRail(stand.ports, { waitMs: 60_000 })).toMatchObject(outcome);
   expect(daemon.asked).toHaveLength(1);
 });
 
-it('a timed-out wait for the daemon’s rail names the rail, the operation and the last reason', async () => {
+it('a manager whose wait for the daemon times out names the rail, the request and why the last attempt failed', async () => {
   const outcome = await waitForRail(stand.ports, { waitMs: 2_000 });
   expect(outcome).toMatchObject({ type: 'wait.silent' });
   expect('message' in outcome && outcome.message).toMatch(
@@ -81,7 +81,7 @@ it('a timed-out wait for the daemon’s rail names the rail, the operation and t
   );
 });
 
-it('the wait for the daemon’s rail times out also while connecting hangs, and sends nothing', async () => {
+it('a manager’s wait for the daemon times out, with nothing sent, when connecting to the broker hangs', async () => {
   const sockets: Socket[] = [];
   let bytes = 0;
   const mute = createServer((socket) => {
@@ -103,7 +103,7 @@ it('the wait for the daemon’s rail times out also while connecting hangs, and 
   await new Promise((resolve) => mute.close(resolve));
 });
 
-it('a cancelled wait for the daemon’s rail rejects with the reason and sends no more requests', async () => {
+it('cancelling a manager’s wait for the daemon rejects with the abort reason and sends no more requests', async () => {
   stand = await standOf(mesh, { numbers: { railAttemptMs: 50 } });
   const stop = new AbortController();
   const daemon = await fakeDaemon(mesh, () => undefined);
@@ -121,7 +121,7 @@ it('a cancelled wait for the daemon’s rail rejects with the reason and sends n
   expect(await waitForRail(stand.ports, { waitMs: 200 }, { signal: stop.signal }).catch(String)).toContain('Ctrl-C');
 });
 
-it('the wait for the daemon’s rail sends nothing to a broker whose greeting arrives after the timeout', async () => {
+it('a manager whose wait for the daemon has timed out sends nothing when the broker’s greeting arrives late', async () => {
   const callers = new Callers();
   const proxy = await TcpProxy.to(mesh.url, callers.look);
   const held = await standOf(mesh, { url: proxy.url });
@@ -138,7 +138,7 @@ it('the wait for the daemon’s rail sends nothing to a broker whose greeting ar
   await proxy.close();
 });
 
-it('the wait for the daemon’s rail ignores a reply that arrives after its attempt timed out', async () => {
+it('a manager that waits for the daemon ignores a reply that arrives after its attempt timed out', async () => {
   stand = await standOf(mesh, { numbers: { railAttemptMs: 200 } });
   let second = () => {};
   const late = new Promise<void>((resolve) => {
@@ -200,7 +200,7 @@ describe('the 60 s wait for a daemon, on a real broker with a fake clock', () =>
   }
 
   it.each([500, 30_000, 59_000, 59_900])(
-    'the wait for the daemon’s rail finds a daemon that starts at %i ms, and asks it once',
+    'a waiting manager gets an answer from a daemon that starts after %i ms, and asks it only once',
     async (at) => {
       let asked: Asked[] = [];
       const come = async () => {
@@ -213,7 +213,7 @@ describe('the 60 s wait for a daemon, on a real broker with a fake clock', () =>
     },
   );
 
-  it('the wait for the daemon’s rail ends at 60 s, and sends nothing to a daemon that starts later', async () => {
+  it('a waiting manager gives up after 60 s, and sends nothing to a daemon that starts later', async () => {
     let asked: Asked[] = [];
     const come = async () => {
       asked = (await fakeDaemon(mesh, identity)).asked;

@@ -56,7 +56,7 @@ const holders = async () => {
   return found.type === 'rows' ? [...found.rows.values()].map((row) => row.holderPrincipal).sort() : found;
 };
 
-describe('attach', () => {
+describe('manager sessions', () => {
   it('the manager’s attach request issues one credential for each of ten sessions, and detach revokes them', async () => {
     const sessions = Array.from({ length: 10 }, (_, n) => `s${n}`);
     const files: string[] = [];
@@ -102,7 +102,7 @@ describe('attach', () => {
 });
 
 describe('the registration gate', () => {
-  it('a serving manager that is asked to unblock the issuing of credentials changes nothing, and says why', async () => {
+  it('a serving manager that is asked to repair its own gate leaves the gate unchanged, and says why', async () => {
     const key = endpointGateKey(family.endpoint, family.instance);
     expect(await ask('reconcileGate')).toMatchObject({ ok: true, data: { end: 'not-frozen' } });
     const frozen = { state: 'frozen', generation: 7, processEpoch: 1, op: { opId: 'op0', kind: 'registration' } };

@@ -63,16 +63,16 @@ describe('an atomic batch', () => {
     expect(await stored()).toBe(0);
   });
 
-  it.each([999_999, 0])(
-    'an atomic batch conflicts and stores nothing when a subject is not at sequence %i',
-    async (seq) => {
-      await batch([message()]);
-      expect(await batch([message({ subject: subject('b') }), message({ expectLastSubjectSeq: seq })])).toEqual({
-        kind: 'conflict',
-      });
-      expect(await stored()).toBe(1);
-    },
-  );
+  it.each([
+    ['expects the wrong last sequence on its subject', 999_999],
+    ['expects its subject to be empty and it is not', 0],
+  ])('an atomic batch reports a conflict and stores nothing when a message %s', async (_, seq) => {
+    await batch([message()]);
+    expect(await batch([message({ subject: subject('b') }), message({ expectLastSubjectSeq: seq })])).toEqual({
+      kind: 'conflict',
+    });
+    expect(await stored()).toBe(1);
+  });
 
   it('an atomic batch takes 1000 messages, and is rejected with 1001 or with none', async () => {
     const many = (count: number) => Array.from({ length: count }, () => message());
@@ -82,16 +82,17 @@ describe('an atomic batch', () => {
     expect(await stored()).toBe(1000);
   });
 
-  it.each([0, 1, 2])(
-    'an atomic batch is denied and stores nothing when message %i has a forbidden subject',
-    async (at) => {
-      const messages = ['a', 'b', 'c'].map((name) => message({ subject: subject(name) }));
-      const foreign = `cotal.main.chat.local.other.team${place}x${at}`;
-      messages[at] = message({ subject: foreign });
-      expect(await batch(messages)).toEqual({ kind: 'denied', subject: foreign, operation: 'publish' });
-      expect(await stored()).toBe(0);
-    },
-  );
+  it.each([
+    ['first', 0],
+    ['middle', 1],
+    ['last', 2],
+  ])('an atomic batch is denied and stores nothing when its %s message has a forbidden subject', async (_, at) => {
+    const messages = ['a', 'b', 'c'].map((name) => message({ subject: subject(name) }));
+    const foreign = `cotal.main.chat.local.other.team${place}x${at}`;
+    messages[at] = message({ subject: foreign });
+    expect(await batch(messages)).toEqual({ kind: 'denied', subject: foreign, operation: 'publish' });
+    expect(await stored()).toBe(0);
+  });
 
   it('an atomic batch is refused and stores nothing when a message exceeds the payload limit', async () => {
     const limit = connection.info?.max_payload ?? 0;
@@ -131,7 +132,7 @@ describe('an atomic batch', () => {
 });
 
 describe('messages published singly', () => {
-  it('publishEach returns one outcome for each message in order, including denials and conflicts', async () => {
+  it('publishing messages one by one returns an outcome for each, in order, including denials and conflicts', async () => {
     const outcomes = await publishEach({
       connection,
       messages: [
@@ -162,14 +163,14 @@ describe('messages published singly', () => {
     },
   );
 
-  it('publishEach does not deduplicate messages without an id', async () => {
+  it('publishing messages one by one does not deduplicate those without an id', async () => {
     const outcomes = await publishEach({ connection, messages: [message(), message()], timeoutMs: 10_000 });
     expect(outcomes.map(({ kind }) => kind)).toEqual(['stored', 'stored']);
   });
 });
 
-describe("the client's errors", () => {
-  it('parseDriverError reports a request without responders, with its subject', async () => {
+describe('errors of the NATS client library', () => {
+  it('a request that nobody listens to is reported as no responders, with its subject', async () => {
     const subject = 'cotal.main.ctl.delivery-admin.local.manager';
     const manager = await mesh.connect('manager');
     const failure = await manager.request(subject, '', { timeout: 10_000 }).catch(parseDriverError);
@@ -190,13 +191,13 @@ describe("the client's errors", () => {
     expect(nobody).toEqual({ kind: 'unanswered', why: 'no-responders' });
   });
 
-  it('parseDriverError reports a JetStream refusal with its error code', async () => {
+  it('a JetStream API error is reported as a refusal, with its error code', async () => {
     const manager = await jetstreamManager(connection, { checkAPI: false });
     const failure = await manager.consumers.info('DLV_main', 'nobody').catch(parseDriverError);
     expect(failure).toEqual({ kind: 'refused', code: 10014, message: 'consumer not found' });
   });
 
-  it('parseDriverError reports an unknown error as unexpected, with its message', () => {
+  it('an error of an unknown kind is reported as unexpected, with its message', () => {
     expect(parseDriverError(new Error('odd'))).toEqual({ kind: 'unexpected', message: 'odd' });
   });
 });

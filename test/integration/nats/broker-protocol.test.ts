@@ -97,7 +97,7 @@ it('a connection survives single authorization failures, and closes with the rea
   expect([rounds, String(await connection.closed())]).toEqual([[], expect.stringContaining('Authorization Violation')]);
 });
 
-it('with the broker’s v2 ack subjects, posts can be confirmed by a plain NATS client and with an older credential', async () => {
+it('on a broker with the newer (v2) ack subjects, a plain NATS client and an agent with an old credential can confirm posts', async () => {
   const mesh = await startMeshWith(V2);
   const running = await startInProcess(mesh);
   onTestFinished(async () => void (await running.stop()));
@@ -130,7 +130,7 @@ it('with the broker’s v2 ack subjects, posts can be confirmed by a plain NATS 
   }, running.state);
 });
 
-it('a bucket watch continues after its flow control answer was lost, also with the broker’s v2 subjects', async () => {
+it('a bucket watch delivers all rows after a flow control message was lost, on a broker with the newer (v2) subjects', async () => {
   const broker = await brokerOf(await startMeshWith(V2));
   const { connection } = broker;
   const bucket = buckets('main').lanes;

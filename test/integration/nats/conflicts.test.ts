@@ -44,7 +44,7 @@ const row = {
   proofAttestation: '',
 };
 
-describe.each([10071, 10164])('a lost compare-and-set with the number %i', (number) => {
+describe.each([10071, 10164])('the broker’s error %i (wrong last sequence)', (number) => {
   beforeAll(() => {
     code = number;
   });
@@ -57,12 +57,12 @@ describe.each([10071, 10164])('a lost compare-and-set with the number %i', (numb
   it.each([
     ['created', () => lease().write({ row, revision: 0 })],
     ['renewed', () => lease().write({ row, revision: 5 })],
-    ['given back', () => lease().remove({ revision: 5 })],
-  ] as const)('a lost compare-and-set is reported as a conflict when the lease is %s', async (_, ask) => {
+    ['released', () => lease().remove({ revision: 5 })],
+  ] as const)('a compare-and-set that fails while the lease is %s is reported as a conflict', async (_, ask) => {
     expect(await ask()).toEqual({ kind: 'conflict' });
   });
 
-  it('a lost compare-and-set is reported as a conflict for row writes, deletes and batches', async () => {
+  it('a compare-and-set that fails in a row write, a row deletion or a batch is reported as a conflict', async () => {
     expect(await writeRow({ ...address(), value: row, expect: 5 })).toEqual({ kind: 'conflict' });
     expect(await deleteRow({ ...address(), expect: 5 })).toEqual({ kind: 'conflict' });
     const subject = keySubject(buckets(mesh.space).delivery, 'x');

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe } from 'vitest';
 import { keepsEveryContract } from '../../contract/contracts.ts';
 import { type NatsFixture, natsFixture } from './nats-fixture.ts';
 
-describe('the port contracts on a real NATS broker', () => {
+describe('the daemon’s broker adapter, on a real NATS broker', () => {
   let fixture: NatsFixture;
   beforeAll(async () => {
     fixture = await natsFixture();

@@ -54,7 +54,7 @@ async function flipBit(stream: string, text: string): Promise<void> {
 }
 
 it.each(['first', 'last'])(
-  'a damaged %s membership row delays only its own member’s posts, until the row is repaired',
+  'disk damage to the %s membership row in the bucket delays only that member’s posts, until the row is repaired',
   async (which) => {
     running = await startInProcess(mesh);
     const [sender, hurt, healthy] = [
@@ -85,21 +85,24 @@ it.each(['first', 'last'])(
 it.each([
   [bucket.acl, readRow],
   [bucket.auth, readGuardedRow],
-])('the manager reads a damaged row of %s as a failure, not as absent', async (name, read) => {
-  const row = { connection: await mesh.connect('manager'), bucket: name, key: 'hurt' };
-  await writeRow({ ...row, value: { text: 'damage here' } });
-  await flipBit(bucketStream(name), 'damage');
-  expect(await read(row)).toMatchObject({ kind: 'failed', failure: { message: expect.stringContaining('hurt') } });
-  expect(await read({ ...row, key: 'missing' })).toEqual({ kind: 'absent', revision: 0 });
-});
+])(
+  'reading a row that is damaged on disk in the bucket %s fails, instead of reporting the row as absent',
+  async (name, read) => {
+    const row = { connection: await mesh.connect('manager'), bucket: name, key: 'hurt' };
+    await writeRow({ ...row, value: { text: 'damage here' } });
+    await flipBit(bucketStream(name), 'damage');
+    expect(await read(row)).toMatchObject({ kind: 'failed', failure: { message: expect.stringContaining('hurt') } });
+    expect(await read({ ...row, key: 'missing' })).toEqual({ kind: 'absent', revision: 0 });
+  },
+);
 
 it.each([
-  { text: 'one', by: 'its lane', env: {} },
-  { text: 'two', by: 'its lane', env: {} },
-  { text: 'one', by: 'an inventory', env: { COTAL_DELIVERY_INVENTORY_FROM: '1' } },
+  ['first', 'its lane', { text: 'one', env: {} }],
+  ['last', 'its lane', { text: 'two', env: {} }],
+  ['first', 'the reader’s startup scan', { text: 'one', env: { COTAL_DELIVERY_INVENTORY_FROM: '1' } }],
 ])(
-  'a copy that is damaged on disk ("$text") is delivered again, not taken for confirmed by $by',
-  async ({ text, env }) => {
+  'a member’s %s copy that is damaged on disk is delivered again, not mistaken for confirmed by %s',
+  async (_which, _by, { text, env }) => {
     running = await startInProcess(mesh);
     const [alice, bob] = [await Agent.add(mesh, 'alice'), await Agent.add(mesh, 'bob')];
     await bob.join('news');
@@ -133,7 +136,7 @@ it('an entry that is damaged on disk is not mistaken for a removed entry or for 
   expect(await store.remove([3])).toMatchObject({ kind: 'refused', code: '10057' });
 });
 
-it('a damaged last entry is detected also when the list spans more subjects than one request may name', async () => {
+it('reading entries fails on a last entry that is damaged on disk, also when they span 1,100 subjects', async () => {
   const data = new TextEncoder().encode('damage here');
   await broker.each(Array.from({ length: 1100 }, (_, n) => ({ subject: `cotal.main.dinbox.c${n}`, data })));
   await flipBit(inbox, 'damage');

@@ -5,7 +5,7 @@ import { startMesh } from '../../support/mesh.ts';
 import { memberNamed } from '../../support/period.ts';
 import { until } from '../../support/until.ts';
 
-it('storing the last hosted post again creates no second entry, also after the broker’s deduplication has expired', async () => {
+it('the provider plane storing its latest post again creates no second entry, even after the broker’s deduplication expired', async () => {
   const mesh = await startMesh({ open: true });
   onTestFinished(mesh.dispose);
   const connection = await mesh.connect('delivery');

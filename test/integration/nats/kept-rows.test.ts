@@ -45,7 +45,7 @@ async function kept() {
   return { delivery, gate, read, fetched };
 }
 
-it('checking that the cached permissions of many members are unchanged takes one answer of the broker', async () => {
+it('checking that the cached permissions of many members are unchanged takes a single round trip to the broker', async () => {
   const { delivery, read, fetched } = await kept();
   const before = delivery.stats().inMsgs;
   expect(await read()).toEqual(fetched[0]);
@@ -56,7 +56,7 @@ it.each([
   ['narrowed', () => grant(first, []), { kind: 'grant', allow: [] }],
   ['deleted', () => deleteRow({ connection, bucket, key: memberKey(first) }), { kind: 'unknown', why: 'deleted' }],
   [
-    'purged, which takes no new sequence',
+    'purged, although a purge does not advance the bucket’s sequence',
     async () => {
       const { streams } = await jetstreamManager(connection, { checkAPI: false });
       await streams.purge(bucketStream(bucket), { filter: keySubject(bucket, memberKey(first)) });

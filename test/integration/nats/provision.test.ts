@@ -52,9 +52,12 @@ describe('provisioning a space', () => {
     expect((await provision({ connection, space: 'main' })).kind).toBe('ready');
   });
 
-  it.each([120e9, 7_200e9])(
-    'provisioning accepts the deduplication periods of release 0.1.0, and updates only those (%i ns)',
-    async (window) => {
+  it.each([
+    ['two minutes', 120e9],
+    ['two hours', 7_200e9],
+  ])(
+    'streams of release 0.1.0 (CHAT deduplicates for %s) are accepted, and an update changes only their deduplication time',
+    async (_, window) => {
       const { mesh, connection } = await begin();
       const { streams } = await jetstreamManager(connection, { checkAPI: false });
       const chat = await streams.add({ ...layoutOf('CHAT_main'), duplicate_window: window });

@@ -135,7 +135,7 @@ describe('a replica that is cut off from the others', () => {
     expect(new Set(answers)).toEqual(new Set([second]));
   });
 
-  it('a hosted entry is not reported as gone because a replica that is cut off never received it', async () => {
+  it('the provider plane does not take an entry for removed when a cut-off replica has not received it', async () => {
     const { follower, store, broker } = await leaderAndFollower(inbox, SILENT_SOON);
     const entries = new HostedEntries({
       space: SPACE,

@@ -38,7 +38,7 @@ it('a broker on a small disk accepts posts while there is room, also after a res
   }
 });
 
-it('after a full disk, leaving a channel succeeds only once its pending post can no longer be read', async () => {
+it('leaving a channel fails while a disk-full broker cannot remove the member’s copy, and succeeds after a broker restart', async () => {
   const { mesh, folder } = await meshWithDiskAt(`jetstream/*/streams/${dlv}`);
   let running = await startInProcess(mesh);
   onTestFinished(async () => void (await running.stop()));

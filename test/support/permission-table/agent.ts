@@ -41,7 +41,7 @@ export const agent: Part = {
   neverPublish: [
     ['reading the stream info of CHAT', () => [api('STREAM.INFO.CHAT_main')]],
     [
-      "posting to another channel, or under another's name",
+      'posting to a channel that was not granted, or under another agent’s name',
       () => [
         'cotal.main.chat.local.alice.team.other',
         'cotal.main.chat.local.alice.team',
@@ -100,7 +100,7 @@ export const agent: Part = {
     ],
     ['reading the stream info of INBOX and DLV', () => [api('STREAM.INFO.INBOX_main'), api('STREAM.INFO.DLV_main')]],
     [
-      'writing rows other than its presence',
+      'writing any key-value row but its own presence row',
       () => [
         ...BUCKETS.filter((bucket) => bucket !== 'presence').map((bucket) => kv(bucket, 'local.alice')),
         kv('presence', 'local.bob'),
@@ -108,7 +108,7 @@ export const agent: Part = {
       ],
     ],
     [
-      'reading other rows by direct get',
+      'reading ACL rows, membership rows or a whole bucket by direct get',
       () => [
         ...direct(kvStream('acl')),
         ...direct(kvStream('members')),
@@ -126,7 +126,10 @@ export const agent: Part = {
       'channels that its read grants do not cover',
       () => ['cotal.main.chat.>', 'cotal.main.chat.*.*.>', 'cotal.main.chat.*.*.team.a.b', 'cotal.main.chat.*.*.news'],
     ],
-    ['rails and replies to others', () => ['cotal.main.ctl.delivery.*.*', 'cotal.main.ctl.delivery.local.bob.reply.>']],
+    [
+      'the daemon’s rail, or to its replies to other agents',
+      () => ['cotal.main.ctl.delivery.*.*', 'cotal.main.ctl.delivery.local.bob.reply.>'],
+    ],
     [
       'entries and copies, its own included',
       () => ['cotal.main.dinbox.>', 'cotal.main.dlv.local.alice.>', 'cotal.main.dlv.>'],

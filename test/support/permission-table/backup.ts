@@ -10,21 +10,27 @@ const whole = (stream: string) => [
 
 export const backup: Part = {
   publish: [
-    ['saving and loading streams', () => ['CHAT_main', 'INBOX_main', 'EPT_REQ_main', ...KEYED].flatMap(whole)],
+    [
+      'taking and restoring snapshots of streams',
+      () => ['CHAT_main', 'INBOX_main', 'EPT_REQ_main', ...KEYED].flatMap(whole),
+    ],
     [
       "raising the store's format version",
       () => ['INFO', 'UPDATE'].map((verb) => api(`STREAM.${verb}.${kvStream('delivery')}`)),
     ],
-    ['reading what changed during a backup', () => KEYED.map(byLeader)],
+    ['reading the rows and timers that changed during a backup', () => KEYED.map(byLeader)],
     [
-      'restoring what changed during a backup',
+      'writing back the rows and timers that changed during a backup',
       () => [...ROWS.map((bucket) => kv(bucket, 'a.b')), 'cotal.main.ept.flow.i1.3.pause.armed'],
     ],
-    ['storing parked and retried posts again', () => ['cotal.main.dinbox.=parked.local/bob/u1.1/team']],
+    ['writing parked posts back to INBOX', () => ['cotal.main.dinbox.=parked.local/bob/u1.1/team']],
   ],
   subscribe: [],
   neverPublish: [
-    ['managing other streams', () => ['DLV_main', 'CHAT_other', kvStream('manager')].flatMap(whole)],
+    [
+      'backing up, changing or deleting DLV, the manager’s bucket or another space’s stream',
+      () => ['DLV_main', 'CHAT_other', kvStream('manager')].flatMap(whole),
+    ],
     ['publishing posts and writing leases', () => ['cotal.main.chat.local.backup.team', kv('delivery', 'lease.0')]],
   ],
   neverSubscribe: [['any subject of the mesh', () => ['cotal.main.>', '>']]],

@@ -11,7 +11,7 @@ export const delivery: Part = {
   publish: [
     ["reading the info of the space's streams", () => STREAMS.map((name) => api(`STREAM.INFO.${name}`))],
     [
-      'using the fan-out consumer, and acknowledging',
+      'using the writer’s consumer on CHAT, and acknowledging its posts',
       () => [
         api('CONSUMER.CREATE.CHAT_main.fanout'),
         api('CONSUMER.INFO.CHAT_main.fanout'),
@@ -22,7 +22,7 @@ export const delivery: Part = {
       ],
     ],
     [
-      'using the timer consumer, and reading armed timers',
+      'consuming timer requests, and reading scheduled timers',
       () => [
         api('CONSUMER.CREATE.EPT_REQ_main.timerw_main'),
         api('CONSUMER.INFO.EPT_REQ_main.timerw_main'),
@@ -44,11 +44,11 @@ export const delivery: Part = {
     ],
     ["reading the info of any member's consumer", (facts) => [api(`CONSUMER.INFO.DLV_main.${own(facts)}`)]],
     [
-      'publishing entries, copies and armed timers',
+      'publishing entries, copies and scheduled timers',
       () => ['cotal.main.dinbox.a.b.c.team', 'cotal.main.dlv.a.b.c.team', 'cotal.main.ept.e.i.1.t.armed'],
     ],
     [
-      'writing member rows, lane marks and the lease',
+      'writing membership rows, the lanes’ saved positions and the lease',
       () => [kv('members', 'team/a.b.c'), kv('lanes', 'a.b.c'), kv('delivery', 'lease.0')],
     ],
     [
@@ -125,6 +125,9 @@ export const delivery: Part = {
   ],
   neverSubscribe: [
     ['posts', () => ['cotal.main.chat.>', 'cotal.main.chat.*.*.team']],
-    ['replies to others, and their inboxes', () => ['cotal.main.ctl.delivery.local.alice.reply.>', '_INBOX.>', '>']],
+    [
+      'the reply subjects and inboxes of other clients',
+      () => ['cotal.main.ctl.delivery.local.alice.reply.>', '_INBOX.>', '>'],
+    ],
   ],
 };

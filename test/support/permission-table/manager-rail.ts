@@ -16,7 +16,9 @@ export const serve: Part = {
   publish: [["replying on the manager's rail", () => ['cotal.main.ctl.manager.local.operator.reply.x']]],
   subscribe: [['the rail of the manager', () => ['cotal.main.ctl.manager.*.*']]],
   neverPublish: [['sending requests to the manager', () => ['cotal.main.ctl.manager.local.operator']], ...elsewhere],
-  neverSubscribe: [['posts and other rails', () => ['cotal.main.chat.>', 'cotal.main.ctl.delivery-admin.*.*', '>']]],
+  neverSubscribe: [
+    ['posts, or to the daemon’s admin rail', () => ['cotal.main.chat.>', 'cotal.main.ctl.delivery-admin.*.*', '>']],
+  ],
 };
 
 export const operator: Part = {
@@ -27,7 +29,7 @@ export const operator: Part = {
   subscribe: [['replies to its own requests', () => ['cotal.main.ctl.manager.local.operator.reply.>']]],
   neverPublish: [
     [
-      "sending requests in another's name, and replying",
+      'calling the manager under another name, or replying on its rail',
       () => ['cotal.main.ctl.manager.local.other', 'cotal.main.ctl.manager.local.operator.reply.x'],
     ],
     ...elsewhere,

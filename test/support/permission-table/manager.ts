@@ -42,7 +42,7 @@ export const manager: Part = {
   neverPublish: [
     ["creating a consumer over all members' copies", (facts) => [api(`CONSUMER.CREATE.DLV_main.${own(facts)}`)]],
     [
-      "using another's admin rail, or the agents' rail",
+      'calling the daemon’s admin rail under another name, or its rail for agents',
       () => ['cotal.main.ctl.delivery-admin.local.other', 'cotal.main.ctl.delivery.local.manager'],
     ],
     [
@@ -66,7 +66,7 @@ export const manager: Part = {
       () => [kv('delivery', 'lease.0'), kv('channels', 'team'), kv('presence', 'local.manager')],
     ],
     [
-      'managing streams',
+      'creating, changing or deleting a stream',
       () =>
         everyStream.flatMap((name) => [
           api(`STREAM.CREATE.${name}`),

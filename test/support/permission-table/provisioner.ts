@@ -7,7 +7,7 @@ export const provisioner: Part = {
       () => everyStream.flatMap((name) => [api(`STREAM.CREATE.${name}`), api(`STREAM.INFO.${name}`)]),
     ],
     [
-      'creating the standing consumers',
+      'creating the daemon’s consumers of posts and of timer requests',
       () => [
         api('CONSUMER.CREATE.CHAT_main.fanout'),
         api('CONSUMER.INFO.CHAT_main.fanout'),
@@ -16,7 +16,7 @@ export const provisioner: Part = {
       ],
     ],
     [
-      'using the channel registry',
+      'reading, writing and watching channel rows',
       () => [
         kv('channels', 'team.general'),
         kv('channels', '=defaults'),
@@ -47,7 +47,7 @@ export const provisioner: Part = {
       ],
     ],
     [
-      'writing rows of other buckets',
+      'writing to any bucket but that of channels',
       () => BUCKETS.filter((bucket) => bucket !== 'channels').map((bucket) => kv(bucket, 'a.b.c')),
     ],
     [

@@ -2,13 +2,16 @@ import { api, BUCKETS, byLeader, direct, kv, type Part } from './words.ts';
 
 export const scheduler: Part = {
   publish: [
-    ['asking for timers', () => ['cotal.main.ept.flow.i1.3.pause.schedule']],
-    ['reading which timers are armed and have fired', () => [...direct('EPT_main'), byLeader('EPT_main')]],
+    ['publishing a request to schedule a timer', () => ['cotal.main.ept.flow.i1.3.pause.schedule']],
+    ['reading which timers are scheduled and which have fired', () => [...direct('EPT_main'), byLeader('EPT_main')]],
     ['reading how many timer requests wait', () => [api('STREAM.INFO.EPT_REQ_main'), api('STREAM.INFO.EPT_main')]],
   ],
   subscribe: [],
   neverPublish: [
-    ['arming and firing timers', () => ['cotal.main.ept.flow.i1.3.pause.armed', 'cotal.main.ept.flow.i1.3.pause.fire']],
+    [
+      'publishing a scheduled or fired timer itself, bypassing the daemon',
+      () => ['cotal.main.ept.flow.i1.3.pause.armed', 'cotal.main.ept.flow.i1.3.pause.fire'],
+    ],
     [
       'pulling timer requests',
       () => [
@@ -18,7 +21,10 @@ export const scheduler: Part = {
         api('STREAM.MSG.DELETE.EPT_main'),
       ],
     ],
-    ['reading other stored messages', () => [...direct('CHAT_main'), ...direct('INBOX_main'), ...direct('DLV_main')]],
+    [
+      'reading posts, entries and copies',
+      () => [...direct('CHAT_main'), ...direct('INBOX_main'), ...direct('DLV_main')],
+    ],
     ['writing rows of buckets', () => BUCKETS.map((bucket) => kv(bucket, 'a.b.c'))],
     [
       'publishing posts and rail requests',

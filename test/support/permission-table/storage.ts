@@ -5,23 +5,23 @@ const POSTS = ['CHAT_main', 'INBOX_main', 'DLV_main'];
 export const storage: Part = {
   publish: [
     [
-      'measuring the store',
+      'reading the info of streams and of the writer’s consumer',
       () => [
         ...[...POSTS, kvStream('members')].map((stream) => api(`STREAM.INFO.${stream}`)),
         api('CONSUMER.INFO.CHAT_main.fanout'),
       ],
     ],
     ['reading posts, entries and copies', () => POSTS.flatMap((stream) => [...direct(stream), byLeader(stream)])],
-    ['setting the limit of CHAT', () => [api('STREAM.UPDATE.CHAT_main')]],
+    ['changing the limits of the stream CHAT', () => [api('STREAM.UPDATE.CHAT_main')]],
     [
-      'removing posts and bodies',
+      'removing messages from CHAT and INBOX',
       () => [api('STREAM.PURGE.CHAT_main'), api('STREAM.MSG.DELETE.CHAT_main'), api('STREAM.MSG.DELETE.INBOX_main')],
     ],
   ],
   subscribe: [],
   neverPublish: [
     [
-      'managing other streams',
+      'changing or purging INBOX, DLV or another space’s stream',
       () =>
         ['INBOX_main', 'DLV_main', 'CHAT_other'].flatMap((of) => [
           api(`STREAM.UPDATE.${of}`),

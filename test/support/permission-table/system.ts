@@ -12,7 +12,7 @@ export const observer: Part = {
   neverPublish: [
     ['listing the connections of another account', (facts) => [`$SYS.REQ.ACCOUNT.${facts.systemAccount}.CONNZ`]],
     [
-      'disconnecting clients, updating claims, and other server commands',
+      'disconnecting clients, updating account JWTs, and other server commands',
       (facts) => [
         '$SYS.REQ.SERVER.X.KICK',
         '$SYS.REQ.CLAIMS.UPDATE',
@@ -30,7 +30,7 @@ export const evictor: Part = {
   subscribe: [],
   neverPublish: [
     [
-      'listing connections, updating claims, and other server commands',
+      'listing connections, updating account JWTs, and other server commands',
       (facts) => [
         `$SYS.REQ.ACCOUNT.${facts.account}.CONNZ`,
         '$SYS.REQ.CLAIMS.UPDATE',
@@ -71,12 +71,15 @@ export const peers: Part = {
 
 export const health: Part = {
   publish: [
-    ["asking for the health of a server's stores", () => ['$SYS.REQ.SERVER.PING.HEALTHZ', '$SYS.REQ.SERVER.PING.JSZ']],
+    [
+      'asking a server for its health and JetStream status',
+      () => ['$SYS.REQ.SERVER.PING.HEALTHZ', '$SYS.REQ.SERVER.PING.JSZ'],
+    ],
   ],
   subscribe: [],
   neverPublish: [
     [
-      'any server request but those about its stores',
+      'server requests other than for health and JetStream status',
       (facts) => [
         `$SYS.REQ.ACCOUNT.${facts.account}.CONNZ`,
         '$SYS.REQ.CLAIMS.UPDATE',
