@@ -1,11 +1,13 @@
 /**
  * Mutation tests of the machines: changes one thing in a machine at a time, and checks that the path tests notice.
  *
- *   npm run probe -- mutants [--machine NAME] [--json] [--list]
+ *   npm run probe -- mutants [--machine NAME] [--json] [--list] [--quick]
  *
  * - `killed`: a promise failed, or a check for unreachable states, dead ends or crashes.
  * - `killedByGoldenOnly`: only the golden table differs, which shows a change but not whether it is wrong.
  * - `survivors`: nothing noticed the mutant. It is explained if the samples give a reason (`equivalent`).
+ *
+ * `--quick` finds the same survivors, but counts a mutant as killed at its first step that the golden table lacks.
  *
  * The last line of `--json` has the totals. Exits 1 if a survivor is not explained, or if a reason is given for a
  * mutant that does not survive.
@@ -15,7 +17,7 @@ import { isMainThread, parentPort, Worker } from 'node:worker_threads';
 import { catalogue } from '../src/machines/catalogue.ts';
 import { faultsOf } from '../test/support/paths/checks.ts';
 import { explore } from '../test/support/paths/explore.ts';
-import { goldenTable } from '../test/support/paths/golden.ts';
+import { addsRowTo, goldenTable } from '../test/support/paths/golden.ts';
 import { judge, type Verdict } from '../test/support/paths/judge.ts';
 import { mutantsOf } from '../test/support/paths/mutants.ts';
 import { samplesFor } from '../test/support/paths/proved.ts';
@@ -24,6 +26,7 @@ import { samplesFor } from '../test/support/paths/proved.ts';
 interface Share {
   readonly machine: string;
   readonly places: readonly number[];
+  readonly isQuick: boolean;
 }
 
 async function benchFor(name: string) {
@@ -33,12 +36,21 @@ async function benchFor(name: string) {
   return { entry, samples, mutants: mutantsOf(entry.machine, samples.untaken ?? {}) };
 }
 
-async function judgeShare({ machine, places }: Share): Promise<Verdict[]> {
-  const { entry, samples, mutants } = await benchFor(machine);
-  const golden = goldenTable(machine, explore(entry.machine, samples));
+/** The machine as it is. If it fails its own tests, every mutant would count as killed. */
+function originalOf({ entry, samples }: Awaited<ReturnType<typeof benchFor>>) {
+  const exploration = explore(entry.machine, samples);
+  const [fault] = faultsOf(exploration);
+  if (fault !== undefined) throw new Error(`${entry.name} is red as it is: ${fault}`);
+  return { golden: goldenTable(entry.name, exploration), addsRow: addsRowTo(exploration) };
+}
+
+async function judgeShare({ machine, places, isQuick }: Share): Promise<Verdict[]> {
+  const bench = await benchFor(machine);
+  const { samples, mutants } = bench;
+  const { golden, addsRow } = originalOf(bench);
   return places.flatMap((place) => {
     const mutant = mutants[place];
-    return mutant === undefined ? [] : [judge(mutant, samples, golden)];
+    return mutant === undefined ? [] : [judge(mutant, samples, golden, isQuick ? addsRow : undefined)];
   });
 }
 
@@ -60,11 +72,14 @@ async function judgeAll(shares: readonly Share[], done: (share: Share, verdicts:
       worker.once('error', reject);
       next();
     });
-  await Promise.all([0, 1].map(() => work(new Worker(new URL(import.meta.url)))));
+  // The garbage of a walk is many small objects of a short life.
+  const resourceLimits = { maxYoungGenerationSizeMb: 192 };
+  await Promise.all([0, 1].map(() => work(new Worker(new URL(import.meta.url), { resourceLimits }))));
 }
 
 async function main(): Promise<void> {
-  const options = { json: { type: 'boolean' }, list: { type: 'boolean' }, machine: { type: 'string' } } as const;
+  const flag = { type: 'boolean' } as const;
+  const options = { json: flag, list: flag, quick: flag, machine: { type: 'string' } } as const;
   const { values } = parseArgs({ options });
   const names = catalogue
     .map(({ name }) => name)
@@ -79,21 +94,20 @@ async function main(): Promise<void> {
   const shares: Share[] = [];
   const reasons = new Map<string, Readonly<Record<string, string>>>();
   for (const machine of names) {
-    const { entry, samples, mutants } = await benchFor(machine);
-    const [fault] = faultsOf(explore(entry.machine, samples));
-    if (fault !== undefined) {
-      // If the machine itself fails its tests, every mutant would count as killed.
-      process.stderr.write(`✗ ${machine} is red as it is: ${fault}\n`);
-      process.exitCode = 1;
-      return;
-    }
+    const { samples, mutants } = await benchFor(machine);
     reasons.set(machine, samples.equivalent ?? {});
-    for (let from = 0; from < mutants.length; from += 40) {
-      shares.push({ machine, places: mutants.slice(from, from + 40).map((_, n) => from + n) });
+    // Each share walks over the original first, so only a single machine is split between the threads.
+    const parts = names.length === 1 ? 2 : 1;
+    for (let part = 0; part < parts; part++) {
+      const places = [...mutants.keys()].filter((place) => place % parts === part);
+      shares.push({ machine, places, isQuick: values.quick === true });
     }
   }
   const verdicts = new Map<string, Verdict[]>(names.map((name) => [name, []]));
-  await judgeAll(shares, ({ machine }, some) => verdicts.get(machine)?.push(...some));
+  await judgeAll(shares, ({ machine }, some) => verdicts.get(machine)?.push(...some)).catch((error: Error) => {
+    process.stderr.write(`✗ ${error.message}\n`);
+    process.exit(1);
+  });
 
   const total = { mutants: 0, killed: 0, killedByGoldenOnly: 0, survivors: 0, unexplained: 0 };
   const say = (line: string) => process.stdout.write(`${line}\n`);

@@ -24,7 +24,7 @@ const TOOLS: Readonly<Record<string, Readonly<Record<string, Tool>>>> = {
     golden: { about: 'test/golden/, after an intended change of a machine; only by name' },
   },
   probe: {
-    mutants: { about: 'the mutants of the machines (--machine NAME, --list)' },
+    mutants: { about: 'the mutants of the machines (--machine NAME, --list, --quick)' },
     paths: { about: 'how much the path tests cover' },
     fuzz: { about: 'random input for every decoder (--inputs N)' },
     'worker-seeds': { about: 'random lives of a hosted node (--seeds N, --from N, --seed N, --on KIND)' },

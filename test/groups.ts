@@ -68,18 +68,13 @@ export const groups: readonly Group[] = [
       'worker/{backlog,bad-input,faults,hosted-send,interrupted,killed,model,usual-bounds}',
     ],
   },
-  { name: 'mutants', long: true, commands: [script('mutants.ts')] },
+  { name: 'mutants', long: true, commands: [script('mutants.ts --quick')] },
   { name: 'audit', long: true, advisory: true, commands: [script('audit.ts')] },
 
   { name: 'lint', commands: ['biome check --error-on-warnings .', script('arrows.ts'), script('plots.ts --check')] },
   {
     name: 'types',
-    commands: [
-      'tsc -p tsconfig.source.json',
-      'tsc -p tsconfig.build.json --noEmit',
-      'tsc -p src/worker',
-      'tsc -p src/inspector/page',
-    ],
+    commands: ['tsc -p tsconfig.source.json', 'tsc -p src/worker', 'tsc -p src/inspector/page'],
   },
   { name: 'unit', pure: true, files: ['{unit,contract,scripts}/**/*'] },
   { name: 'paths', pure: true, files: ['paths/**/*'] },

@@ -87,10 +87,14 @@ interface Taken {
 }
 
 /** Is shown every step of a walk as soon as it is calculated, and may end the walk by throwing. */
-export type Witness = (step: Step<never>) => void;
+export type Witness = (step: Step<never>, edge?: () => Edge) => void;
 
 /** The machine as @xstate/graph walks over it: its own transition function, each step calculated once and kept. */
-function walkable({ bench, anatomy }: Fixture, input: string, witness: Witness) {
+function walkable(
+  { bench, anatomy }: Fixture,
+  input: string,
+  witness: (taken: Taken, before: AnyMachineSnapshot) => void,
+) {
   const known = new WeakMap<AnyMachineSnapshot, Map<AnyEventObject, Taken>>();
   const take = (before: AnyMachineSnapshot, event: AnyEventObject): Taken => {
     const from = known.get(before) ?? new Map<AnyEventObject, Taken>();
@@ -98,7 +102,7 @@ function walkable({ bench, anatomy }: Fixture, input: string, witness: Witness) 
     return keep(from, event, () => {
       const move = bench.step(before, event);
       const step = stepOf<never>(anatomy, input, move);
-      witness(step);
+      witness({ move, step }, before);
       return { move, step };
     });
   };
@@ -153,7 +157,18 @@ export function explore(machine: AnyStateMachine, samples: AnySamples, witness: 
     const first = stepOf<never>(anatomy, input, move);
     witness(first);
     beginnings.push({ input, spot: spot(move.after), move, step: first });
-    const { logic, take } = walkable(fixture, input, witness);
+    const edgeOf = (taken: Taken, before: AnyMachineSnapshot): Edge => ({
+      input,
+      from: spot(before),
+      to: spot(taken.move.after),
+      shot: shotOf(taken.move.event),
+      ...taken,
+    });
+    // Routes also take steps from other snapshots of the same spot, which are no edges.
+    let isWalking = true;
+    const { logic, take } = walkable(fixture, input, (taken, before) =>
+      witness(taken.step, isWalking ? () => edgeOf(taken, before) : undefined),
+    );
     const walked = walk(logic, {
       fromState: move.after,
       events: shots.map(({ event }) => event),
@@ -162,13 +177,13 @@ export function explore(machine: AnyStateMachine, samples: AnySamples, witness: 
       stopWhen: (snapshot) => snapshot.status !== 'active',
       limit: samples.limit ?? defaultLimit,
     });
+    isWalking = false;
     limitHit ||= walked === undefined;
     keep(spots, spot(move.after).key, () => spot(move.after));
     for (const { state, event } of walked?.steps ?? []) {
-      const taken = take(state, event);
-      const to = spot(taken.move.after);
-      keep(spots, to.key, () => to);
-      edges.push({ input, from: spot(state), to, shot: shotOf(event), ...taken });
+      const edge = edgeOf(take(state, event), state);
+      keep(spots, edge.to.key, () => edge.to);
+      edges.push(edge);
     }
     for (const { state, steps } of walked?.paths ?? []) {
       const taken = steps.slice(1).map(({ event }, n) => ({ event, from: steps[n]?.state ?? state }));

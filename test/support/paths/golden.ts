@@ -156,13 +156,26 @@ function section(state: string, edges: readonly Edge[], rows: readonly string[])
   return lines;
 }
 
+function readingOf({ samples, anatomy }: Exploration): Reading {
+  const invoked = new Set(anatomy.invokes.map(({ id }) => id));
+  return {
+    begun: (input) => Object(samples.inputs[input]) as Context,
+    child: (id) => (invoked.has(id) ? id : (samples.clampChild?.(id) ?? id)),
+  };
+}
+
+/** Tells whether an edge of a changed machine would add a row to the table of this one. */
+export function addsRowTo(exploration: Exploration): (edge: Edge) => boolean {
+  const reading = readingOf(exploration);
+  const rowOf = (edge: Edge) => [standing(edge.from.snapshot), edge.shot.label, ...endOf(edge, reading)].join('\n');
+  const rows = new Set(exploration.edges.filter(isReal).map(rowOf));
+  return (edge) => isReal(edge) && !rows.has(rowOf(edge));
+}
+
 /** The table as Markdown. The same machine and samples give the same bytes. */
 export function goldenTable(name: string, exploration: Exploration): string {
   const { samples, beginnings, edges, spots, anatomy } = exploration;
-  const begun = (input: string) => Object(samples.inputs[input]) as Context;
-  const invoked = new Set(anatomy.invokes.map(({ id }) => id));
-  const child = (id: string) => (invoked.has(id) ? id : (samples.clampChild?.(id) ?? id));
-  const reading: Reading = { begun, child };
+  const reading = readingOf(exploration);
   const byState = Map.groupBy(edges, ({ from }) => standing(from.snapshot));
   const order = new Map(anatomy.states.map((state, n) => [state, n]));
   const place = (state: string) => order.get(state.split(' + ')[0] ?? '') ?? order.size;
@@ -189,7 +202,7 @@ export function goldenTable(name: string, exploration: Exploration): string {
     '',
     ...beginnings.map(({ input, spot, move }) => {
       const effects = move.effects.flatMap(
-        (effect) => effectText(effect, { ...reading, begun: begun(input), now: move.after.context }) ?? [],
+        (effect) => effectText(effect, { ...reading, begun: reading.begun(input), now: move.after.context }) ?? [],
       );
       return `- ${input}: ${standing(spot.snapshot)} ${effects.map(code).join(' ')}`;
     }),
