@@ -1,6 +1,14 @@
 import { setTimeout as pause } from 'node:timers/promises';
 
-const ASK_AGAIN_MS = 10;
+const ASK_AGAIN_MS = { least: 10, most: 100, afterSlowAnswer: 1_000 };
+
+/** Asking takes processor time from what is awaited: a long wait, and a condition that starts a process, ask less often. */
+const pauseAfter = (waitedMs: number, askedMs: number): number =>
+  Math.max(
+    ASK_AGAIN_MS.least,
+    Math.min(waitedMs / 10, ASK_AGAIN_MS.most),
+    Math.min(askedMs, ASK_AGAIN_MS.afterSlowAnswer),
+  );
 
 /**
  * Waits until the condition gives something that is neither undefined, null nor false, and returns it.
@@ -12,9 +20,10 @@ export async function until<T>(
   diagnostics: string | (() => unknown),
   timeoutMs = 30_000,
 ): Promise<Exclude<T, undefined | null | false>> {
-  const deadline = performance.now() + timeoutMs;
+  const begun = performance.now();
   let last: unknown;
   for (;;) {
+    const asked = performance.now();
     try {
       const value = await condition();
       if (value !== undefined && value !== null && value !== false) {
@@ -24,12 +33,13 @@ export async function until<T>(
     } catch (error) {
       last = error;
     }
-    if (performance.now() > deadline) {
+    const now = performance.now();
+    if (now > begun + timeoutMs) {
       const said = typeof diagnostics === 'string' ? diagnostics : await diagnostics();
       throw new Error(
         `not within ${timeoutMs} ms: ${typeof said === 'string' ? said : JSON.stringify(said, undefined, 2)} (last: ${String(last)})`,
       );
     }
-    await pause(ASK_AGAIN_MS);
+    await pause(pauseAfter(now - begun, now - asked));
   }
 }
