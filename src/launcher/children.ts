@@ -250,7 +250,7 @@ const NODE_FLAGS = ['--disable-warning=ExperimentalWarning', '--max-semi-space-s
 function programOf(): string[] {
   const source = import.meta.url.endsWith('.ts');
   const file = fileURLToPath(new URL(source ? '../cli/cotal.ts' : '../cli/cotal.js', import.meta.url));
-  return [...(source ? ['--conditions=plane3-source'] : []), ...NODE_FLAGS, file];
+  return [...(source ? ['--conditions=plane3-source', '--preserve-symlinks'] : []), ...NODE_FLAGS, file];
 }
 
 const sizeOf = (path: string): number => statSync(path, { throwIfNoEntry: false })?.size ?? 0;
