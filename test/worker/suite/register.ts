@@ -24,7 +24,11 @@ const situations: Record<VariantName, string> = {
   'beside an old peer': 'with an old-protocol provider also connected',
 };
 
-export function acceptanceOver(name: string, open: (options: StageOptions) => Promise<Stage>): void {
+export function acceptanceOver(
+  name: string,
+  open: (options: StageOptions) => Promise<Stage>,
+  variants: readonly VariantName[] = variantNames,
+): void {
   for (const { kind, bounds, titles } of kinds)
     describe(kind, () => {
       let stage: Stage;
@@ -32,7 +36,7 @@ export function acceptanceOver(name: string, open: (options: StageOptions) => Pr
         stage = await open({ bounds });
       });
       afterAll(() => stage?.close());
-      for (const variant of variantNames)
+      for (const variant of variants)
         describe(`${name}, ${situations[variant]}`, () => {
           for (const title of titles)
             it(title, async () => {
