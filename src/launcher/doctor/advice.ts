@@ -10,6 +10,8 @@ interface Advice {
   readonly say: string;
   /** Hide this advice while one of these checks fails too, because fixing that one comes first. */
   readonly after?: RegExp;
+  /** Said instead if the check's result is unknown. */
+  readonly ifUnknown?: string;
 }
 
 const FIX = 'issue the credentials again with "cotal doctor --fix"';
@@ -81,6 +83,8 @@ const adviceAt = ({ root, space }: FactOptions): readonly Advice[] => {
     {
       about: /^store\.writes$/,
       say: 'once there is free space on the disk, restart the mesh with "cotal down" and "cotal up --detach" (in a cluster, that node): a stopped stream accepts writes again only after that',
+      ifUnknown:
+        'it is unknown whether the streams accept writes: check again, or look for write errors in the log of the broker',
     },
     {
       about: /^store\.(layout|content)$/,
@@ -150,6 +154,6 @@ export function adviceFor(facts: readonly Fact[], workspace: FactOptions): strin
   const concerns = (about: RegExp | undefined) => about !== undefined && wrong.some(({ name }) => about.test(name));
   return (isStandby(workspace.root) ? FOR_STANDBY : adviceAt(workspace))
     .filter(({ about, after }) => concerns(about) && !concerns(after))
-    .map(({ say }) => say)
+    .map(({ say, ifUnknown = say }) => (isFalse ? say : ifUnknown))
     .filter((say, nth, all) => all.indexOf(say) === nth);
 }

@@ -24,3 +24,8 @@ it('cotal doctor names the log of a process that runs but does not serve, and gi
   ]);
   expect(advice('credential.delivery', 'credential.observer')).toHaveLength(1);
 });
+
+it('cotal doctor advises a restart for a stopped stream, but not when it is unknown whether one is stopped', () => {
+  expect(advice('store.writes')).toEqual([expect.stringContaining('restart the mesh')]);
+  expect(adviceFor([fact('store.writes', null, null, '')], place)).toEqual([expect.stringContaining('check again')]);
+});

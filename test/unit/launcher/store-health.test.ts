@@ -3,7 +3,7 @@ import { MANAGER_TTL_MS } from '../../../src/domain/wire/layout.ts';
 import { replicasFact } from '../../../src/launcher/doctor/cluster-facts.ts';
 import { leaseFact } from '../../../src/launcher/doctor/lease-fact.ts';
 import { readNodes } from '../../../src/services/nats/system/nodes.ts';
-import { readHealth } from '../../../src/services/nats/system/store-health.ts';
+import { askStoreHealth, readHealth } from '../../../src/services/nats/system/store-health.ts';
 
 /** As nats-server 2.14.0 and 2.15.1 answer. */
 const error = {
@@ -19,6 +19,20 @@ const OK = { status: 'ok', status_code: 200 };
 describe('the health of a store', () => {
   it('the store is healthy when a server that reports write errors says it is ok', () => {
     expect(readHealth(reply(OK))).toEqual({ kind: 'told', stopped: [] });
+  });
+
+  it.each([
+    ['healthy if a busy server skipped its own check once', 1, 'told'],
+    ['unknown if a busy server skips its own check every time', 99, 'unknown'],
+  ])('the store is %s', async (_what, skips, kind) => {
+    const errors = [{ type: 'CONNECTION', error: 'failed to be ready for connections after 1ms: ' }];
+    let asked = 0;
+    const requestMany = async () => {
+      const data = asked++ < skips ? { status: 'error', errors } : OK;
+      return [{ data: Buffer.from(JSON.stringify(reply(data))) }];
+    };
+    const connection = { requestMany } as never;
+    expect(await askStoreHealth({ connection, account: 'A', timeoutMs: 1_000 })).toMatchObject({ kind });
   });
 
   it('the store health check names each stopped stream with its system error, on clusters and old servers too', () => {

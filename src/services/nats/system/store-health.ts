@@ -29,15 +29,26 @@ const healthSchema = z.object({
 /** The part of the server's message before the error of the operating system. */
 const WRITE_ERROR = /^.* write error: (?:\w+ \S+: )?/;
 
-/**
- * @param asked `connection`: of the system account, with the permissions of the health profile. `account`: public key.
- */
-export async function askStoreHealth(asked: {
-  connection: NatsConnection;
-  account: string;
-  timeoutMs: number;
-}): Promise<StoreHealth> {
-  const { connection, account, timeoutMs } = asked;
+/** The server gives the check of its listeners 1 ms. If it gets no processor in that time, it fails and names none. */
+const NOT_CHECKED = /^failed to be ready for connections after 1ms:\s*$/;
+const ATTEMPTS = 4;
+
+interface HealthQuestion {
+  /** Of the system account, with the permissions of the health profile. */
+  readonly connection: NatsConnection;
+  /** Its public key. */
+  readonly account: string;
+  readonly timeoutMs: number;
+}
+
+export async function askStoreHealth(asked: HealthQuestion): Promise<StoreHealth> {
+  for (let attempt = 1; ; attempt++) {
+    const health = await askOnce(asked);
+    if (health.kind === 'told' || !NOT_CHECKED.test(health.why) || attempt === ATTEMPTS) return health;
+  }
+}
+
+async function askOnce({ connection, account, timeoutMs }: HealthQuestion): Promise<StoreHealth> {
   try {
     const request = JSON.stringify({ account, details: true });
     const { cluster, connect_urls: urls } = connection.info ?? {};
