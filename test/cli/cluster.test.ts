@@ -13,7 +13,7 @@ import { until } from '../support/until.ts';
 import { type Ran, Workstation } from '../support/workstation.ts';
 
 const LONG_MS = 400_000;
-const station = new Workstation({}, { manager: true, scaled: false });
+const station = new Workstation({ COTAL_LOG_LEVEL: 'info' }, { manager: true, scaled: false });
 const elsewhere = new Workstation({}, { scaled: false });
 const agents: Agent[] = [];
 let nodes: TestNode[];
