@@ -18,7 +18,7 @@ export interface Supervised {
   /** Name of the machine in the catalogue, or of an actor that is not a state machine. */
   readonly name: string;
   readonly restart: Restart;
-  /** What it is responsible for, in a few words. */
+  /** What it does, in a few words. Its path tests are titled "the machine that …" with them. */
   readonly about: string;
   /** What an item is, if there is one child for each. */
   readonly per?: string;
@@ -39,16 +39,16 @@ const each = (name: string, per: string, about: string, ...children: Supervised[
 });
 const alone = ({ children: _, ...actor }: Supervised): Supervised => actor;
 
-const lease: Supervised = { name: 'lease', restart: 'never', about: 'only one process serves a space' };
+const lease: Supervised = { name: 'lease', restart: 'never', about: 'lets only one process serve a space' };
 const nameWait = each('name-wait', 'first dial', 'waits until a host name resolves');
-const stop = each('stop', 'process', 'stops a process');
-const railWait = each('rail-wait', 'question', 'repeats a request until it is answered');
-const eviction = each('eviction', 'family', 'verifies that holders are gone', railWait);
-const family = each('family', 'freeze', 'revokes and evicts previous holders', eviction);
+const stop = each('stop', 'process', 'stops a process of the mesh');
+const railWait = each('rail-wait', 'question', 'repeats a request until the daemon answers');
+const eviction = each('eviction', 'family', 'disconnects revoked clients, and verifies it', railWait);
+const family = each('family', 'freeze', 'revokes credentials, and evicts their holders', eviction);
 const gateRepair: Supervised = {
   name: 'gate-repair',
   restart: 'never',
-  about: 'reopens an abandoned gate, also on request',
+  about: 'reopens a gate that a dead manager left frozen',
   children: [railWait, family],
 };
 const retirement = each('retirement', 'request', 'retires an agent', family);
@@ -67,15 +67,20 @@ export const supervision: readonly Program[] = [
           {
             name: 'daemon',
             restart: 'never',
-            about: 'start, service and stop, in order',
+            about: 'orders the daemon’s start, service and stop',
             children: [
               lease,
               {
                 name: 'registry',
                 restart: 'always',
-                about: 'runs the memberships that change',
+                about: 'runs the daemon’s joins and leaves',
                 children: [
-                  { name: 'membership', restart: 'per-item', per: 'row in transition', about: 'join, catch-up, leave' },
+                  {
+                    name: 'membership',
+                    restart: 'per-item',
+                    per: 'row in transition',
+                    about: 'stores a join or leave, and catches up',
+                  },
                 ],
               },
               { name: 'fanout', restart: 'always', about: 'turns posts into entries' },
@@ -94,10 +99,10 @@ export const supervision: readonly Program[] = [
                 ],
               },
               { name: 'shared-lane', restart: 'always', about: 'serves all members that are up to date' },
-              { name: 'rails', restart: 'always', about: 'answers requests' },
+              { name: 'rails', restart: 'always', about: 'answers requests to the daemon' },
             ],
           },
-          { name: 'timer-writer', restart: 'backoff', about: 'checkpoint timers' },
+          { name: 'timer-writer', restart: 'backoff', about: 'arms the timers of workflows' },
         ],
       },
     ],
@@ -109,30 +114,48 @@ export const supervision: readonly Program[] = [
       {
         name: 'manager',
         restart: 'never',
-        about: 'lifecycles and credentials',
+        about: 'orders the manager’s start, service and stop',
         children: [
           lease,
-          { name: 'store-proof', restart: 'never', about: 'compares the credential stores', children: [railWait] },
+          {
+            name: 'store-proof',
+            restart: 'never',
+            about: 'checks where the daemon reads its credential',
+            children: [railWait],
+          },
           gateRepair,
-          { name: 'registration', restart: 'never', about: 'registers this instance', children: [family] },
+          {
+            name: 'registration',
+            restart: 'never',
+            about: 'registers a manager, and shuts out the last one',
+            children: [family],
+          },
           { name: 'store-limit', restart: 'always', about: 'refuses posts before the store is full' },
-          { name: 'renewal', restart: 'always', about: 'signs standing credentials again', children: [railWait] },
+          {
+            name: 'renewal',
+            restart: 'always',
+            about: 'renews the daemon’s credentials in the manager',
+            children: [railWait],
+          },
           retirement,
-          each('attach', 'session', 'the credential of a session', railWait),
+          each('attach', 'session', 'issues and revokes a session’s credential', railWait),
         ],
       },
       each('rail-wait', 'grant', 'tells the daemon of a changed grant'),
     ],
   },
-  { name: 'a command, on a cluster or while no manager serves', roots: [retirement, gateRepair, railWait].map(alone) },
+  { name: 'a command, while no manager answers', roots: [retirement, gateRepair, railWait].map(alone) },
   {
     name: 'cotal up',
     roots: [
       {
         name: 'launcher',
         restart: 'never',
-        about: 'broker, daemon, manager',
-        children: [{ name: 'child', restart: 'backoff', about: 'keeps a process running', children: [stop] }, stop],
+        about: 'starts and stops broker, daemon and manager',
+        children: [
+          { name: 'child', restart: 'backoff', about: 'keeps the daemon or the manager running', children: [stop] },
+          stop,
+        ],
       },
       { name: 'restore', restart: 'never', about: 'loads the streams of a backup' },
       { name: 'rebuild', restart: 'never', about: 'brings back lost parts of the store' },
@@ -140,10 +163,13 @@ export const supervision: readonly Program[] = [
     ],
   },
   { name: 'cotal down', roots: [stop] },
-  { name: 'cotal adopt', roots: [{ name: 'adoption', restart: 'never', about: 'a workspace for a living space' }] },
+  {
+    name: 'cotal adopt',
+    roots: [{ name: 'adoption', restart: 'never', about: 'makes a workspace for a running space' }],
+  },
   {
     name: 'cotal cluster replace',
-    roots: [{ name: 'replacement', restart: 'never', about: 'a new node for a lost one' }],
+    roots: [{ name: 'replacement', restart: 'never', about: 'replaces a lost node of a cluster' }],
   },
   {
     name: 'an agent',
@@ -151,22 +177,25 @@ export const supervision: readonly Program[] = [
       {
         name: 'client',
         restart: 'never',
-        about: 'opens and closes, in order',
+        about: 'opens and closes an agent’s client',
         children: [
-          { name: 'connection', restart: 'never', about: 'says when the broker can be relied on' },
-          { name: 'reading', restart: 'never', about: 'when copies are pulled and go back' },
+          { name: 'connection', restart: 'never', about: 'tracks a client’s connection to the broker' },
+          { name: 'reading', restart: 'never', about: 'pulls a client’s copies, and returns unread ones' },
           {
             name: 'durable-membership',
             restart: 'per-item',
             per: 'channel',
-            about: 'live first, durable when possible',
+            about: 'joins a channel: live first, then durably',
           },
         ],
       },
-      each('question', 'ask', 'asks, and waits for a reply'),
+      each('question', 'ask', 'posts a question, and waits for the reply'),
     ],
   },
-  { name: 'cotal mcp, beside its agent', roots: [each('inbox-call', 'call', 'answer, cancel, confirm')] },
+  {
+    name: 'cotal mcp, beside its agent',
+    roots: [each('inbox-call', 'call', 'answers an MCP inbox call, then confirms')],
+  },
   {
     name: 'cotal work, beside its agent',
     roots: [{ name: 'worker', restart: 'never', about: 'runs a command for each post' }],
@@ -180,18 +209,29 @@ export const supervision: readonly Program[] = [
         restart: 'never',
         about: 'a node; steps its machines itself',
         children: [
-          { name: 'provider-socket', restart: 'per-item', per: 'socket', about: 'what a socket may do' },
+          {
+            name: 'provider-socket',
+            restart: 'per-item',
+            per: 'socket',
+            about: 'decides what a provider’s socket may do',
+          },
           {
             name: 'provider-agent',
             restart: 'per-item',
             per: 'ready agent',
-            about: 'readiness and replay on a socket',
+            about: 'replays a hosted agent’s posts on a socket',
           },
           { name: 'reaper', restart: 'always', about: 'schedules the search for silent sockets' },
         ],
       },
     ],
   },
-  { name: 'cotal repair', roots: [{ name: 'repair-run', restart: 'never', about: 'one step of a repair' }] },
-  { name: 'any process, with --inspect or --http', roots: [each('door', 'port', 'the port of inspector and metrics')] },
+  {
+    name: 'cotal repair',
+    roots: [{ name: 'repair-run', restart: 'never', about: 'runs one step of a hosted database’s repair' }],
+  },
+  {
+    name: 'any process, with --inspect or --http',
+    roots: [each('door', 'port', 'serves the port of inspector and metrics')],
+  },
 ];

@@ -161,25 +161,28 @@ it(
 
 const released = (name: string) => readFileSync(samplePath(name), 'utf8');
 
-it.each(RELEASES)('the installed package runs the program that was written against release %s', async (release) => {
-  const up = await ws.run(['up', '--port', 0, '--detach', '--json']);
-  const vault = join(folder, 'vault');
-  for (const name of ['alice', 'bob']) {
-    await ws.run(['agent', 'add', name, '--read', 'team.>', '--post', 'team.>']);
-    cpSync(ws.file(`space.KEY/agents/local.${name}.creds`), join(vault, `${name}.creds`));
-  }
-  cpSync(ws.file('space.KEY'), vault, { recursive: true });
-  for (const part of ['manager', 'delivery']) await ws.run(['down', part]);
-  const file = join(folder, 'released.mjs');
-  writeFileSync(file, stripTypeScriptTypes(released(`program-${release}.ts.txt`)));
-  const { url } = up.json<{ broker: { url: string } }>().broker;
-  const ran = spawnSync(node, [file, ws.root, url, vault], {
-    encoding: 'utf8',
-    env: { ...process.env, ...SCALED },
-    timeout: 120_000,
-  });
-  expect(ran.status, ran.stderr).toBe(0);
-});
+it.each(RELEASES)(
+  'a program that uses the library API of release %s still runs with the installed package',
+  async (release) => {
+    const up = await ws.run(['up', '--port', 0, '--detach', '--json']);
+    const vault = join(folder, 'vault');
+    for (const name of ['alice', 'bob']) {
+      await ws.run(['agent', 'add', name, '--read', 'team.>', '--post', 'team.>']);
+      cpSync(ws.file(`space.KEY/agents/local.${name}.creds`), join(vault, `${name}.creds`));
+    }
+    cpSync(ws.file('space.KEY'), vault, { recursive: true });
+    for (const part of ['manager', 'delivery']) await ws.run(['down', part]);
+    const file = join(folder, 'released.mjs');
+    writeFileSync(file, stripTypeScriptTypes(released(`program-${release}.ts.txt`)));
+    const { url } = up.json<{ broker: { url: string } }>().broker;
+    const ran = spawnSync(node, [file, ws.root, url, vault], {
+      encoding: 'utf8',
+      env: { ...process.env, ...SCALED },
+      timeout: 120_000,
+    });
+    expect(ran.status, ran.stderr).toBe(0);
+  },
+);
 
 /** The help of each command; most are in every release. */
 const helps = new Map<string, string>();

@@ -171,7 +171,7 @@ it('the state machines that each program starts at run time match those drawn in
 
   const daemon = await tree.during('cotal deliver, createDaemon', () => startInProcess(mesh));
   await tree.during('cotal manager', () => runManager(mesh));
-  await tree.during('a command, on a cluster or while no manager serves', async () => {
+  await tree.during('a command, while no manager answers', async () => {
     for (const words of ['agent grant bob --read >', 'agent retire joe', 'reconcile-gate']) await cotal(root, words);
   });
   await runAgents(mesh);

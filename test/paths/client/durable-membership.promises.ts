@@ -35,7 +35,7 @@ const asks = (step: MembershipStep, id: string) => step.started(id);
 export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'A1',
-    says: 'a join subscribes at once, without asking the daemon first',
+    says: 'a join subscribes to the channel’s live posts at once, before it asks the daemon for a membership',
     when: (step) => step.heard('join.requested') && (step.before.tagged('left') || step.before.is('Closing')),
     holds: (step) =>
       (step.started('subscribeLive')?.channel === 'team.general' &&

@@ -3,6 +3,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { chartOf } from '../../../scripts/diagrams/chart.ts';
 import { drawingOf } from '../../../scripts/diagrams/drawing.ts';
 import { catalogue, chartFile, pathOf } from '../../../src/machines/catalogue.ts';
+import { type Supervised, supervision } from '../../../src/machines/supervision.ts';
 import {
   broken,
   deadEnds,
@@ -25,9 +26,15 @@ import type { AnySamples } from './samples.ts';
 const told = (faults: readonly string[]): string =>
   faults.length > 12 ? `${faults.slice(0, 12).join('\n')}\n… and ${faults.length - 12} more` : faults.join('\n');
 
+const withDescendants = (actor: Supervised): Supervised[] => [
+  actor,
+  ...(actor.children ?? []).flatMap(withDescendants),
+];
+const actors = supervision.flatMap(({ roots }) => roots.flatMap(withDescendants));
+
 /** Registers every path test of a machine of the catalogue: the six kinds, and the snapshot's way through JSON. */
 export function provesPaths(name: string, samples: AnySamples): void {
-  describe('path tests', () => {
+  describe(`the machine that ${actors.find((actor) => actor.name === name)?.about}`, () => {
     const subject = `${name} machine`;
     const entry = catalogue.find((each) => each.name === name);
     if (entry === undefined) throw new Error(`"${name}" is not in src/machines/catalogue.ts`);
@@ -41,8 +48,11 @@ export function provesPaths(name: string, samples: AnySamples): void {
       known = undefined;
     });
 
-    it(`${subject} has few enough states to test all paths, and the tests skip no value that a guard reads`, () => {
-      expect(told([...unfinished(explored()), ...hidden(explored())])).toBe('');
+    it(`${subject} has few enough states for the tests to walk all its paths`, () => {
+      expect(told(unfinished(explored()))).toBe('');
+    });
+    it(`${subject} takes the same transitions from all snapshots that the path tests merge into one state`, () => {
+      expect(told(hidden(explored()))).toBe('');
     });
     it(`${subject} has a test sample for every event, invoke and timer, and no stale sample`, () => {
       expect(told([...unsampled(explored()), ...misnamed(explored())])).toBe('');
@@ -59,7 +69,7 @@ export function provesPaths(name: string, samples: AnySamples): void {
     it(`${subject} sends nothing to a child that has ended`, () => {
       expect(told(unheard(explored()))).toBe('');
     });
-    it(`${subject} goes through the states of its declared happy path in order`, () => {
+    it(`${subject} goes through the expected states in order when nothing fails`, () => {
       expect(told(unhappy(explored()))).toBe('');
     });
     for (const promise of samples.promises) {
@@ -67,7 +77,7 @@ export function provesPaths(name: string, samples: AnySamples): void {
         expect(told(broken(explored(), promise))).toBe('');
       });
     }
-    it(`${subject} really runs through the states that its transition table predicts`, () => {
+    it(`${subject} takes the same steps as a running actor as those calculated for its transition table`, () => {
       const all = explored();
       expect(told(routesOver(all).flatMap((route) => differences(all, route)))).toBe('');
     });

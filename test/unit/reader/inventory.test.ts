@@ -88,7 +88,7 @@ const seqsOf = (held: Awaited<ReturnType<Copies['held']>>) =>
   held.kind === 'read' ? held.copies.map(({ seq }) => seq) : [];
 const PLACED = { type: 'place.recovered', waiting: 1, outstanding: 4, settled: 0, refused: 0 };
 
-it('the reader’s startup scan reads each message once for all members, then announces them to the reader', async () => {
+it('the reader’s startup scan reads each entry and copy only once, and names every member that needs a lane', async () => {
   const { serving, survey, isTold, told, read, tally } = await backlog();
   expect(await survey()).toEqual([]);
   await isTold(keys);

@@ -15,7 +15,7 @@ async function shareOf(store: { copiesEach?: number; reads: number }) {
   return share;
 }
 
-it('the daemon rereads the byte limit for each member’s copies once after using it, and does not poll it while idle', async () => {
+it('an idle daemon does not poll how many bytes of copies a member may have, yet learns a changed limit', async () => {
   const store = { copiesEach: 900, reads: 0 };
   const share = await shareOf(store);
   expect(share()).toBe(900);

@@ -117,7 +117,7 @@ it('the writer does not store a large post again after the broker’s answer was
   expect(broker.inbox.size).toBe(7);
 });
 
-it('the other members’ entries still share a large post’s body when a join already stored the post for one member', async () => {
+it('the writer stores a large post in shared pieces, not once for each member, also if a joining member has it already', async () => {
   const { fanout, serving, broker, bodies, handOff, copies, keys } = await writing({ posts: 1, members: 16 });
   await serving.memberships.catchUp(`ops/${keys[5]}`, 0);
   await fanout.route();
