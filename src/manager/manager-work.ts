@@ -9,7 +9,7 @@ import { addAgent, grantAgent } from './agents.ts';
 import { clearingBounds, railBounds } from './embed.ts';
 import { lifecycleOf } from './lifecycle.ts';
 import type { ManagerHandlers } from './manager-rail.ts';
-import { currentLifecycle, retireBy } from './retire.ts';
+import { retireBy } from './retire.ts';
 import { type Attached, sessionOf } from './session.ts';
 import { asRoots, bindTasks, outcomeOf, type StartTask, type TaskServices } from './tasks.ts';
 
@@ -74,10 +74,9 @@ export function managerHandlers(of: ManagerWork): ManagerHandlers {
       return granted;
     },
     retire: async ({ principal, lifecycleUid: uid }) => {
-      if (uid !== undefined && ![undefined, uid].includes((await currentLifecycle(ports, principal))?.lifecycleUid))
-        return { principal, end: 'already', reason: '', uid, durables: 0, memberships: 0, marks: 0 };
       const run = (input: RetirementInput) => outcomeOf(start({ kind: 'retirement', input }));
-      const { type: _, ...outcome } = await retireBy(run, ports, { principal, ...clearingBounds(ports) });
+      const asked = { principal, ...(uid !== undefined && { uid }), ...clearingBounds(ports) };
+      const { type: _, ...outcome } = await retireBy(run, ports, asked);
       if (outcome.end === 'retired' || outcome.end === 'already') {
         forgetCreds(agentCredsPath(of, principal), outcome.uid);
       }

@@ -10,7 +10,7 @@ import type { Workspace } from '../shared/workspace.ts';
 /** How long the command waits for the manager on a cluster: about one election. */
 const MANAGER_WAIT_MS = 10_000;
 /** The manager may still be at work, and win a write. */
-const ATTEMPTS = 5;
+const REPEATS = 4;
 
 function withoutManager(error: unknown): undefined {
   if (!(error instanceof Plane3Error)) throw error;
@@ -22,12 +22,12 @@ export function askRetirement(workspace: Workspace, principal: string): Promise<
   return withWorkstation(workspace, async (station) => {
     const before = await currentLifecycle(station.ports, principal);
     // Without a lifecycle to name, a late request could retire an agent that is added afterwards.
-    if (before === undefined) return workAt(workspace, station, 'retire', { principal });
+    if (before === undefined || before.state === 'retired') return workAt(workspace, station, 'retire', { principal });
     const args = { principal, lifecycleUid: before.lifecycleUid };
-    let outcome = await requestManager(workspace, 'retire', args, MANAGER_WAIT_MS).catch(withoutManager);
-    for (let n = 0; n < ATTEMPTS && (outcome === undefined || outcome.end === 'raced'); n++)
-      outcome = await workAt(workspace, station, 'retire', args);
-    const hasEndedMeanwhile = outcome?.end === 'already' && before.state !== 'retired';
-    return { ...outcome, ...(hasEndedMeanwhile && { end: 'retired' }) };
+    const retireHere = () => workAt(workspace, station, 'retire', args);
+    const answer = await requestManager(workspace, 'retire', args, MANAGER_WAIT_MS).catch(withoutManager);
+    let outcome = answer ?? (await retireHere());
+    for (let n = 0; n < REPEATS && outcome.end === 'raced'; n++) outcome = await retireHere();
+    return outcome;
   });
 }

@@ -60,6 +60,8 @@ export interface RetirementOutcome extends Belongings {
 
 export interface RetirementInput {
   readonly principal: string;
+  /** The lifecycle to end. Default: the one that has the name at the first look. */
+  readonly uid?: string;
   readonly opId: string;
   /** Principal that executes the retirement. */
   readonly by: string;
@@ -145,7 +147,7 @@ export const retirementMachine = retirement.createMachine({
   id: 'retirement',
   context: ({ input }) => ({
     ...input,
-    uid: '',
+    uid: input.uid ?? '',
     revision: 0,
     freezeToken: '',
     durables: 0,

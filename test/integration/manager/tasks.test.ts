@@ -76,7 +76,9 @@ it('a request to retire an agent’s former lifecycle spares the new agent of th
   const { lifecycleUid } = await manager.ask('provision', { name: 'dee', ...patterns });
   expect(await manager.ask('retire', { principal, lifecycleUid })).toMatchObject({ end: 'retired' });
   const next = await manager.ask('provision', { name: 'dee', ...patterns });
-  expect(await manager.ask('retire', { principal, lifecycleUid })).toMatchObject({ end: 'already', uid: lifecycleUid });
+  expect(await manager.ask('retire', { principal, lifecycleUid })).toMatchObject({ end: 'retired', uid: lifecycleUid });
+  const credential = openCreds(agentCredsPath(suite.mesh, principal)) ?? expect.fail('its credential is gone');
+  await (await suite.mesh.connect(credential)).close();
   expect(await manager.ask('retire', { principal })).toMatchObject({ end: 'retired', uid: next.lifecycleUid });
   await manager.stop();
 });

@@ -145,6 +145,12 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RT6',
+    says: 'a retirement that is asked to end one lifecycle is bound to it before its first read',
+    when: (step) => !step.before.begun && step.input === 'named',
+    holds: (step) => step.after.context.uid === 'u1' || 'it takes the one that it finds',
+  },
+  {
+    clause: 'RT6',
     says: 'a retirement in progress never switches to a newer agent that was added under the same name',
     when: (step) => step.before.begun && step.before.context.uid !== '',
     holds: (step) => step.after.context.uid === step.before.context.uid || `it is about ${step.after.context.uid}`,
@@ -163,11 +169,10 @@ const promises: readonly PathPromise<Context>[] = [
 const trouble = [{ type: 'store.unanswered' }, { type: 'store.refused', reason: 'publish was denied' }] as const;
 const family = (end: string, reason = '') => ({ type: 'family.ended', end, reason, holders: 1, requests: 1 });
 const raced = { type: 'lifecycle.raced' } as const;
+const alice = { principal: 'local.alice', opId: 'op1', by: 'm.x', rail: 'ctl.delivery-admin', batch: 256, wait };
 
 export const samples = samplesOf(retirementMachine, {
-  inputs: {
-    alice: { principal: 'local.alice', opId: 'op1', by: 'm.x', rail: 'ctl.delivery-admin', batch: 256, wait },
-  },
+  inputs: { alice, named: { ...alice, uid: 'u1' } },
   events: [],
   answers: {
     lookAtLifecycle: [
