@@ -51,10 +51,10 @@ export function provesPaths(name: string, samples: AnySamples): void {
     it(`${subject} has few enough states for the tests to walk all its paths`, () => {
       expect(told(unfinished(explored()))).toBe('');
     });
-    it(`${subject} takes the same transitions from all snapshots that the path tests merge into one state`, () => {
+    it(`${subject} decides by no context value that its path tests ignore, so they miss no branch`, () => {
       expect(told(hidden(explored()))).toBe('');
     });
-    it(`${subject} has a test sample for every event, invoke and timer, and no stale sample`, () => {
+    it(`${subject} is tested with an example of each of its events, effects and timers, and with none that it lacks`, () => {
       expect(told([...unsampled(explored()), ...misnamed(explored())])).toBe('');
     });
     it(`${subject} has no unreachable state and no transition that is never taken`, () => {
@@ -69,7 +69,7 @@ export function provesPaths(name: string, samples: AnySamples): void {
     it(`${subject} sends nothing to a child that has ended`, () => {
       expect(told(unheard(explored()))).toBe('');
     });
-    it(`${subject} goes through the expected states in order when nothing fails`, () => {
+    it(`${subject} completes a run without failures, skipping no state and reordering none`, () => {
       expect(told(unhappy(explored()))).toBe('');
     });
     for (const promise of samples.promises) {
@@ -77,7 +77,7 @@ export function provesPaths(name: string, samples: AnySamples): void {
         expect(told(broken(explored(), promise))).toBe('');
       });
     }
-    it(`${subject} takes the same steps as a running actor as those calculated for its transition table`, () => {
+    it(`${subject} behaves at run time as its transition table says: same states, same effects`, () => {
       const all = explored();
       expect(told(routesOver(all).flatMap((route) => differences(all, route)))).toBe('');
     });
