@@ -31,7 +31,7 @@ export const samples = samplesOf(clientMachine, {
   promises: [
     {
       clause: 'C1',
-      says: 'a new client starts all its parts at once: connecting, reading posts, announcing presence, rechecking unread posts',
+      says: 'a new client starts its connection, reading, presence and route-watching actors all at once',
       when: ({ before }) => !before.begun,
       holds: ({ after }) =>
         (after.is(open) && ['connection', 'reading', 'announcePresence', 'watchRoutes'].every(after.running)) ||
@@ -89,7 +89,7 @@ export const samples = samplesOf(clientMachine, {
     },
     {
       clause: 'C4',
-      says: 'the client keeps the reason why it closes, and logs that reason only for a close that the caller did not ask for',
+      says: 'the reason for closing is logged if the client closes by itself, but not if the caller asked it to close',
       when: (step) => step.before.is(open) && step.heard('close.requested', 'connection.closed', 'effect.failed'),
       holds: (step) => {
         const { reason = '', asked } = step.after.context.closed ?? {};

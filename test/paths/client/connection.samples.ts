@@ -22,7 +22,7 @@ export const samples = samplesOf(connectionMachine, {
     },
     {
       clause: 'N1',
-      says: 'when a working connection goes down, it is reported as lost, once and at no other time',
+      says: 'the loss of a working connection is reported exactly once',
       when: ({ before, after }) => before.begun && after.is('Open'),
       holds: ({ before, after, reported }) =>
         (reported('connection.lost') !== undefined) === (before.is('Open.Up') && !after.is('Open.Up')) ||

@@ -45,7 +45,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A1',
-    says: 'a join or leave starts without the failures and reasons of earlier ones',
+    says: 'a new join or leave clears the failure count and error text of earlier attempts',
     when: (step) =>
       (step.heard('join.requested') && (step.before.tagged('left') || step.before.is('Closing'))) ||
       step.heard('access.allowed') ||
@@ -55,7 +55,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A1',
-    says: 'live delivery of a channel never starts before the broker accepts the subscription or a lost connection is back',
+    says: 'live delivery starts only on an accepted subscription or on a reconnect',
     when: ({ before, after }) => after.tagged('live') && !before.tagged('live'),
     holds: (step) =>
       (step.heard('live.bound') && step.after.is(joinedLive)) ||
@@ -64,7 +64,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A1',
-    says: 'the subscription runs exactly while the channel is joined',
+    says: 'the client holds a subscription to a channel while it is joined, and at no other time',
     when: () => true,
     holds: ({ after }) =>
       after.is('Subscribed') === after.running('subscribeLive') || 'subscribed and not joined, or the other way round',
@@ -99,14 +99,14 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A8',
-    says: 'after a revoked subscription, the credential is checked when the pause ends or at a reconnect',
+    says: 'after losing permission to read a channel, the client rechecks its credential after a pause or a reconnect',
     when: (step) =>
       step.before.is('Denied.Resting') && (step.elapsed === 'renewAgain' || step.heard('connection.restored')),
     holds: (step) => step.started('renewAccess')?.channel === 'team.general' || 'nobody looks',
   },
   {
     clause: 'A8',
-    says: 'a revoked subscription is made again if the credential allows it, and otherwise waits',
+    says: 'after losing permission to read a channel, the client resubscribes only once its credential allows reading again',
     when: (step) => step.from === 'renewAccess',
     holds: (step) =>
       step.after.is(step.heard('access.allowed') ? 'Subscribed.JoiningLive' : 'Denied.Resting') || 'it does the other',
@@ -145,7 +145,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A2',
-    says: 'a subscribed channel shows a reason and a start time for "not durable" only while its membership is not durable',
+    says: 'a subscribed channel\'s status gives a reason for being "not durable" only while the membership is not durable',
     when: ({ after }) => after.tagged('live'),
     holds: ({ after }) => {
       const { reason, since } = after.context.backstop;
@@ -238,7 +238,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A3',
-    says: 'a join request is not repeated for changes of the daemon or channel that happened before it was sent',
+    says: 'a newly sent join request is not marked for repeating because of an earlier change of the daemon or channel',
     when: (step) => asks(step, 'askDurable') !== undefined && step.after.is(joinedLive),
     holds: ({ after }) => after.is(`${asking}.Once`) || 'it would be asked for ever',
   },
@@ -360,7 +360,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A5',
-    says: 'joining again before the daemon has answered a leave does not cancel that leave: the old membership counts as ended',
+    says: 'an agent that rejoins while its leave is unanswered still owes that leave, and does not reuse the old membership',
     when: (step) => step.heard('join.requested') && step.before.is('Closing'),
     holds: (step) => {
       const asked = openGeneration(step.before.context.backstop);
@@ -376,7 +376,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A5',
-    says: 'the client remembers an unanswered leave until the old membership is known to be over or a new join is granted',
+    says: 'an unanswered leave is not forgotten until the daemon settles it or grants a new membership',
     when: ({ before }) => before.begun && before.context.backstop.owedLeave !== null,
     holds: (step) =>
       backstopOf(step).owedLeave !== null ||
@@ -410,7 +410,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A6',
-    says: "a recheck or retry sends the membership's known generation to the daemon; a new call of join sends none",
+    says: 'a membership recheck sends the known generation, so that the daemon can tell it from a new join, which sends none',
     when: (step) => asks(step, 'askDurable') !== undefined,
     holds: (step) =>
       asks(step, 'askDurable')?.generation === (step.after.context.asked ? 0 : openGeneration(backstopOf(step))) ||
@@ -418,7 +418,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'A6',
-    says: 'the client remembers that the agent asked to join until the daemon grants the membership',
+    says: "an agent's call of join stays pending until the daemon grants the membership",
     when: ({ before }) => before.begun,
     holds: (step) =>
       step.after.context.asked ===

@@ -63,7 +63,7 @@ export const samples = samplesOf(questionMachine, {
     },
     {
       clause: 'K5',
-      says: 'a question counts as answered as soon as a reply arrives after it was stored, and never otherwise',
+      says: 'a question counts as answered only by a reply that is found after the question was stored',
       when: ({ before }) => before.is('Open'),
       holds: ({ before, after, heard }) =>
         after.is('Answered') === (heard('reply.found') && (before.is('Open.Waiting') || before.is('Open.Overdue'))) ||
@@ -71,7 +71,7 @@ export const samples = samplesOf(questionMachine, {
     },
     {
       clause: 'K5',
-      says: 'asking fails exactly when subscribing to replies or another broker operation fails',
+      says: 'a lost subscription to replies or a failed broker operation fails the question, and nothing else does',
       when: ({ before }) => before.is('Open'),
       holds: ({ after, heard }) => after.is('Failed') === heard('live.lost', 'effect.failed') || 'it waits in vain',
     },

@@ -50,7 +50,7 @@ export const samples = samplesOf(readingMachine, {
     },
     {
       clause: 'I1',
-      says: 'a read begins without the failures of earlier ones, and pulls at once if there is a connection',
+      says: 'a new read starts with a failure count of zero, and pulls at once if the client is connected',
       when: (step) => step.before.is('Idle') && step.heard('read.requested'),
       holds: ({ before, after, fact }) =>
         (after.is(before.context.connected ? pulling : 'Reading.Offline.Waiting') &&
@@ -93,7 +93,7 @@ export const samples = samplesOf(readingMachine, {
     },
     {
       clause: 'I3',
-      says: 'it knows whether there is a connection, also between reads',
+      says: 'a lost or restored connection is recorded even while no read is running',
       when: (step) => step.heard('connection.lost', 'connection.restored') && step.before.status === 'active',
       holds: (step) => step.after.context.connected === step.heard('connection.restored') || 'it missed the news',
     },
@@ -133,7 +133,7 @@ export const samples = samplesOf(readingMachine, {
     },
     {
       clause: 'I4',
-      says: 'pulling copies resumes after a retry pause, and after fetched copies were returned to the broker or sorted',
+      says: 'pulling resumes once a retry pause is over, or once fetched copies have been returned or sorted',
       when: (step) => (isAfterOrdering(step) && step.heard('copies.settled')) || step.elapsed === 'pullAgain',
       holds: ({ after }) => after.is(pulling) || 'it is stuck',
     },
@@ -149,7 +149,7 @@ export const samples = samplesOf(readingMachine, {
     },
     {
       clause: 'I5',
-      says: 'failed pulls are retried after a pause; the read fails if its consumer is gone, or on the third failure without follow mode',
+      says: 'a failed pull is retried, but the read fails if the consumer is gone or a read without "follow" has failed three times',
       when: (step) => step.from === 'checkConsumer',
       holds: (step) => {
         const { follow, failures, why } = step.after.context;
@@ -164,7 +164,7 @@ export const samples = samplesOf(readingMachine, {
     },
     {
       clause: 'I6',
-      says: "a read keeps its unconfirmed posts reserved until the agent's loop ends or the client closes",
+      says: 'a running read keeps extending the ack deadline of its unconfirmed posts, so that the broker does not redeliver them',
       when: (step) => step.before.is('Reading') && !step.heard('read.ended', 'close.requested'),
       holds: (step) =>
         (step.after.is('Reading') && (step.after.running('extendCopies') || step.after.tagged('failed'))) ||

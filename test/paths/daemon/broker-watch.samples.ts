@@ -39,7 +39,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'B2',
-      says: 'the broker is reported gone once an outage reaches its time limit, not counting time in which the daemon was stalled',
+      says: 'the broker is reported gone when an outage, minus the time the daemon itself was stalled, reaches the limit',
       when: (step) => step.heard('window.measured'),
       holds: ({ fact, after, reported, before }) => {
         const isGone = fact.elapsedMs - fact.stalledMs >= before.context.windowMs;
@@ -112,7 +112,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'B5',
-      says: 'an expired credential suspends the timing of broker outages, and a reconnect alone does not resume it',
+      says: "after the daemon's credential expires, no broker outage is timed until the connection is replaced",
       when: ({ before, fact }) =>
         (fact.type === 'credential.expired' && fact.connection === before.context.connection) ||
         (before.is('Suspended') && fact.type !== 'connection.replaced'),
@@ -120,7 +120,7 @@ export const samples = samplesOf(brokerWatchMachine, {
     },
     {
       clause: 'B6',
-      says: 'events of a replaced connection change nothing',
+      says: 'late events from an old, replaced broker connection are ignored',
       when: ({ before, fact }) =>
         before.begun &&
         fact.type !== 'connection.replaced' &&

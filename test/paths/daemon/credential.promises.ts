@@ -53,7 +53,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C2',
-    says: 'a renewed credential is put to use exactly when the broker has accepted it',
+    says: 'the daemon switches to a renewed credential as soon as the broker accepts it, and never before',
     when: (step) =>
       told(step, 'adopt') ||
       ((isFlying(step) || step.before.is(`${AWAITING}.proof.Flying`)) &&
@@ -95,7 +95,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'when a credential reload ends, every request that waited for it from the start is answered',
+    says: 'when a credential reload ends, every caller that asked for it before it began gets an answer',
     when: (step) => ends(step) && step.before.context.asked.length > 0,
     holds: (step) => {
       const answered = answersOf(step).map(({ ticket }) => ticket);
@@ -109,7 +109,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'a request that arrives during a credential reload is never refused by that reload: it succeeds or waits for the next',
+    says: "a reload request that arrives during another reload is not refused because of that reload's outcome",
     when: (step) => ends(step) && step.before.context.later.length > 0,
     holds: (step) => {
       const answers = new Map(answersOf(step).map(({ ticket, answer }) => [ticket, answer]));
@@ -157,7 +157,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C4',
-    says: 'if the stored credential is not the one that a reload request names, it is not used, and the caller learns which was found',
+    says: "a reload request that expects another credential than the stored one is refused with the stored one's fingerprint",
     when: (step) =>
       step.before.begun &&
       step.before.is(`${FRESH}.Flying.Rereading`) &&
@@ -196,7 +196,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'once the broker accepts a renewal, callers are answered first, and then the new connection is opened',
+    says: 'a successful credential reload answers its callers before it opens the new connection',
     when: (step) => isFlying(step) && step.before.is(`${FRESH}.Flying.Proving`) && step.heard('credential.proved'),
     holds: (step) => {
       const dialled = step.effects.findIndex((effect) => effect.kind === 'start' && effect.id === 'openResident');
@@ -212,7 +212,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'a periodic check that finds no renewed credential is logged and counted as a failure; a requested reload is not counted',
+    says: 'finding no renewed credential counts as a failure in a periodic check, but not in a requested reload',
     when: (step) =>
       fails(step) || (isFlying(step) && step.before.running('readCredential') && step.heard('credential.unchanged')),
     holds: (step) => {
@@ -312,7 +312,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C7',
-    says: 'after the pause that follows a failure to connect, it connects again',
+    says: 'after failing to connect with a renewed credential, the daemon tries again when the retry pause is over',
     when: (step) => step.elapsed === 'dialAgain',
     holds: (step) => dials(step) || 'it is not dialled',
   },
@@ -337,7 +337,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'B6',
-    says: 'an expiry reported by any connection but the current one changes nothing',
+    says: 'a "credential expired" error from an old, replaced connection is ignored',
     when: (step) => step.before.begun && step.heard('credential.expired') && !expires(step),
     holds: ({ ignored }) => ignored || 'it is heard',
   },
@@ -366,7 +366,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'B5',
-    says: "the time limit for a renewal counts from the credential's expiry, and a failed measurement is repeated",
+    says: 'the time limit for replacing an expired credential is measured from the moment of expiry',
     when: (step) => step.elapsed === 'backstop' || (step.from === 'measureExpiry' && step.heard('effect.failed')),
     holds: (step) =>
       step.elapsed === 'backstop'
@@ -404,7 +404,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C3',
-    says: 'the reason why there is no renewal is also logged while the credential is expired',
+    says: 'while the credential is expired, a failed attempt to load a renewed one logs a "not renewed" message',
     when: (step) =>
       step.before.begun &&
       step.before.is(`${AWAITING}.proof.Flying`) &&
@@ -415,7 +415,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C7',
-    says: 'an unexpected error while connecting with a credential renewed after expiry leads to a retry, with no new time limit',
+    says: "an unexpected error while reconnecting after a credential's expiry does not restart the time limit or end the retries",
     when: (step) =>
       step.before.begun && step.before.is(RENEWED) && step.heard('effect.failed') && step.from === 'openResident',
     holds: (step) =>
@@ -441,7 +441,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'C1',
-    says: "it starts by measuring the credential's remaining lifetime",
+    says: "at startup, the credential's remaining lifetime is measured first",
     when: ({ before }) => !before.begun,
     holds: (step) =>
       (step.after.is(`${FRESH}.Measuring`) && step.after.is('Living.reloads.Refused')) || 'it begins elsewhere',

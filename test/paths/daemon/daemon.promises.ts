@@ -63,7 +63,7 @@ const isReason = (step: DaemonStep) => {
 export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[] = [
   {
     clause: 'D1',
-    says: 'startup first resolves the workspace root, and each step begins when the previous one is done',
+    says: "the daemon's startup steps run in order, each only after the previous one is done",
     when: (step) =>
       order.some((id) => step.started(id) !== undefined) || (step.before.is('Starting') && step.heard('step.done')),
     holds: (step) => {
@@ -77,7 +77,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D1',
-    says: 'the daemon reports that it is connected exactly when its broker connection was opened',
+    says: 'the daemon reports "connected" once its broker connection is open, and at no other time',
     when: (step) =>
       step.reported('daemon.connected') !== undefined || (step.from === 'openEndpoint' && step.heard('step.done')),
     holds: (step) =>
@@ -114,7 +114,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D7',
-    says: 'the daemon remembers the latest reason why it does not serve',
+    says: 'when the daemon cannot serve (uncertain lease, unopened stores, lost subscription), it records the latest reason',
     when: (step) =>
       (step.heard('lease.doubted') && step.before.is('Leased') && !isEnding(step)) ||
       (step.heard('stores.unopened') && (isPreparing(step) || step.before.is('Leased.Serving'))) ||
@@ -228,14 +228,14 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'L3',
-    says: 'a lost or replaced connection first triggers a check of the lease',
+    says: 'after a lost or replaced broker connection, the daemon checks that it still holds the lease',
     when: (step) =>
       step.heard('broker.disconnected', 'connection.replaced') && step.before.is('Leased') && !isEnding(step),
     holds: (step) => sent(step, 'lease', 'doubt.raised') !== undefined || 'it is not told',
   },
   {
     clause: 'D2',
-    says: 'a daemon that has to end before it claims the lease closes directly, skipping the steps that release the lease',
+    says: 'a daemon that ends before claiming the lease closes without trying to release it',
     when: (step) => step.before.is('Starting') && (isReason(step) || step.after.is('Closing')),
     holds: (step) => (step.after.is('Closing') && !told(step, 'leaveRecord')) || 'it leaves a trace',
   },
@@ -283,7 +283,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'D4',
-    says: 'after the lease actor has ended, nothing more is sent to it, and the daemon closes',
+    says: 'a daemon that has to end after its lease machine has ended closes without sending to that machine',
     when: (step) => isReason(step) && step.before.is('Leased') && isLeaseOver(step),
     holds: (step) => {
       const isTold = !step.heard('effect.failed') || told(step, 'tellFault');
@@ -327,14 +327,14 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'M4',
-    says: 'the handling of joins and leaves starts exactly when the writer and the reader are both ready',
+    says: 'the daemon starts handling joins and leaves once both the writer and the reader are ready, and not before',
     when: (step) => step.started('registry') !== undefined || stands(step),
     holds: (step) =>
       (step.started('registry') !== undefined) === stands(step) || 'it cannot know what the writer has passed',
   },
   {
     clause: 'R1',
-    says: 'a serving daemon passes new entries and review requests to the reader, and joins and leaves to the membership registry',
+    says: 'a serving daemon forwards new entries and review requests to the reader, and joins and leaves to their handler',
     when: (step) =>
       (step.before.is('Leased.Serving') && step.heard('members.owed', 'rows.changed', 'review.asked')) ||
       (step.before.running('registry') && step.heard('membership.asked')),
@@ -366,7 +366,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'R9',
-    says: 'while starting to serve, the daemon remembers which of the writer and the reader is ready as it waits for the other',
+    says: 'a starting daemon does not forget that the writer is ready while it waits for the reader, or the reverse',
     when: (step) =>
       step.before.is('Leased.Serving.Looping') &&
       step.heard('fanout.opened', 'confirmations.bound', 'confirmations.lost') &&

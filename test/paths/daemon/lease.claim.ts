@@ -10,7 +10,7 @@ const isStopping = ({ before }: LeaseStep) => before.is('Releasing') || before.i
 export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = [
   {
     clause: 'L1',
-    says: '"ready" is reported only after the lease row was stored as ready, and again whenever the daemon recovers',
+    says: 'the lease is reported as "ready" only once the broker has stored its row with the ready flag',
     when: (step) =>
       step.reported('lease.ready') !== undefined ||
       (step.before.is('Held.Ready.Serving') && step.heard('service.ready')),
@@ -22,13 +22,13 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L1',
-    says: 'the lease does not count as serving before it was reported to the daemon as ready',
+    says: 'the lease machine does not enter its "serving" state without reporting "ready" to the daemon',
     when: ({ before, after }) => after.tagged('serving') && !before.tagged('serving'),
     holds: (step) => step.reported('lease.ready') !== undefined || 'serves without a report',
   },
   {
     clause: 'L1',
-    says: 'a write marks the lease row as ready exactly while the daemon is ready',
+    says: "each lease renewal writes the daemon's current readiness into the lease row",
     when: (step) => step.started('renewLease') !== undefined,
     holds: (step) => step.started('renewLease')?.ready === step.after.is('Held.Ready') || 'the row tells otherwise',
   },
@@ -47,7 +47,7 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L1',
-    says: 'a held lease is reported, and its next renewal is scheduled or sent',
+    says: 'on getting the lease, the machine tells the daemon and schedules or sends the next renewal',
     when: ({ before, after }) => after.is('Held.NotReady') && !before.is('Held.NotReady'),
     holds: (step) =>
       (step.reported('lease.held') !== undefined &&
@@ -56,7 +56,7 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L1',
-    says: 'every stored renewal schedules the next one',
+    says: 'every successful lease renewal schedules the next renewal',
     when: (step) => step.heard('row.stored') && step.before.is('Held') && !step.after.is('Held.Ready.Declaring'),
     holds: (step) => step.armed('renewEvery') || 'the row would lapse',
   },
@@ -68,7 +68,7 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L1',
-    says: 'the lease row is watched exactly while the daemon serves, and the start of the watch is reported',
+    says: 'the lease row is watched for changes while the daemon serves, and at no other time',
     when: ({ before, after }) => after.is('Held.Ready.Serving') || before.is('Held.Ready.Serving'),
     holds: (step) =>
       step.after.running('watchLease') !== step.after.is('Held.Ready.Serving')
@@ -93,7 +93,7 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L2',
-    says: "if a claim's outcome is unknown after a stop was requested, the lease row is read",
+    says: 'a daemon that is stopped during an unanswered lease claim reads the lease row, so as not to leave its own behind',
     when: (step) =>
       step.before.is('Claiming.Unwanted') &&
       (step.elapsed === 'claimGrace' || step.heard('write.unanswered', 'effect.failed')),
@@ -107,7 +107,7 @@ export const claiming: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L2',
-    says: 'entering the claiming state sends the claim to the broker',
+    says: 'every attempt to take the lease sends a claim to the broker',
     when: ({ before, after }) => after.is('Claiming') && !before.is('Claiming'),
     holds: (step) =>
       (step.after.is('Claiming.Wanted') && step.started('claimLease') !== undefined) || 'nothing is claimed',

@@ -49,7 +49,7 @@ export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L3',
-    says: 'a claim with an unknown outcome makes the lease uncertain',
+    says: 'if the broker does not answer a lease claim, the daemon treats it as uncertain who holds the lease',
     when: (step) => step.before.is('Claiming.Wanted') && step.heard('write.unanswered', 'effect.failed'),
     holds: ({ after }) => after.is('Doubtful') || 'nobody knows whose the row is',
   },
@@ -61,7 +61,7 @@ export const doubting: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] 
   },
   {
     clause: 'L3',
-    says: 'the count of unanswered lease writes and lost lease watches rises with each, and resets once the row is watched again',
+    says: 'the failure count for lease backoff rises with each unanswered write or lost watch, and resets on a new watch',
     when: () => true,
     holds: (step) => {
       const misses = step.before.context?.misses ?? 0;

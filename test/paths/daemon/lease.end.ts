@@ -12,7 +12,7 @@ const asks = ({ effects }: LeaseStep) => effects.some(({ kind }) => kind === 'st
 export const ending: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = [
   {
     clause: 'L5',
-    says: "the remembered revision is always that of this daemon's latest lease row",
+    says: "after writing or reading its own lease row, the daemon records the row's revision for its next conditional write",
     when: (step) => step.heard('row.stored', 'row.ours'),
     holds: ({ after, fact }) => after.context.revision === fact.revision || 'the revision is not kept',
   },
@@ -53,7 +53,7 @@ export const ending: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = 
   },
   {
     clause: 'L5',
-    says: "releasing the lease is not retried if its row is gone or another daemon's, or if the broker does not answer in time",
+    says: 'a lease release is not retried after a timeout, or when the row is gone or belongs to another daemon',
     when: (step) =>
       step.before.is('Releasing') &&
       (step.elapsed === 'releaseGrace' ||
@@ -97,7 +97,7 @@ export const ending: readonly PathPromise<ContextFrom<typeof leaseMachine>>[] = 
   },
   {
     clause: 'L7',
-    says: 'once it has ended, it sends no more requests to the broker',
+    says: 'after the lease machine has ended, it sends no more requests to the broker',
     when: ({ after }) => after.status === 'done',
     holds: (step) => !asks(step) || 'something was asked for',
   },

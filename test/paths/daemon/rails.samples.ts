@@ -10,13 +10,13 @@ export const samples = samplesOf(railsMachine, {
   promises: [
     {
       clause: 'K1',
-      says: 'it starts without subscriptions for requests',
+      says: 'the rails start in the "not yet subscribed" state',
       when: ({ before }) => !before.begun,
       holds: ({ after }) => after.is('Serving.Unbound') || 'it begins elsewhere',
     },
     {
       clause: 'K1',
-      says: 'it serves only after it has subscribed to requests, and reports that',
+      says: 'the rails count as serving only after their subscriptions for requests are in place',
       when: (step) => step.after.tagged('serving') && !step.before.tagged('serving'),
       holds: (step) =>
         (step.heard('rails.bound') && step.reported('rails.bound') !== undefined) || `serves on ${step.fact.type}`,
@@ -42,14 +42,14 @@ export const samples = samplesOf(railsMachine, {
     },
     {
       clause: 'K1',
-      says: 'after the retry pause it starts a new request handler, which does not count as subscribed yet',
+      says: 'after the retry pause, a new request handler is started to replace the failed one',
       when: (step) => step.elapsed === 'backOff',
       holds: (step) =>
         (step.after.is('Serving.Unbound') && step.started('serveRails') !== undefined) || 'nobody serves',
     },
     {
       clause: 'K1',
-      says: 'retry pauses get longer with every lost subscription and are reset once it is subscribed',
+      says: 'the failure count for backoff changes only by rising by one, or by resetting on a successful subscription',
       when: ({ before, after }) => before.begun && before.context.failures !== after.context.failures,
       holds: ({ before, after, fact }) =>
         after.context.failures === (fact.type === 'rails.bound' ? 0 : before.context.failures + 1) ||

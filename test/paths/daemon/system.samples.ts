@@ -100,7 +100,7 @@ export const samples = samplesOf(systemMachine, {
     },
     {
       clause: 'B5',
-      says: "a credential's expiry is passed to the broker outage monitor and the credential renewal, but not to the daemon machine",
+      says: 'a "credential expired" event goes to the outage monitor and the renewal machine, not to the daemon machine',
       when: (step) => step.before.is('Watching') && step.heard('credential.expired') && isResident(step),
       holds: (step) =>
         (sentTo(step, 'brokerWatch')[0] === step.fact &&
@@ -116,7 +116,7 @@ export const samples = samplesOf(systemMachine, {
     },
     {
       clause: 'C7',
-      says: 'a new broker connection is monitored for outages, and the daemon starts again on it',
+      says: 'when the broker connection is replaced, both the outage monitor and the daemon machine are told',
       when: (step) => step.before.is('Watching') && step.heard('connection.replaced'),
       holds: (step) =>
         (step.after.context.connection === step.fact.connection &&
@@ -133,13 +133,13 @@ export const samples = samplesOf(systemMachine, {
     },
     {
       clause: 'C4',
-      says: 'once the daemon has started, the credential machine is told so, and may then accept requests to reload the credential',
+      says: 'the "daemon started" event is forwarded to the machine that renews the credential',
       when: (step) => step.before.is('Watching.Serving') && step.heard('daemon.started'),
       holds: (step) => sentTo(step, 'credential')[0]?.type === 'daemon.started' || 'it is not told',
     },
     {
       clause: 'U1',
-      says: "the process counts as serving from the daemon's report that it serves until its report that it has stopped work",
+      says: 'the process shows as serving only between the daemon\'s "serving" report and its "stopped work" report',
       when: (step) =>
         step.before.is('Watching') && (step.heard('daemon.serving', 'daemon.quiesced') || step.after.tagged('serving')),
       holds: (step) => {
@@ -166,7 +166,7 @@ export const samples = samplesOf(systemMachine, {
     },
     {
       clause: 'D3',
-      says: "it ends exactly when the daemon has ended, with the daemon's reason",
+      says: 'the top-level machine ends when the daemon machine ends, and not before',
       when: (step) => step.from === 'daemon' || step.after.status === 'done',
       holds: (step) => {
         if (step.from !== 'daemon' || !step.before.running('daemon'))
@@ -180,14 +180,14 @@ export const samples = samplesOf(systemMachine, {
     },
     {
       clause: 'D3',
-      says: 'it remembers the reason why the daemon ended',
+      says: "the daemon's exit reason and message are recorded when it ends",
       when: (step) => step.heard('daemon.ended'),
       holds: ({ after, fact }) =>
         (after.context.end === fact.end && after.context.message === fact.message) || 'it is forgotten',
     },
     {
       clause: 'U1',
-      says: 'if liveness requests are no longer answered, that is logged and changes nothing else',
+      says: 'if the responder to liveness probes fails, the failure is logged and the daemon keeps running',
       when: (step) =>
         step.before.is('Watching') &&
         (step.heard('liveness.lost') || (step.from === 'answerLiveness' && step.heard('effect.failed'))),

@@ -53,7 +53,7 @@ export const promises: readonly PathPromise<AgentContext>[] = [
   },
   {
     clause: 'R2',
-    says: "no unrelated event starts, moves or ends the replay of an agent's stored messages",
+    says: "an agent's replay of stored messages restarts only on a new resume position, and ends only when none is left",
     when: (step) => step.after.is('Ready') && !startsReplay(step) && !isEmpty(step),
     holds: ({ before, after }) =>
       (before.is('Ready.Replaying') === after.is('Ready.Replaying') && before.context.base === after.context.base) ||
@@ -67,7 +67,7 @@ export const promises: readonly PathPromise<AgentContext>[] = [
   },
   {
     clause: 'R3',
-    says: 'an agent on live delivery goes back to reading stored messages whenever it may have missed one, and only then',
+    says: 'an agent on live delivery falls back to stored messages on a queued message, a resent cursor or a full window',
     when: (step) => step.before.is('Ready.Live') && step.after.is('Ready') && !startsReplay(step),
     holds: (step) =>
       step.after.is('Ready.Draining') === step.heard('rows.queued', 'cursor.sent', 'window.filled') ||
@@ -84,13 +84,13 @@ export const promises: readonly PathPromise<AgentContext>[] = [
   },
   {
     clause: 'R4',
-    says: 'when its delivery window has room again, the agent continues where it was',
+    says: 'room in a full delivery window does not switch an agent between replay, catch-up and live delivery',
     when: (step) => step.heard('window.freed'),
     holds: ({ before, after }) => phase(before) === phase(after) || 'it is somewhere else',
   },
   {
     clause: 'R5',
-    says: 'the position recorded as sent to an agent follows the highest sequence number written to the socket, and never falls back',
+    says: 'an agent\'s "last sent" sequence number advances with each frame written to the socket, and never goes back',
     when: (step) => step.before.is('Ready') && !startsReplay(step),
     holds: (step) => {
       const written = step.heard('frames.written') ? Number(step.fact.seq) : 0;

@@ -85,7 +85,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H4',
-    says: 'the socket is open exactly as long as the connection attempt lasts',
+    says: 'the link holds a socket only during a connection attempt, never while backing off or after it has ended',
     when: ({ after }) => after.begun,
     holds: ({ after }) => after.running('holdSocket') === after.is('Attempt') || 'it does not',
   },
@@ -137,7 +137,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H5',
-    says: 'the error message of a closed socket, a failed write or an unexpected failure is kept',
+    says: 'when a socket closes or a write fails, the recorded failure includes the original error text',
     when: (step) => failing(step) && step.heard('transport.closed', 'write.failed', 'effect.failed'),
     holds: ({ fact, after }) => {
       const said = String(after.context.failure?.message);
@@ -160,7 +160,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H5',
-    says: 'a failure to connect is retried and keeps its error code',
+    says: 'a failure to open the socket is recorded with its own error code, and leads to a retry',
     when: (step) => step.before.begun && step.before.is('Attempt.Disconnected') && step.heard('dial.failed'),
     holds: (step) => (failing(step) && step.after.context.failure?.code === step.fact.code) || 'it is not',
   },
@@ -211,7 +211,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H6',
-    says: 'the count of failed connections is not reset until the server answers the list of agents with no delivery missing',
+    says: 'the reconnect backoff is reset only by a successful sync of the agent list, not by merely connecting',
     when: ({ before, after }) => before.begun && after.context.failures < before.context.failures,
     holds: (step) =>
       (step.heard('inventory.replied') && step.fact.gaps === 0 && step.after.context.failures === 0) ||
@@ -219,7 +219,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H6',
-    says: 'when the server answers the list of agents and no delivery is missing, the count of failed connections is reset',
+    says: 'a successful sync of the agent list with the server resets the reconnect backoff',
     when: (step) => isReady(step) && step.heard('inventory.replied') && step.fact.gaps === 0,
     holds: ({ after }) =>
       (after.context.failures === 0 &&
@@ -271,7 +271,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H8',
-    says: 'if the server refuses the list of agents, the link sends it again soon, or reconnects if told it is not registered',
+    says: 'a refused sync of the agent list is retried, except that "provider_not_registered" makes the link reconnect',
     when: (step) => isReady(step) && step.heard('inventory.refused'),
     holds: (step) =>
       step.fact.code === 'provider_not_registered'
@@ -295,7 +295,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H9',
-    says: 'the token is read again after a 401, and only then',
+    says: 'the link fetches a new auth token for a connection attempt only after an HTTP 401',
     when: (step) => step.started('holdSocket') !== undefined,
     holds: (step) =>
       step.started('holdSocket')?.renewToken === (step.before.begun && step.before.context.unauthorized > 0) ||
@@ -303,7 +303,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H9',
-    says: 'the number of 401 responses is reset only by an open socket',
+    says: 'the count of HTTP 401 responses is reset only when a socket opens successfully',
     when: ({ before, after }) => before.begun && after.context.unauthorized < before.context.unauthorized,
     holds: (step) => (step.heard('transport.opened') && step.after.context.unauthorized === 0) || 'they are',
   },
@@ -338,7 +338,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H10',
-    says: 'a stop request ends the link in every state, and no action follows',
+    says: 'a stop request in any state ends the link, leaving no socket or retry running',
     when: (step) => step.before.begun && step.before.status === 'active' && step.heard('stop.requested'),
     holds: (step) =>
       (step.after.is('Stopped') &&
@@ -356,7 +356,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof providerLinkMachi
   },
   {
     clause: 'H11',
-    says: "a gap in the deliveries' sequence numbers is logged, and makes an idle link resend its list of agents to resynchronize",
+    says: "a gap in the deliveries' sequence numbers makes the link resync with the server, without disconnecting",
     when: (step) => isReady(step) && step.heard('gap.met'),
     holds: (step) =>
       (step.after.is('Attempt.Ready') &&

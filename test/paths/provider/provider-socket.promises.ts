@@ -21,7 +21,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'P1',
-    says: 'once its registration is accepted, a socket belongs to the registered provider and uses that delivery mode',
+    says: 'an accepted registration binds the socket to that provider, with the delivery mode of the registration',
     when: (step) => step.heard('register.accepted') && !step.ignored,
     holds: ({ after, fact }) => {
       const mode = fact.mode === 'agent_scoped' ? 'Bound.AgentScoped' : 'Bound.Immediate';
@@ -63,7 +63,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'P4',
-    says: 'a socket remembers when its registration was requested',
+    says: 'a register request records its time on the socket, from which the registration timeout is counted',
     when: (step) => step.heard('register.asked') && !ended(step.before),
     holds: ({ before, after, fact }) =>
       (after.context.registerAskedAt === fact.at &&
@@ -73,7 +73,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'P4',
-    says: 'a socket that stays unregistered is closed at its time limit, but a registration in progress first gets its own time',
+    says: 'an unregistered socket is closed at its time limit, except while a register request has not timed out yet',
     when: (step) => step.heard('time.passed') && step.before.is('Unbound'),
     holds: (step) => {
       const { unboundMs, registerMs } = step.before.context.bounds;
@@ -84,7 +84,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'P5',
-    says: 'a registered socket is closed exactly when its peer has been silent for the time limit',
+    says: 'a registered socket is closed once its peer has been silent for the time limit, and not before',
     when: (step) => step.heard('time.passed') && step.before.tagged('bound'),
     holds: (step) =>
       step.after.is('Reaped') === silence(step) >= step.before.context.bounds.reapMs ||
@@ -92,13 +92,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'P5',
-    says: 'a periodic timeout check changes nothing on a socket that it does not close',
+    says: 'a periodic timeout check leaves a socket that has not timed out unchanged',
     when: (step) => step.heard('time.passed') && !step.after.is('Reaped'),
     holds: (step) => step.ignored || 'time changed something',
   },
   {
     clause: 'P6',
-    says: 'when another connection takes over the provider, a registered socket is replaced and an unregistered one is left alone',
+    says: "a provider's new connection supersedes its registered socket, but does not affect an unregistered one",
     when: (step) => step.heard('challenger.accepted'),
     holds: ({ before, after, ignored }) =>
       (before.tagged('bound') ? after.is('Superseded') : ignored) || 'the wrong one is superseded',
