@@ -77,7 +77,7 @@ describe.each([
     await site.caughtUp();
   });
 
-  it('the hosted server accepts acks on a new connection for posts sent on the previous one, but not for unsent posts', async () => {
+  it('after a provider reconnects, its acks for posts sent on the previous connection are still stored', async () => {
     const first = await sent(1, 400);
     const id = String(first.deliveries[0]?.agent_id);
     await site.marked(id, Array(400).fill('delivered'));

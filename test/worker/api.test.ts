@@ -36,7 +36,7 @@ describe.each([
   const bind = async (name: string) =>
     (await site.api('POST', `/v1/nodes/${site.node}/agents`, { agent_name: name })).data;
 
-  it('a channel post and a direct message sent with the Relaycast SDK each arrive once, although the latter is sent twice', async () => {
+  it('messages sent with the third-party Relaycast SDK arrive once, even if repeated with the same idempotency key', async () => {
     const peer = await site.bound();
     await site.agent(peer, 'bob');
     const relay = new RelayCast({ apiKey: site.key, baseUrl: site.stage.url });
@@ -58,7 +58,7 @@ describe.each([
     ]);
   });
 
-  it('a third-party relay client gets posts in its own payload format, also earlier posts and after the server hibernated', async () => {
+  it('a provider that registers as the third-party "relay-broker" gets posts converted to that product’s payload format', async () => {
     const native = await site.bound();
     const id = await site.agent(native, 'bob');
     await site.post('before');
@@ -125,7 +125,7 @@ describe.each([
     expect(await site.dump()).toBe(before);
   });
 
-  it('an agent added to a node is assigned to the fallback provider "default" only when that is the node’s sole provider', async () => {
+  it('an agent added to a node is assigned to the provider named "default" only if the node has no other provider', async () => {
     for (const name of ['ann', 'bob', 'cy']) await create(name);
     const peer = await site.open();
     expect(await peer.ask({ ...site.oldRegisterFrame(), node_id: 'other' })).toMatchObject({ ok: false });
@@ -138,7 +138,7 @@ describe.each([
     expect((await bind('cy')).provider).toBe('named');
   });
 
-  it('a hosted agent with large unacknowledged posts does not hold up the replay to another agent', async () => {
+  it('one agent’s large unacknowledged posts do not block the delivery of another agent’s backlog', async () => {
     const agents = [];
     for (const name of ['ann', 'bob']) {
       agents.push({ name, id: String((await create(name)).id) });

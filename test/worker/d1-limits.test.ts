@@ -81,7 +81,7 @@ it.each([3, 300])(
 );
 
 it.each([3, 100])(
-  'a hosted post to %i members, with their acks, writes 3 rows plus 10 per member to the D1 database',
+  'a post to %i members and their acks cost the hosted server exactly 10 database row writes per member, plus 3',
   async (members) => {
     const agents = await ready(members);
     const cost = await costOf(async () => {
@@ -114,7 +114,7 @@ it('the hosted server does not reread an agent’s unacknowledged backlog when i
   expect(cost.rowsRead).toBeLessThan(100);
 });
 
-it('the hosted server answers a hundred requests that arrive together without waiting for a further frame', async () => {
+it('the hosted server answers all of 100 requests that a provider sends in one burst, without stalling', async () => {
   await stage.park(site.at, 'register.written');
   peer.send(site.registerFrame());
   for (const nth of upTo(100)) peer.send({ id: `r${nth}`, type: 'agent.register', name: `a${nth}` });
@@ -126,7 +126,7 @@ it('the hosted server answers a hundred requests that arrive together without wa
   expect(peer.frames.filter(({ id, ok }) => String(id).startsWith('r') && ok)).toHaveLength(100);
 });
 
-it('the hosted server’s cleanup of old posts does not reread the unacknowledged ones that its last run had to keep', async () => {
+it('the hosted server’s periodic cleanup does not scan the same 2,000 unacknowledged posts again on its next run', async () => {
   await plantPosts(site, await plantAgents(site, 1), 2_000);
   await stage.scheduled();
   expect((await costOf(() => stage.scheduled())).rowsRead).toBeLessThan(20);

@@ -9,15 +9,15 @@ import { openWorkerd } from './support/workerd-stage.ts';
 
 const convictedBy: Record<FaultName, readonly LineName[]> = {
   'alarm-refreshes-from-open': [
-    'a provider whose connection is half-open is marked offline after the timeout, and so is its agent',
+    'a provider and its agent are marked offline once the provider’s connection has been silent past the timeout',
   ],
   'unbound-falls-back-to-default': [
     'requests on a WebSocket that has not registered as a provider are refused and change nothing',
-    'a WebSocket whose provider registration was rejected cannot create an agent under the fallback provider "default"',
+    'a provider whose registration was refused cannot create an agent on that WebSocket',
   ],
   'readiness-hooks-missing': [
-    'a reconnected provider gets no post for an agent until it has listed the agent and been told its last ack',
-    'a post for an agent that its reconnected provider has not listed yet is reported as queued, not as delivered',
+    'a reconnected provider gets an agent’s posts only after it has told the server that it serves that agent',
+    'a post is reported as queued, not delivered, while a reconnected provider has not yet sent its list of agents',
   ],
   'send-true-on-stale-socket': [
     'a post for a provider that has been silent for too long is reported as queued, not as delivered',
@@ -25,7 +25,7 @@ const convictedBy: Record<FaultName, readonly LineName[]> = {
 };
 
 const effectOf: Record<FaultName, string> = {
-  'alarm-refreshes-from-open': 'takes any open socket for alive',
+  'alarm-refreshes-from-open': 'treats every open socket as alive',
   'unbound-falls-back-to-default': 'accepts requests from unregistered sockets',
   'readiness-hooks-missing': 'delivers to agents that their provider has not listed',
   'send-true-on-stale-socket': 'counts writes to a long-silent socket as delivered',

@@ -148,7 +148,7 @@ for (const [kind, open] of [
       );
     });
 
-    it('the hosted limit of unacknowledged posts counts only those sent on the current socket, also after hibernation', async () => {
+    it('a provider that reconnects at the limit of 500 unacknowledged posts is sent all 500 again, even after hibernation', async () => {
       const first = await site.bound();
       const ann = await site.agent(first, 'Ann');
       await plantRows(site, ann, 500);
@@ -181,7 +181,7 @@ for (const [kind, open] of [
       await site.marked(ann, ['delivered', 'delivered', 'delivered', 'delivered']);
     });
 
-    it('an expired post at the head of an agent’s queue is not sent, but counted as skipped and treated as acknowledged', async () => {
+    it('an expired post at the head of an agent’s queue is skipped, and the posts behind it are delivered', async () => {
       const first = await site.bound();
       const ann = await site.agent(first, 'Ann');
       first.cut();
@@ -197,7 +197,7 @@ for (const [kind, open] of [
       expect(row).toEqual({ skipped_seqs: 1 });
     });
 
-    it('hosted delivery still sends an expired post that follows an unacknowledged one, to leave no gap', async () => {
+    it('an expired post in the middle of an agent’s queue is still sent, so that the sequence numbers have no gap', async () => {
       const first = await site.bound();
       const ann = await site.agent(first, 'Ann');
       first.cut();
@@ -210,7 +210,7 @@ for (const [kind, open] of [
       await second.delivered('Ann', [1, 2, 3]);
     });
 
-    it('the hosted server’s timer retries the queued posts of a connected agent without any request', async () => {
+    it('posts left queued for a connected agent are sent by the server’s retry timer, with no request to trigger it', async () => {
       const peer = await site.bound();
       const ann = await site.agent(peer, 'Ann');
       await plantRows(site, ann, 2);
@@ -248,7 +248,7 @@ for (const [kind, open] of [
       expect(peer.seqs('Ann')).toEqual([1]);
     });
 
-    it('a hosted idempotency key is scoped to its sender and channel, and a new agent of the same name can reuse it', async () => {
+    it('the same idempotency key from another sender, or on another channel, creates a new post', async () => {
       const peer = await site.bound();
       await site.agent(peer, 'Ann');
       await site.api('POST', '/v1/channels', { name: 'other' });
@@ -335,7 +335,7 @@ for (const [kind, open] of [
       expect(again.invocation_id).toBe(`inv_${site.node}`);
     });
 
-    it('the hosted server still sends a remote call to its provider when the write that marks it as sent timed out but was applied', async () => {
+    it('a remote call still reaches its provider when the database write that records it as sent succeeds but times out', async () => {
       await stage.sql(
         sql(
           "INSERT INTO action_invocations (id, workspace_id, node_id, provider_name, action, created_at) VALUES (?, ?, ?, 'broker', 'spawn:x', 1)",
@@ -358,7 +358,7 @@ for (const [kind, open] of [
       expect(await peer.ask(result)).toMatchObject({ type: 'reply' });
     });
 
-    it('a request to create a node that already exists is refused with 409 without that node’s token, or from another workspace', async () => {
+    it('creating a node that already exists is refused with 409 if the caller lacks that node’s token', async () => {
       const body = { node_id: site.node, name: site.node, kind: 'ws', role: 'broker', version: '1' };
       expect(await site.api('POST', '/v1/nodes', body)).toMatchObject({
         status: 409,
@@ -391,7 +391,7 @@ for (const [kind, open] of [
       });
     });
 
-    it('an agent created over HTTP gets its waiting post once it is added to a node and listed by the node’s provider', async () => {
+    it('an agent created over HTTP gets its waiting post once a provider starts to serve it', async () => {
       const peer = await site.bound();
       expect(await site.api('POST', '/v1/agents', { name: 'Walter', type: 'agent' })).toMatchObject({ status: 201 });
       expect(await site.post('before')).toMatchObject([{ agent: 'Walter', state: 'queued', reason: 'self_connected' }]);

@@ -89,7 +89,7 @@ describe('the WebSocket client of cotal provider, against a fake server', () => 
     await link.certified('Ann');
   });
 
-  it('the provider link never becomes ready with an old server that does not track acknowledged positions', async () => {
+  it('the provider link keeps retrying instead of serving agents when the server cannot resume from the last ack', async () => {
     peer.answer = (frame, connection) =>
       connection.say({
         type: 'reply',
@@ -119,7 +119,7 @@ describe('the WebSocket client of cotal provider, against a fake server', () => 
     expect(link.deliveries).toEqual([]);
   });
 
-  it('the provider link ignores a post for an agent whose acknowledged position the server has not sent yet', async () => {
+  it('the provider link neither surfaces nor acks a post that arrives before the server has said where its agent resumes', async () => {
     const ready = obliging();
     peer.answer = (frame, connection) => {
       ready(frame, connection);
@@ -132,7 +132,7 @@ describe('the WebSocket client of cotal provider, against a fake server', () => 
     expect(frames('delivery.ack')).toEqual([]);
   });
 
-  it('the provider link surfaces neither a duplicate nor a post after a gap, and disconnects when the gap is not filled', async () => {
+  it('given posts 1, 2, 2 and 4, the provider link surfaces only 1 and 2, then disconnects because 3 is missing', async () => {
     const link = linked();
     await link.certified('Ann');
     const [connection] = peer.connections;
@@ -188,7 +188,7 @@ describe('the WebSocket client of cotal provider, against a fake server', () => 
     expect(peer.connections.length).toBe(1);
   });
 
-  it('the provider link surfaces the next post after the server has skipped some, and counts the skipped ones', async () => {
+  it('the provider link surfaces post 4 without waiting for posts 1 to 3 once the server says that it skipped them', async () => {
     const cursors = new Map([['id_Ann', 0]]);
     peer.answer = obliging(cursors);
     const link = linked();
@@ -204,7 +204,7 @@ describe('the WebSocket client of cotal provider, against a fake server', () => 
     expect(link.told.find(({ event }) => event === 'link.skipped')?.facts).toMatchObject({ from: 1, to: 3 });
   });
 
-  it('the provider link reconnects when the server skipped posts and does not resend the post that followed them', async () => {
+  it('the provider link drops the connection when a post that arrived out of order is never sent again', async () => {
     const cursors = new Map([['id_Ann', 0]]);
     peer.answer = obliging(cursors);
     const link = linked();
@@ -215,7 +215,7 @@ describe('the WebSocket client of cotal provider, against a fake server', () => 
     expect(link.seqs('Ann')).toEqual([]);
   });
 
-  it('the provider link resets its back-off only after the server has answered its list of agents', async () => {
+  it('the provider link starts its reconnect back-off from the beginning after a successful connection', async () => {
     peer.upgrade = (count) => (count <= 4 || count === 6 ? 503 : undefined);
     const link = linked({ numbers: { backOffMs: 20, backOffLimitMs: 10_000 } });
     await until(
@@ -250,29 +250,26 @@ describe('the WebSocket client of cotal provider, against a fake server', () => 
         store: { read: () => undefined, write: async ({ token }: { token: string }) => token },
       } as const,
     ],
-  ])(
-    'the provider link backs off while a host name does not resolve, logs each try, then connects with %s',
-    async (_, token) => {
-      const name = 'node.mesh.invalid';
-      let tries = 0;
-      resolving(name, () => ++tries > 4);
-      peer.table = (request, response) => {
-        const data = request.method === 'POST' ? { token: 'nt_live_made' } : undefined;
-        if (data === undefined)
-          response.writeHead(404).end(JSON.stringify({ ok: false, error: { code: 'agent_not_found' } }));
-        else response.writeHead(200).end(JSON.stringify({ ok: true, data }));
-      };
-      const link = linked({ url: peer.url.replace('127.0.0.1', name), token });
-      await link.certified('Ann');
-      const lines = link.told.filter(({ event }) => event === 'link.failed').map(({ facts }) => facts.code);
-      expect(lines).toEqual(Array(4).fill('EAI_AGAIN'));
-      const waits = link.told.filter(({ event }) => event === 'link.waiting').map(({ facts }) => facts);
-      expect(waits.map(({ failures }) => failures)).toEqual([1, 2, 3, 4]);
-      expect(Number(waits[3]?.waitMs)).toBeGreaterThan(Number(waits[0]?.waitMs));
-    },
-  );
+  ])('the provider link retries until the server’s host name resolves, then connects with %s', async (_, token) => {
+    const name = 'node.mesh.invalid';
+    let tries = 0;
+    resolving(name, () => ++tries > 4);
+    peer.table = (request, response) => {
+      const data = request.method === 'POST' ? { token: 'nt_live_made' } : undefined;
+      if (data === undefined)
+        response.writeHead(404).end(JSON.stringify({ ok: false, error: { code: 'agent_not_found' } }));
+      else response.writeHead(200).end(JSON.stringify({ ok: true, data }));
+    };
+    const link = linked({ url: peer.url.replace('127.0.0.1', name), token });
+    await link.certified('Ann');
+    const lines = link.told.filter(({ event }) => event === 'link.failed').map(({ facts }) => facts.code);
+    expect(lines).toEqual(Array(4).fill('EAI_AGAIN'));
+    const waits = link.told.filter(({ event }) => event === 'link.waiting').map(({ facts }) => facts);
+    expect(waits.map(({ failures }) => failures)).toEqual([1, 2, 3, 4]);
+    expect(Number(waits[3]?.waitMs)).toBeGreaterThan(Number(waits[0]?.waitMs));
+  });
 
-  it('the provider link retries an agent lookup that gets 503, and never sends an agent list that omits the agent', async () => {
+  it('when looking up an agent gets 503, the provider link retries instead of leaving that agent off its list of agents', async () => {
     let asked = 0;
     peer.table = (_, response) => {
       asked += 1;
@@ -297,7 +294,7 @@ describe('the WebSocket client of cotal provider, against a fake server', () => 
     expect(frames('inventory.sync').every((frame) => (frame.agents as unknown[]).length === 1)).toBe(true);
   });
 
-  it('the provider link keeps serving its other agents while it cannot look up an agent that the server refused', async () => {
+  it('the provider link still serves its other agents while the lookup of one refused agent keeps failing', async () => {
     let isDown = false;
     const bob = { id: 'id_Bob', location_type: 'via_node', location_node_id: 'n2', provider_name: 'broker' };
     peer.table = (request, response) => {

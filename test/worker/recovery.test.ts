@@ -30,7 +30,7 @@ describe.each([
   );
 
   it.each(['1.0.0', 'relay-broker/12.4.1'])(
-    'half a surrogate pair in a hosted post is replaced with U+FFFD for a provider that registered as version %s',
+    'a lone UTF-16 surrogate in a post is delivered as U+FFFD to a provider of version %s',
     async (version) => {
       const half = 'build passed 🎉'.slice(0, 14);
       const whole = 'a backslash, \\ud83c, and 🎉 stay';
@@ -127,7 +127,7 @@ describe.each([
     expect(texts(peer)).toEqual(['before', 'last']);
   });
 
-  it('an agent that leaves a channel before any provider serves it loses that channel’s posts, but keeps its direct messages', async (test) => {
+  it('an agent that left a channel before it first connected gets its direct messages, but none of that channel’s posts', async (test) => {
     const relay = new RelayCast({ apiKey: site.key, baseUrl: site.stage.url });
     const { token } = await relay.agents.register({ name: 'ann' });
     const post = (text: string) => site.api('POST', '/v1/channels/general/messages', { text, idempotency_key: text });
@@ -176,7 +176,7 @@ describe.each([
         .split('\n')
         .filter((line) => line.includes(event) && line.includes(String(id)));
 
-    it('the post is reported as stuck in the agent’s status and once in the log, and skipping it lets delivery continue', async (test) => {
+    it('the agent’s status reports that post as stuck until an operator skips it', async (test) => {
       const link = new Linked({ url: site.stage.url, ...site.at, token: site.token, agents: ['ann'], confirms: false });
       test.onTestFinished(() => link.leave());
       await link.certified('ann');
@@ -196,7 +196,7 @@ describe.each([
       expect(logged('cursor.stuck', data.agent_id).filter((line) => /seq\W+1,/.test(line))).toHaveLength(1);
     });
 
-    it('a request to skip posts is refused if it does not start at the first unacknowledged one, or includes unsent ones', async () => {
+    it('an operator’s request to skip posts is refused if it does not start at the oldest unacknowledged post', async () => {
       const peer = await site.bound();
       const id = await site.agent(peer, 'ann');
       await plantRows(site, id, 600);

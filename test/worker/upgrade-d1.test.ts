@@ -19,7 +19,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-it('migrating the hosted server’s D1 database keeps all posts and their idempotency keys, and makes the keys per sender', async () => {
+it('migrating the hosted server’s D1 database to per-sender idempotency keys loses no post and no key', async () => {
   const site = await Site.make(stage);
   const peer = await site.bound();
   for (const name of ['Ann', 'Bob']) await site.agent(peer, name);

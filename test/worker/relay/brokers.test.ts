@@ -16,7 +16,7 @@ describe.concurrent.each(['Node.js', 'workerd'])(
   (runtime) => {
     const started = on(runtime);
 
-    it('a restarted relay broker that is refused because of its half-open old connection gets in by itself, and misses no post', async (test) => {
+    it('a restarted relay broker, at first refused as a duplicate of its dead connection, reconnects and misses no post', async (test) => {
       const { site, proxy, broker, token } = await started(test);
       proxy.strand();
       await broker.stop('SIGKILL');

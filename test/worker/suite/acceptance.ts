@@ -41,10 +41,7 @@ export const lines = {
     await second.delivered('Ann', [1]);
   },
 
-  async 'a restarted provider takes over from its half-open old connection within the timeout, and gets new posts'({
-    site,
-    disturb,
-  }) {
+  async 'a restarted provider gets posts again although its dead old connection was never closed'({ site, disturb }) {
     const { peer: old, proxy } = await site.openThroughProxy();
     await old.ask(site.registerFrame({ instance: 'before' }));
     const ann = await site.agent(old, 'Ann');
@@ -65,7 +62,7 @@ export const lines = {
     expect(await site.providerRow('broker')).toMatchObject({ status: 'online', instance_id: 'after' });
   },
 
-  async 'a provider whose connection is half-open is marked offline after the timeout, and so is its agent'({
+  async 'a provider and its agent are marked offline once the provider’s connection has been silent past the timeout'({
     site,
     disturb,
   }) {
@@ -117,10 +114,7 @@ export const lines = {
     else expect(await site.dump()).toBe(before);
   },
 
-  async 'a WebSocket whose provider registration was rejected cannot create an agent under the fallback provider "default"'({
-    site,
-    disturb,
-  }) {
+  async 'a provider whose registration was refused cannot create an agent on that WebSocket'({ site, disturb }) {
     const incumbent = await site.bound({ instance: 'incumbent' });
     const challenger = await site.open();
     await disturb();
@@ -142,7 +136,7 @@ export const lines = {
     expect(incumbent.closed).toBeUndefined();
   },
 
-  async 'the reply to a provider’s registration accepts each capability it offered, including resuming from the last ack'({
+  async 'the reply to a provider’s registration lists every capability that the provider offered as accepted'({
     site,
     disturb,
   }) {
@@ -162,7 +156,7 @@ export const lines = {
     expect(reply.data).toMatchObject({ id: site.node, live: true, provider: { name: 'broker', instance_id: 'i1' } });
   },
 
-  async 'a reconnected provider gets no post for an agent until it has listed the agent and been told its last ack'({
+  async 'a reconnected provider gets an agent’s posts only after it has told the server that it serves that agent'({
     site,
     disturb,
   }) {
@@ -209,7 +203,7 @@ export const lines = {
     expect(next.seqs('Ann')).toEqual([1, 2, 3]);
   },
 
-  async 'a post for an agent that its reconnected provider has not listed yet is reported as queued, not as delivered'({
+  async 'a post is reported as queued, not delivered, while a reconnected provider has not yet sent its list of agents'({
     site,
     disturb,
   }) {
@@ -283,7 +277,7 @@ export const lines = {
     expect(other.closed).toBeUndefined();
   },
 
-  async 'a provider refused because its half-open old connection is still registered succeeds after the advised wait'({
+  async 'a provider refused as a duplicate of its dead connection can register after waiting retry_after_ms'({
     site,
     disturb,
   }) {
@@ -309,9 +303,9 @@ export type LineName = keyof typeof lines;
 
 /** The lines that wait for a bound. The others hold whatever the bounds are. */
 export const bounded: readonly LineName[] = [
-  'a restarted provider takes over from its half-open old connection within the timeout, and gets new posts',
-  'a provider whose connection is half-open is marked offline after the timeout, and so is its agent',
-  'a provider refused because its half-open old connection is still registered succeeds after the advised wait',
+  'a restarted provider gets posts again although its dead old connection was never closed',
+  'a provider and its agent are marked offline once the provider’s connection has been silent past the timeout',
+  'a provider refused as a duplicate of its dead connection can register after waiting retry_after_ms',
 ];
 
 /** Five frames of a peer that does not wait for its registration. */

@@ -14,7 +14,7 @@ import { stable } from './acceptance.ts';
 const MIB = 1024 * 1024;
 
 export function badInputOver(name: string, open: () => Promise<Stage>): void {
-  describe(`bad input to ${name}`, () => {
+  describe(name, () => {
     let stage: Stage;
     let site: Site;
     siteEach(open, (made) => {
@@ -262,7 +262,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       await stage.trouble(site.at, null);
     });
 
-    it('the hosted server accepts a second registration sent before the first is answered, and the second wins', async () => {
+    it('when a provider sends two registrations back to back, the later one is the one that stays stored', async () => {
       const peer = await site.open();
       peer.send({ id: 'one', ...site.registerFrame({ instance: 'i1' }) });
       peer.send({ id: 'two', ...site.registerFrame({ instance: 'i2' }) });
@@ -271,7 +271,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       expect(await site.providerRow('broker')).toMatchObject({ instance_id: 'i2', status: 'online' });
     });
 
-    it('a provider and an agent with names of the maximum length get posts after the server has hibernated', async () => {
+    it('a post is delivered after the server has hibernated, even if provider and agent have names of the maximum length', async () => {
       const longest = 'ä'.repeat(64);
       const peer = await site.open();
       const reply = await peer.ask(site.registerFrame({ provider: longest, instance: longest }));
@@ -334,7 +334,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       expect(new Set(peer.deliveries.map((frame) => frame.agent_id)).size).toBe(1_000);
     });
 
-    it('the hosted server refuses a WebSocket upgrade with a bad token with 401, and answers 404 on unknown paths', async () => {
+    it('the hosted server answers 401 to a WebSocket upgrade with a bad token', async () => {
       const { Peer: Dialer } = await import('../support/peer.ts');
       for (const token of ['nt_live_0', 'rk_live_x', 'x'])
         await expect(Dialer.open(stage.url, token)).rejects.toThrow('refused: 401');
@@ -346,7 +346,7 @@ export function badInputOver(name: string, open: () => Promise<Stage>): void {
       expect(statuses).toEqual([426, 404, 404, 404, 404]);
     });
 
-    it('an old-protocol and a new-protocol provider on one node each get their own agent’s posts, and their acks stay separate', async () => {
+    it('an old-protocol and a new-protocol provider on one node each get their own agent’s posts', async () => {
       const old = await site.open();
       const answer = await old.ask(site.oldRegisterFrame());
       expect(answer).toMatchObject({ type: 'reply' });

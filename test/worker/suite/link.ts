@@ -274,7 +274,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       expect(link.told.filter(({ event }) => event === 'link.waiting').length).toBe(3);
     });
 
-    it('the provider link creates a token for its server address, and does not use one stored for another address', async () => {
+    it('the provider link requests a new token instead of using one that was stored for another server', async () => {
       const kept = new Map<string, string>([[`http://127.0.0.1:9 node_x`, 'nt_live_of_another_place']]);
       const store = {
         read: ({ origin, nodeId }: { origin: string; nodeId: string }) => kept.get(`${origin} ${nodeId}`),

@@ -10,17 +10,17 @@ const roomyLines = (Object.keys(lines) as LineName[]).filter((title) => !bounded
 const kinds = [
   // No line waits for this one, and some wait with a socket that has not registered yet.
   {
-    kind: 'with short timeouts',
+    kind: 'provider timeouts',
     bounds: { ...divided, HOSTED_UNBOUND_MS: roomy.HOSTED_UNBOUND_MS },
     titles: bounded,
   },
-  { kind: 'with long timeouts', bounds: roomy, titles: roomyLines },
+  { kind: 'provider protocol', bounds: roomy, titles: roomyLines },
 ];
 
 const situations: Record<VariantName, string> = {
-  fresh: 'with no earlier connection',
-  'after hibernation': 'hibernating between steps',
-  'after a reset': 'after a crash',
+  fresh: 'in normal operation',
+  'after hibernation': 'when it hibernates between requests',
+  'after a reset': 'restarted after a crash',
   'beside an old peer': 'with an old-protocol provider also connected',
 };
 

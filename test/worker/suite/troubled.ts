@@ -77,7 +77,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       expect(await site.post('again')).toMatchObject([{ state: 'delivered' }]);
     });
 
-    it('a provider registration succeeds although an earlier one on the same socket is still failing', async () => {
+    it('a provider’s second registration succeeds although the database write of its first, on the same socket, fails', async () => {
       const peer = await site.open();
       await stage.trouble(site.at, { match: 'INSERT INTO node_providers', kind: 'before', times: 1 });
       await stage.park(site.at, 'register.owed');
@@ -137,7 +137,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       expect(await actions()).toEqual([{ name: 'spawn:two', provider_name: 'broker' }]);
     });
 
-    it('an unanswered remote call goes to the provider process that takes over, although the first write to requeue it failed', async () => {
+    it('an unanswered remote call is resent to the provider process that takes over, despite a failed database write', async () => {
       const first = await site.open();
       await first.ask(site.registerFrame({ instance: 'i1' }));
       await stage.sql(
@@ -154,7 +154,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       await second.heard((frame) => frame.type === 'action.invoke', 'the invocation again');
     });
 
-    it('a provider with the old protocol gets its agents’ pending posts, although reading them failed at registration', async () => {
+    it('an old-protocol provider still gets its waiting posts when a database read fails once during its registration', async () => {
       const first = await site.open();
       await first.ask(site.oldRegisterFrame());
       await site.agent(first, 'Old');
@@ -167,7 +167,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       await second.delivered('Old', [1]);
     });
 
-    it('a second provider process’s takeover is refused and rolled back when the first one shows a sign of life during it', async () => {
+    it('a new process cannot replace a silent provider that sends a heartbeat in the middle of the takeover', async () => {
       const capabilities = [{ name: 'relay:delivery-cursor-v1' }, { name: 'spawn:of-the-incumbent' }];
       const incumbent = await site.open();
       await incumbent.ask(site.registerFrame({ instance: 'incumbent', capabilities }));
