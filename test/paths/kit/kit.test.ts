@@ -56,7 +56,7 @@ describe('the path test kit on a correct example machine', () => {
     expect(only([...unsampled(whole), ...misnamed(whole), ...unhappy(whole), ...faultsOf(whole)])).toBe('');
   });
 
-  it("the path test kit's predicted steps match a real run in which child actors are spawned, replaced and stopped", () => {
+  it('the path test kit correctly predicts the steps of a real run in which child actors are spawned, replaced and stopped', () => {
     const routes = routesOver(whole);
     expect(only(routes.flatMap((route) => differences(whole, route)))).toBe('');
     const fired = new Set(routes.flatMap(({ shots }) => shots.map(({ label }) => label)));
@@ -65,7 +65,7 @@ describe('the path test kit on a correct example machine', () => {
     }
   });
 
-  it('the path test kit saves and restores a snapshot with its children twice', () => {
+  it("the path test kit finds that the example machine's snapshots are plain JSON and survive saving and restoring", () => {
     expect(only([...notJson(whole), ...unsaveable(whole)])).toBe('');
   });
 
@@ -86,7 +86,7 @@ describe('the path test kit on faulty machines', () => {
     expect(faults(switchboardMachine, unsampled, { ...samples, events })).toBe('no sample for trunk.down');
   });
 
-  it('the path test kit reports an effect without sample results, and sample results for a missing child', () => {
+  it('the path test kit reports a test setup whose sample events or results are missing, or name a child that does not exist', () => {
     expect(faults(switchboardMachine, unsampled, { ...samples, answers: { dail: [{ type: 'trunk.up' }] } })).toBe(
       [
         'no sample for trunk.refused',
@@ -118,7 +118,7 @@ describe('the path test kit on faulty machines', () => {
     expect(faults(machine, unreached)).toBe('never taken: Refused on always #3 → Dialing');
   });
 
-  it('the path test kit reports a transition that is declared as never taken, but is taken or does not exist', () => {
+  it('the path test kit reports a test setup that wrongly lists a transition as never taken', () => {
     const untaken = { 'Dialing on trunk.up → Open': 'why not', 'Dialing on nothing → Open': 'why not' };
     expect(faults(switchboardMachine, unreached, { ...samples, untaken })).toContain('taken, though the samples say');
     expect(faults(switchboardMachine, misnamed, { ...samples, untaken })).toContain('"Dialing on nothing → Open"');
@@ -145,7 +145,7 @@ describe('the path test kit on faulty machines', () => {
     expect(faults(machine, deadEnds)).toContain('Dialing waits with no effect and no timer');
   });
 
-  it('the path test kit reports a broken promise with its transition, and a promise that never applies', () => {
+  it('the path test kit reports a rule that the machine violates, and a rule whose condition never occurs', () => {
     const machine = switchboardMachine;
     expect(faults(machine, (e) => broken(e, promise(true, 'it is not')))).toContain(
       'X1 as it should be: it is not\n    at [empty]',
@@ -183,7 +183,7 @@ describe('the path test kit on faulty machines', () => {
     expect(explore(machine, endless as unknown as AnySamples).limitHit).toBe(true);
   });
 
-  it('the path test kit reports a test setup that treats two contexts as equal although a guard tells them apart', () => {
+  it('the path test kit reports a test setup that ignores a context value on which a guard depends', () => {
     expect(faults(switchboardMachine, hidden)).toBe('');
     const blind = { ...samples, clamp: ({ callers }: { callers: string[] }) => ({ callers: [...callers].sort() }) };
     expect(faults(switchboardMachine, hidden, blind as unknown as AnySamples)).toContain('the clamp hides');

@@ -30,7 +30,7 @@ export const samples = samplesOf(adoptionMachine, {
     },
     {
       clause: 'AD2',
-      says: '"cotal adopt" keeps a workspace\'s own keys, and unpacks the backup\'s into an empty or half-restored workspace',
+      says: '"cotal adopt" unpacks the backup\'s keys into an empty or half-restored workspace, but not over a workspace\'s own keys',
       when: (step) => step.from === 'askServers' && step.heard('step.done'),
       holds: (step) => step.started(FIRST_WRITE[step.before.context.state]) !== undefined || 'another step follows',
     },

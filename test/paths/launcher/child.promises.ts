@@ -116,7 +116,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U6',
-    says: 'a child process counts as started by this "cotal up" if the command spawned it, but not if it was already running',
+    says: '"cotal up" records a child process as its own if it spawned the process, but not if it found it running',
     when: ({ after }) => after.is('Launching'),
     holds: (step) =>
       step.after.context.isOwn ===
@@ -153,7 +153,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U2',
-    says: 'a restart is announced only after the new process was proved to serve',
+    says: 'a child process is reported as restarted only after the broker confirmed that the new process serves',
     when: (step) =>
       told(step, 'tellAgain') !== undefined || (step.before.is('Restarting') && step.after.tagged('serving')),
     holds: (step) =>
@@ -216,7 +216,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U3',
-    says: 'after a clean exit, SIGTERM, SIGINT or a do-not-restart mark, the process stays stopped',
+    says: 'a child process is not restarted if it exited cleanly, on SIGTERM or SIGINT, or because a command stopped it',
     when: (step) => explains(step) && step.heard('exit.explained') && wasAskedFor(step),
     holds: (step) =>
       (step.after.is('Stopped') && step.reported('child.stopped')?.cause === step.fact.cause && !asks(step)) ||
@@ -224,21 +224,21 @@ export const promises: readonly PathPromise<ContextFrom<typeof childMachine>>[] 
   },
   {
     clause: 'U3',
-    says: 'a do-not-restart mark that is found before or after spawning ends the supervision of the process',
+    says: 'a child process is not started again if a stop command has flagged it as "do not restart"',
     when: (step) => step.from === 'spawnProcess' && step.heard('process.marked'),
     holds: (step) =>
       (step.after.is('Stopped') && step.reported('child.stopped') !== undefined && !asks(step)) || 'it goes on',
   },
   {
     clause: 'U3',
-    says: 'a process that is marked as stopped while it starts is stopped, and is not announced',
+    says: 'a child process that is flagged "do not restart" while it starts is stopped instead of being reported as serving',
     when: (step) => isProving(step) && step.heard('process.marked'),
     holds: (step) =>
       (step.started('stop')?.target === 'delivery' && step.reported('child.serving') === undefined) || 'it runs on',
   },
   {
     clause: 'U3',
-    says: 'a child process that a stop has ended or found gone is reported as stopped and is not restarted',
+    says: 'once a child process was stopped on request, it is reported as stopped and is not restarted',
     when: (step) => step.heard('stop.ended') && ['stopped', 'absent'].includes(String(step.fact.end)),
     holds: (step) =>
       (step.after.is('Stopped') && step.reported('child.stopped') !== undefined && !asks(step)) ||

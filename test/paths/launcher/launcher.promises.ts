@@ -140,7 +140,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U1',
-    says: 'the wait for a replaced child has a fixed time limit, after which the child counts as not serving',
+    says: '"up" waits only a limited time for a restarted child process before it reports that process as not serving',
     when: (step) =>
       (isLaunching(step) && step.heard('child.lost')) || (step.elapsed === 'relaunchPatience' && !step.ignored),
     holds: (step) => {
@@ -188,7 +188,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U1',
-    says: 'a child that runs without serving, or stays stopped, is logged each time',
+    says: '"up" logs each report that a child process has stopped, or runs without serving',
     when: (step) => step.before.is('Running') && step.heard('child.unbound', 'child.stopped'),
     holds: (step) => acted(step, step.heard('child.unbound') ? 'tellUnbound' : 'tellChildStopped') || 'nobody is told',
   },
@@ -225,7 +225,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U5',
-    says: 'on a stop signal, "up" stops daemon, manager and broker in this order, but a detached "up" only those that it started',
+    says: 'on a stop signal, a running foreground "up" stops the whole mesh, and any other "up" only the processes that it started',
     when: (step) => step.heard('stop.requested') && (step.before.is('Preparing') || step.before.is('Running')),
     holds: (step) => {
       const wanted = step.before.is('Running') && step.before.context.isForeground ? all(step) : own(step);
@@ -271,7 +271,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U4',
-    says: 'during shutdown, "up" moves on to the next process after each stop, but first waits for a stop by another command',
+    says: 'during shutdown, "up" skips no process, and waits for one that another command is already stopping',
     when: (step) => step.before.is('Stopping') && step.from === 'stop' && step.heard('stop.ended', 'effect.failed'),
     holds: (step) => {
       const { targets } = step.before.context;
@@ -321,7 +321,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof launcherMachine>>
   },
   {
     clause: 'U4',
-    says: 'stopping a process successfully does not change the result of "up"',
+    says: 'during shutdown, a process that stops cleanly does not change whether "up" ends in success or failure',
     when: (step) => step.before.is('Stopping') && ['stopped', 'absent', 'needed'].includes(String(step.fact.end)),
     holds: (step) => step.after.context.end === step.before.context.end || 'the end is another one',
   },

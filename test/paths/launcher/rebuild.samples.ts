@@ -54,7 +54,7 @@ export const samples = samplesOf(rebuildMachine, {
     ...inOrder('RB2', BEFORE, WORDS),
     {
       clause: 'RB3',
-      says: "lost streams and buckets are refilled in a fixed order, and the members' consumers last",
+      says: "lost streams and buckets are refilled in a fixed order, before the members' consumers are restored",
       when: (step) => step.heard('step.done') && ['create', ...Object.values(REFILLS)].includes(String(step.from)),
       holds: (step) => {
         const left = step.before.context.lost.filter((part) => REFILLS[part] !== step.from);

@@ -20,7 +20,7 @@ export const samples = samplesOf(replacementMachine, {
   promises: [
     {
       clause: 'RP1',
-      says: 'when a lost cluster node is replaced, it is removed only right after a check found that safe and needed',
+      says: 'a lost node is removed from the cluster only after a check found that it can safely be removed',
       when: (step) => step.started('removePeer') !== undefined || step.heard('peer.removable'),
       holds: (step) => (step.started('removePeer') !== undefined && step.heard('peer.removable')) || step.fact.type,
     },
@@ -44,7 +44,7 @@ export const samples = samplesOf(replacementMachine, {
     },
     {
       clause: 'RP3',
-      says: 'when a time limit of a node replacement expires, the request in progress is allowed to finish',
+      says: 'when the time limit for replacing a cluster node expires, the request in progress is not cancelled',
       when: (step) => LIMITS.includes(step.elapsed),
       holds: ({ after, effects }) => (after.context.isDue && effects.length === 0) || 'it does otherwise',
     },

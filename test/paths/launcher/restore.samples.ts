@@ -44,7 +44,7 @@ export const samples = samplesOf(restoreMachine, {
     },
     {
       clause: 'RS2',
-      says: 'a stream is deleted, loaded, recorded as complete and replicated, in this order',
+      says: 'a half-restored stream is deleted, loaded from the backup, recorded as complete and replicated, in this order',
       when: (step) => step.heard('step.done') && String(step.from) in NEXT_STEP,
       holds: (step) =>
         step.started(NEXT_STEP[step.from])?.name === step.before.context.streams[0]?.name || `after ${step.from}`,

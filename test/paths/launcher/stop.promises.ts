@@ -31,7 +31,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   },
   {
     clause: 'S1',
-    says: 'a stop lock that was not obtained is not released',
+    says: "a stop command that did not get the stop lock does not release another command's lock",
     when: ({ before, after }) => before.is('Reserving') && after.is('Ended'),
     holds: (step) => step.started('release') === undefined || "somebody else's reservation would go",
   },
@@ -67,7 +67,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   },
   {
     clause: 'S6',
-    says: 'the search for processes to stop waits until writing the do-not-restart mark has succeeded',
+    says: 'a process is flagged "do not restart" before the stop looks for it, so that its supervisor does not bring it back',
     when: (step) => step.started('findProcess') !== undefined && step.before.is('Reserved.Marking'),
     holds: (step) => step.heard('target.marked') || 'whoever starts it again would not see it',
   },
@@ -100,7 +100,7 @@ export const promises: readonly PathPromise<ContextFrom<typeof stopMachine>>[] =
   },
   {
     clause: 'S2',
-    says: 'a signal goes only to the process that was found last, identified by pid and start time',
+    says: 'a stop signals the process that it found, by pid and start time, so that a reused pid is not hit',
     when: (step) => signalled(step) !== undefined,
     holds: (step) => {
       const { pid, start } = step.after.context;

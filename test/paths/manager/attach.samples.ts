@@ -20,7 +20,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'AT1',
-    says: 'a session that already has a credential, or whose record the store refuses, gets no new credential',
+    says: 'opening a session is refused with the reason if the session already has a credential or its record cannot be stored',
     when: (step) => step.before.begun && step.before.is('Issuing') && step.after.is('Refused'),
     holds: (step) => {
       const { end, reason } = step.after.context;

@@ -12,7 +12,7 @@ const batchOf = ({ remaining, batch }: Context) => remaining.slice(0, batch);
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'E1',
-    says: 'the daemon is asked to disconnect revoked clients only after the saved list of those already done was read or updated',
+    says: 'the daemon is asked to disconnect a batch of revoked clients only after the progress so far was loaded or saved',
     when: (step) => step.started('railWait') !== undefined,
     holds: (step) =>
       (step.before.is('Opening') && step.heard('cursor.opened')) ||
@@ -34,7 +34,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E1',
-    says: 'clients that the daemon confirmed as disconnected are saved at once, by compare-and-set on the last known revision',
+    says: "when the daemon confirms clients as disconnected, that progress is saved without overwriting another process's write",
     when: (step) => step.heard('wait.answered') && step.after.is('Recording'),
     holds: (step) => {
       const given = step.started('recordVerified') as { revision: number; verified: string[] } | undefined;
@@ -70,7 +70,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E2',
-    says: 'the clients that remain to be disconnected are taken from the saved progress',
+    says: 'a resumed eviction continues with the clients that its saved progress lists as not yet disconnected',
     when: (step) => step.heard('cursor.opened'),
     holds: ({ after, fact }) =>
       (after.context.remaining === fact.remaining &&
@@ -89,7 +89,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E3',
-    says: 'the result is "verified" only if no client remains to be disconnected',
+    says: 'an eviction reports success only when no client remains to be disconnected',
     when: ({ after }) => after.status === 'done' && after.is('Verified'),
     holds: ({ after }) =>
       (after.context.remaining.length === 0 && after.context.end === 'verified' && after.context.reason === '') ||
@@ -129,7 +129,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'E3',
-    says: 'clients that the daemon proved disconnected are saved as progress before the machine ends',
+    says: 'when the daemon confirms that clients are disconnected, the eviction saves that progress before it goes on',
     when: (step) => step.heard('wait.answered'),
     holds: (step) => {
       const { judged, requests } = step.after.context;

@@ -40,7 +40,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'FA2',
-    says: "if disconnecting a family's clients hits a write conflict or is not confirmed, that failure and its reason are passed on",
+    says: "revoking a family's credentials fails with the eviction's reason if disconnecting its clients fails",
     when: (step) => step.heard('eviction.ended') && step.fact.end !== 'verified',
     holds: ({ after, fact }) => {
       const end = fact.end === 'raced' ? 'raced' : 'unverified';

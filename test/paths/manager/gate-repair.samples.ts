@@ -30,7 +30,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G1',
-    says: 'the repair is refused with a reason if the registration lock is absent, free, unreadable or not held by a known manager',
+    says: 'the repair is refused with a reason if there is no registration lock that a known manager holds',
     when: (step) =>
       step.heard('gate.absent', 'gate.otherwise', 'gate.unreadable') ||
       (step.heard('freeze.seen') && step.fact.holder === '') ||
@@ -87,7 +87,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G1',
-    says: "if no daemon answers whether the locking manager is alive, the daemon's lease is read",
+    says: "if the daemon does not answer whether the lock's holder is alive, the repair reads the lease to see if a daemon runs",
     when: (step) => step.heard('wait.silent'),
     holds: (step) => (step.after.is('Working.Looking') && step.started('lookForHolder') !== undefined) || 'it is not',
   },
@@ -106,7 +106,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G2',
-    says: 'an abandoned registration lock is released with the revision and operation id that the repair read at first',
+    says: 'the repair releases only the registration lock that it inspected, not one that another manager has taken since',
     when: (step) => step.started('openGate') !== undefined || step.started('lookAtRegistration') !== undefined,
     holds: (step) => {
       const given = (step.started('openGate') ?? step.started('lookAtRegistration')) as Record<string, unknown>;
@@ -115,13 +115,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'G3',
-    says: "releasing an abandoned registration lock takes into account whether the dead manager's registration was stored",
+    says: "the step that releases a dead manager's lock is told whether that manager's registration had been stored",
     when: (step) => step.heard('registration.seen'),
     holds: (step) => step.started('openGate')?.landed === step.fact.landed || 'it is not',
   },
   {
     clause: 'G3',
-    says: 'a write that released the registration lock is not repeated if only its answer was lost',
+    says: 'a repair whose release of the lock was stored but not acknowledged goes on to clean up instead of failing',
     when: (step) =>
       step.heard('gate.open') && step.fact.settled === step.before.context.opId && step.fact.settled !== '',
     holds: (step) => step.started('forgetCursor') !== undefined || 'it is refused',

@@ -39,7 +39,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG1',
-    says: 'the manager marks its lease ready once it listens for commands, and again if it regains the lease before it serves',
+    says: 'a starting manager marks its lease as ready only when it listens for commands',
     when: (step) =>
       told(step, 'service.ready') ||
       (step.before.begun && step.before.is(`${RAILED}.Binding`) && step.heard('rail.bound')) ||
@@ -60,7 +60,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG1',
-    says: 'the manager opens its services with the epoch that its registration returned',
+    says: "the manager's services start with the epoch of the registration that it has just completed",
     when: (step) => step.started('openServices') !== undefined,
     holds: (step) => step.started('openServices')?.processEpoch === step.fact.processEpoch || 'another',
   },
@@ -80,7 +80,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG2',
-    says: "if an earlier manager's registration lock stays in place, the message has the reason and the repair command",
+    says: 'if an earlier manager\'s registration lock cannot be released, startup fails and suggests "cotal reconcile-gate"',
     when: (step) => step.heard('repair.ended') && step.after.is('Running.Ending'),
     holds: (step) => {
       const { message } = step.after.context;
@@ -136,7 +136,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG3',
-    says: 'the manager subscribes to commands at startup, after regaining its lease and after losing the subscription, at no other time',
+    says: 'the manager subscribes to commands only at startup, or to recover from a lost lease or subscription',
     when: (step) =>
       step.started('serveRail') !== undefined ||
       step.heard('services.open') ||
@@ -188,7 +188,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG5',
-    says: 'if another manager has the lease, or writing it was denied, the lease is not written again',
+    says: 'if another manager holds the lease or the broker denies writing it, the manager shuts down without touching the lease',
     when: (step) =>
       step.heard('lease.refused', 'lease.denied', 'lease.taken') && step.before.begun && step.before.is('Running.Up'),
     holds: (step) => {
@@ -232,7 +232,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'MG7',
-    says: 'a background task that ends or fails is removed, and nothing else changes',
+    says: 'a background task that ends or fails does not stop the manager or its other tasks',
     when: (step) => step.from === TASK,
     holds: ({ before, after, from, effects }) =>
       JSON.stringify([after.value, effects]) === JSON.stringify([before.value, [{ kind: 'stop', id: from }]]) ||

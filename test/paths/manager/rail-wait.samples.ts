@@ -15,7 +15,7 @@ const ENDS = {
 const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'W1',
-    says: 'the first request to the daemon is sent at once, and the deadline starts with it',
+    says: 'the first request to the daemon is sent at once, together with starting the timer for the overall deadline',
     when: ({ before }) => !before.begun,
     holds: (step) =>
       (step.started('askRail')?.since === null && step.armed('deadline')) || 'nothing is asked, or nothing bounds it',
@@ -29,7 +29,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'W1',
-    says: 'when the daemon does not answer a request, the attempt is counted and the time left until the deadline is recorded',
+    says: 'each request that the daemon does not answer adds one to the count of attempts',
     when: (step) => step.heard('rail.silent'),
     holds: ({ before, after, fact }) =>
       (after.context.attempts === before.context.attempts + 1 &&
@@ -39,7 +39,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'W1',
-    says: 'a repeated request to the daemon carries the start time of the first attempt',
+    says: 'a retried request to the daemon measures its deadline from the first attempt, not from the retry',
     when: (step) => step.elapsed === 'nextGap',
     holds: (step) => step.started('askRail')?.since === step.before.context.since || 'it counts anew',
   },
@@ -89,7 +89,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'W5',
-    says: 'the messages for no answer and for an unreadable reply name the rail and the operation',
+    says: "if the daemon's reply is missing or unreadable, the error message names the service and the operation that were called",
     when: ({ after }) => after.status === 'done' && (after.is('Silent') || after.is('Unreadable')),
     holds: ({ after }) => {
       const { message } = after.context.outcome as { message: string };
@@ -98,7 +98,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'W5',
-    says: 'a request attempt that had no time left does not overwrite the recorded reason why the daemon did not answer before',
+    says: 'an attempt that fails without a reason does not erase the earlier reason why the daemon did not answer',
     when: (step) => step.heard('rail.silent'),
     holds: ({ before, after, fact }) =>
       after.context.why === (fact.why === '' ? before.context.why : fact.why) || after.context.why,

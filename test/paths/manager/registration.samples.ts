@@ -17,7 +17,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG1',
-    says: "the registration lock is released only after the new manager's epoch was stored, and with that epoch",
+    says: 'a new manager releases the registration lock only after its registration was stored, and writes its epoch into the lock',
     when: (step) => step.started('reopenGate') !== undefined,
     holds: (step) =>
       (step.heard('registration.committed') &&
@@ -26,7 +26,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG1',
-    says: 'a manager counts as registered only after the last step: deleting the saved progress of disconnecting old clients',
+    says: 'a manager reports itself as registered only after it has deleted its progress record of evicting old clients',
     when: ({ after }) => after.status === 'done' && after.context.end === 'registered',
     holds: (step) =>
       (step.heard('cursor.forgotten') && step.after.is('Working') === false && step.after.is('Registered')) ||
@@ -52,7 +52,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG2',
-    says: 'a registering manager keeps the revision, generation and epoch that it read from the registration lock, unchanged',
+    says: 'a registering manager remembers the version of the registration lock that it read, so that its next write detects a race',
     when: (step) => step.heard('gate.open', 'gate.ours'),
     holds: ({ after: { context }, fact }) =>
       (context.revision === fact.revision &&
@@ -62,7 +62,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG2',
-    says: 'clients of earlier managers are revoked and disconnected under the lock that this registration took',
+    says: "a new manager revokes the credentials of earlier managers under its own registration lock, not another operation's",
     when: (step) => step.started('family') !== undefined,
     holds: (step) => {
       const { freezeToken, opId } = step.started('family') as { freezeToken: string; opId: string };
@@ -80,7 +80,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RG3',
-    says: 'a lock that another operation holds is left alone, and the reason names its owner and the repair command',
+    says: 'if another operation holds the registration lock, registering fails with a message that names the holder and the repair command',
     when: (step) => step.heard('gate.frozen'),
     holds: (step) => {
       const { end, reason } = step.after.context;

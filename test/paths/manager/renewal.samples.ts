@@ -57,7 +57,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN3',
-    says: 'a renewed credential that the daemon did not load is remembered for a retry, until the store has a newer one',
+    says: 'if the daemon has not loaded a renewed credential, the manager remembers the newest one to offer it again',
     when: (step) =>
       step.before.begun && step.before.context.offered !== '' && !step.heard('wait.answered', 'credentials.signed'),
     holds: (step) => {
@@ -75,7 +75,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN3',
-    says: "the daemon's refusal, silence or unreadable reply is recorded with the reason",
+    says: 'if the daemon refuses or fails to load a renewed credential, the manager records that outcome with the reason',
     when: (step) => step.heard('wait.refused', 'wait.unreadable', 'wait.denied', 'wait.silent', 'wait.failed'),
     holds: (step) => {
       const given = step.started('recordOutcome');
@@ -85,7 +85,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN4',
-    says: 'a renewal pass that ends without asking the daemon is recorded with the reason',
+    says: 'if a renewal cannot take the renewal lock, read the store or sign, the manager records that outcome with the reason',
     when: (step) => step.heard('renewal.held', 'renewal.unanswered', 'signing.failed', 'store.unreadable'),
     holds: (step) => {
       const given = step.started('recordOutcome');
@@ -96,7 +96,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN4',
-    says: 'if only credentials other than the daemon\'s were renewed, the outcome "signed" is recorded without asking the daemon',
+    says: "if the daemon's own credential was not among those renewed, the renewal is recorded without asking the daemon to reload",
     when: (step) => step.heard('credentials.signed') && step.after.is('Recording'),
     holds: (step) => {
       const given = step.started('recordOutcome');
@@ -122,7 +122,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RN5',
-    says: 'each check for expiring credentials updates the waiting time until the next check',
+    says: 'each check for expiring credentials sets how long the manager waits until the next check',
     when: (step) => step.heard('credentials.due', 'credentials.fresh'),
     holds: (step) => step.after.context.waitMs === step.fact.waitMs || 'it is not kept',
   },

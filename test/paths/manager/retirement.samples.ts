@@ -30,7 +30,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RT1',
-    says: 'retiring an agent revokes the credentials of its current lifecycle, after that lifecycle was marked as retiring',
+    says: "an agent's credentials are revoked only after the agent was marked as retiring",
     when: (step) => step.started('family') !== undefined,
     holds: (step) => {
       const given = step.started('family') as Record<string, string>;
@@ -53,7 +53,7 @@ const promises: readonly PathPromise<Context>[] = [
   ),
   {
     clause: 'RT2',
-    says: "every write of a retirement carries the agent's lifecycle id, the operation id and the revision of the agent's record",
+    says: 'every write of a retirement names the lifecycle and record revision that it read, so that it cannot hit a newer agent',
     when: (step) => WRITES.some((id) => step.started(id) !== undefined),
     holds: (step) =>
       WRITES.flatMap((id) => (step.started(id) as Given | undefined) ?? []).every(
@@ -67,7 +67,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RT2',
-    says: "a retirement remembers the revision of the agent's record that its last read or write returned, for its next write",
+    says: "a retirement remembers the latest revision of the agent's record, so that its next compare-and-set does not fail needlessly",
     when: (step) =>
       step.heard('lifecycle.marked', 'belongings.removed') ||
       (step.heard('lifecycle.active', 'lifecycle.retiring') && !isSuccessor(step)),
@@ -96,7 +96,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RT4',
-    says: 'a lifecycle that is already retired is reported as such, with zero removals',
+    says: 'retiring an agent that is already retired reports "already" and removes nothing',
     when: (step) => step.heard('lifecycle.retired') && step.before.context.uid === '',
     holds: (step) => {
       const { end, durables, memberships, marks, uid } = step.after.context;
@@ -107,7 +107,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RT4',
-    says: 'a lifecycle that never existed is reported as unknown',
+    says: 'retiring an agent that never existed reports "unknown" and changes nothing',
     when: (step) => step.heard('lifecycle.absent'),
     holds: (step) =>
       (step.after.is('Unknown') && step.after.context.end === 'unknown' && !started(step.effects)) || 'it goes on',
@@ -145,7 +145,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'RT6',
-    says: 'a retirement that is asked to end one lifecycle is bound to it before its first read',
+    says: "a retirement that is given a lifecycle id targets that lifecycle, not whichever one has the agent's name now",
     when: (step) => !step.before.begun && step.input === 'named',
     holds: (step) => step.after.context.uid === 'u1' || 'it takes the one that it finds',
   },

@@ -36,7 +36,7 @@ export const samples = samplesOf(storeLimitMachine, {
     },
     {
       clause: 'SL1',
-      says: "the size limit of the stream CHAT is set again when it is outdated or the disk's fill level changed, otherwise not",
+      says: 'the size limit of the stream CHAT is rewritten only if a disk measurement shows that it is outdated or the fill level changed',
       when: (step) => step.heard('store.measured'),
       holds: (step) => {
         const { level, isTight } = step.after.context;
@@ -47,7 +47,7 @@ export const samples = samplesOf(storeLimitMachine, {
     },
     {
       clause: 'SL2',
-      says: 'old posts are removed by age after the size limit of CHAT was set',
+      says: 'after the size limit of the stream CHAT was updated, posts past their maximum age are removed',
       when: (step) => step.heard('limit.set'),
       holds: (step) => step.started('ageHistory') !== undefined || 'it is not',
     },
@@ -67,7 +67,7 @@ export const samples = samplesOf(storeLimitMachine, {
     },
     {
       clause: 'SL4',
-      says: 'a failed check of the store is retried after the long pause, and logged only if its reason is new',
+      says: "a failed check of the store's disk usage is retried after a pause, without logging the same error twice in a row",
       when: hasFailed,
       holds: (step) =>
         (step.armed('later') &&

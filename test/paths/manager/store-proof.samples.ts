@@ -43,7 +43,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'SP2',
-    says: 'a mismatch names the credential stores of both the manager and the daemon',
+    says: 'if manager and daemon read different credential stores, the error message names both stores',
     when: (step) => step.heard('proof.mismatched'),
     holds: ({ after, fact }) => {
       const { message, ours, theirs } = after.context.outcome;
@@ -53,7 +53,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'SP3',
-    says: 'however the check that manager and daemon share a credential store ends, it gives the matching outcome and the reason',
+    says: 'the result of checking that manager and daemon share a credential store includes the reason that ended the check',
     when: ({ after }) => after.status === 'done',
     holds: ({ after, fact }) => {
       const { end, message } = after.context.outcome;
@@ -79,13 +79,13 @@ const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'SP4',
-    says: "if no daemon answers the challenge about its credential store, the daemon's lease is read",
+    says: 'if the daemon does not say which credential store it reads, the manager reads the lease to see if a daemon runs',
     when: (step) => step.heard('wait.silent'),
     holds: (step) => step.started('lookForHolder') !== undefined || 'it is not looked for',
   },
   {
     clause: 'SP4',
-    says: 'if the challenge gets no answer, the result is "no-daemon" when the daemon\'s lease is free, and inconclusive otherwise',
+    says: 'if the daemon does not say which credential store it reads, the check reports "no-daemon" only if nobody holds the lease',
     when: (step) => step.heard('holder.absent', 'holder.there', 'holder.unknown'),
     holds: (step) => {
       const { end, message } = step.after.context.outcome;
