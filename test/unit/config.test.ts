@@ -12,7 +12,7 @@ const refusal = (env: Record<string, string>) => {
   return 'accepted';
 };
 
-describe('the environment', () => {
+describe('daemon settings from the environment', () => {
   it('the daemon uses its default settings when no environment variable is set', () => {
     expect(readNumbers({ PATH: '/bin', COTAL_HOME: 'x' })).toEqual(numbers);
   });

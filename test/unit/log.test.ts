@@ -9,7 +9,7 @@ import { keepBounded, LOG_BYTES } from '../../src/services/log/rotation.ts';
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-describe('equal log lines', () => {
+describe('log deduplication', () => {
   it('repeated log lines are summarized with an exact count, even when two of them alternate', () => {
     const lines = [];
     const log = summingRepeats((line) => lines.push(line));
@@ -32,7 +32,7 @@ describe('equal log lines', () => {
   });
 });
 
-it('log rotation moves a full log aside, and a process that has it open keeps writing to the emptied file', () => {
+it('after a full log is rotated, a process that still has it open writes to the emptied log file', () => {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-log-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const path = join(folder, 'a.log');

@@ -106,7 +106,7 @@ describe('rights', () => {
     expect(allows([line], subject)).toBe(expected);
   });
 
-  it('every kind of credential expires except an agent’s, and those of the system account do so within 30 days', () => {
+  it('every kind of credential except an agent’s has an expiry', () => {
     for (const profile of PROFILES) {
       if (profile === 'agent') expect(LIFE_S[profile]).toBeUndefined();
       else expect(LIFE_S[profile]).toBeGreaterThan(0);

@@ -23,7 +23,7 @@ const throughJwt = (state: Revocations): Revocations =>
 const retired = (state: Revocations, users: string[], signer: string): Revocations =>
   revoke(state, { users, signer, at: 1, issued: new Map(users.map((user) => [user, FOR_GOOD])) });
 
-it('merging two revocation lists after any order of additions and retirements never readmits a retired agent', () => {
+it('a retired agent stays revoked when two versions of the account’s revocation list are merged', () => {
   const step = fc.tuple(
     fc.constantFrom('add', 'add', 'retire', 'retire', 'key', 'drop', 'merge'),
     fc.nat(1),
@@ -57,7 +57,7 @@ it('merging two revocation lists after any order of additions and retirements ne
   fc.assert(property, { seed: 1, numRuns: 25 });
 });
 
-it('revocations are dropped with their signing key, so they do not pile up while one old key stays in use', () => {
+it('the revocation list does not grow without bound: removing a signing key also removes its revocations', () => {
   let state = NOBODY_REVOKED;
   for (let round = 0; round < 30; round++) {
     const users = Array.from({ length: REVOCATIONS_PER_KEY }, (_, nth) => `U${round}-${nth}`);

@@ -9,12 +9,12 @@ const out = new Output({ json: true });
 it.each([
   ['the membership is durable', { state: 'durable', generation: 3 }, 'local.bob joined team.plan (durable)'],
   [
-    'the join is only live, not durable, when there is no daemon',
+    'the agent joined without durable delivery when no daemon runs',
     { state: 'live', reason: 'no daemon' },
     'joined team.plan live, durable backstop unestablished: no daemon',
   ],
   [
-    'the join succeeded and the channel is a live one',
+    'the channel is a live one when an agent joins a channel that is not durable',
     { state: 'live', reason: LIVE_CHANNEL },
     '✓ local.bob joined team.plan; it is a live channel',
   ],

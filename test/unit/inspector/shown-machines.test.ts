@@ -10,7 +10,7 @@ const isHidden = (field: string): boolean => (shownFields[field] ?? 'hidden') ==
 
 describe('the inspector', () => {
   it.each(catalogue)(
-    'its lists of shown and hidden fields match the context fields of the state machine $name',
+    'every context field of the "$name" state machine is listed as either shown or hidden',
     async (entry) => {
       const review = contextReviews[entry.name];
       expect(review, `src/domain/inspector/machines.ts says nothing of "${entry.name}"`).toBeDefined();
@@ -31,7 +31,7 @@ describe('the inspector', () => {
     },
   );
 
-  it('it has lists of shown and hidden fields for every state machine, and none for a machine that does not exist', () => {
+  it('its lists of shown and hidden context fields cover exactly the state machines that exist', () => {
     expect(Object.keys(contextReviews).sort()).toEqual(catalogue.map(({ name }) => name).sort());
   });
 });

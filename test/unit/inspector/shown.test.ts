@@ -43,7 +43,7 @@ describe('redaction', () => {
     });
   });
 
-  it('the inspector hides the output of an invoked actor that is a bare string', () => {
+  it('the inspector hides an invoked actor’s output when it is a plain string, which could be a secret', () => {
     expect(shownEvent({ type: 'xstate.done.actor.read', output: 'hunter2' } as never)).toEqual({
       type: 'xstate.done.actor.read',
       [HIDDEN]: 1,
@@ -92,7 +92,7 @@ describe('redaction by field name', () => {
     for (const field of suspicious) expect(['hidden', 'fields', 'verdict'], field).toContain(shownFields[field]);
   });
 
-  it('the inspector shows who was evicted according to a daemon’s reply, and hides the reply’s free text and ids', () => {
+  it('the inspector shows which principal a daemon’s reply says was evicted, but hides the reply’s free text', () => {
     const result = { principal: 'local.bob', verifiedGone: true };
     const data = { results: [{ ...result, note: 'a text', name: 'a-name' }], message: 'a text', id: 'an-id' };
     expect(shownObject({ data }, whole)).toEqual({ data: { results: [result] } });

@@ -203,7 +203,7 @@ describe('recording XState actors', () => {
     expect(ring.skipped).toBe(980 + 98);
   });
 
-  it('while somebody watches, the inspector’s ring buffer keeps all of 2,000 steps a second, and samples under heavier load', () => {
+  it('while the inspector is being watched, it records every step at 2,000 steps a second and only a sample at 4,000', () => {
     let now = 1_000;
     const tap = new Tap({ now: () => now });
     const ring = new Ring(tap);

@@ -18,14 +18,14 @@ it('cotal doctor advises only "cotal up" when a stopped broker or daemon makes s
   expect(advice(...DELIVERY)).toEqual([expect.stringContaining('start the delivery daemon with "cotal up"')]);
 });
 
-it('cotal doctor names the log of a process that runs but does not serve, and gives each advice once', () => {
+it('cotal doctor points to the manager’s log, once, when several checks of the manager fail', () => {
   expect(advice('manager.lease', 'manager.rail')).toEqual([
     expect.stringContaining('/mesh/.cotal/manager.6d61696e.log'),
   ]);
   expect(advice('credential.delivery', 'credential.observer')).toHaveLength(1);
 });
 
-it('cotal doctor advises a restart for a stopped stream, but not when it is unknown whether one is stopped', () => {
+it('cotal doctor advises restarting the mesh when a stream has stopped accepting writes', () => {
   expect(advice('store.writes')).toEqual([expect.stringContaining('restart the mesh')]);
   expect(adviceFor([fact('store.writes', null, null, '')], place)).toEqual([expect.stringContaining('check again')]);
 });

@@ -6,7 +6,7 @@ import { keepCredentials } from '../../../src/launcher/credentials.ts';
 import { accountsOf, meshKeys } from '../../../src/services/local/auth-store.ts';
 import { credsPath, keepCreds, mint } from '../../../src/services/local/mint.ts';
 
-it('the launcher reissues an expired credential for listing connections, but not a deleted one for evicting them', async () => {
+it('the launcher reissues the expired "observer" credential without recreating an "evictor" credential that was deleted', async () => {
   const root = mkdtempSync(join(tmpdir(), 'plane3-credentials-'));
   onTestFinished(() => rmSync(root, { recursive: true, force: true }));
   const keys = await meshKeys({ root, space: 'main', create: true });

@@ -40,7 +40,7 @@ describe('the settings of a mesh', () => {
     expect(planned({ layout: { quota: 9 } }, second).spaces.main).toEqual({ history: 5, quota: 9 });
   });
 
-  it('the mesh settings keep the latest choice of whether each space has a manager', () => {
+  it('a mesh remembers for each space whether it was last started with a manager', () => {
     expect(planned({}).managers).toBeUndefined();
     const first = planned({ manager: true });
     expect(planned({}, first).managers).toEqual({ main: true });
@@ -111,7 +111,7 @@ describe('stored credentials', () => {
     },
   );
 
-  it('the two credentials for listing and evicting connections are due for renewal together when either is outdated', () => {
+  it('the "observer" and "evictor" credentials are both due for renewal when either is expired or outdated', () => {
     const [watching, evicting] = [found(observer), found(evictor)];
     const why = (pair: { observer: FoundCredential; evictor: FoundCredential }) => whyRenewPair(pair, asked);
     expect(why({ observer: watching, evictor: evicting })).toBeUndefined();

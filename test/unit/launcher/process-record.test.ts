@@ -19,7 +19,7 @@ const LATER = '9f0c1a52-1111-4222-8333-444455556666 9999';
 const yes = () => true;
 const no = () => false;
 
-describe('the record of a process', () => {
+describe('pid files and process identity', () => {
   it('a pid file is read back as it was written', () => {
     for (const record of [
       { pid: 17, start: START },
@@ -55,7 +55,7 @@ describe('the record of a process', () => {
     });
   });
 
-  it('a pid file is trusted when there is no start time or command line to contradict it', () => {
+  it('a live pid in a pid file counts as running when its start time and command line cannot be compared', () => {
     expect(judgeRecord(record, { kind: 'alive' }, no)).toEqual({ kind: 'running', ...record });
     expect(judgeRecord({ pid: 17, start: '-' }, { kind: 'alive', start: START }, no)).toEqual({
       kind: 'running',
@@ -80,7 +80,7 @@ describe('the record of a process', () => {
     expect(seen.kind === 'alive' ? seen.argv : seen).toEqual(argv);
   });
 
-  it('a process that may no longer write its pid file leaves another process’s file in place', () => {
+  it('a daemon that is no longer allowed to write the pid file does not overwrite another process’s pid file', () => {
     const root = mkdtempSync(join(tmpdir(), 'plane3-record-'));
     onTestFinished(() => rmSync(root, { recursive: true }));
     const name = { root, what: 'delivery', space: 'main' } as const;
@@ -98,7 +98,7 @@ describe('the record of a process', () => {
     expect(readFileSync(recordPath(name), 'utf8')).toContain(`${process.pid}\n`);
   });
 
-  it('a stopping daemon gives up its own pid file, but never removes one that another process has written', () => {
+  it('a stopping daemon does not remove a pid file that another process has written', () => {
     const root = mkdtempSync(join(tmpdir(), 'plane3-record-'));
     onTestFinished(() => rmSync(root, { recursive: true }));
     const name = { root, what: 'delivery', space: 'main' } as const;
@@ -126,7 +126,7 @@ describe('the record of a process', () => {
   });
 });
 
-describe('a command line', () => {
+describe('recognizing a daemon by its command line', () => {
   const node = ['/usr/bin/node', '--conditions=plane3-source', '/opt/plane3/src/cli/cotal.ts'];
 
   it('a daemon’s space and root are read from its command line, with or without "="', () => {

@@ -13,7 +13,7 @@ function linkTo(info: object): BackupLink {
 }
 const restoring = { version: 1 as const, id: 'one', loaded: [] };
 
-it('a restore waits for a cluster node that has not set up the account yet, but fails on a single server', async () => {
+it('a restore tolerates the error "JetStream not enabled" from a cluster node, but fails on it from a single server', async () => {
   expect(await begunStreams(linkTo({ cluster: 'plane3' }), 'main', restoring)).toEqual([]);
   await expect(begunStreams(linkTo({}), 'main', restoring)).rejects.toThrow('not enabled');
 });

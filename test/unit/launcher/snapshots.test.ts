@@ -5,7 +5,7 @@ import { loadSnapshot } from '../../../src/services/nats/streams/snapshots.ts';
 const chunk = Uint8Array.of(1);
 
 it.each([
-  ['again if nobody listened yet', new NoRespondersError('to'), 'fulfilled', [chunk, chunk, '']],
+  ['again after a "no responders" error', new NoRespondersError('to'), 'fulfilled', [chunk, chunk, '']],
   ['only once if it may have arrived', new TimeoutError(), 'rejected', [chunk]],
 ])('a restore sends a snapshot chunk to a cluster %s', async (_, error, status, sent) => {
   const answer = { string: () => '{"deliver_subject":"to"}' };

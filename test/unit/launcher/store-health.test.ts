@@ -17,13 +17,13 @@ const reply = (data: object, server: object = {}) => ({ server: { ver: '2.14.0',
 const OK = { status: 'ok', status_code: 200 };
 
 describe('the health of a store', () => {
-  it('the store is healthy when a server that reports write errors says it is ok', () => {
+  it('the store is reported as healthy when the broker says ok and is new enough to report write errors', () => {
     expect(readHealth(reply(OK))).toEqual({ kind: 'told', stopped: [] });
   });
 
   it.each([
-    ['healthy if a busy server skipped its own check once', 1, 'told'],
-    ['unknown if a busy server skips its own check every time', 99, 'unknown'],
+    ['reported as healthy when the broker is too busy for the first health request and says ok to the next', 1, 'told'],
+    ['reported with unknown health when the broker is too busy for every health request', 99, 'unknown'],
   ])('the store is %s', async (_what, skips, kind) => {
     const errors = [{ type: 'CONNECTION', error: 'failed to be ready for connections after 1ms: ' }];
     let asked = 0;
@@ -42,7 +42,7 @@ describe('the health of a store', () => {
     }
   });
 
-  it('the store health check tells a replica that catches up from one that is stopped, offline or leaderless', () => {
+  it('the store health check passes for a replica that is catching up, but fails for an offline or leaderless one', () => {
     const behind = { ...error, error: "JetStream stream 'A > CHAT_main' is not current: stream catching up" };
     expect(readHealth(reply({ status: 'error', errors: [behind] }, { cluster: 'c' }))).toEqual({
       kind: 'told',
@@ -82,7 +82,7 @@ describe('the health check of a lease', () => {
   const held = (ageMs: number) =>
     ({ kind: 'held', holder: 'local.manager', incarnation: 'i', ready: true, ageMs }) as const;
 
-  it('the health check reports a lease row that is older than its TTL as unknown', () => {
+  it('the manager’s lease is reported as "unknown", not as held, when its last renewal is older than its TTL', () => {
     expect(leaseFact('manager.lease', held(MANAGER_TTL_MS), MANAGER_TTL_MS).ok).toBe(true);
     const { ok, words } = leaseFact('manager.lease', held(MANAGER_TTL_MS + 1), MANAGER_TTL_MS);
     expect([ok, words]).toEqual([null, 'unknown: the lease of local.manager was renewed 10 s ago, but it lasts 10 s']);

@@ -11,7 +11,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(home, { recursive: true, force: true }));
 
-it('a workspace is found from a subfolder, and a home directory is one only once a mesh was started in it', () => {
+it('the search for a workspace skips a .cotal folder in the home directory until a mesh was started there', () => {
   const project = join(home, 'project', 'src');
   mkdirSync(project, { recursive: true });
   for (const name of ['bin', 'meshes']) mkdirSync(join(home, '.cotal', name), { recursive: true });

@@ -47,7 +47,7 @@ it('a resumed eviction never skips an unverified holder, even if the list of hol
   fc.assert(property, { verbose: true });
 });
 
-it('a resumed eviction keeps its progress when a holder is appended, and rechecks earlier holders when one is removed', () => {
+it('a resumed eviction does not recheck holders already verified as disconnected when a new holder is appended', () => {
   const holders = ['m.a', 'm.b', 'm.c', 'm.d'];
   const { cursor } = withVerified(resumeProgress({ ...freeze, holders }, link), ['m.a', 'm.b', 'm.d'], link);
   expect(cursor).toMatchObject({ through: 'm.b', count: 2, beyond: ['m.d'] });
@@ -61,7 +61,7 @@ it('a resumed eviction keeps its progress when a holder is appended, and recheck
   ]);
 });
 
-it('an eviction’s saved progress lists at most 1024 holders that were verified out of order', () => {
+it('an eviction’s saved progress stays small: it names at most 1024 holders, however many were disconnected', () => {
   const holders = Array.from({ length: 5_000 }, (_, n) => `m.h${String(n).padStart(4, '0')}`);
   const { cursor } = withVerified(resumeProgress({ ...freeze, holders }, link), holders.slice(1), link);
   expect(cursor.count).toBe(0);

@@ -46,7 +46,7 @@ it.each([500, 30_000, 59_000, 59_900])(
   },
 );
 
-it('the manager’s wait for a missing daemon ends at exactly 60 s, with time for its last attempt', async () => {
+it('the manager gives up waiting for a missing daemon after exactly 60 s, having asked once more just before', async () => {
   const { asked, outcome, endedAt } = await waited(Number.POSITIVE_INFINITY);
   expect(outcome?.type).toBe('wait.silent');
   expect(endedAt).toBe(60_000);

@@ -17,7 +17,7 @@ const standing = (iat: number, lifeS?: number) => [
   { name: 'delivery', claims: { iat, ...(lifeS === undefined ? {} : { exp: iat + lifeS }) } },
 ];
 
-it('the manager renews a credential from half of its life on, and never one without an expiry', () => {
+it('a credential becomes due for renewal by the manager once half of its lifetime has passed', () => {
   expect(untilHalf({ iat: 100, exp: 200 }, 149_000)).toBe(1_000);
   expect(untilHalf({ iat: 100, exp: 200 }, 150_000)).toBe(0);
   expect(untilHalf({ iat: 100, exp: 200 }, 900_000)).toBe(0);
@@ -29,7 +29,7 @@ it('the manager renews a credential from half of its life on, and never one with
   });
 });
 
-it('the manager’s interval between credential checks is shorter than the time after which a locked-out daemon gives up', () => {
+it('the manager checks credentials often enough to renew an expired one before the daemon gives up reconnecting', () => {
   const { brokerGoneBackstopMs } = readNumbers({});
   for (const lifeS of [DAY_S, 30 * DAY_S]) {
     expect(duePlan(standing(0, lifeS), 0).waitMs).toBeLessThan(brokerGoneBackstopMs);

@@ -18,23 +18,23 @@ const read: ProofReading = {
 };
 
 describe('the manager’s check that the daemon uses the same credential store', () => {
-  it('it passes when the daemon with the lease answers the challenge, signed, and names the same store', () => {
+  it('it passes when the daemon that holds the lease names the same store in a signed answer', () => {
     expect(judgeProof(read)).toEqual({ kind: 'matched', incarnation: 'i1' });
   });
 
   it.each([
-    ['the daemon’s answer is to a different challenge', { challenge: 'c2' }, 'the answer is to another challenge'],
+    ['the daemon’s answer belongs to a different request', { challenge: 'c2' }, 'the answer is to another challenge'],
     [
       'a daemon without the lease answered',
       { row: { holder: 'local.delivery', incarnation: 'i2' } },
       'answered by i1, but the lease is held by local.delivery, i2',
     ],
     [
-      'the answer is not signed with the key in the lease',
+      'the answer is not signed by the daemon that holds the lease',
       { isSigned: false },
       'the answer is not signed by the key of the lease row',
     ],
-  ])('it neither passes nor fails when %s', (_, change, reason) => {
+  ])('it is inconclusive when %s', (_, change, reason) => {
     expect(judgeProof({ ...read, ...change })).toEqual({ kind: 'undetermined', reason });
   });
 

@@ -175,7 +175,7 @@ describe('the bridge that stores provider plane messages as entries for local me
     return { space, second: bridgeTo(space, disk) };
   }
 
-  it('after a restart, it stores no redelivered message twice, and acknowledges one that was already confirmed', async () => {
+  it('after its restart, it does not store a redelivered message a second time', async () => {
     const { space, second } = await afterOneOfTwo();
     for (const seq of [1, 2]) second.take(deliver(seq));
     await until(
@@ -304,7 +304,7 @@ describe('the bridge that stores provider plane messages as entries for local me
     expect(space.entries.size).toBe(0);
   });
 
-  it('it holds messages back while their member may read none of the bridged channels, and stores them afterwards', async () => {
+  it('it delays messages for a member that may read no bridged channel, and stores them once it may', async () => {
     const space = new Space();
     const bridge = bridgeTo(space);
     bridge.take(deliver(1));
@@ -341,7 +341,7 @@ describe('the bridge that stores provider plane messages as entries for local me
     ]);
   });
 
-  it('it forgets the messages of a closed connection without acknowledging them', async () => {
+  it('it stops tracking a message, without acknowledging it, when the connection that delivered it closes', async () => {
     const space = new Space();
     const bridge = bridgeTo(space);
     const ended = new AbortController();

@@ -78,12 +78,12 @@ describe('registering with the provider plane', () => {
     expect(modeOf({ capabilities: [cursor] })).toBe('immediate');
   });
 
-  it('a provider with the delivery-cursor capability gets per-agent delivery, and one without it gets immediate delivery', () => {
+  it('only a provider that offers the "delivery-cursor" capability gets the delivery mode "agent_scoped" instead of "immediate"', () => {
     expect(modeOf({ provider, capabilities: [cursor] })).toBe('agent_scoped');
     expect(modeOf({ provider, capabilities: [] })).toBe('immediate');
   });
 
-  it('registering again keeps agents ready for delivery only if provider name, instance id and delivery mode are unchanged', () => {
+  it('a provider’s agents stop being ready for deliveries when it registers again with another name, instance id or mode', () => {
     const as = (name: string, instance: string, mode: 'immediate' | 'agent_scoped' | 'unknown' = 'agent_scoped') => ({
       provider: { name, instance },
       mode,
@@ -95,7 +95,7 @@ describe('registering with the provider plane', () => {
     expect(keepsReadiness(undefined, as('b', 'i'))).toBe(false);
   });
 
-  it('announcing an agent that is unknown, misnamed or registered elsewhere is refused with the matching error code', () => {
+  it('a provider that claims an unknown, misnamed or another provider’s agent gets the matching error code', () => {
     const agent = { id: 'a', name: 'Ann', node: 'n', provider: 'broker', released: false, bound: true };
     const fault = (changed: object | undefined) =>
       declarationFault({ agent_id: 'a', name: 'Ann' }, changed === undefined ? undefined : { ...agent, ...changed }, {
@@ -114,7 +114,7 @@ describe('registering with the provider plane', () => {
 });
 
 describe('cursors', () => {
-  it('an agent’s position in the provider plane advances over finished deliveries and stops before the first unfinished one', () => {
+  it('an agent’s delivery position in the provider plane advances up to its first unfinished delivery, and no further', () => {
     expect(settled({ cursor: 3, lowestActive: 4, highWater: 9 })).toEqual({ cursor: 3, skipped: 0 });
     expect(settled({ cursor: 3, lowestActive: 7, highWater: 9 })).toEqual({ cursor: 6, skipped: 3 });
     expect(settled({ cursor: 3, lowestActive: undefined, highWater: 9 })).toEqual({ cursor: 9, skipped: 6 });
@@ -136,7 +136,7 @@ describe('cursors', () => {
 });
 
 describe('liveness', () => {
-  it('the provider plane writes a heartbeat to its database when the load changed or 20 s have passed, not every time', () => {
+  it('the provider plane skips the database write for a heartbeat with unchanged load within 20 s of the last write', () => {
     const last = { at: 10_000, load: 1, handlers: 2, active: 3 };
     expect(isProjectionDue(last, { ...last, at: 29_999, active: 4 }, limits)).toBe(false);
     expect(isProjectionDue(last, { ...last, at: 30_000 }, limits)).toBe(true);
@@ -147,7 +147,7 @@ describe('liveness', () => {
 });
 
 describe('capabilities', () => {
-  it('the provider plane accepts or refuses each capability a client offers, refusing unknown ones and taken action names', () => {
+  it('the provider plane refuses a client’s capability that is unknown or whose action name is already taken', () => {
     const advertised = ['relay:delivery-cursor-v1', 'relay:made-up', 'spawn:claude', 'release', 'spawn:claude', 'own'];
     const { accepted, actions } = judgeCapabilities(
       advertised.map((name) => ({ name })),

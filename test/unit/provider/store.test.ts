@@ -67,7 +67,7 @@ it.each([
   },
 );
 
-it('the provider plane deletes only old messages that everybody has acknowledged, and none without HOSTED_RETAIN_DAYS', async () => {
+it('the provider plane deletes a message only when it is older than HOSTED_RETAIN_DAYS and all recipients acknowledged it', async () => {
   await addAgents(2);
   const unacknowledged = ['queued', 'delivered', 'dead_lettered'];
   for (const text of [...unacknowledged, ...Array(600).fill('read')]) await post(text);

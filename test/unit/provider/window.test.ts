@@ -26,7 +26,7 @@ function offer(window: Window, agent: string, seq = 1): boolean {
 
 const absent = Array.from({ length: 300 }, (_, nth) => `absent ${nth}`);
 
-it('the provider plane stops sending at four times its limit of unacknowledged bytes when a client reads nothing', () => {
+it('the provider plane stops sending to a client that reads nothing once four times the window size in bytes is unacknowledged', () => {
   const window = new Window();
   expect(absent.filter((agent) => offer(window, agent))).toHaveLength((4 * limits.windowBytes) / BYTES);
 });
@@ -40,7 +40,7 @@ it('the provider plane keeps sending to an agent that acknowledges, although 300
   }
 });
 
-it('the provider plane can send on a full socket again once its record of unacknowledged frames is cleared', () => {
+it('resetting a socket’s full send window lets the provider plane send on that socket again', () => {
   const window = new Window();
   for (const agent of absent) offer(window, agent);
   expect(offer(window, 'another')).toBe(false);

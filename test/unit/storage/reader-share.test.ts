@@ -15,7 +15,7 @@ async function shareOf(store: { copiesEach?: number; reads: number }) {
   return share;
 }
 
-it('an idle daemon does not poll how many bytes of copies a member may have, yet learns a changed limit', async () => {
+it('an idle daemon learns a changed byte limit for each member’s copies without polling the broker for it', async () => {
   const store = { copiesEach: 900, reads: 0 };
   const share = await shareOf(store);
   expect(share()).toBe(900);

@@ -45,7 +45,7 @@ describe('the free space of a store', () => {
     expect(room).toMatchObject({ level: 'ok', allowance: 0 });
   });
 
-  it('the room for copies is split equally among reading members, and a share does not shrink as copies are made', () => {
+  it('each reading member gets an equal share of the store for its copies, however many copies are already stored', () => {
     const of = (copies: number) => roomOf({ ...use, readers: 10, used: copies, copies }, { maxStore: 100 * MIB });
     expect([0, 60 * MIB].map((copies) => of(copies)?.copiesEach)).toEqual([10 * MIB, 10 * MIB]);
   });
@@ -56,12 +56,12 @@ describe('the free space of a store', () => {
     expect([130, 120, 70].map((free) => roomOf({ ...use, disk: disk(free) }, {})?.level)).toEqual(levels);
   });
 
-  it('a full store sets no max_bytes on CHAT if the broker would delete posts to meet it', () => {
+  it('on a full store, CHAT gets no max_bytes limit if that would make the broker delete stored posts', () => {
     const room = roomOf({ ...use, used: 95 * MIB }, { maxStore: 100 * MIB });
     expect(limitOf(room, { bytes: MIB, mayLimitBytes: false })).toMatchObject({ max_bytes: -1, max_msg_size: MIB / 2 });
   });
 
-  it('the size limit of CHAT is updated when it would refuse a post of a size that senders were told is allowed', () => {
+  it('on a nearly full store, CHAT’s byte limit is updated when a post of the maximum allowed size would no longer fit', () => {
     const at = (bytes: number) =>
       limitOf(roomOf({ ...use, used: 95 * MIB + bytes }, { maxStore: 100 * MIB }), { bytes, mayLimitBytes: true });
     expect([0, 1_000].map((bytes) => isCloseEnough(at(0), at(bytes), bytes))).toEqual([true, false]);

@@ -66,7 +66,7 @@ describe('a request for a timer', () => {
   });
 });
 
-describe('the plan for a timer request', () => {
+describe('setting a timer', () => {
   const armed = (generation: number, deadline = 1_000) => ({ seq: 9, timer: { ...timer, generation, deadline } });
   it.each(
     [

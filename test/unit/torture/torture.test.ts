@@ -55,7 +55,7 @@ describe('the checker of a fault-injection run', () => {
     expect(charged([...story, { ...posted, seq: 6, duplicate: false, since: 1_999 }])).toEqual(['lost']);
   });
 
-  it('it reports a post as unauthorized that is copied to a member, or surfaces, after the member left the channel', () => {
+  it('it reports a violation when a member receives a post after it left the channel', () => {
     const left: HistoryRecord[] = [
       { kind: 'leaving', at: 500, ...bob, channel: 'ops' },
       { kind: 'membership', at: 510, seq: 2, ...placed, state: 'left', joinCursor: 4, leaveCursor: 4 },
@@ -122,7 +122,7 @@ describe('the checker of a fault-injection run', () => {
     expect(findings([...story, early, { ...back, seq: 5 }])).not.toContain('was stored while');
   });
 
-  it('it reports a copy stored after its member lost read permission, but excuses one that an injected fault delayed', () => {
+  it('it reports a copy stored after its member lost read permission, unless an injected fault delayed the write', () => {
     const grant = { ...bob, read: ['lobby'], turn: 1 };
     const narrowed: HistoryRecord[] = [
       { kind: 'granting', at: -9_001, ...grant },
@@ -142,7 +142,7 @@ describe('the checker of a fault-injection run', () => {
     expect(charged([...inFlight, ...narrowed, ...thawed])).toContain('unauthorized');
   });
 
-  it('it reports an unexplained duplicate, and names the cause of an explained one', () => {
+  it('it reports a duplicate when a post surfaces again to the agent process that already confirmed it', () => {
     const again = { kind: 'surfaced', at: 2_000, ...bob, ...seen(), life: 1, asked: 900, limit: 1 } as const;
     const repeat: HistoryRecord = { ...again, source: 'durable', redelivered: true };
     expect(charged([...story, repeat])).toEqual(['duplicate']);
@@ -152,7 +152,7 @@ describe('the checker of a fault-injection run', () => {
     expect(judge([...without('confirmed'), repeat])).toMatchObject({ clean: true, reasons: { unconfirmed: 1 } });
   });
 
-  it('it excuses a post stored twice only if the broker restarted and a later process of the agent saw the repeat', () => {
+  it('it excuses a duplicate post that a restarted agent sees after a broker restart', () => {
     const other = { kind: 'surfaced', ...bob, ...seen(), at: 2_000, seq: 9, life: 2, asked: 900, limit: 1 } as const;
     const again: HistoryRecord = { ...other, source: 'durable', redelivered: false };
     const restart: HistoryRecord = { kind: 'fault', at: 1_900, no: 1, verb: 'restart', target: 'broker.1' };
@@ -164,7 +164,7 @@ describe('the checker of a fault-injection run', () => {
     expect(judge([...story, restart, { ...again, life: 1 }]).charges.duplicate).toBe(1);
   });
 
-  it('it reports a refused join that no fault explains, and entries that are left at the end of the run', () => {
+  it('it reports a violation when a join is refused although no injected fault explains it', () => {
     const refused = { kind: 'refused', at: 9_000, ...bob, op: 'join', channel: 'ops', code: 'rail.silent' } as const;
     expect(charged([...story, { ...refused, reason: 'nobody', since: 8_000 }])).toEqual(['unexplained']);
     expect(charged(story.map((each) => (each.kind === 'drained' ? { ...each, entries: 1 } : each)))).toEqual([
