@@ -99,7 +99,7 @@ afterAll(async () => {
 });
 
 it(
-  'after a workspace is lost, cotal adopt refuses an unreachable server, and cotal up will not restore over the running space',
+  'after a workspace is lost, cotal adopt fails and creates nothing when one of the cluster’s servers is unreachable',
   LONG,
   async () => {
     const adopt = `adopt root/main.backup --server ${servers()},127.0.0.1:${(await freeNodePorts(1))[0]}`;

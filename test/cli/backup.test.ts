@@ -104,7 +104,7 @@ it('cotal restore refuses a damaged backup or an existing space, and cotal backu
   await expect(connectAgent({ url: urlOf('first'), creds })).rejects.toThrow(/revoked|authorization/i);
 });
 
-it('cotal backup warns when git would add the backup file, and cotal restore warns that revoked permissions come back', async () => {
+it('cotal backup warns when its file is in a git repository and not ignored', async () => {
   const shell = async (line: string, code = 0): Promise<Ran> => {
     const ran = await ws.shell(line, at('first'));
     expect(ran.code, `${line}: ${ran.stdout}${ran.stderr}`).toBe(code);

@@ -86,7 +86,7 @@ it('cotal up refuses 5 replicas on a cluster of 3 nodes, and starts a healthy me
   await cotal('join', 'team', '--as', 'bob');
 });
 
-it('on a cluster, the manager retires an agent; if it is paused the command does, and a new agent of that name stays', {
+it('on a cluster, cotal agent retire succeeds while the manager is frozen, and a new agent of that name survives its waking', {
   timeout: LONG_MS,
 }, async () => {
   const answered = () => station.read('manager.KEY.log')?.match(/"op":"retire"/g)?.length ?? 0;
@@ -171,7 +171,7 @@ it('a standby without signing keys keeps serving after its first credentials hav
   await cotal('down');
 });
 
-it('cotal up remembers a cluster’s servers, and mistakes neither an election nor an offline node for data loss', {
+it('cotal up does not mistake an offline cluster node for data loss, and rebuilds nothing', {
   timeout: LONG_MS,
 }, async () => {
   await nodes[0]?.kill();

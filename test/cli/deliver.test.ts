@@ -167,7 +167,7 @@ describe('cotal deliver', () => {
     expect((await ws.run(['up', '--detach'])).code).toBe(0);
   });
 
-  it('cotal deliver and up exit 1 and name the file that records the mesh when it is corrupt or of another space', async () => {
+  it('cotal deliver and up exit 1 and name the mesh registry file when it is corrupt or belongs to another space', async () => {
     await withoutDaemon();
     const path = ws.file('../../home/meshes/space.KEY.json');
     const text = readFileSync(path, 'utf8');

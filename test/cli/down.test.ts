@@ -93,7 +93,7 @@ describe('cotal down delivery', () => {
     await staysStopped(up);
   });
 
-  it('cotal down delivery keeps the daemon’s credential until the daemon has exited', async () => {
+  it('cotal down delivery deletes the daemon’s credential file only after the daemon has exited', async () => {
     await ws.run([...UP, '--detach']);
     const daemon = ws.recorded('delivery');
     kill(daemon, 'SIGSTOP');
@@ -159,7 +159,7 @@ describe('cotal down delivery', () => {
     expect(daemons()).toEqual([]);
   });
 
-  it('cotal down delivery removes an invalid pid file without sending a signal, and keeps a live daemon’s credential', async () => {
+  it('cotal down delivery removes an invalid pid file without signalling any process', async () => {
     await ws.run([...UP, '--detach']);
     const daemon = ws.recorded('delivery');
     kill(daemon, 'SIGKILL');
@@ -212,7 +212,7 @@ describe('cotal down delivery', () => {
   });
 });
 
-describe('cotal down broker', () => {
+describe('cotal down', () => {
   it('stopping the broker while cotal up is still starting it ends cotal up, and leaves nothing running', async () => {
     const server = `${ws.folder}/nats-server`;
     const { path } = await findNatsServer();

@@ -15,7 +15,7 @@ import { Workstation } from '../support/workstation.ts';
 
 const ABSENT = 6;
 
-it('a flood of posts is refused before the disk is full; its sender can be purged, and nothing else is lost', async () => {
+it('a flood of posts is refused before the disk is full, and purging the flood loses no other post', async () => {
   const ws = new Workstation({}, { manager: true, scaled: false });
   mkdirSync(ws.file(''));
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=128m', 'tmpfs', ws.file('')]);

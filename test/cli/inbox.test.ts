@@ -78,7 +78,7 @@ it('an agent with a fast clock does not rejoin a channel that it left from anoth
   expect(await agent.memberships()).toMatchObject([{ state: 'left' }]);
 });
 
-it('while the daemon is down, cotal inbox --no-confirm still prints posts, and a rejoin from a slow clock takes effect later', async () => {
+it('a rejoin made while the daemon is down takes effect once it is back, even from a machine whose clock is behind', async () => {
   const { agent } = await member('cid', 2);
   await agent.join('team.again');
   await agent.leave('team.again');

@@ -103,7 +103,7 @@ describe('input to commands', () => {
     expect(JSON.parse(exported)).toMatchObject({ principal: 'local.far', servers: `${mesh.url},${other}` });
   });
 
-  it('cotal up reads settings that an editor saved with a byte order mark, and names a misspelled one', async () => {
+  it('cotal up accepts a settings file with a byte order mark, but refuses one with a misspelled key', async () => {
     const path = mesh.ws.file('broker/mesh.json');
     writeFileSync(path, `\ufeff${readFileSync(path, 'utf8').replaceAll('\n', '\r\n')}`);
     const up = await mesh.ws.run(['up', '--detach', '--json']);

@@ -10,7 +10,7 @@ import { until } from '../support/until.ts';
 const mesh = new RunningMesh();
 const channel = 'team.plan';
 
-it('confirming a post that was read both before and after the stream DLV was rebuilt confirms no other post', async () => {
+it('after the stream DLV is rebuilt, confirming a redelivered post does not confirm another post by mistake', async () => {
   const [alice, bob] = [await mesh.member('alice'), await mesh.member('bob', channel)];
   const keys = await spaceKeys({ root: mesh.ws.root, space: 'main', create: false });
   const connection = await connectAsAnybody({ url: mesh.url, keys });

@@ -168,7 +168,7 @@ describe('a mesh across signals, crashes and restarts', () => {
     await healthy();
   });
 
-  it('cotal doctor --fix reissues a missing credential for disconnecting agents, and cotal up does not', async () => {
+  it('cotal doctor --fix reissues a missing evictor.creds, which cotal up leaves missing', async () => {
     await ws.run([...UP, '--detach']);
     const evictor = ws.file('space.KEY/evictor.creds');
     rmSync(evictor);

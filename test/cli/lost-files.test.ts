@@ -51,7 +51,7 @@ it('with the pid files lost, cotal up finds the running processes again and cota
   expect((await ran(1, 'doctor')).stdout).toMatch(/store\.layout +unknown: the address of the broker is unknown/);
 });
 
-it('cotal down in a copied workspace stops nothing, and cotal up starts no second broker on a store in use', async () => {
+it('a copy of a running workspace can neither stop the original’s processes nor start a second broker on its store', async () => {
   const [copy, moved] = [join(ws.folder, 'copy'), join(ws.folder, 'moved')];
   cpSync(ws.root, copy, { recursive: true, filter: (path) => !path.endsWith('/store') });
   symlinkSync(ws.file('broker/store'), join(copy, '.cotal/broker/store'));
@@ -74,7 +74,7 @@ it('a second workspace with the same space name does not interfere with the mesh
   expect((await ran(0, 'status')).stdout).not.toContain('another workspace');
 });
 
-it('commands fail when the broker’s recorded address is lost, and cotal down can still stop a mesh whose .cotal was deleted', async () => {
+it('cotal down can still stop a running mesh whose .cotal folder was deleted', async () => {
   const git = (...words: string[]) => execFileSync('git', words, { cwd: ws.root, encoding: 'utf8' });
   git('init', '--quiet');
   expect(git('add', '-A', '--dry-run')).toBe('');

@@ -23,7 +23,7 @@ afterEach(async () => {
 
 const ledger = async () => (await ws.run(['agent', 'list', '--json'])).stdout;
 
-it('cotal up starts a manager that adds, changes and retires agents, and that registers anew after being killed', async () => {
+it('the manager that cotal up starts adds, changes and retires agents, and the next cotal up replaces it when killed', async () => {
   const up = await ws.run(['up', '--detach', '--port', 0, '--json']);
   expect(up.code, up.stderr).toBe(0);
   const first = up.json<{ healthy: boolean; manager: { pid: number } }>();
@@ -193,7 +193,7 @@ it('cotal manager exits 1 after waiting for a missing daemon, and logs the subje
   expect(ws.read('manager.KEY.log')).toContain('ctl.delivery-admin');
 });
 
-it('cotal reconcile-gate reopens a gate that a dead manager left frozen, but refuses when no daemon can verify the death', async () => {
+it('cotal reconcile-gate reopens a gate left frozen by a dead manager, but refuses while no daemon runs', async () => {
   const up = await ws.run(['up', '--detach', '--port', 0, '--no-manager', '--json']);
   const { root } = ws;
   const { url } = up.json<{ broker: { url: string } }>().broker;

@@ -21,7 +21,7 @@ async function reading(name: string, ...posts: string[]) {
   return { channel, reader, writer };
 }
 
-it('cotal mcp keeps shown posts unconfirmed until the model confirms or replies, and shows none twice', async () => {
+it('cotal mcp --confirm explicit leaves a shown post pending until the model confirms it or replies to it', async () => {
   const posted = Array.from({ length: 12 }, (_, n) => `${n} ${'x'.repeat(2_000)}`);
   const { channel, reader, writer } = await reading('holder', ...posted);
   const { client, call } = await application('holder', { confirm: 'explicit' });
@@ -61,7 +61,7 @@ it('cotal mcp keeps shown posts unconfirmed until the model confirms or replies,
   expect((await reader.take()).posts.map(({ message }) => textOf(message))).toEqual(posted.slice(10));
 });
 
-it('cotal mcp tells apart two posts with the same id, and drops unconfirmed posts that the agent may no longer read', async () => {
+it('cotal mcp refuses to confirm by a post id that two unconfirmed posts share', async () => {
   const { channel, reader } = await reading('twins', 'one');
   await (await mesh.member('twins_other')).post({ channel, text: 'two', id: 'p1' });
   await untilHandedOff(reader, 2);
@@ -80,7 +80,7 @@ it.each([
   { name: 'instant', confirm: 'shown', when: 'at once' },
   { name: 'held', confirm: 'explicit', when: 'at once' },
 ])(
-  'cotal mcp --confirm $confirm still advances to later posts when the client cancels each answered inbox call $when',
+  'cotal mcp --confirm $confirm shows later posts although the MCP client cancels each inbox call after its answer ($when)',
   async ({ name, confirm }) => {
     const { reader } = await reading(name, 'p1', 'p2', 'p3', 'p4', 'p5');
     const { send, next } = await rawApplication(name, { confirm });

@@ -44,7 +44,7 @@ it('cotal mcp starts without a mesh, connects once one runs, and follows changes
   });
 });
 
-it('cotal mcp loses nothing to the size limit of a tool result: later posts come next, and a truncated post can be read in pages', async () => {
+it('cotal mcp truncates a post that is too long for one tool result, and lets the model read the rest in pages', async () => {
   const channel = 'team.long';
   const [reader, writer] = [
     await mesh.member('reader', channel),

@@ -76,7 +76,7 @@ it('cotal purge removes a parked post, and leaves another one parked', async () 
   expect((await ws.run(['purge', '--channel', 'team.park', '--yes', '--json'])).json()).toMatchObject({ parked: 1 });
 });
 
-it('cotal purge refuses to run without a selection of posts or a daemon, and cotal doctor passes after a purge', async () => {
+it('cotal purge refuses to run when no posts are selected or no daemon runs', async () => {
   const dave = await mesh.member('dave', 'team.gone');
   await (await mesh.member('erin')).post({ channel: 'team.gone', text: 'gone' });
   expect((await ws.run(['purge', '--yes'])).code).toBe(64);

@@ -136,7 +136,7 @@ describe('cotal repair default-provider', () => {
     expect(audit(join(run, 'audit.jsonl')).filter(({ end }) => end === 'read').length).toBe(6);
   });
 
-  it('the SQL from cotal repair --emit decides which providers are alive when it is run, not when it was generated', async () => {
+  it('the SQL from cotal repair --emit compares provider heartbeats with the time it runs, not the time it was generated', async () => {
     const run = join(folder, 'run');
     const seconds = () => Math.floor(Date.now() / 1_000);
     /** `node` has a live broker alone; on `node_legacy` a live default is the owner of what bears its name. */

@@ -70,7 +70,7 @@ it('the store refuses posts before pending ones would exceed --max-store, and al
   );
 });
 
-it('a full store also refuses a sender whose new posts only replace old ones under --history, and all accepted posts arrive', async () => {
+it('a full store refuses new posts even when --history caps the channel, and every accepted post is delivered', async () => {
   await up('--history', '20');
   const ivan = await mesh.member('ivan', 'team.c');
   keep();

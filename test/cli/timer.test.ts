@@ -47,7 +47,7 @@ it('a timer that cotal timer arm requests without a daemon is listed as waiting,
   expect(listed.at(-1)).toMatchObject({ waiting: 0 });
 });
 
-it('cotal timer wait reports a fired timer, also across a broker restart, but ignores an old firing once the timer is set again', async () => {
+it('cotal timer wait reports that a timer fired, but not an earlier firing of a timer that was set again', async () => {
   const mesh = await startMesh();
   onTestFinished(() => mesh.dispose());
   const cotal = cotalOf(mesh);

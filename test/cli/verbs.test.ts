@@ -128,7 +128,7 @@ describe('commands with a daemon', () => {
     await until(async () => (await pending()).pending === 0, pending);
   });
 
-  it('cotal inbox does not poll the daemon while an already confirmed post is still waiting to be removed from INBOX', async () => {
+  it('cotal inbox returns without waiting for the daemon to delete the entries of confirmed posts', async () => {
     daemon = await startInProcess(mesh, { COTAL_DELIVERY_REMOVAL_DELAY_MS: '600000' });
     const { tally } = daemon.daemon;
     await ran(0, 'join', 'team.single', '--as', 'carol');
@@ -275,7 +275,7 @@ describe('commands with a daemon', () => {
   });
 });
 
-describe('commands that are refused', () => {
+describe('commands given bad input', () => {
   it('cotal join, post and history on a forbidden channel exit 1, and name what was denied', async () => {
     await serve();
     expect(errorOf(await ran(1, 'join', 'other', '--as', 'bob')).code).toBe('join.refused');

@@ -102,7 +102,7 @@ it('cotal work parks a post after --attempts failed runs, and cotal parked can l
   expect((await agent.parked()).items).toEqual([]);
 });
 
-it('cotal work parks a post whose output cannot be a reply, and does not wait for endless output', async () => {
+it('cotal work --reply parks a post when the command’s output is endless, too large or not UTF-8', async () => {
   const { replies } = await member(
     'cid',
     'endless',
@@ -125,14 +125,14 @@ it('cotal work parks a post whose output cannot be a reply, and does not wait fo
   expect((await replies()).map((reply) => [textOf(reply).length, reply.hops])).toEqual([[900_000, 2]]);
 });
 
-it('cotal work refuses to use output as a reply when it exceeds a broker’s max_payload that is lower than the default', () => {
+it('cotal work does not reply with output that exceeds the broker’s lowered max_payload', () => {
   const post = { channel: 'team.a', seq: 1, message: { id: 'q', ts: 1, from: { id: 'local.ann' } } };
   const reply = (bytes: number) => replyOf(post, Buffer.alloc(bytes, 'x'), { ...bounds, maxPayload: 65_536 });
   expect(reply(70_000)).toEqual({ unfit: 'its output exceeds the 61440 bytes of a reply' });
   expect(reply(60_000)).toMatchObject({ replyTo: 'q' });
 });
 
-it('cotal work limits a branching reply chain to --max-hops replies, and still answers the next question', async () => {
+it('cotal work parks a post once its thread has had --max-hops replies, counting all branches', async () => {
   const { replies } = await member(
     'ned',
     { text: 'question', id: 'q' },
@@ -177,7 +177,7 @@ it('cotal work confirms a post whose reply is already in the history without run
   expect(existsSync(join(ws.root, 'fay'))).toBe(false);
 });
 
-it('cotal work does not retry a post that its agent lost access to while it waited for the next run', async () => {
+it('cotal work does not retry a failed post after its agent has left the channel', async () => {
   const { agent } = await member('gus', 'secret');
   const script = 'echo run >> gus; while [ ! -e gus-left ]; do sleep 0.05; done; exit 75';
   const outcomes = worked('gus', '--backoff 1ms --limit 1', script);

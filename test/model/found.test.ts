@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { runSteps, type Step } from './scenario.ts';
 
 const FOUND: Record<string, Step[]> = {
-  'an agent becomes a member again when it joins after another process left the channel for it': [
+  'an agent can join a channel again after another of its processes has left it': [
     ['leaveElsewhere', 'slow', 'a'],
     ['join', 'slow', 'a'],
   ],

@@ -14,7 +14,7 @@ it.each([...RELEASES, 'manager-07c95f0'])(
   },
 );
 
-it('replay reports a difference when a recording claims the current format version but never starts the shared lane', () => {
+it('replaying a recording reports a difference when the current code starts the shared lane and the recording does not', () => {
   const text = readFileSync(samplePath('recording-07c95f0.jsonl'), 'utf8').replace('"v":1', '"v":1,"form":3');
   expect(replay('x', text).differences).toMatchObject([{ now: { asked: expect.arrayContaining(['shared-lane']) } }]);
 });

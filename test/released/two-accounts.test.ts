@@ -59,7 +59,7 @@ async function readByMcp(name: string, post: { channel: string; id: string }) {
   return pages.map(({ text }) => text).join('');
 }
 
-it('a workspace from release 07c95f0 starts with all its data, and cotal mcp still reads a long post saved by that release', async () => {
+it('a workspace from release 07c95f0 starts with all its data under the current release', async () => {
   renameSync(join(ws.folder, 'mesh', '.cotal'), join(ws.root, '.cotal'));
   mkdirSync(ws.home);
   unpack('mcp-07c95f0.tgz', ws.home);

@@ -22,7 +22,7 @@ function asked(agent: Agent, id: string, waitMs = 60_000) {
   });
 }
 
-it('ask() inside a read loop returns only the reply to its own question, and leaves all posts pending', async () => {
+it('ask() called inside a read loop returns only the reply to its own question', async () => {
   await fixture.serve();
   const [alice, bob, carol] = await agents('alice', 'bob', 'carol');
   await joinDurably(alice, channel);
@@ -61,7 +61,7 @@ it('a repeated ask() finds its reply among 600 posts without posting again, even
   expect((await api('INFO')).state.last_seq).toBe(before);
 });
 
-it('without a daemon, ask() gets a new reply at once, and finds an earlier reply once a daemon starts', async () => {
+it('ask() returns a reply that arrives while no daemon runs', async () => {
   const [alice, bob] = await agents('alice', 'bob');
   const live = await asked(alice, 'q');
   await bob.post({ channel, text: 'yes', replyTo: 'q' });
@@ -72,7 +72,7 @@ it('without a daemon, ask() gets a new reply at once, and finds an earlier reply
   expect(textOf(await again.reply)).toBe('yes');
 });
 
-it('ask() rejects unreadable channels and bad input, and ends on abort or when the client closes', async () => {
+it('ask() fails with a specific error for an unreadable channel, bad input, an abort or a closed client', async () => {
   await fixture.serve();
   const [alice, bob] = await agents('alice', 'bob');
   const deaf = await fixture.connect(await fixture.add('deaf', { read: ['team.other'] }));

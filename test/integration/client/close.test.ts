@@ -50,7 +50,7 @@ describe('a client that is closed', () => {
 });
 
 describe('a leave', () => {
-  it('leave() succeeds when it is called inside the callback that reports the join (onStanding)', async () => {
+  it('leave() succeeds when it is called from the onStanding callback that reports the join', async () => {
     await fixture.serve();
     const leaving = Promise.withResolvers<Left>();
     const agent: Agent = await fixture.connect(await fixture.add('bob'), {

@@ -81,7 +81,7 @@ describe('a leave', () => {
       () => daemon.asked,
     );
 
-  it('a leave closes the membership of a join that the daemon was still processing', async () => {
+  it('a leave during a join that the daemon is still processing ends that membership', async () => {
     const { daemon, agent } = await start();
     const granting = Promise.withResolvers<void>();
     daemon.held = granting.promise;
@@ -115,7 +115,7 @@ describe('a leave', () => {
     expect(agent.standings()).toEqual([{ channel: CHANNEL, state: 'left' }]);
   });
 
-  it('a leave ends the new membership although the daemon’s answer to the rejoin was lost', async () => {
+  it('after a rejoin whose answer was lost, a leave still ends the membership', async () => {
     const { daemon, agent } = await start();
     await agent.join(CHANNEL);
     await agent.leave(CHANNEL);

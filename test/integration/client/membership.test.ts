@@ -120,7 +120,7 @@ describe('a membership', () => {
     ]);
   });
 
-  it('a post too large to be copied surfaces from the live subscription, without a wait for its copy', async () => {
+  it('a post too large for a durable copy surfaces from the live subscription without waiting for one', async () => {
     await fixture.serve();
     const stock = await fixture.mesh.connect((await fixture.add('alice')).credential);
     const bob = await fixture.connect(await fixture.add('bob'), { preferDurableMs: 600_000 });
@@ -227,7 +227,7 @@ describe('a membership', () => {
     expect(await agent.memberships()).toMatchObject([{ state: 'left' }]);
   });
 
-  it('a reconnecting client does not rejoin a channel that another process left with its identity', async () => {
+  it('a reconnecting client does not rejoin a channel that another process of its agent has left', async () => {
     await fixture.serve();
     const bob = await fixture.add('bob');
     const resident = await fixture.connect(bob);

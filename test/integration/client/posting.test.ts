@@ -53,7 +53,7 @@ describe('posting', () => {
     expect([a.duplicate, b.duplicate, (b.seq ?? 0) - (a.seq ?? 0)]).toEqual([false, false, 1]);
   });
 
-  it('the client keeps the format of its message ids, so that a repeat after an upgrade is recognized', async () => {
+  it('post() derives the broker’s deduplication id by a fixed formula, so that a repeat after an upgrade is still a duplicate', async () => {
     const added = await fixture.add('alice');
     const { seq } = await (await fixture.connect(added)).post({ channel: CHANNEL, text: 'one', id: 'p1' });
     const delivery = await fixture.mesh.connect('delivery');

@@ -192,7 +192,7 @@ describe('while the agent handles a post', () => {
 });
 
 describe('a handler that throws', () => {
-  it('a failing post’s attempt count rises across clients, and later posts surface once retryLater() delays it', async () => {
+  it('after a post has failed three times, retryLater() delays it and the later posts surface', async () => {
     const { bob, send } = await joined();
     await send(1, 5);
     const seen: string[] = [];

@@ -68,7 +68,7 @@ describe.concurrent('a lease row', () => {
   );
 });
 
-describe.concurrent('a misconfigured lease bucket', () => {
+describe.concurrent('the expiry of the lease', () => {
   const bucket = (mesh: Mesh) => bucketStream(buckets(mesh.space).delivery);
   /** The bucket as somebody else made it. */
   async function remade(mesh: Mesh, context: TestContext, change: Partial<StreamConfig>): Promise<void> {

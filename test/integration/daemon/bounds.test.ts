@@ -52,7 +52,7 @@ describe('a member at its quota', () => {
 describe('a member at its quota over a restart of the daemon', () => {
   const suite = deliverySuite({ daemonQuota: 1 });
 
-  it('a member’s count of missed posts adds up across channels and daemon restarts, and drops a channel it leaves', async () => {
+  it('the count of posts that a member missed over its quota survives a daemon restart', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     const missed = async (count: number) => {
       await until(

@@ -57,7 +57,7 @@ describe.concurrent('a broker that goes into lame duck mode', () => {
 });
 
 describe('a broker whose store is not up yet', () => {
-  it('the daemon waits while the broker has no JetStream, then resumes delivery and timers', async (context) => {
+  it('the daemon pauses while the broker has no JetStream, and delivers again once it has', async (context) => {
     const fixture = await open(context);
     const [alice, bob] = [await Agent.add(fixture.mesh, 'alice'), await Agent.add(fixture.mesh, 'bob')];
     const running = await serving(fixture, {

@@ -78,7 +78,7 @@ describe.concurrent('a daemon whose broker fails', () => {
     context.expect(texts(await bob.read(1, 10_000))).toEqual(['after the freeze']);
   });
 
-  it('the daemon writes nothing to a foreign broker at its broker’s address, and exits after the outage limit', async (context) => {
+  it('the daemon writes nothing to an unrelated broker that took over its broker’s address', async (context) => {
     const fixture = await open(context);
     const running = await serving(fixture);
     const other = await startMesh();

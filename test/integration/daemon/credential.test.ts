@@ -118,7 +118,7 @@ describe.concurrent('a credential that expires', () => {
     expect((await bob.asked('pendingCount', {})).pending).toBe(0);
   });
 
-  it('the daemon exits 1 and blames its expired credential when no renewal comes, even if the broker is gone', async (test) => {
+  it('the daemon exits 1 and names its expired credential as the cause when no renewal comes, even if the broker is gone', async (test) => {
     const fixture = await open(test);
     const running = await start(fixture, await short(fixture.mesh), {
       COTAL_DELIVERY_BROKER_GONE_BACKSTOP_MS: '4000',
@@ -194,7 +194,7 @@ describe.concurrent('re-reading the credential at 75 % of its lifetime', () => {
     expect(texts(await bob.read(1, 10_000))).toEqual(['still there']);
   });
 
-  it('the daemon logs a credential that was not renewed and re-reads it without opening a connection', async (test) => {
+  it('while its stored credential is still the old one, the daemon warns and keeps checking without opening a new connection', async (test) => {
     const fixture = await open(test);
     const running = await start(fixture, await fixture.mesh.credsFor('delivery', { lifeS: 14 }), {
       COTAL_DELIVERY_CREDENTIAL_RETRY_MS: '20',
@@ -212,7 +212,7 @@ describe.concurrent('re-reading the credential at 75 % of its lifetime', () => {
   });
 });
 
-describe('reloadCreds', () => {
+describe('reloading the daemon’s credential', () => {
   it('the reloadCreds request makes the daemon reconnect once with the new credential and keep serving', async (test) => {
     const fixture = await open(test);
     const bob = await Agent.add(fixture.mesh, 'bob');

@@ -97,7 +97,7 @@ describe('a daemon', () => {
     expect(warned).not.toHaveBeenCalled();
   });
 
-  it('a daemon with an injected secret store ignores the machine’s mesh registry', async () => {
+  it('a daemon given its own secret store starts although this machine’s mesh registry lists another broker address', async () => {
     const mesh = await open();
     const home = join(mesh.root, 'home');
     recordMesh({

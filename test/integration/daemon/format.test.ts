@@ -61,7 +61,7 @@ async function released() {
   return { connection, streams, upgrade, lease, alice, bob, carol, pending };
 }
 
-it('the store format is not upgraded while an old daemon holds the lease, and the upgrade locks old daemons out', async () => {
+it('the store format is upgraded only after a daemon of an earlier release has given up the lease', async () => {
   const { upgrade, lease } = await released();
   await writeRow({ ...lease, value: OLD_ROW });
   expect(await upgrade()).toContain('up.format-waits');
@@ -72,7 +72,7 @@ it('the store format is not upgraded while an old daemon holds the lease, and th
   expect((await readRow(lease)).kind).toBe('found');
 });
 
-it('a running daemon begins to store one body for all members of a large post once the store format is upgraded', async () => {
+it('after a store format upgrade, a running daemon stores a large post’s body once instead of once for each member', async () => {
   const { connection, upgrade, alice, bob, carol, pending } = await released();
   const { journal } = await fixture.serve({ COTAL_DELIVERY_LEASE_RENEW_MS: '100' });
   for (const member of [bob, carol]) await member.join('logs');
@@ -90,7 +90,7 @@ it('a running daemon begins to store one body for all members of a large post on
   expect(journal.count('daemon.quiesced')).toBe(0);
 });
 
-it('after a store upgrade, the quota on pending posts applies to new posts and spares those sent before', async () => {
+it('a store format upgrade applies the quota on pending posts to new posts only, and drops no earlier post', async () => {
   const { upgrade, alice, bob, pending } = await released();
   const post = (count: number) => Promise.all(Array.from({ length: count }, () => alice.post('logs')));
   await fixture.serve();

@@ -19,7 +19,7 @@ import { until } from '../../support/until.ts';
 const PATIENCE_MS = 90_000;
 const POSTS = 18;
 
-it('the daemon delivers posts that a new cluster leader commits although their sender got no answer', {
+it('a post whose sender got no answer during a cluster leader change is still delivered if the broker stored it', {
   timeout: 400_000,
 }, async () => {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-late-'));

@@ -106,7 +106,7 @@ describe('the lease: one daemon serves a space', () => {
     expect((await row(mesh))?.incarnation).toBe(before?.incarnation);
   });
 
-  it('a denied lease write ends the daemon as lease-denied with the subject, not as a lease conflict', async () => {
+  it('a daemon that may not write the lease exits 1 with lease-denied and names the denied subject', async () => {
     const mesh = await open();
     const pair = newPair('user');
     const subject = keySubject(buckets(mesh.space).delivery, LEASE_WRITE_KEY);
@@ -147,7 +147,7 @@ describe('the lease: one daemon serves a space', () => {
     expect((await ended).end).toBe('stopped');
   });
 
-  it('a daemon that is unsure of its lease answers and copies nothing until the lease is confirmed', async () => {
+  it('a daemon whose lease renewal goes unanswered stops serving until the broker answers again', async () => {
     const mesh = await open(DOUBTS_SOON);
     const [alice, bob] = [await Agent.add(mesh, 'alice'), await Agent.add(mesh, 'bob')];
     const proxy = await TcpProxy.to(mesh.url);

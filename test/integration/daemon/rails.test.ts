@@ -8,7 +8,7 @@ import { until } from '../../support/until.ts';
 
 const CHANNEL = 'team.general';
 
-describe('ctl.delivery', () => {
+describe('requests from agents to the daemon', () => {
   const suite = deliverySuite();
 
   it.each([

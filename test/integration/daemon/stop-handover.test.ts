@@ -72,7 +72,7 @@ describe.each(['takes over', 'leaves'] as const)('a daemon that %s just as a com
     expect(knownProcesses(name)).toEqual({ record: { kind: 'none' }, starting: [] });
   });
 
-  it('the daemon is still listed among the processes that need the broker, although its pid file is renamed', async () => {
+  it('the daemon is still listed as a process that needs the broker when its pid file is renamed during the lookup', async () => {
     const { root, pid } = await recorded(how);
     expect(dependantsOf(root)).toEqual([`delivery of space main (process ${pid})`]);
   });

@@ -38,7 +38,7 @@ async function untilLive(principal: string): Promise<void> {
   );
 }
 
-describe('evictPrincipals', () => {
+describe('eviction', () => {
   it('evicting revoked agents closes all their connections and leaves other agents connected', async () => {
     const [alice, bob, carol] = [await connected('alice'), await connected('bob'), await connected('carol')];
     await suite.mesh.connect(alice.credential);
@@ -64,7 +64,7 @@ describe('evictPrincipals', () => {
     expect(await ask('principalLiveness', { principal: 'local.bob' })).toMatchObject({ data: { liveness: 'live' } });
   });
 
-  it('evicting a client that was not revoked and reconnects reports it as still connected', async () => {
+  it('an eviction reports a client as still connected when it reconnects with an unrevoked credential', async () => {
     const { connection } = await connected('alice');
     let last: unknown;
     // How soon the client is back is its own affair: a sweep that is over before has not seen it.
@@ -229,8 +229,8 @@ describe('evictPrincipals', () => {
   });
 });
 
-describe('reloadStoreIdentity', () => {
-  it('asked where it reads its credential from, the daemon names the place and signs with the key in its lease', async () => {
+describe('the manager’s check that the daemon uses its credential store', () => {
+  it('the daemon tells the manager where its credential is stored, in an answer signed with the key in its lease row', async () => {
     const challenge = 'c'.repeat(32);
     const answer = await ask('reloadStoreIdentity', { challenge });
     const { connection } = await managerOf(suite.mesh);
@@ -247,7 +247,7 @@ describe('reloadStoreIdentity', () => {
     expect(isSignedBy(seed?.publicKey ?? '', attested, row.proofAttestation)).toBe(true);
   });
 
-  it('asked where it reads its credential from, the daemon refuses if the challenge to sign is too short', async () => {
+  it('the daemon refuses to tell where its credential is stored when the request’s challenge is too short to sign', async () => {
     expect(await ask('reloadStoreIdentity', { challenge: 'x' })).toMatchObject({
       kind: 'refused',
       message: expect.stringContaining('reloadStoreIdentity: challenge: '),

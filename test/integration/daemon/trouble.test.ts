@@ -11,7 +11,7 @@ import { until } from '../../support/until.ts';
 
 const CHANNEL = 'team.general';
 
-describe('a daemon with a faulty store or faulty members', () => {
+describe('the daemon under faults and limits', () => {
   const suite = deliverySuite({
     env: {
       COTAL_DELIVERY_GIVE_UP_SPACING_MS: '20',
@@ -80,7 +80,7 @@ describe('a daemon with a faulty store or faulty members', () => {
     expect(suite.running.daemon.tally.get('copies.settled', 'terminated')).toBe(1);
   });
 
-  it('the reader stops after ten refused retries to delete a confirmed entry, and the next daemon deletes it', async () => {
+  it('the reader gives up deleting a confirmed entry after ten refused retries, and a restarted daemon deletes it', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob')];
     await bob.join(CHANNEL);
     await alice.post(CHANNEL, { text: 'one' });

@@ -55,7 +55,7 @@ async function away(posts: number) {
   };
 }
 
-it('a returning member gets all its large posts in one read, and the store keeps none after all have left', async () => {
+it('a member that was away gets all 40 large pending posts in one read, also after a daemon restart', async () => {
   const { bob, carol, connect, post, has, restart, inInbox } = await away(40);
   expect(await inInbox('cotal.main.dinbox.=body')).toBe(40);
   await restart();
@@ -85,7 +85,7 @@ it('peek() and take() also return the large posts that were not handed off while
   expect((await back.pendingCount()).handedOff).toBeLessThan(16);
 });
 
-it('a member that is reading gets more than the 1 MiB of copies that an absent member may have', async () => {
+it('the 1 MiB limit on an offline member’s copies is lifted while the member is reading', async () => {
   const { bob, connect, post, has } = await away(3);
   const read = (await connect(bob)).openRead();
   expect(await read.take({ limit: 4 })).toHaveLength(3);
@@ -95,7 +95,7 @@ it('a member that is reading gets more than the 1 MiB of copies that an absent m
   await read.end();
 });
 
-it('a member that joins with a plain NATS client is not held to 1 MiB of copies while away, also after a restart', async () => {
+it('the 1 MiB limit on an offline member’s copies does not apply to a member that joined with a plain NATS client', async () => {
   const { bob, carol, post, has, restart } = await away(12);
   await bob.join(CHANNEL);
   expect((await bob.asked('pendingCount', {})).handedOff).toBe(12);
@@ -105,13 +105,13 @@ it('a member that joins with a plain NATS client is not held to 1 MiB of copies 
   await has(carol, 13, 3);
 });
 
-it('a member that confirms a copy with a plain NATS client is no longer held to 1 MiB of copies while away', async () => {
+it('the 1 MiB limit on an offline member’s copies is lifted once the member confirms with a plain NATS client', async () => {
   const { bob, has } = await away(12);
   await bob.read(1);
   await has(bob, 11, 11);
 });
 
-it('when a member leaves the channel that fills its 1 MiB of copies, its post of another channel is handed off', async () => {
+it('a post held back by a member’s 1 MiB limit on copies is handed off once it leaves the channel that filled the limit', async () => {
   const { bob, connect, has } = await away(4);
   const back = await connect(bob);
   await joinDurably(back, 'team.other');

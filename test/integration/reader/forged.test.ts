@@ -34,7 +34,7 @@ describe('an agent that forges messages by naming a stream’s subject as its re
     ['INBOX', 'dinbox'],
     ['DLV', 'dlv'],
   ] as const)(
-    'broker replies redirected into the stream %s never surface and do not block later posts',
+    'a message forged into the stream %s never surfaces and does not block later posts',
     async (_, family) => {
       const [alice, bob, mallory] = [
         await suite.agent('alice'),
@@ -94,7 +94,7 @@ describe('an agent that forges messages by naming a stream’s subject as its re
     },
   );
 
-  it('broker replies redirected to store subjects that name no member are removed and counted', async () => {
+  it('the daemon removes and counts forged messages in INBOX and DLV that belong to no member', async () => {
     const mallory = await suite.agent('mallory');
     const space = suite.mesh.space;
     await steer(mallory, `cotal.${space}.dinbox.${nuid.next()}`);

@@ -47,7 +47,7 @@ it('peek() returns pages that fit a reply, and only posts that the member may cu
   await expect(bob.peek({ limit: 201 })).rejects.toThrow('limit');
 });
 
-it('peek() returns full pages of pending posts, skipping confirmed posts behind one that retryLater() delayed', async () => {
+it('peek() leaves out confirmed posts and still fills its pages when an earlier post is delayed by retryLater()', async () => {
   await fixture.serve();
   const alice = await fixture.connect(await fixture.add('alice'));
   const bob = await fixture.connect(await fixture.add('bob'));
