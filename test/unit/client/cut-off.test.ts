@@ -6,7 +6,7 @@ import { until } from '../../support/until.ts';
 
 const CHANNEL = 'team.general';
 
-describe('a channel that is joined live, whose connection is lost', () => {
+describe('a lost connection', () => {
   let broker: ScriptedBroker;
   let agent: Agent;
   let told: Standing[];

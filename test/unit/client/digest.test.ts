@@ -5,7 +5,7 @@ import { post } from '../../support/receiver.ts';
 
 const texts = (...all: string[]): Partial<Message> => ({ parts: all.map((text) => ({ kind: 'text', text })) });
 
-it('a post’s digest changes with every content field, but not with its timestamp', () => {
+it('the digest by which the client detects duplicate posts changes with a post’s content, but not with its timestamp', () => {
   const changes: Partial<Message>[] = [
     ...[{}, { id: 'b' }, { replyTo: 'x' }, { contextId: 'x' }, { mentions: ['x'] }],
     ...[texts('a', 'x'), texts('ax'), texts('a', '')],

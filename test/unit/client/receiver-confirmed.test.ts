@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { copyOf, post, receiverOf, uncopied } from '../../support/receiver.ts';
 
-describe('the receiver, when the caller confirms a post', () => {
+describe('confirming posts', () => {
   it('the client does not confirm the copy of a post that surfaced live until the caller confirms that post', async () => {
     const { receiver, takeAll } = receiverOf();
     receiver.offerUncopied(uncopied(post('a')));
@@ -32,7 +32,7 @@ describe('the receiver, when the caller confirms a post', () => {
   });
 
   it.each(['redelivered', 'never redelivered'])(
-    'a post whose confirmation got no answer eventually leaves the client’s duplicate filter when it is %s',
+    'the client’s duplicate filter does not hold a post forever if its confirmation got no answer and the post is %s',
     async (comes) => {
       const { receiver, takeAll } = receiverOf({ remembered: 1 });
       receiver.offerCopy(post('a'), copyOf(1, { answer: { kind: 'unanswered', why: 'timeout' } }));
@@ -58,7 +58,7 @@ describe('the receiver, when the caller confirms a post', () => {
     expect([takeAll(), again.confirmed]).toEqual([[], 1]);
   });
 
-  it('confirming a live post also confirms its queued copy, even after the post left the client’s duplicate filter', async () => {
+  it('confirming a live post also confirms its queued copy, even after the duplicate filter has forgotten the post', async () => {
     const { receiver, takeAll } = receiverOf({ remembered: 1 });
     receiver.offerUncopied(uncopied(post('a')));
     const [first] = takeAll();

@@ -3,7 +3,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Receiver } from '../../../src/client/receiver.ts';
 import { copyOf, post, receiverOf, uncopied } from '../../support/receiver.ts';
 
-describe('the receiver', () => {
+describe('receiving posts', () => {
   it('the client surfaces a post only once when it arrives live, from history and as a copy, whichever is first', async () => {
     const ways = {
       live: (receiver: Receiver) => receiver.offerUncopied(uncopied(post('a'))),
@@ -134,7 +134,7 @@ describe('the receiver', () => {
     expect([hear(3), hear(4)]).toEqual([[3], []]);
   });
 
-  it('when late copies of confirmed live posts arrive, only those that left the client’s duplicate filter surface again', async () => {
+  it('a late copy of a confirmed live post surfaces again only if the client’s duplicate filter has forgotten the post', async () => {
     const { receiver, live, takeAll } = receiverOf({ remembered: 10_000 });
     const ids = Array.from({ length: 10_100 }, (_, n) => String(n));
     for (const id of ids) {
@@ -182,7 +182,7 @@ describe('the receiver', () => {
     expect(takeAll()).toHaveLength(3);
   });
 
-  it('when reading stops, the client returns every unconfirmed copy to the broker and keeps its queued live posts', async () => {
+  it('when the caller stops reading, the client returns every unconfirmed copy to the broker', async () => {
     const { receiver, takeAll } = receiverOf();
     const [confirmed, taken, waiting] = [copyOf(1), copyOf(2), copyOf(3)];
     receiver.offerCopy(post('a'), confirmed);
@@ -211,7 +211,7 @@ describe('the receiver', () => {
     expect(takeAll()).toMatchObject([{ message: { id: 'a' }, attempt: 1 }]);
   });
 
-  it('dropping a channel’s queued live posts keeps its copies and other channels’ posts', () => {
+  it('after the client discards a channel’s queued live posts, its copies and other channels’ posts still surface', () => {
     const { receiver, live, seen, takeAll } = receiverOf({ waitingLive: 2 });
     receiver.offerUncopied(uncopied(post('a')));
     receiver.offerUncopied(uncopied(post('b'), 7));

@@ -75,7 +75,7 @@ describe('a credential reload request', () => {
     ]);
   });
 
-  it('while reload requests wait, the daemon does not adopt a credential that none of them expects', () => {
+  it('the daemon does not switch to a new credential while the waiting reload requests all expect a different one', () => {
     expect(isWanted({ asked: [] }, 'A')).toBe(true);
     expect(isWanted({ asked: [a, b] }, 'B')).toBe(true);
     expect(isWanted({ asked: [a] }, 'B')).toBe(false);

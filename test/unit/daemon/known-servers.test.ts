@@ -9,7 +9,7 @@ const heard = (id: string, of: { name?: string; host?: string } = {}) => ({
 const urls = (count: number) => Array.from({ length: count }, (_, n) => `10.0.0.${n + 1}:4222`);
 const here = { address: '10.0.0.1:4222', serverId: 'A' };
 
-describe('the servers that must answer a connection scan', () => {
+describe('missing servers', () => {
   it.each(
     [
       ['one server answers and no others are known', undefined, [], [heard('A')], undefined],
@@ -90,7 +90,7 @@ describe('the servers known from earlier scans', () => {
     expect(ids(known)).toEqual(['A', 'C2']);
   });
 
-  it('a scan of the broker’s client connections stops expecting an unnamed server once another server has its address', () => {
+  it('a scan of the broker’s client connections no longer waits for an unnamed server once a new one answers at its address', () => {
     const known = new KnownServers(() => 0);
     expect(ids(known)).toEqual([]);
     known.keep([heard('A'), heard('C')]);

@@ -47,7 +47,7 @@ describe('process stalls during a broker outage', () => {
   });
 });
 
-describe('the stalls that a process notices', () => {
+describe('detecting event loop stalls', () => {
   /** What is recorded if the timer finds these times on the clock, one at each tick after the first. */
   async function recorded(...times: number[]): Promise<number> {
     let now = 0;

@@ -131,7 +131,7 @@ it('the daemon answers a leave even if the lane that was removing the member’s
   expect(left).toEqual([{ left: true, dropped: 0 }]);
 });
 
-it('the daemon answers a request to recheck a member’s permissions once they are stored, even after the lane idled out', async () => {
+it('the daemon answers a request to recheck a member’s permissions when its ACL row arrives, even after a long wait', async () => {
   const { grant, ask, wait } = await serving();
   const answered = await ask('reauthorize', { principal: 'local.bob', lifecycleUid });
   await wait(numbers.laneRestMs);

@@ -44,7 +44,7 @@ describe('the limit on concurrent requests', () => {
   });
 });
 
-describe('reads of the store', () => {
+describe('fairness between agents’ read requests', () => {
   const daemon = () => {
     const clock = new ManualClock();
     const requestLimit = new RequestLimit({ tally: new Tally(), clock });
@@ -84,7 +84,7 @@ describe('reads of the store', () => {
     await expect.poll(reads, { timeout: 60_000 }).toHaveLength(2);
   });
 
-  it('the daemon serves a waiting agent’s read request before the second read of any other agent', async () => {
+  it('an agent’s first read request is served before the queued requests of agents that already have a read running', async () => {
     const { begun, ask, finishOne } = daemon();
     for (let n = 0; n < 3 * READERS_AT_ONCE; n++) ask(`local.a${n % READERS_AT_ONCE}`);
     ask('local.bob', 'peekPending');

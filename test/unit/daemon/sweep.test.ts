@@ -38,7 +38,7 @@ describe('a connection scan', () => {
     ]);
   });
 
-  it('a scan of the broker’s client connections asks for the next page with an overlap', () => {
+  it('a scan of the broker’s client connections starts each further page at the last connection of the page before', () => {
     const scan = AccountScan.ofPrincipals(numbers, NOBODY);
     expect(scan.question()).toEqual({ auth: true, subscriptions: false, offset: 0, limit: 4 });
     scan.take(answer('s1', [1, 2, 3, 4], { total: 9 }));

@@ -27,7 +27,7 @@ async function faultsOf(seed: number, of: Parameters<typeof live>[1] = {}): Prom
 describe('a simulated mesh', () => {
   const only = process.env.WORLD_SEED;
   it.each(kept)(
-    'a simulated mesh with the regression seed $seed loses, leaks and leaves behind nothing',
+    'a simulated mesh with the regression seed $seed loses no post, leaks none and leaves nothing behind',
     async ({ seed, ...of }) => {
       expect(await faultsOf(seed, of)).toBe('');
     },
@@ -36,7 +36,7 @@ describe('a simulated mesh', () => {
   const drawn = process.env.WORLD_SEEDS;
   const first = Number(only ?? (drawn === undefined ? 1 : 1 + Math.floor(Math.random() * 1_000_000)));
   const last = only === undefined ? first + Number(drawn ?? 60) - 1 : first;
-  it(`a simulated mesh with each seed from ${first} to ${last} loses, leaks and leaves behind nothing`, {
+  it(`a simulated mesh with each seed from ${first} to ${last} loses no post, leaks none and leaves nothing behind`, {
     timeout: 600_000,
   }, async () => {
     for (let seed = first; seed <= last; seed++) expect(await faultsOf(seed)).toBe('');

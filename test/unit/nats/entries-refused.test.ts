@@ -32,7 +32,7 @@ it('the writer stores entries one by one if the broker refuses their batch as to
 });
 
 describe('entries that are stored one by one', () => {
-  it('when a temporary broker failure rejects one entry, the whole write is reported as unanswered, not as refused', async () => {
+  it('a temporary broker failure on one entry makes the write of entries report "no answer", not a permanent refusal', async () => {
     for (const code of [10008, 10023, 10047, 10077]) {
       expect(await answered({ kind: 'stored', seq: 1 }, refusedWith(code))).toMatchObject({ kind: 'silent' });
     }

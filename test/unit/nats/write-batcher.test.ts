@@ -106,7 +106,7 @@ it.each([
   ['one batch', ['a', 'b'], silent],
   ['one message', ['a'], [{ kind: 'unanswered', why: 'timeout' }] satisfies EachOutcome[]],
 ] as const)(
-  'the write batcher does not send what was queued behind %s that was never answered',
+  'when the broker does not answer %s, the write batcher fails the writes queued behind it without sending them',
   async (_, subjects, outcome) => {
     const broker = slowBroker();
     const batcher = new WriteBatcher(broker);

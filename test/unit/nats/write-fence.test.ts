@@ -59,7 +59,7 @@ function fixture() {
 }
 const silentOne: BatchOutcome = { kind: 'unanswered', why: 'timeout' };
 
-it('the stream’s write fence writes its barrier against delayed writes only once while all writes succeed', async () => {
+it('while all writes succeed, the daemon writes only one barrier message (which blocks delayed writes) to a stream', async () => {
   const { fence, stored } = fixture();
   expect(await fence.batch([message('a'), message('b')])).toMatchObject({ kind: 'stored', lastSeq: 18 });
   expect(await fence.each([message('c'), message('d')])).toEqual([
@@ -75,7 +75,7 @@ it.each([
   ['a batch', (fence: WriteFence) => fence.batch([message('late'), message('later')])],
   ['single messages', (fence: WriteFence) => fence.each([message('late'), message('later')])],
 ])(
-  'the stream’s write fence keeps out %s that timed out and would arrive after the next barrier',
+  'once the daemon has written a new barrier message, the stream does not store the late arrival of %s that timed out',
   async (_what, send) => {
     const { fence, stored, keep, pass, release } = fixture();
     await fence.batch([message('a')]);
@@ -89,7 +89,7 @@ it.each([
   },
 );
 
-it('the stream’s write fence lets in a timed-out write that reaches the broker before the next barrier', async () => {
+it('a write that timed out is still stored if it reaches the stream before the daemon’s next barrier message', async () => {
   const { fence, stored, keep, release } = fixture();
   await fence.barrier();
   keep();
@@ -99,7 +99,7 @@ it('the stream’s write fence lets in a timed-out write that reaches the broker
   expect(stored()).toEqual(['barrier', 'late', 'barrier']);
 });
 
-it('the stream’s write fence reports a timeout for every write while the broker does not answer its barrier message', async () => {
+it('every write to a stream reports a timeout while the barrier message that must precede it gets no answer', async () => {
   const { fence, keep } = fixture();
   keep();
   expect(await fence.barrier()).toEqual(silent);
@@ -107,7 +107,7 @@ it('the stream’s write fence reports a timeout for every write while the broke
   expect(await fence.each([message('a')])).toEqual(silent);
 });
 
-it('the stream’s write fence reports each write as denied when it may not publish its barrier message', async () => {
+it('every write to a stream is reported as denied when the daemon may not publish the barrier message that must precede it', async () => {
   const { fence, refusals } = fixture();
   const denied = { kind: 'denied', subject: 'barrier', operation: 'publish' } as const;
   refusals.push(denied, denied, denied);
@@ -116,7 +116,7 @@ it('the stream’s write fence reports each write as denied when it may not publ
   expect(await fence.barrier()).toEqual(denied);
 });
 
-it('the stream’s write fence retries a write that hit a sequence conflict because somebody else wrote to the stream', async () => {
+it('the daemon retries a write that hit a sequence conflict because somebody else wrote to the stream', async () => {
   const { fence, stored, steer } = fixture();
   await fence.batch([message('a')]);
   steer();
@@ -127,7 +127,7 @@ it('the stream’s write fence retries a write that hit a sequence conflict beca
   expect(stored()).toEqual(['barrier', 'a', 'steered', 'barrier', 'b', 'steered', 'd', 'barrier', 'c']);
 });
 
-it('the stream’s write fence still gets a write stored after three sequence conflicts in a row', async () => {
+it('the daemon’s write to a stream is still stored after three sequence conflicts in a row', async () => {
   const { fence, refusals } = fixture();
   const conflict = { kind: 'conflict' } as const;
   // A turn is of sixteen messages, of which the first one decides.
@@ -138,7 +138,7 @@ it('the stream’s write fence still gets a write stored after three sequence co
   expect(await fence.each([message('b')])).toEqual([{ kind: 'stored', seq: 2 }]);
 });
 
-it('the stream’s write fence stores the other messages of a write when the broker refuses one as too large', async () => {
+it('when the broker refuses one message of a write as too large, the other messages are still stored in the stream', async () => {
   const { fence, refusals, stored } = fixture();
   await fence.barrier();
   refusals.push({ kind: 'refused', code: 10_054, message: 'too large' });
@@ -155,7 +155,7 @@ it('the stream’s write fence throws when it is asked to send more than 16 mess
   await expect(fence.each(Array.from({ length: 17 }, () => message('a')))).rejects.toThrow('17 messages side by side');
 });
 
-it('the stream’s write fence does not retry a sequence conflict if an earlier message of the same write timed out', async () => {
+it('a write to a stream reports a timeout, without a retry, when one message times out and the next hits a sequence conflict', async () => {
   const { fence, stored, refusals } = fixture();
   await fence.barrier();
   const unanswered = { kind: 'unanswered', why: 'timeout' } as const;

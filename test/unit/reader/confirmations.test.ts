@@ -40,7 +40,7 @@ it.each([
   expect(counts).toEqual([upTo]);
 });
 
-it('a restarted lane does not count earlier confirmations twice', async () => {
+it('a lane that resumes after being idle is not notified again of confirmations that it has already counted', async () => {
   const { serving, counts, confirm } = await awaiting(9);
   confirm(2);
   serving.laneStates.rest(key);
@@ -49,7 +49,7 @@ it('a restarted lane does not count earlier confirmations twice', async () => {
   expect(counts).toEqual([0]);
 });
 
-it('the reader starts to batch a member’s confirmations after eight of them in quick succession', async () => {
+it('after eight quick confirmations by a member, the reader notifies its lane of further ones in a batch, not one by one', async () => {
   const { serving, counts, confirm } = await awaiting(0);
   for (let entry = 1; entry <= 11; entry++) {
     serving.laneStates.of(key).awaiting.set(1, entry);

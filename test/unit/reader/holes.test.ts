@@ -74,7 +74,7 @@ it('leaving the channel of an old copy does not remove a new entry that reuses i
   expect(await owedPosts(serving)).toEqual([2]);
 });
 
-it('an entry on a reused INBOX sequence stays pending while its member’s ACL row is deleted and then restored', async () => {
+it('deleting and restoring a member’s ACL row does not lose a new entry that reuses the INBOX sequence of an old one', async () => {
   const world = bench();
   const before = await handed(world, 2);
   confirm(world, before, 2);
@@ -138,7 +138,7 @@ it('a review after a grant change reports how many entries it removed, though a 
   expect(await answer).toMatchObject({ removed: 2 });
 });
 
-it('a lane does not hand off an entry again when the broker acknowledges the writer’s write of it late', async () => {
+it('a lane does not hand off a confirmed entry again when the broker’s acknowledgement of storing it arrives late', async () => {
   const world = bench();
   world.grant(ann);
   const serving = await world.period();
@@ -155,7 +155,7 @@ it('a lane does not hand off an entry again when the broker acknowledges the wri
   expect(world.broker.dlv.size).toBe(0);
 });
 
-it('a lane does not hand off an entry again if its copy is confirmed just after a daemon restart', async () => {
+it('after a daemon crash, a lane hands off only the entry without a copy, not one whose copy is confirmed during recovery', async () => {
   const { period, grant, entry, broker } = bench();
   grant(ann);
   const before = await period();
@@ -292,7 +292,7 @@ it('entries that wait for an unreadable membership row are refused when the row 
   expect(await handOff(serving)).toMatchObject({ release: 0, refuse: 2 });
 });
 
-it('the writer routes a post to a new member even if the broker neither acknowledged nor announced the membership write', async () => {
+it('the writer routes a post to a new member even if the broker’s answer to storing the membership row was lost', async () => {
   let news = Promise.resolve();
   const world = bench({ pace: async (verb, leg) => (verb === 'rowWatch.follow' && leg === 'news' ? news : undefined) });
   world.grant(ann);

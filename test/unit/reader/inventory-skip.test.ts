@@ -52,7 +52,7 @@ it('the reader’s startup scan finds an entry that its member confirmed while n
   expect(tally.get('lanes.placed', 'counted')).toBe(1);
 });
 
-it('after a restart, a lane hands off new entries on reused INBOX sequences, though it has as many copies as entries', async () => {
+it('after INBOX lost entries, a restarted lane hands off the new entries that reuse their sequence numbers', async () => {
   const { broker, before, arrive, start } = await handedOff(200);
   broker.inbox.rewind(3 * 195);
   for (let seq = 201; seq <= 205; seq++) await arrive(before, seq);
@@ -61,7 +61,7 @@ it('after a restart, a lane hands off new entries on reused INBOX sequences, tho
   expect(await lanes.authorize(key, 1)).toMatchObject({ release: 5 });
 });
 
-it('the reader’s startup scan notices a confirmed entry even if data loss left the member as many copies as entries', async () => {
+it('the reader’s startup scan notices a confirmed entry even if data loss makes the counts of entries and copies match', async () => {
   const { broker, arrive, start, confirm } = await handedOff(200);
   broker.inbox.rewind(3 * 199);
   const between = await start([]);
@@ -79,7 +79,7 @@ it.each([
   ['without a startup scan', []],
   ['with a startup scan', keys],
 ])(
-  'confirming the copy of an entry that INBOX lost keeps a newer entry with the same sequence, after a restart %s',
+  'after INBOX lost data and a restart %s, confirming an old copy does not remove a new entry on the same sequence',
   async (_, counted) => {
     const { broker, arrive, start, confirm } = await handedOff(1);
     broker.inbox.rewind(0);

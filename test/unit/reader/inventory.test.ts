@@ -146,7 +146,7 @@ it.each(['while the reader’s startup scan runs', 'right after the reader’s s
   },
 );
 
-it('a lane recovered from the reader’s startup scan sees a later post and a grant that was narrowed meanwhile', async () => {
+it('a lane prepared by the reader’s startup scan takes account of posts and permission changes that came after the scan', async () => {
   const { serving, survey, isTold, arrive, grant } = await backlog();
   await survey();
   await isTold(keys);
@@ -171,7 +171,7 @@ it.each([
   expect(tally.get('lanes.placed', 'counted')).toBe(0);
 });
 
-it('the reader’s startup scan is discarded when INBOX reuses sequences that it has read', async () => {
+it('a new entry is not mistaken for confirmed when it reuses an INBOX sequence that the reader’s startup scan has read', async () => {
   const { serving, survey, isTold, told, broker, entry } = await backlog();
   await survey();
   await isTold(keys);
@@ -237,7 +237,7 @@ it('the reader’s startup scan gives each lane the sequences of its waiting ent
   expect(await serving.lanes.authorize(key, 1)).toMatchObject({ release: 6, met: 1 });
 });
 
-it('the reader’s startup scan stops reading a deep backlog after about 1000 entries that no lane needs', async () => {
+it('the reader’s startup scan reads only about 1000 entries of a member’s deep backlog, not all of it', async () => {
   const { serving, survey, isTold, read, entry } = await backlog();
   const deep = Array.from({ length: 3_000 }, (_, n) => entry(ann, { channel: 'ops', seq: 10 + n, id: `d${n}` }));
   await serving.entryWriter.store(deep);
@@ -260,7 +260,7 @@ it('the reader’s startup scan stops reading entries once every member’s wind
   expect(read()).toBeLessThanOrEqual(24 + 24 + members.length * 396 + 1_000 + 2 * 500);
 });
 
-it('a lane recovered from the reader’s startup scan also hands off an earlier entry that has no copy', async () => {
+it('a lane prepared by the reader’s startup scan hands off an entry whose copy is missing, though later entries have copies', async () => {
   const { serving, survey, isTold, arrive, before, broker, copiesOf } = await backlog();
   for (let seq = 5; seq <= 6; seq++) await arrive(before, seq);
   const [, second = 0] = await copiesOf(key);

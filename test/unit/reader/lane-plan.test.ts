@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { planLane } from '../../../src/domain/reader/lane-plan.ts';
 
-describe('the plan of a lane after a restart', () => {
+describe('lane recovery', () => {
   it('a restarted lane treats entries up to its saved position as confirmed if their copies are gone', () => {
     const entries = [3, 4, 5, 6, 7].map((seq) => ({ seq, storedAt: 10 }));
     const plan = { settled: [3, 5], awaiting: [4, 7], waiting: [6], handedTo: 5 };
@@ -15,7 +15,7 @@ describe('the plan of a lane after a restart', () => {
     expect(planLane(entries, new Set([4, 6]), { handedTo: 9, storedAt: 3 })).toEqual(plan);
   });
 
-  it('a restarted lane does not mistake an entry that it had held back for confirmed, even below its saved position', () => {
+  it('a restarted lane treats a held-back entry as still waiting, not as confirmed, though its saved position is past it', () => {
     const entries = [3, 4, 5, 6, 7].map((seq) => ({ seq, storedAt: 1, channel: seq === 6 ? 'fine' : 'broken' }));
     const plan = { settled: [3, 6], awaiting: [5], waiting: [4, 7], handedTo: 9 };
     expect(planLane(entries, new Set([5]), { handedTo: 9, storedAt: 3, withheld: [['broken', 4]] })).toEqual(plan);

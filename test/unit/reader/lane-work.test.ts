@@ -46,7 +46,7 @@ it('a lane hands off an entry whose write the broker never acknowledged, togethe
 });
 
 it.each([
-  ['does not search INBOX when the writer has told it of every entry', 0],
+  ['hands off a new entry without searching INBOX when the member has no older entries', 0],
   ['searches INBOX and finds an entry that an earlier daemon stored', 1],
 ])('a member’s first lane after a daemon start %s', async (_, more) => {
   const { period, grant, entry } = bench();
@@ -298,7 +298,7 @@ it.each([
   expect(await copied()).toEqual([2, 4, 1, 3, 5, 6]);
 });
 
-it('a lane hands off a post of the stored membership’s generation while entries of a later generation are held back', async () => {
+it('entries held back because their generation is newer than the membership row’s do not block an entry that matches the row', async () => {
   const { serving, copied, entry } = await withheld({ wrong: { generation: 1 } });
   await handOff(serving);
   await serving.entryWriter.store([entry(ann, { channel: 'broken', seq: 6, id: 'p6', generation: 1 })]);

@@ -30,7 +30,7 @@ async function passedOver(count: number) {
   return { ...world, serving, copies, survey };
 }
 
-it('copies that the member’s consumer skipped are handed off again after two surveys saw them', async () => {
+it('copies that the member’s JetStream consumer skipped are replaced with new ones, so the member still receives the posts', async () => {
   const { serving, broker, copies, survey, journal, tally } = await passedOver(2);
   expect([await survey(), await survey()]).toEqual([0, 1]);
   expect(await serving.withdrawals.review(key, 1)).toMatchObject({ copies: 0, settled: 0 });
@@ -46,14 +46,14 @@ it('copies that the member’s consumer skipped are handed off again after two s
   expect([await survey(), await survey()]).toEqual([1, 1]);
 });
 
-it('the survey asks for no review if a copy that the member’s consumer skipped is gone by the next survey', async () => {
+it('the survey starts no repair for a copy that JetStream skipped if the copy is gone by the next survey', async () => {
   const { broker, copies, survey } = await passedOver(1);
   expect(await survey()).toBe(0);
   broker.dlv.remove(copies()[0] ?? 0);
   expect([await survey(), await survey(), copies()]).toEqual([0, 0, []]);
 });
 
-it('the survey asks for no review of a member whose copies are merely not pulled or not confirmed yet', async () => {
+it('the survey starts no repair for a member that merely has not pulled or confirmed its copies yet', async () => {
   const world = bench();
   world.grant(ann);
   const serving = await world.period();
@@ -69,7 +69,7 @@ it('the survey asks for no review of a member whose copies are merely not pulled
   expect(asked()).toBe(0);
 });
 
-it('the next review removes the duplicate left by a review that timed out replacing a copy that the consumer skipped', async () => {
+it('when a timeout leaves a member with two copies of one entry, the lane’s next review removes the older copy', async () => {
   const { serving, broker, copies, survey, faults } = await passedOver(1);
   await survey();
   await survey();
@@ -82,7 +82,7 @@ it('the next review removes the duplicate left by a review that timed out replac
   expect(broker.deliveries.take(ann, 9).map(({ seq }) => seq)).toEqual([3]);
 });
 
-it('a review removes a copy that the member’s consumer skipped, without replacing it, if its entry is gone', async () => {
+it('a review deletes an undelivered copy whose entry is gone, and stores no replacement', async () => {
   const { serving, broker, copies, survey } = await passedOver(1);
   broker.inbox.purge({ filter: '>', upTo: 99 });
   await survey();
@@ -92,7 +92,7 @@ it('a review removes a copy that the member’s consumer skipped, without replac
   expect(copies()).toEqual([]);
 });
 
-it('the survey asks for no review if the member has no consumer or the broker does not answer', async () => {
+it('the survey starts no repair of skipped copies if the member has no consumer or the broker does not answer', async () => {
   const { serving, broker, survey, faults } = await passedOver(2);
   faults.silent('copies.consumerInfo', 2);
   expect([await survey(), await survey()]).toEqual([0, 0]);

@@ -85,7 +85,7 @@ it('the window of an idle lane counts as full until its member confirms a copy',
   expect(await recovered(serving)).toMatchObject({ waiting: 1, outstanding: 3, settled: 1 });
 });
 
-it('a survey omits a member whose window is full until one of its copies is gone', async () => {
+it('the survey reports entries without copies as a mismatch only once the member’s window has room for them', async () => {
   const { serving, arrive, broker } = await away(4, { window: 4 });
   const survey = async () => {
     const made = await serving.survey.make({ all: false });
@@ -152,7 +152,7 @@ it.each<[why: string, happen: (fixture: Awaited<ReturnType<typeof away>>) => unk
     ({ serving, entry }) => serving.entryWriter.storeEach([entry(ann, next)]),
     1,
   ],
-])('a resumed lane reads a new entry from the store when %s', async (_why, happen, messages) => {
+])('a lane that was idle reads a new entry from INBOX, not from its cache, when %s', async (_why, happen, messages) => {
   const fixture = await away(3);
   await Promise.all([happen(fixture)].flat());
   await recovered(fixture.serving);
@@ -283,7 +283,7 @@ it('idle lanes cache no more posts than fit their window, and stay within a shar
   ]);
 });
 
-it('an idle lane caches the sequence numbers of at most 16 windows of entries, within a limit shared by all lanes', () => {
+it('the entry sequence numbers that idle lanes cache stay within the limit for each lane and the limit for all lanes', () => {
   const { rest, offer, known } = resting({ restingEntries: 100 });
   const upTo = (count: number) => Array.from({ length: count }, (_, i) => i + 1);
   rest('a', 4);
@@ -299,7 +299,7 @@ it('an idle lane caches the sequence numbers of at most 16 windows of entries, w
   ]);
 });
 
-it('a lane that goes idle drops its cached posts and keeps only their sequence numbers, up to a shared limit', () => {
+it('a lane that goes idle frees its cached posts and remembers only their sequence numbers', () => {
   const { laneStates, rest, offer, known } = resting({ restingEntries: 3 });
   const again = (member: string) => {
     rest(member, 0);

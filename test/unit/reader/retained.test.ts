@@ -12,7 +12,7 @@ function heapBytes() {
   return process.memoryUsage().heapUsed;
 }
 
-it('an idle lane keeps a post without retaining the socket’s buffer', () => {
+it('an idle lane caches only a post’s own bytes, so the large network buffer that held the post can be freed', () => {
   const member = memberNamed('ann');
   const target = { member, key: memberKey(member), generation: 1, reason: 'durable-channel' } as const;
   const data = Buffer.alloc(65_536, 'x').subarray(0, 100);
@@ -27,7 +27,7 @@ it('an idle lane keeps a post without retaining the socket’s buffer', () => {
 });
 
 it.each(['copies', 'entries'] as const)(
-  'the reader’s startup scan caches %s without leaking the large strings that their channel names were cut from',
+  'the reader’s startup scan does not hold whole message texts in memory when it caches the channel names of %s',
   (kind) => {
     const [name, count, textBytes] = ['deploys.production', 500, 100_000];
     const slice = new InventorySlice(count);

@@ -55,7 +55,7 @@ it('the shared lane hands off a post and removes its confirmed entry without sta
   expect([confirm(bob), (await sharedLane.remove(1)).behind, await counted('entries')]).toEqual([[], [], [2, 0, 2]]);
 });
 
-it('the shared lane rereads permissions before a hand-off, so it skips a member that was retired without notice', async () => {
+it('the shared lane hands off nothing to a member that was just retired, even before the daemon is notified of it', async () => {
   const { post, step, counted, ports, sharedLane } = await upToDate();
   await post();
   const { acl } = ports.rows;
@@ -67,7 +67,7 @@ it('the shared lane rereads permissions before a hand-off, so it skips a member 
   expect([await step(), await counted('copies'), sharedLane.serves(ann)]).toEqual([[ann], [1, 2, 2], false]);
 });
 
-it('a step of the shared lane takes at most one batch, and the next step takes the rest', async () => {
+it('the shared lane hands off at most one batch of entries in a step, and the rest in the next step', async () => {
   const { post, step, finish, counted, sharedLane } = await upToDate({ batchSize: 2 });
   await post();
   expect(await sharedLane.authorize(1)).toMatchObject({ count: 2, met: 0 });
@@ -95,7 +95,7 @@ it('a lane that starts during a step of the shared lane waits for it and hands n
   expect(await counted('copies')).toEqual([2, 2, 2]);
 });
 
-it('after an unanswered hand-off of the shared lane, the member’s own lane finds the entry in the store', async () => {
+it('when the shared lane’s hand-off times out, the member’s own lane takes over and finds the entry still waiting', async () => {
   const { post, step, faults, lanes } = await upToDate();
   await post();
   faults.silent('copies.storeAll', 1);
@@ -103,7 +103,7 @@ it('after an unanswered hand-off of the shared lane, the member’s own lane fin
   expect(await lanes.recover(ann)).toMatchObject({ waiting: 1, outstanding: 1 });
 });
 
-it('the shared lane removes an entry whose confirmation overtakes the answer to its hand-off', async () => {
+it('the shared lane removes a confirmed entry even if the confirmation arrives before the broker acknowledges the hand-off', async () => {
   const { post, step, counted, sharedLane, lanes, ports } = await upToDate();
   await post();
   const { storeAll } = ports.copies;
@@ -143,7 +143,7 @@ async function busy() {
   return { ...world, elapse, keepUp, owed };
 }
 
-it('the shared lane removes the confirmed entries of a busy member once a second, and when that member pauses', async () => {
+it('while a member confirms posts rapidly, the shared lane removes its confirmed entries once a second, not one by one', async () => {
   const { keepUp, elapse } = await busy();
   const left = [];
   for (let posts = 0; posts < 12; posts++) left.push(await keepUp());

@@ -4,7 +4,7 @@ import { bench, memberNamed } from '../../support/period.ts';
 
 const [ann, bob] = [memberNamed('ann'), memberNamed('bob')];
 
-it('a member whose entries lack copies is reported once, by the second survey in a row that sees them', async () => {
+it('the survey reports a member’s entries without copies only when it sees them for the second time in a row', async () => {
   const { period, entry } = bench();
   const { entryWriter, survey } = await period();
   await entryWriter.store([entry(ann, { channel: 'ops', seq: 1, id: 'one' })]);

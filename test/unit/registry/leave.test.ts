@@ -44,7 +44,7 @@ async function withdrawn(position: number): Promise<{ answer: unknown; order: st
   return { answer: await work.withdraw(`${CHANNEL}/local.bob.${member.uid}`, 1), order };
 }
 
-it('a leave waits for the posts that the writer already has, so that it counts their entries', async () => {
+it('a leave waits for the writer to store the posts it has received, so that the reported count of dropped entries is complete', async () => {
   expect(await withdrawn(9)).toEqual({
     answer: { type: 'member.withdrawn', dropped: 2 },
     order: ['settled to 9', 'review of generation 1'],

@@ -7,7 +7,7 @@ const resume: Ask = { kind: 'resume' };
 const row = (state: 'pending' | 'active' | 'left', generation = 2) => ({ state, generation, joinCursor: 7 });
 const reading = (of: Partial<RowReading> = {}): RowReading => ({ row: null, covered: 'yes', class: 'durable', ...of });
 
-describe('the plan for a membership request', () => {
+describe('joins and leaves', () => {
   it.each<[string, Ask, RowReading, object]>([
     ['opens a membership of generation 1 on a first join', join, reading(), { kind: 'open', generation: 1 }],
     [

@@ -63,7 +63,7 @@ describe('the layout of a space', () => {
   });
 });
 
-describe('a comparison with what the broker has', () => {
+describe('stream settings on the broker', () => {
   const told = (have: object, wanted: object) => differencesOf('stream X', have, wanted).map(describeDifference);
 
   it('a stream setting that differs from the space’s layout is reported with its name, actual value and wanted value', () => {

@@ -25,7 +25,7 @@ it('a post stays durable or live as its channel was when it was posted, even if 
   fc.assert(keepsClasses, { seed: 1, numRuns: 300 });
 });
 
-it('a channel remembers only its latest switches between durable and live, and older posts count as durable', () => {
+it('after very many switches of a channel between durable and live, posts older than the remembered switches count as durable', () => {
   const posts = Array.from({ length: 10 * KEPT_CHANGES }, (_, at): DeliveryClass => (at % 2 ? 'durable' : 'live'));
   const row = posts.reduce<ChannelRow>((before, to, end) => withClass(before, to, end), { description: 'kept' });
   const classes = posts.map((_, at) => classAt(row, { deliveryClass: 'live' }, at + 1));

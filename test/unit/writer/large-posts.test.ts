@@ -117,7 +117,7 @@ it('the writer does not store a large post again after the broker’s answer was
   expect(broker.inbox.size).toBe(7);
 });
 
-it('the writer stores a large post in shared pieces, not once for each member, also if a joining member has it already', async () => {
+it('the writer does not store a large post’s body once per member, even when one member already has an entry for the post', async () => {
   const { fanout, serving, broker, bodies, handOff, copies, keys } = await writing({ posts: 1, members: 16 });
   await serving.memberships.catchUp(`ops/${keys[5]}`, 0);
   await fanout.route();

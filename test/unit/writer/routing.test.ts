@@ -69,7 +69,7 @@ describe('a post on a durable channel', () => {
     expect(names(post('ops'), 5, 'local.ann')).toEqual(['bob']);
   });
 
-  it('a durable post is routed with the member’s current generation, without checking permissions', () => {
+  it('the writer routes a durable post to a member by its membership row alone, and gives the entry that row’s generation', () => {
     join(ann, { generation: 7 });
     expect(route(post('ops')).targets).toMatchObject([{ member: ann, generation: 7, reason: 'durable-channel' }]);
   });
@@ -105,7 +105,7 @@ describe('a mention on a live channel', () => {
     ]);
   });
 
-  it('a live mention is routed again once its name is no longer ambiguous, and follows a rename', () => {
+  it('a live mention goes to the one agent that has the name now, after a namesake is retired or the agent is renamed', () => {
     may(ann, grant('twin'));
     may(bob, grant('twin'));
     may(ann, { kind: 'retired' });
@@ -129,7 +129,7 @@ describe('a mention on a live channel', () => {
   });
 });
 
-describe('the class of a channel', () => {
+describe('durable and live channels', () => {
   it('whether a channel is durable or live follows its own setting, then the space’s default, and is otherwise durable', () => {
     expect(index.classOf('ops')).toBe('durable');
     index.applyChannel(CHANNEL_DEFAULTS, { deliveryClass: 'live' }, ++revision);

@@ -43,7 +43,7 @@ it('the writer records a member’s missed posts once its unreadable membership 
   expect(await rows.membership(place)).toMatchObject({ row: { shortfall: { count: 1, firstSeq: 7, lastSeq: 7 } } });
 });
 
-it('the writer adds posts that a member missed while its membership row was unreadable to those that it missed later', async () => {
+it('the count of a member’s missed posts includes those missed while its membership row was unreadable', async () => {
   const { clock, rows, write, shortfalls } = recording();
   shortfalls.note({ ...place, generation: ANY_GENERATION, seq: 7 });
   write(membership);

@@ -55,7 +55,7 @@ it('the writer stores only one entry for a post that the broker redelivers while
   expect(await fanout.route()).toBeUndefined();
 });
 
-it('the writer copies both a buffered post and a new one that reuses its CHAT sequence', async () => {
+it('after CHAT lost data, the writer stores entries for both a buffered post and a new post with the same sequence', async () => {
   const { fanout, broker, clock, post, hear, received, copied } = await writing();
   hear();
   post('lost');
@@ -81,7 +81,7 @@ async function strayed() {
   return writer;
 }
 
-it('the writer still stores an entry for an overlooked earlier post that it discovers while it stores a later one', async () => {
+it('the writer loses no post when it discovers an earlier, unreceived post while it is storing a later one', async () => {
   const { fanout, faults, post, received, copied } = await strayed();
   post('p2');
   await received(2);
@@ -98,7 +98,7 @@ it('the writer still stores an entry for an overlooked earlier post that it disc
   expect(copied()).toBe(2);
 });
 
-it('the writer takes over a post delivered to another daemon, and does not log it as removed by retention', async () => {
+it('the writer also routes a post that the broker sent to another daemon, instead of logging it as lost', async () => {
   const { fanout, journal, post, received } = await strayed();
   post('p2');
   await received(2);
@@ -133,7 +133,7 @@ it('the writer tells the reader at once which members have new entries, even whi
   expect(await Promise.race([settled, 'nobody yet'])).toMatchObject({ members: [memberKey(ann)] });
 });
 
-it('the writer loses no post when an abandoned attempt to build a round finishes while it stores a newer round', async () => {
+it('the writer loses no post when an abandoned round’s routing finishes late, while a newer round is being stored', async () => {
   const { fanout, faults, broker, post, hear, received, copied } = await writing();
   const live = keySubject(buckets(SPACE).channels, 'lobby');
   broker.channels.publish({ subject: live, data: encodeRow({ deliveryClass: 'live' }) });
@@ -255,7 +255,7 @@ it.each([
   'another member’s entry was stored after it',
   'its first reads of INBOX fail',
   'the round’s entries are removed between two attempts',
-])('a restarted writer does not store a day-old unacknowledged round again, even if %s', async (what) => {
+])('a restarted writer stores no duplicate entries for posts redelivered a day later, even if %s', async (what) => {
   const { period, faults, broker, entry, tally } = await interrupted();
   if (what.includes('another member'))
     await (await period()).entryWriter.store([entry(memberNamed('cyd'), { channel: 'ops', seq: 1, id: 'a' })]);
