@@ -135,7 +135,7 @@ describe.each(Object.entries(BROKERS))('isolation of agents from the daemon’s 
     return [delivered.consumer_seq, subjects.filter(([subject]) => !/mallory|lanes_main\.local\.bob\./.test(subject))];
   }
 
-  it('an agent may publish to no subject that the tests of forged reply subjects leave out', () => {
+  it('every subject that an agent may publish to is covered by the tests of forged reply subjects', () => {
     const lines = mallory.credential.claims.nats.pub?.allow ?? [];
     const untried = lines.filter((line) => !requests.some(([subject]) => allows([line], subject)));
     // A broker uses one of the two formats of ack subjects.

@@ -95,7 +95,7 @@ describe('an older copy of the workspace', () => {
     expect(await keysOf(older.root)).toMatchObject({ revoked: {}, droppedKeys: [0] });
   });
 
-  it('a revocation that an older workspace copy erased fails a health check, and is restored by retiring the agent again', async () => {
+  it('retiring an agent again restores its revocation after an older workspace copy erased it from the broker', async () => {
     const station = await open();
     const bob = await add(station, 'bob');
     const root = copy();
@@ -114,7 +114,7 @@ describe('an older copy of the workspace', () => {
   });
 });
 
-it('an agent whose credential is not in the ledger fails a health check, and is locked out by a retirement or key rotation', async () => {
+it('retiring an agent or rotating its key also locks out a connected credential that is missing from the ledger', async () => {
   const station = await open();
   const bob = await add(station, 'bob');
   const stray = async (actor: string) => {
@@ -154,7 +154,7 @@ describe('many revocations', () => {
     expect(await getIn(fresh, brief, old, away)).toEqual([true, false, false, false]);
   });
 
-  it('a credential that cotal up re-signed stays valid after its file is deleted and a newer signing key is added', async () => {
+  it('a copy of a credential that cotal up re-signed still connects after the file is deleted and a signing key is added', async () => {
     const station = await open();
     const away = await add(station, 'away');
     await plantRevocations(suite.mesh.root, 11_500);
@@ -233,7 +233,7 @@ async function firstPostOf(who: { creds: string }): Promise<unknown> {
   for await (const { message } of agent.read({ follow: true })) return textOf(message);
 }
 
-describe('a new key', () => {
+describe('key rotation', () => {
   it('rotating an agent’s key revokes the old key and keeps permissions, memberships and pending posts', async () => {
     const station = await open();
     const [alice, bob] = [await connect(await add(station, 'alice')), await add(station, 'bob')];
@@ -255,7 +255,7 @@ describe('a new key', () => {
     expect(await getIn(bob, rotated)).toEqual([false, false]);
   });
 
-  it('an interrupted key rotation can be repeated, and asks for the post permissions if the credential file is lost', async () => {
+  it('an interrupted rotation of an agent’s key succeeds when repeated, with the same post permissions', async () => {
     const station = await open();
     const [bob, away] = [await add(station, 'bob'), await add(station, 'away')];
     await Promise.all([asReleased(station, bob), asReleased(station, away)]);

@@ -149,7 +149,7 @@ describe.each(USERS)('the permissions of %s', (_user, name) => {
     }
   });
 
-  it(`the ${name} credential is issued with no permission beyond those in the tests’ permission table`, () => {
+  it(`the ${name} credential is issued with no permission beyond the expected ones`, () => {
     const rights = permissionsOf(profileOf(name), of(name).credential.publicKey);
     const inTable = (of: readonly Row[]) => of.flatMap(([, subjects]) => subjects(facts()));
     const unknown = (lines: readonly string[], subjects: readonly string[]) =>
@@ -158,7 +158,7 @@ describe.each(USERS)('the permissions of %s', (_user, name) => {
     expect(unknown(rights.subscribe, inTable(TABLE[name].subscribe))).toEqual([]);
   });
 
-  it(`the broker lets the ${name} credential use its own subjects, and denies it those that only other credentials have`, async () => {
+  it(`the broker denies the ${name} credential the subjects that are granted only to other credentials`, async () => {
     const rights = permissionsOf(profileOf(name), of(name).credential.publicKey);
     const lists = PROFILES.map((each) => permissionsOf(profileOf(each), of(each).credential.publicKey));
     const published = [...new Set(lists.flatMap((list) => list.publish.map(under)))];
@@ -196,7 +196,7 @@ const asked = (stream: string): string[] => [
 
 // Last, because whoever may delete a stream does so here.
 describe.each(USERS)('the JetStream API permissions of %s', (_user, name) => {
-  it(`the broker allows the ${name} credential the stream and bucket calls that its permissions name, and denies all others`, async () => {
+  it(`the broker allows the ${name} credential exactly the stream and bucket calls that it was granted`, async () => {
     const rights = permissionsOf(profileOf(name), of(name).credential.publicKey);
     const subjects = [...everyStream.flatMap(asked), ...BUCKETS.map((bucket) => kv(bucket, 'some.key'))];
     const denied = await deniedPublishes(of(name).connection, subjects);

@@ -82,7 +82,7 @@ describe('the delivery credential', () => {
     expect(Object.values(info.state.subjects ?? {})).toEqual([1]);
   });
 
-  it('the delivery credential receives the ack metric when a member confirms a copy', async () => {
+  it('the delivery credential receives the broker’s ack event when a member confirms a copy', async () => {
     const daemon = await mesh.connect('delivery');
     const metrics = daemon.subscribe(`$JS.EVENT.METRIC.CONSUMER.ACK.${stream.dlv}.>`, { max: 1 });
     await daemon.flush();

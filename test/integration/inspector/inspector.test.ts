@@ -298,7 +298,7 @@ describe('a viewer that reads nothing', () => {
     expect(deaf.bufferedAmount).toBeLessThan(15_000);
   });
 
-  it('the inspector prepares no further updates for a stalled viewer until the viewer has read the first batch', async () => {
+  it('the inspector queues no more updates for a stalled viewer until it has read those already sent', async () => {
     const { deaf, sent, ring, busy } = await deafViewer({ signs: false });
     await until(
       () => sent.length > 2,

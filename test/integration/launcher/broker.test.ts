@@ -55,7 +55,7 @@ describe('starting a broker', () => {
     await until(() => log().includes('Server is ready'), log);
   });
 
-  it('the time that a broker needs to open its port does not count towards its start timeout', async () => {
+  it('a broker starts even with a start timeout of zero, because the timeout begins only when its port is open', async () => {
     expect(await start({ timeoutMs: 0 })).toMatchObject({ kind: 'started' });
   });
 

@@ -32,7 +32,7 @@ describe('the certificate of a server', () => {
   });
 });
 
-it('a certificate authority near expiry fails its health check, and once renewed still verifies the same servers', async () => {
+it('after a certificate authority near expiry is renewed, its old and its new certificate both verify the server', async () => {
   vi.useFakeTimers({ toFake: ['Date'], now: Date.now() - 3_300 * 86_400_000 });
   const { caFile } = await keepCertificates({ root, host: '127.0.0.1' }).finally(() => vi.useRealTimers());
   const old = new X509Certificate(readFileSync(caFile));

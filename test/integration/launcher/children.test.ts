@@ -45,7 +45,7 @@ it('the launcher reports a child process that cannot be spawned as a failed star
   await expect(spawn()).rejects.toThrow('could not be started');
 });
 
-it('the launcher delays a daemon’s restart by what is left of its lease, and a manager’s restart by a full 30 s', async () => {
+it('the launcher waits for the lease to expire before restarting a crashed daemon, and 30 s before restarting a manager', async () => {
   const lease = { kind: 'held', holder: 'local.delivery', incarnation: 'a', ready: true, ageMs: 29_000 } as const;
   const { explain } = children({ ...noBroker, look: async () => ({ lease, answers: [] }) });
   const exit = { pid: 0, code: 1, signal: null };

@@ -39,7 +39,7 @@ describe('the registry of meshes', () => {
     expect(listMeshes({ home })).toHaveLength(2);
   });
 
-  it('the mesh registry keeps one record per workspace, and drops a record when another mesh starts on the same URL', () => {
+  it('the mesh registry drops a mesh’s record when a new mesh starts in the same workspace or on the same URL', () => {
     const start = (root: string, port: number) =>
       recordMesh({ record: record({ root, url: `nats://h:${port}` }), home });
     const found = () => ['/a', '/b', '/c', undefined].map((root) => findMesh({ space: 'main', root, home })?.root);

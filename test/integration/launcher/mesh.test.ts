@@ -14,7 +14,7 @@ afterEach(async () => {
   mesh = undefined;
 });
 
-describe('the mesh of a test', () => {
+describe('the mesh that tests run on', () => {
   it('the test mesh lets an agent post, and read its own handed-off copies', async () => {
     const { space, addAgent, connect } = await start();
     const alice = await addAgent({ name: 'alice', read: ['team.>'], post: ['team.>'] });

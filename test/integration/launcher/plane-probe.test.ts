@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { planeProbe } from '../../../src/launcher/plane-probe.ts';
 import { startMesh } from '../../support/mesh.ts';
 
-it('the launcher probes daemon and manager over one connection, and closes it afterwards', async ({
+it('the launcher’s health probes of daemon and manager share one broker connection, which is closed afterwards', async ({
   onTestFinished,
 }) => {
   const mesh = await startMesh();

@@ -180,7 +180,7 @@ describe('a gate that a dead manager left frozen', () => {
   });
 });
 
-it('a manager does not unblock the issuing of credentials while the manager that blocked it may be alive', async () => {
+it('a starting manager leaves the gate frozen when it cannot tell whether the manager that froze it is still connected', async () => {
   await fakeHolder(mesh, (asked) =>
     asked.op === 'principalLiveness'
       ? { ok: true, data: { liveness: 'unknown', note: 'a page is owed' } }

@@ -56,7 +56,7 @@ it.each(ACCOUNTS)(
   },
 );
 
-it('retiring an agent does not end the waiting pull of another', async () => {
+it('retiring an agent does not interrupt another agent that is waiting for posts', async () => {
   const [alice, bob, carol] = [await suite.agent('alice'), await suite.agent('bob'), await suite.agent('carol')];
   await bob.join('team');
   const taking = bob.take(1, 60_000);

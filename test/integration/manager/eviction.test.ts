@@ -148,7 +148,7 @@ describe('eviction', () => {
       'another freeze (operation op0)',
     ],
     [
-      'dates from an earlier time that the gate was frozen',
+      'is left over from an earlier freeze of the gate',
       { v: 2, opId: 'op1', freezeToken: '6', through: '', count: 0, digest: '', beyond: [] },
       'another freeze (operation op1)',
     ],
@@ -256,8 +256,8 @@ describe('registration', () => {
   });
 });
 
-describe('a real daemon', () => {
-  it('a registering manager revokes its predecessor’s credentials, and issues no new ones while an old holder is connected', async () => {
+describe('eviction through a real daemon', () => {
+  it('a registering manager revokes its predecessor’s credentials, which closes their connections', async () => {
     const running = await startInProcess(mesh);
     const stale = await mesh.credsFor('manager', { principal: 'local.stale' });
     const connection = await mesh.connect(stale);
@@ -339,7 +339,7 @@ describe('gate repair', () => {
     ...more,
   });
 
-  it('repairing the gate of a manager that died after storing its registration opens the gate with that manager’s epoch', async () => {
+  it('a gate left frozen by a manager that died just after registering is reopened by the repair, with that manager’s epoch', async () => {
     await stand.put(GATE, frozen());
     await stand.put(registrationKey('manager', 'i1'), {
       opId: 'op9',

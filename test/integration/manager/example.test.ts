@@ -21,7 +21,7 @@ function run(...args: string[]) {
   return { child, lines, ended: once(child, 'exit') };
 }
 
-it('the embedded manager example verifies the daemon’s credential store, finds nothing to repair, and registers', async () => {
+it('the example of an embedded manager registers on a fresh mesh and exits 0', async () => {
   const { lines, ended } = run(suite.mesh.root, suite.mesh.space, suite.mesh.url);
   expect(await ended).toEqual([0, null]);
   expect(lines[0]).toContain('"end":"matched"');

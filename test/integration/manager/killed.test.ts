@@ -81,7 +81,7 @@ it('after two managers are killed while evicting old clients, the third evicts e
   await stand.ports.close();
 }, 240_000);
 
-it('a timed-out manager registration resumes its evictions on the next try, and a later registration starts afresh', async () => {
+it('a manager registration that timed out while evicting old clients resumes on the next try, and evicts no client twice', async () => {
   await suite.running.stop();
   const family = { endpoint: 'manager', instance: 'i1' };
   const holders = namesOf(700);

@@ -123,7 +123,7 @@ it('an agent stays in the state retiring until its disconnection is verified, an
   await stand.ports.close();
 });
 
-it('each of ten manager sessions gets one recorded credential, cannot be opened twice, and leaves no record at its end', async () => {
+it('each of ten manager sessions has one ledger row while it is open, and none after it ends', async () => {
   const stand = await standOf(suite.mesh, patient);
   const family = { endpoint: 'manager', instance: 'i1' };
   await stand.put('epgate.manager.i1', { state: 'open', generation: 1, processEpoch: 1 });
@@ -192,43 +192,40 @@ class UnheardRows extends ManagerRows {
 it.each([
   ['its ledger row is stored but not acknowledged', 'write', false],
   ['the gate changes and the first removal of its ledger row is lost', 'remove', true],
-] as const)(
-  'opening a manager session fails, revokes its credential and can be retried when %s',
-  async (_, verb, moves) => {
-    const stand = await standOf(suite.mesh, patient);
-    const family = { endpoint: 'manager', instance: 'i1' };
-    const open = { state: 'open', generation: 1, processEpoch: 1 };
-    await stand.put('epgate.manager.i1', open);
-    const meanwhile = async () => {
-      if (moves) await stand.put('epgate.manager.i1', { ...open, generation: 2 });
-    };
-    const rows = new UnheardRows({ stand, verb, meanwhile });
-    const revoked: string[] = [];
-    const ports: Parameters<typeof attach>[0] = {
-      ...stand.ports,
-      rows,
-      family,
-      lifecycleUid: 'a'.repeat(26),
-      issue: ({ principal }) => suite.mesh.credsFor('session', { principal }),
-      revoke: (of) => {
-        revoked.push(...of.users);
-        return stand.ports.revoke(of);
-      },
-    };
-    expect(await attach(ports, { session: 's1' })).toMatchObject({
-      refused: { end: 'failed', reason: 'the store did not answer' },
-    });
-    expect(revoked).toHaveLength(1);
-    expect(await familyRows(ports, family)).toMatchObject({ type: 'rows', rows: new Map() });
-    const second = await attach(ports, { session: 's1' });
-    if ('refused' in second) throw new Error(JSON.stringify(second));
-    expect(second.credential.publicKey).not.toBe(revoked[0]);
-    expect(await second.end()).toMatchObject({ end: 'ended', reason: '' });
-    await stand.ports.close();
-  },
-);
+] as const)('a manager session that fails to open has its credential revoked when %s', async (_, verb, moves) => {
+  const stand = await standOf(suite.mesh, patient);
+  const family = { endpoint: 'manager', instance: 'i1' };
+  const open = { state: 'open', generation: 1, processEpoch: 1 };
+  await stand.put('epgate.manager.i1', open);
+  const meanwhile = async () => {
+    if (moves) await stand.put('epgate.manager.i1', { ...open, generation: 2 });
+  };
+  const rows = new UnheardRows({ stand, verb, meanwhile });
+  const revoked: string[] = [];
+  const ports: Parameters<typeof attach>[0] = {
+    ...stand.ports,
+    rows,
+    family,
+    lifecycleUid: 'a'.repeat(26),
+    issue: ({ principal }) => suite.mesh.credsFor('session', { principal }),
+    revoke: (of) => {
+      revoked.push(...of.users);
+      return stand.ports.revoke(of);
+    },
+  };
+  expect(await attach(ports, { session: 's1' })).toMatchObject({
+    refused: { end: 'failed', reason: 'the store did not answer' },
+  });
+  expect(revoked).toHaveLength(1);
+  expect(await familyRows(ports, family)).toMatchObject({ type: 'rows', rows: new Map() });
+  const second = await attach(ports, { session: 's1' });
+  if ('refused' in second) throw new Error(JSON.stringify(second));
+  expect(second.credential.publicKey).not.toBe(revoked[0]);
+  expect(await second.end()).toMatchObject({ end: 'ended', reason: '' });
+  await stand.ports.close();
+});
 
-it('the manager tells whether the daemon reads the same credential store, and distrusts a daemon without the lease', async () => {
+it('the manager detects whether the daemon reads its credential from the store that the manager writes to', async () => {
   const stand = await standOf(suite.mesh, patient);
   const store = fsStore({ root: suite.mesh.root, space: suite.mesh.space });
   expect(await proveStore(stand.ports, { store })).toMatchObject({ end: 'matched' });

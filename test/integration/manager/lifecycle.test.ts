@@ -28,7 +28,7 @@ const authRow = async (key: string) => {
 };
 
 describe('adding an agent', () => {
-  it('on a cluster, a row write that timed out counts as stored if the row has its value, and as a conflict if not', async () => {
+  it('on a cluster, a timed-out row write is reported as stored or as a conflict, according to what the row then holds', async () => {
     const connection = await mesh.connect('manager');
     const rows = patientRows({ info: { cluster: 'c' }, isClosed: () => false } as typeof connection);
     const request = connection.request.bind(connection);

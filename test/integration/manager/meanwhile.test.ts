@@ -60,56 +60,59 @@ function door(): { opened: Promise<void>; open(): void } {
 }
 
 it.each([
-  ['has revoked the key but not yet recorded that', 'revoked'],
-  ['has recorded the revocation and is evicting', 'marked'],
-] as const)('changing an agent’s permissions issues no credential during a retirement that %s', async (_, at) => {
-  await suite.running.stop();
-  const [reached, released] = [door(), door()];
-  const daemon = await fakeDaemon(suite.mesh, async (asked: Asked) => {
-    if (asked.op === 'evictPrincipals') {
-      reached.open();
-      await released.opened;
-    }
-    return provesAll(asked);
-  });
-  const stand = await standOf(suite.mesh, patient);
-  const { member, credential } = await suite.mesh.addAgent({ name: 'bob', read: ['team.>'], post: ['team.>'] });
-  const ledger = ledgerKey(member.uid, credential.publicKey);
-  const retiringPorts: typeof stand.ports = {
-    ...stand.ports,
-    revoke: async (of) => {
-      const pushed = await stand.ports.revoke(of);
-      if (at === 'revoked') {
+  ['has just revoked its key', 'revoked'],
+  ['is closing its connections', 'marked'],
+] as const)(
+  'changing an agent’s permissions issues no new credential while the agent’s retirement %s',
+  async (_, at) => {
+    await suite.running.stop();
+    const [reached, released] = [door(), door()];
+    const daemon = await fakeDaemon(suite.mesh, async (asked: Asked) => {
+      if (asked.op === 'evictPrincipals') {
         reached.open();
         await released.opened;
       }
-      return pushed;
-    },
-  };
-  let retiring: ReturnType<typeof retire> | undefined;
-  const rows = new HookedRows(stand, async (what) => {
-    if (what !== `read ${ledger}` || retiring !== undefined) return;
-    retiring = retire(retiringPorts, { principal: 'local.bob' });
-    await Promise.race([reached.opened, retiring]);
-  });
-  const handed: Credential[] = [];
-  const granting = grantAgent({
-    ports: { ...stand.ports, rows },
-    keys: { operator: suite.mesh.operator, space: suite.mesh.keys },
-    principal: 'local.bob',
-    read: ['team.>', 'ops'],
-    current: credential,
-    hand: (fresh) => handed.push(fresh),
-  });
-  const step = at === 'revoked' ? 'reading the gate again' : 'reading the ledger row';
-  await expect(granting).rejects.toThrow(`agent local.bob: ${step} failed`);
-  expect(handed).toEqual([]);
-  released.open();
-  expect(await retiring).toMatchObject({ end: 'retired', uid: member.uid });
-  expect(await stand.row(ledger)).toMatchObject({ state: 'revoked' });
-  await daemon.stop();
-  await stand.ports.close();
-});
+      return provesAll(asked);
+    });
+    const stand = await standOf(suite.mesh, patient);
+    const { member, credential } = await suite.mesh.addAgent({ name: 'bob', read: ['team.>'], post: ['team.>'] });
+    const ledger = ledgerKey(member.uid, credential.publicKey);
+    const retiringPorts: typeof stand.ports = {
+      ...stand.ports,
+      revoke: async (of) => {
+        const pushed = await stand.ports.revoke(of);
+        if (at === 'revoked') {
+          reached.open();
+          await released.opened;
+        }
+        return pushed;
+      },
+    };
+    let retiring: ReturnType<typeof retire> | undefined;
+    const rows = new HookedRows(stand, async (what) => {
+      if (what !== `read ${ledger}` || retiring !== undefined) return;
+      retiring = retire(retiringPorts, { principal: 'local.bob' });
+      await Promise.race([reached.opened, retiring]);
+    });
+    const handed: Credential[] = [];
+    const granting = grantAgent({
+      ports: { ...stand.ports, rows },
+      keys: { operator: suite.mesh.operator, space: suite.mesh.keys },
+      principal: 'local.bob',
+      read: ['team.>', 'ops'],
+      current: credential,
+      hand: (fresh) => handed.push(fresh),
+    });
+    const step = at === 'revoked' ? 'reading the gate again' : 'reading the ledger row';
+    await expect(granting).rejects.toThrow(`agent local.bob: ${step} failed`);
+    expect(handed).toEqual([]);
+    released.open();
+    expect(await retiring).toMatchObject({ end: 'retired', uid: member.uid });
+    expect(await stand.row(ledger)).toMatchObject({ state: 'revoked' });
+    await daemon.stop();
+    await stand.ports.close();
+  },
+);
 
 /**
  * Adds bob while he is retired. The retirement begins before his ledger row is written, looks at the ledger, and waits there.

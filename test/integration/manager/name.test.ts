@@ -38,7 +38,7 @@ it('a starting manager retries an unresolvable broker name with logged backoff, 
   expect(await ended).toMatchObject({ end: 'stopped', code: 0 });
 });
 
-it('a manager fails to start, and leaves no process record, when the broker name does not resolve in time', async () => {
+it('a manager fails to start when the broker’s host name does not resolve in time', async () => {
   resolving(NAME, () => false);
   const { journal, manager, starting } = opening({ env: { ...QUICK, COTAL_MANAGER_NAME_WAIT_MS: '200' } });
   await expect(manager).rejects.toMatchObject({ code: 'start.nameless', facts: { host: NAME, reason: 'EAI_AGAIN' } });
@@ -46,7 +46,7 @@ it('a manager fails to start, and leaves no process record, when the broker name
   expect(starting()).toEqual([]);
 });
 
-it('a manager that waits for the broker name to resolve has a process record and stops at once on request', async () => {
+it('a manager that waits for the broker’s host name to resolve stops at once on SIGTERM', async () => {
   resolving(NAME, () => false);
   const stop = new AbortController();
   const env = { COTAL_MANAGER_NAME_RETRY_MS: '60000', COTAL_MANAGER_NAME_RETRY_LIMIT_MS: '60000' };

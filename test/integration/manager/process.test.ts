@@ -194,7 +194,7 @@ it('a second manager is refused by the lease, and the first keeps serving', asyn
   await first.ended;
 });
 
-it('a starting manager lifts a block on new credentials that a dead manager left, but not that of a live manager', async () => {
+it('a starting manager reopens a gate that a dead manager froze, but not one that a live manager froze', async () => {
   const stand = await standOf(suite.mesh, { principal: 'local.other_manager' });
   const { instance } = await managerIdentity(suite.mesh);
   const gate = endpointGateKey('manager', instance);
@@ -218,7 +218,7 @@ it('a starting manager lifts a block on new credentials that a dead manager left
   await stand.ports.close();
 });
 
-it('without evictor.creds, a manager starts only if it has no client to evict, and otherwise names the file', async () => {
+it('a manager that must evict old clients fails to start when evictor.creds is missing, and names that file', async () => {
   const { root, space } = suite.mesh;
   const path = credsPath(root, space, 'evictor');
   rmSync(path);
@@ -258,7 +258,7 @@ it('the manager renews a credential past half of its lifetime with the same key,
   await ended;
 });
 
-it('a manager whose secret store differs from the daemon’s serves, logs that, and renews nothing', async () => {
+it('a manager renews no credential when its secret store holds a different one than the daemon uses', async () => {
   const { root, space } = suite.mesh;
   const path = credsPath(root, space, 'delivery');
   const before = openCreds(path);

@@ -121,7 +121,7 @@ it('cancelling a manager’s wait for the daemon rejects with the abort reason a
   expect(await waitForRail(stand.ports, { waitMs: 200 }, { signal: stop.signal }).catch(String)).toContain('Ctrl-C');
 });
 
-it('a manager whose wait for the daemon has timed out sends nothing when the broker’s greeting arrives late', async () => {
+it('a manager that gave up waiting for the daemon sends no request when its broker connection completes late', async () => {
   const callers = new Callers();
   const proxy = await TcpProxy.to(mesh.url, callers.look);
   const held = await standOf(mesh, { url: proxy.url });

@@ -104,7 +104,7 @@ async function managing(more: Partial<ManagerOptions> = {}) {
   };
 }
 
-it('the manager renews the delivery credential in an injected store, the daemon adopts it, and no file changes', async () => {
+it('the daemon adopts a credential that the manager renewed in a custom secret store, and the file on disk is untouched', async () => {
   const store = await vault();
   const file = fsStore({ root: mesh.root, space: mesh.space });
   const before = await file.read('delivery');
@@ -151,7 +151,7 @@ it('of two managers with one secret store exactly one renews credentials, and th
   for (const each of [one, two]) await each.end();
 });
 
-it('a manager whose secret store is not the daemon’s logs both locations, serves, and renews no credential', async () => {
+it('a manager that uses another secret store than the daemon logs where both stores are and renews no credential', async () => {
   daemon = await startInProcess(mesh);
   const elsewhere = mkdtempSync(join(tmpdir(), 'plane3-elsewhere-'));
   const store = fsStore({ root: elsewhere, space: mesh.space });
@@ -167,7 +167,7 @@ it('a manager whose secret store is not the daemon’s logs both locations, serv
   rmSync(elsewhere, { recursive: true });
 });
 
-it('the manager reports a mismatch when the daemon’s credential comes from a file outside the secret store', async () => {
+it('the manager reports that the secret stores differ when the daemon reads its credential from a file elsewhere', async () => {
   const creds = join(mesh.root, 'apart.creds');
   keepCreds(creds, await mesh.credsFor('delivery'));
   daemon = await startInProcess(mesh, {}, { creds });
@@ -180,7 +180,7 @@ it('the manager reports a mismatch when the daemon’s credential comes from a f
   await stand.ports.close();
 });
 
-it('a renewed credential that the broker rejects is logged as refused, and the daemon keeps its old one', async () => {
+it('the daemon keeps its old credential when the broker rejects the renewed one', async () => {
   const store = await vault();
   daemon = await startInProcess(mesh, {}, { store });
   await makeDue(store);
@@ -212,7 +212,7 @@ it('after a refused credential renewal, the daemon adopts a valid credential tha
   await end();
 });
 
-it('a renewed credential that the secret store does not keep is logged as failed, and the daemon is not told to reload', async () => {
+it('the manager logs a failed renewal when the secret store silently drops the write of the new credential', async () => {
   const store = await vault();
   daemon = await startInProcess(mesh, {}, { store });
   await makeDue(store);

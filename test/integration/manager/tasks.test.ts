@@ -14,7 +14,7 @@ import { until } from '../../support/until.ts';
 const suite = deliverySuite();
 const patterns = { read: ['team.>'], post: ['team.>'] };
 
-it('concurrent retirements and sessions each revoke their own credential and leave no state in the manager', async () => {
+it('retiring three agents and ending two manager sessions at the same time revokes all five credentials', async () => {
   const { root, space } = suite.mesh;
   const [tap, file] = [new Tap(), join(root, 'manager.jsonl')];
   const recording = record({ file, process: 'manager', space, journal: new TestJournal(), tap });
@@ -49,7 +49,7 @@ it('concurrent retirements and sessions each revoke their own credential and lea
   for (const { publicKey } of credentials) expect(text).not.toContain(publicKey);
 });
 
-it('stopping a manager interrupts an agent’s retirement, and the next manager completes it, even if asked twice', async () => {
+it('an agent’s retirement that was interrupted by stopping the manager is completed when the next manager is asked', async () => {
   const first = await servingManager(suite.mesh);
   await first.ask('provision', { name: 'bob', ...patterns });
   await suite.running.stop();

@@ -161,7 +161,7 @@ it('a bucket watch delivers all rows after a flow control message was lost, on a
   expect([seen.length, dropped.split('.').length]).toEqual([60, 7]);
 });
 
-it('large reads keep the data that they request below the broker’s max_pending limit', async () => {
+it('concurrent reads of large posts request less data at once than the broker’s max_pending limit', async () => {
   const mesh = await startMeshWith({ max_pending: 64 * 2 ** 20 });
   const alice = await Agent.add(mesh, 'alice');
   for (let n = 0; n < 70; n++) await alice.post('news', { text: 'x'.repeat(1_000_000) });

@@ -118,7 +118,7 @@ it.each([
   },
 );
 
-it('an entry that is damaged on disk is not mistaken for a removed entry or for the end of the list', async () => {
+it('reading an entry that is damaged on disk fails, instead of reporting the entry as removed', async () => {
   const { member } = await mesh.addAgent({ name: 'hurt' });
   const filter = `cotal.main.dinbox.${memberKey(member)}.hosted.node.dm`;
   for (const text of ['removed', 'whole', 'damage here'])
@@ -136,7 +136,7 @@ it('an entry that is damaged on disk is not mistaken for a removed entry or for 
   expect(await store.remove([3])).toMatchObject({ kind: 'refused', code: '10057' });
 });
 
-it('reading entries fails on a last entry that is damaged on disk, also when they span 1,100 subjects', async () => {
+it('listing entries across 1,100 subjects fails, instead of ending early, when the last one is damaged on disk', async () => {
   const data = new TextEncoder().encode('damage here');
   await broker.each(Array.from({ length: 1100 }, (_, n) => ({ subject: `cotal.main.dinbox.c${n}`, data })));
   await flipBit(inbox, 'damage');

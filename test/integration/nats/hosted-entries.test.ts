@@ -5,7 +5,7 @@ import { startMesh } from '../../support/mesh.ts';
 import { memberNamed } from '../../support/period.ts';
 import { until } from '../../support/until.ts';
 
-it('the provider plane storing its latest post again creates no second entry, even after the broker’s deduplication expired', async () => {
+it('the provider plane creates no duplicate entry when it stores a post again after the broker’s deduplication window', async () => {
   const mesh = await startMesh({ open: true });
   onTestFinished(mesh.dispose);
   const connection = await mesh.connect('delivery');

@@ -108,7 +108,7 @@ describe('a replica that is cut off from the others', () => {
     expect(new Set(answers)).toEqual(new Set([narrowed]));
   });
 
-  it('a replica that is cut off does not make a member’s list of entries look complete', async () => {
+  it('listing a member’s entries on a cut-off replica fails instead of leaving out the newest entry', async () => {
     const { follower, store, broker } = await leaderAndFollower(inbox, SILENT_SOON);
     const entries = natsEntries({ broker, space: SPACE, incarnation: 'test' });
     const first = await store(entry(1));
@@ -135,7 +135,7 @@ describe('a replica that is cut off from the others', () => {
     expect(new Set(answers)).toEqual(new Set([second]));
   });
 
-  it('the provider plane does not take an entry for removed when a cut-off replica has not received it', async () => {
+  it('the provider plane does not report an entry as removed just because a cut-off replica lacks it', async () => {
     const { follower, store, broker } = await leaderAndFollower(inbox, SILENT_SOON);
     const entries = new HostedEntries({
       space: SPACE,
@@ -231,8 +231,8 @@ describe('a watch fed by a replica that is cut off', () => {
   });
 });
 
-describe('a replica whose group knows no leader', () => {
-  it('reads are not trusted from a replica that answers for a stream without a leader', async () => {
+describe('a replica that has lost its leader', () => {
+  it('reading permissions or entry counts from a replica without a leader fails instead of returning stale data', async () => {
     const { follower, store, broker } = await leaderAndFollower(acl, SILENT_SOON);
     const ports = { broker, space: SPACE };
     const before = await store(aclRow([CHANNEL], 300));
