@@ -140,7 +140,7 @@ export function entriesContract(on: () => Fixture): void {
       ['a few', 1],
       ['hundreds of', 250],
     ])(
-      'reading a member’s entries by sequence returns those not removed, with %s other entries between them',
+      'reading a member’s entries by sequence leaves out a removed one, when %s entries of another member lie in between',
       async (_how, between) => {
         const [ann, bob] = [await fixture.member(), await fixture.member()];
         const others = () => Array.from({ length: between }, (_, n) => of(bob, n + 1));
@@ -168,7 +168,7 @@ export function entriesContract(on: () => Fixture): void {
       },
     );
 
-    it('reading a member’s entries by sequence reports a reused sequence number when it finds another member’s entry there', async () => {
+    it('reading a member’s entries by sequence returns no entries and reports a reused sequence if one of them belongs to another member', async () => {
       const [ann, bob] = [await fixture.member(), await fixture.member()];
       const first = await store(of(ann, 1));
       const last = await store(...Array.from({ length: 250 }, (_, n) => of(bob, n + 1)));

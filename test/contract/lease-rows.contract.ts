@@ -65,7 +65,7 @@ export function leaseRowsContract(on: () => Fixture): void {
       expect(await rows.read()).toEqual({ kind: 'absent' });
     });
 
-    it('an unreadable lease row cannot be claimed', async () => {
+    it('a daemon that tries to claim the lease gets a conflict if a malformed lease row exists', async () => {
       const revision = await fixture.putRow({ bucket: 'delivery', key: LEASE_KEY, row: { holder: 5 } });
       expect(await rows.read()).toMatchObject({ kind: 'unreadable', revision });
       expect(await rows.write({ row: rowOf('two'), revision: 0 })).toEqual({ kind: 'conflict' });

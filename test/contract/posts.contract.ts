@@ -78,7 +78,7 @@ export function postsContract(on: () => Fixture): void {
       await pull.stop();
     });
 
-    it('a post that the writer left unacknowledged is skipped by its next pull, but can be read by sequence and acknowledged', async () => {
+    it('a post delivered to the writer but not acknowledged is not redelivered by a new pull, but can still be read by sequence', async () => {
       const pull = listen();
       const owed = await post(freshChannel());
       await until(() => pull.got.some(({ seq }) => seq === owed), 'the post');
@@ -134,7 +134,7 @@ export function postsContract(on: () => Fixture): void {
       await other.stop();
     });
 
-    it('when the writer’s consumer is deleted, its pull reports an error, and a new consumer resumes after the given floor', async () => {
+    it('after the writer’s consumer is deleted, a recreated one delivers only the posts after the writer’s floor', async () => {
       const pull = listen();
       await until(async () => (await open()).position === (await frontier()), 'the pull');
       await fixture.deleteFanout();
@@ -204,7 +204,7 @@ export function postsContract(on: () => Fixture): void {
       expect([read, seqs]).toEqual([{ kind: 'read', first: 0 }, [first, empty, last]]);
     });
 
-    it('reading a channel’s posts in pages ends with an error value when the caller declines further pages', async () => {
+    it('a paged read of a channel’s posts stops after the first page, and does not report success, if the caller cancels it', async () => {
       const channel = freshChannel();
       for (let n = 0; n < 3; n++) await post(channel);
       let pages = 0;
@@ -215,7 +215,7 @@ export function postsContract(on: () => Fixture): void {
       expect([read.kind, pages]).toEqual(['silent', 1]);
     });
 
-    it('after retention dropped a sender’s oldest posts, reading the channel says from which sequence on it is complete', async () => {
+    it('after retention dropped a sender’s oldest posts, reading the channel reports the sequence where the gapless part begins', async () => {
       const channel = freshChannel();
       const seqs: number[] = [];
       for (let n = 0; n < fixture.history + 2; n++) seqs.push(await post(channel, 'local.loud'));

@@ -122,7 +122,7 @@ export function restartContract(on: () => Fixture): void {
       await hearing.stop();
     });
 
-    it('a broker restart keeps entries and the lanes’ saved positions, but forgets the deduplication ids of removed entries', async () => {
+    it('entries and the lanes’ saved positions survive a broker restart', async () => {
       const ann = await fixture.member();
       const entry = (id: string) =>
         entryOf(fixture.space, ann, { channel: 'ops', seq: 1, id: `${memberKey(ann)}/${id}` });

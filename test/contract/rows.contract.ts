@@ -97,7 +97,7 @@ export function rowsContract(on: () => Fixture): void {
       expect(await rows.membership({ channel, member: ann })).toEqual({ kind: 'row', row: active, revision });
     });
 
-    it('a deleted membership row reads as absent, and a new write must name the revision of the deletion', async () => {
+    it('recreating a deleted membership row succeeds only with the revision of the deletion', async () => {
       const ann = await fixture.member();
       const channel = freshChannel();
       const key = memberRowKey(channel, ann);

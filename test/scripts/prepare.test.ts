@@ -5,7 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 
-it('npm ci builds nothing; npm pack in a fresh clone installs the tools and builds', { timeout: 120_000 }, () => {
+it('the prepare script builds the package on npm pack in a fresh clone, but not on npm ci', {
+  timeout: 120_000,
+}, () => {
   const root = mkdtempSync(join(tmpdir(), 'plane3-prepare-'));
   onTestFinished(() => rmSync(root, { recursive: true }));
   const npm = (...words: string[]) => execFileSync('npm', [...words, '--offline'], { cwd: root, stdio: 'pipe' });

@@ -18,7 +18,7 @@ function buildInfoOf(file: string): string | undefined {
   return base === undefined ? undefined : buildInfoOf(resolve(dirname(file), base));
 }
 
-it('every tsconfig has a build info file of its own', () => {
+it('no two tsconfig files share a tsBuildInfoFile, so their incremental builds do not overwrite each other', () => {
   const configs = ['tsconfig.json', 'tsconfig.source.json', ...globSync('{src,test}/**/tsconfig.json', { cwd: root })];
   const places = configs.map((config) => buildInfoOf(resolve(root, config)));
   expect(configs.length).toBeGreaterThan(1);

@@ -55,7 +55,7 @@ export const samples = samplesOf(doorMachine, {
     },
     {
       clause: 'I1',
-      says: 'the inspector or metrics server sends no event to any other actor, so its failures affect nobody',
+      says: 'the inspector or metrics server sends no event to the rest of the daemon, so a port failure cannot disturb delivery',
       when: () => true,
       holds: ({ effects }) => !effects.some(({ kind }) => kind === 'report' || kind === 'send') || 'somebody is told',
     },

@@ -36,7 +36,7 @@ export const samples = samplesOf(inboxCallMachine, {
     },
     {
       clause: 'X1',
-      says: 'an MCP inbox call holds back the next call until it is done with its posts, or is aborted while still queued',
+      says: 'the next MCP inbox call may start once the previous one has finished with its posts or was aborted before it began',
       when: ({ before }) => before.begun && !before.tagged('settled'),
       holds: (step) =>
         step.after.tagged('settled') ===
@@ -45,13 +45,13 @@ export const samples = samplesOf(inboxCallMachine, {
     },
     {
       clause: 'X2',
-      says: 'an MCP inbox call that is aborted while it fetches posts still waits for that fetch, so that no post is left held',
+      says: 'an MCP inbox call that is aborted during its fetch waits for the fetched posts, so that they can be given back',
       when: (step) => step.before.is('Taking') && step.heard('call.aborted'),
       holds: ({ after }) => after.is('Taking.Unwanted') || 'posts are left held',
     },
     {
       clause: 'X2',
-      says: 'an MCP inbox call answers with the result of its fetch, but never delivers posts after it was aborted',
+      says: 'an MCP inbox call returns the fetched posts to the client only if the call was not aborted',
       when: ({ before }) => before.begun,
       holds: (step) => {
         const isShown = step.heard('posts.taken') && step.before.is('Taking.Wanted');
@@ -71,7 +71,7 @@ export const samples = samplesOf(inboxCallMachine, {
     },
     {
       clause: 'X3',
-      says: 'posts in an MCP inbox answer count as read after a short wait for a cancellation, or at once with --confirm explicit',
+      says: 'posts in an MCP inbox answer count as read only after a short wait for a cancellation (no wait with --confirm explicit)',
       when: ({ before }) => before.begun,
       holds: ({ before, after, heard, elapsed, armed, started }) => {
         const isWritten = before.is('Writing') && heard('answer.written');
@@ -100,7 +100,7 @@ export const samples = samplesOf(inboxCallMachine, {
     },
     {
       clause: 'X4',
-      says: 'an MCP inbox call keeps listening for a cancellation while its posts are recorded as read, and afterwards',
+      says: 'a cancellation is not lost if it arrives while an MCP inbox call is recording its posts as read',
       when: (step) => step.before.is('Keeping.Accepted') && (step.heard('call.cancelled') || isSettling(step)),
       holds: (step) => step.after.is(isSettling(step) ? 'Answered' : 'Keeping.Cancelled') || 'it is missed',
     },

@@ -58,7 +58,7 @@ export const samples = samplesOf(inventoryMachine, {
     },
     {
       clause: 'V1',
-      says: "once lanes have taken over a group of members, the reader's startup scan keeps just the later members on its list",
+      says: "the reader's startup scan removes a group of members from its to-do list once their lanes have taken over",
       when: (step) => step.heard('round.taken'),
       holds: ({ before, after }) =>
         isSame(everybody(after.context), everybody(before.context).slice(before.context.round.length)) ||
@@ -75,7 +75,7 @@ export const samples = samplesOf(inventoryMachine, {
     },
     {
       clause: 'V2',
-      says: "after reading a group of members' entries, the reader's startup scan requests lanes for them and hands over the entries",
+      says: "the reader's startup scan requests lanes for a group of members as soon as it has read their entries",
       when: (step) => step.heard('round.read'),
       holds: (step) =>
         (isSame(toldOf(step), step.fact.members) &&
@@ -85,7 +85,7 @@ export const samples = samplesOf(inventoryMachine, {
     },
     {
       clause: 'V2',
-      says: "the reader's startup scan requests no lane for a member before it has read the member's entries or given up",
+      says: "the reader's startup scan requests a member's lane only after it has read that member's entries or abandoned the scan",
       when: (step) => step.before.begun,
       holds: (step) =>
         toldOf(step) === undefined || step.heard('round.read') || isGivenUp(step) || 'somebody is told of',

@@ -50,7 +50,7 @@ const reviewsAgain = (step: Parameters<typeof hasFilled>[0]) =>
 export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'R1',
-    says: 'at its start, after a pause, and when it is needed again, a lane first recovers its state from the store',
+    says: 'a lane reloads its state from the store whenever it starts or resumes, instead of trusting its memory',
     when: (step) =>
       !step.before.begun ||
       step.elapsed === 'backOff' ||
@@ -66,7 +66,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R2',
-    says: "a lane's counts of waiting entries, unconfirmed copies, removable entries and failures are correct after every event",
+    says: "a lane's counters (such as waiting entries and unconfirmed copies) match the expected values after every event",
     when: ({ before, ignored }) => before.begun && !ignored,
     holds: (step) => {
       const due = counted(step);
@@ -96,7 +96,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R3',
-    says: 'a lane starts no new batch of copies while a review or a removal of finished entries is due',
+    says: 'a lane makes no new copies while it still has to review existing copies or delete confirmed entries',
     when: (step) => step.started('authorizeBatch') !== undefined,
     holds: ({ after }) => (!mustReview(after.context) && !mustRemove(after.context)) || 'a batch is chosen too early',
   },
@@ -110,7 +110,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R3',
-    says: 'a lane starts a review only when one is due, and passes it the number of open review requests',
+    says: "a lane starts a review of its member's copies only when a review is due",
     when: (step) => step.started('reviewCopies') !== undefined,
     holds: (step) =>
       (mustReview(step.after.context) && step.started('reviewCopies')?.reviews === step.after.context.reviews) ||
@@ -124,13 +124,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R2',
-    says: 'after a batch of entries was copied or entirely refused, the lane first stores how far it got',
+    says: 'a lane saves its position right after a batch of entries was copied or entirely refused',
     when: (step) => step.heard('copies.stored') || (step.heard('batch.authorized') && step.fact.release === 0),
     holds: (step) => step.started('markHandedOff') !== undefined || 'a restart would not know',
   },
   {
     clause: 'R2',
-    says: 'a lane picks its next job by priority: review, then removal of finished entries, then copying, then waiting',
+    says: 'a lane picks its next job by priority: first a review, then deleting confirmed entries, then making new copies',
     when: (step) =>
       (step.heard('place.recovered', 'batch.empty') ||
         (step.before.is('Withdrawing') && step.heard('copies.withdrawn')) ||
@@ -176,13 +176,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R2',
-    says: 'entries that arrive while the window is full do not delay the removal of finished entries',
+    says: 'new entries for a member whose window is full do not delay the deletion of its confirmed entries',
     when: isMuted,
     holds: (step) => (step.after.is('Collecting') && !step.armed('removalDelay')) || 'the removal begins anew',
   },
   {
     clause: 'R2',
-    says: 'finished entries are removed after some time without a confirmation, even if other copies still wait',
+    says: 'a lane deletes already confirmed entries after a short delay, without waiting for the member to confirm the rest',
     when: (step) => step.after.is('Collecting') || step.elapsed === 'removalDelay',
     holds: (step) =>
       step.elapsed === 'removalDelay'
@@ -191,7 +191,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R6',
-    says: 'a lane that learns that its member is retired starts removing all its entries and copies, with the failure count reset',
+    says: "a lane that learns that its member is retired starts removing all of that member's entries and copies",
     when: (step) => step.heard('lifecycle.retired'),
     holds: (step) =>
       (step.started('removeEverything') !== undefined && step.after.context.failures === 0) || 'it is not removed',
@@ -222,7 +222,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R6',
-    says: "a lane rejects open review requests only when it gives up removing a retired agent's entries, so no caller waits forever",
+    says: "when a lane gives up removing a retired agent's entries, callers waiting for a review get an error instead of hanging",
     when: (step) => step.heard('removal.failed') || acted(step, 'refuseReviews') !== undefined,
     holds: (step) => {
       const isGivenUp = step.before.is('Retired') && acted(step, 'tellRemovalGivenUp') !== undefined;
@@ -248,7 +248,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R7',
-    says: "if a member's permissions are missing, the lane runs requested reviews before it retries or gives up",
+    says: 'a lane that finds no ACL row for its member runs a requested review first, before it retries the lookup or gives up',
     when: (step) => step.heard('lifecycle.unknown'),
     holds: ({ after, armed }) => {
       const { context } = after;
@@ -259,13 +259,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R7',
-    says: 'after a review for a member whose permissions were missing, the lane reads its state from the store again',
+    says: 'after a review for a member that had no ACL row, the lane reloads its state from the store',
     when: (step) => step.before.is('Reconsidering') && step.heard('copies.withdrawn'),
     holds: (step) => step.started('recoverPlace') !== undefined || 'it is not asked for',
   },
   {
     clause: 'R7',
-    says: "a lane gives up on a member's missing permissions only after all retries, and stores that before logging it",
+    says: 'a lane gives up on a member that has no ACL row only after all retries of the lookup are used up',
     when: (step) => step.started('markGivenUp') !== undefined || acted(step, 'tellGivenUp') !== undefined,
     holds: (step) => {
       const { unknowns, retries } = step.before.context;
@@ -282,7 +282,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R7',
-    says: "giving up on a member's missing permissions is logged once, and a review requested meanwhile still runs",
+    says: 'a lane that gives up on a member with no ACL row logs this once, and not again on later checks',
     when: (step) => (step.before.is('GivingUp') && step.heard('mark.stored')) || step.heard('verdict.stands'),
     holds: (step) => {
       if ((acted(step, 'tellGivenUp') !== undefined) !== step.heard('mark.stored')) return 'it is told wrongly';
@@ -324,20 +324,20 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R5',
-    says: 'a lane asks the reader to stop it after its idle timeout, or at once if its member is retired or it has given up',
+    says: 'a lane asks the reader to stop it when it is no longer needed: idle for too long, member retired, or retries used up',
     when: (step) => step.elapsed === 'laneRest' || (isIn(step.after, over) && !isIn(step.before, over)),
     holds: (step) => step.reported('lane.quiet') !== undefined || 'nobody is told',
   },
   {
     clause: 'R5',
-    says: 'a lane that begins to wait for its member, the broker or permissions frees its startup slot, so that other lanes can start',
+    says: 'a lane that has to wait (for its member, the broker or an ACL row) tells the reader, so that another lane may start',
     when: ({ before, after }) => isIn(after, placed) && JSON.stringify(after.value) !== JSON.stringify(before.value),
     holds: (step) =>
       step.reported('lane.placed')?.member === step.after.context.member || 'its place in the queue is kept',
   },
   {
     clause: 'R5',
-    says: "a lane that has filled its member's window, or must repeat a review, frees its startup slot, so that other lanes can start",
+    says: "a starting lane lets the next lane start once it has filled its member's window or has to repeat a review",
     when: (step) => hasFilled(step) || reviewsAgain(step),
     holds: (step) => step.reported('lane.placed') !== undefined || 'it keeps others from theirs',
   },
@@ -354,14 +354,14 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'R5',
-    says: 'a lane that has recovered its state tells the reader that its entries are already in memory only when that is true',
+    says: 'a starting lane tells the reader whether its entries were preloaded, so that the reader knows if it will search the store',
     when: (step) => step.heard('place.recovered'),
     holds: (step) =>
       (step.reported('lane.prepared') !== undefined) === (step.fact.prepared === true) || 'it says otherwise',
   },
   {
     clause: 'R5',
-    says: 'when a lane tells the reader that it has started up, it claims to be idle only if it has nothing to do',
+    says: 'a lane reports itself to the reader as idle only if it has no work left',
     when: (step) => step.reported('lane.placed') !== undefined,
     holds: (step) =>
       step.reported('lane.placed')?.rests === (isIn(step.after, resting) ? step.after.context.nudges : undefined) ||

@@ -108,7 +108,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R1',
-      says: 'if the reader may have missed confirmations, or its first scan for pending entries failed, it restarts after a pause',
+      says: 'the reader restarts after a pause if its subscription to confirmations is lost or its first scan for entries fails',
       when: (step) =>
         step.before.is('Listening') &&
         (step.heard('confirmations.lost') ||
@@ -140,13 +140,13 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R1',
-      says: 'a successful first scan for pending entries resets the failure count',
+      says: 'the reader resets its retry backoff once its first scan for pending entries succeeds',
       when: (step) => step.before.is('Listening.Surveying') && step.heard('survey.made', 'survey.counted'),
       holds: ({ after }) => after.context.failures === 0 || 'the pauses stay long',
     },
     {
       clause: 'R8',
-      says: 'members found by the first scan for pending entries are read in bulk before they get lanes',
+      says: 'members that have pending entries when the reader starts go through the startup scan before they get lanes',
       when: (step) => step.heard('survey.counted'),
       holds: (step) => {
         const { counted } = step.fact;
@@ -162,7 +162,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R9',
-      says: 'the reader tells the daemon when its subscription to confirmations is established or lost, and logs each loss',
+      says: "the reader tells the daemon whenever its subscription to members' confirmations is established or lost",
       when: (step) =>
         step.before.is('Listening') ||
         step.reported('confirmations.bound') !== undefined ||
@@ -180,7 +180,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R5',
-      says: "a notification of new work for a member reaches that member's lane and is counted, in every state",
+      says: "the reader forwards every notification of new work for a member to that member's running lane",
       when: isNudge,
       holds: (step) => {
         for (const { member, nudge, count } of nudgesOf(step)) {
@@ -195,7 +195,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R5',
-      says: "when work arrives for a member without a lane, the reader starts or queues one, and keeps the member's review requests",
+      says: 'when work arrives for a member without a lane, the reader starts a lane or queues the member for one',
       when: isNudge,
       holds: (step) => {
         for (const { member, nudge } of nudgesOf(step)) {
@@ -226,7 +226,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R8',
-      says: 'the reader keeps no more idle lanes than its limit, and never counts a starting or newly woken lane as idle',
+      says: 'the reader never keeps more idle lanes running than its limit allows',
       when: ({ after }) => after.status === 'active',
       holds: (step) => {
         const { resting, restingLimit, lanes, placing } = step.after.context;
@@ -238,7 +238,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R8',
-      says: 'an idle lane with no work left is kept, unless another member needs its slot',
+      says: 'the reader leaves an idle lane running until another member needs room for a lane',
       when: (step) => step.heard('lane.placed') && step.before.context.lanes?.[step.fact.member] !== undefined,
       holds: (step) => {
         const { member, rests } = step.fact;
@@ -253,7 +253,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R8',
-      says: 'no member waits while there is room for its lane',
+      says: 'the reader leaves no member queued for a lane while its limits allow another lane to start',
       when: (step) =>
         isNudge(step) ||
         (step.heard('lane.placed', 'lane.prepared') && !step.ignored) ||
@@ -289,7 +289,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R5',
-      says: 'when a lane fails, its member is queued for a new lane that begins with a review, and other lanes are not affected',
+      says: 'when one lane crashes, the reader queues its member for a new lane and leaves the other lanes running',
       when: (step) => step.from?.startsWith('lane.') === true && step.heard('effect.failed'),
       holds: (step) => {
         const { before, after, from } = step;
@@ -310,7 +310,7 @@ export const samples = samplesOf(readerMachine, {
     },
     {
       clause: 'R8',
-      says: 'a starting lane whose entries are already in memory no longer takes one of the limited slots for searching the store',
+      says: 'a starting lane whose entries were preloaded does not count against the limit of lanes that search the store at once',
       when: (step) => step.heard('lane.prepared'),
       holds: ({ before, after, fact: { member } }) =>
         after.context.placing[member] === (member in before.context.placing ? false : undefined) || 'it is miscounted',

@@ -39,7 +39,7 @@ export const samples = samplesOf(sharedLaneMachine, {
   promises: [
     {
       clause: 'U1',
-      says: 'the shared lane copies entries right after they pass the permission check, never otherwise, and then stores its progress',
+      says: 'the shared lane copies entries to members only right after those entries passed the permission check',
       when: ({ before }) => before.begun,
       holds: ({ heard, fact, started }) =>
         ((started('handOffAll') !== undefined) === (heard('batches.authorized') && fact.count > 0) &&
@@ -72,7 +72,7 @@ export const samples = samplesOf(sharedLaneMachine, {
     },
     {
       clause: 'U1',
-      says: 'the shared lane starts copying or removing entries only when notified of work, and passes on the count of notifications',
+      says: 'the shared lane starts copying or deleting entries only after it was notified of new entries or confirmations',
       when: ({ started }) => started('authorizeAll') !== undefined || started('removeAll') !== undefined,
       holds: ({ started, after: { context } }) => {
         const [chosen, removal] = [started('authorizeAll'), started('removeAll')];
@@ -91,7 +91,7 @@ export const samples = samplesOf(sharedLaneMachine, {
     },
     {
       clause: 'U2',
-      says: 'no new event makes the shared lane cancel a running permission check, copy or removal; only a failure does',
+      says: 'new events do not interrupt a permission check, copy or deletion that the shared lane is running',
       when: ({ before, after }) => before.is('Running') && after.is('Running'),
       holds: ({ stopped, from }) =>
         [...copies, 'removeAll', 'hearDue'].every((effect) => effect === from || !stopped(effect)) || 'it is',

@@ -20,7 +20,7 @@ const isTrouble = (step: MembershipStep) => step.from !== undefined && step.hear
 export const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'M1',
-    says: 'a join copies the posts after its join cursor only once the membership is stored as an unfinished join',
+    says: 'a join is recorded in the membership row before any posts are copied for the new member',
     when: (step) => step.started('catchUp') !== undefined,
     holds: (step) => {
       const cursor = written(step, 'openRow') ? step.fact.joinCursor : step.fact.row?.joinCursor;
@@ -30,7 +30,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M2',
-    says: 'a new membership gets the next generation number, and the join request cannot choose its join cursor',
+    says: 'a join that creates a new membership stores it with the previous generation number plus one',
     when: (step) => isPlan(step, 'open') || step.started('openRow') !== undefined,
     holds: (step) => {
       const { key, generation, ...more } = step.started('openRow') ?? {};
@@ -52,7 +52,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M3',
-    says: 'a membership becomes active only after the posts that the writer had already passed were copied for it',
+    says: 'a new membership becomes active only after the posts that the writer processed during the join were copied for the member',
     when: (step) => step.started('activateRow') !== undefined || step.heard('copies.complete'),
     holds: (step) =>
       (step.heard('copies.complete') && step.started('activateRow')?.generation === step.before.context.generation) ||
@@ -74,13 +74,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M4',
-    says: 'a join that is stored as unfinished is completed, whichever daemon began it',
+    says: 'a join that an earlier daemon left unfinished in the membership row is resumed',
     when: (step) => isPlan(step, 'catch-up'),
     holds: (step) => step.started('catchUp')?.generation === step.fact.row?.generation || 'it stays pending',
   },
   {
     clause: 'M5',
-    says: 'if retention removed posts that a join still had to copy, that is logged and the membership is ended',
+    says: 'if retention deleted posts that an unfinished join still had to copy, the daemon logs the loss and ends the membership',
     when: (step) => step.heard('retention.ate'),
     holds: (step) => {
       const told = step.effects.some(
@@ -116,7 +116,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M6',
-    says: 'after a conflicting write, the stored membership is read again',
+    says: 'if a join or leave hits a write conflict on the membership row, the row is read again',
     when: (step) => step.heard('write.conflicted'),
     holds: (step) => (step.started('readRow') !== undefined && answerIn(step) === undefined) || 'it goes on blindly',
   },
@@ -151,7 +151,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M6',
-    says: "after answering a join or leave, a membership's actor takes the next request, or asks to be stopped if there is none",
+    says: "after answering a join or leave, a membership's actor takes the next queued request, or reports that it is idle",
     when: (step) => answerIn(step) !== undefined,
     holds: (step) => {
       if (step.after.context.asks.length > 0) return step.started('readRow') !== undefined || 'the next one waits';
@@ -190,7 +190,7 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M4',
-    says: 'after a timeout or failure, the request stays unanswered and the membership is read again after a pause',
+    says: 'when a store operation for a join or leave fails or times out, the daemon pauses to retry instead of answering the caller',
     when: isTrouble,
     holds: (step) => {
       const counted = step.after.context.failures === step.before.context.failures + 1;
@@ -207,13 +207,13 @@ export const promises: readonly PathPromise<Context>[] = [
   },
   {
     clause: 'M4',
-    says: 'after the retry pause, the stored membership is read again',
+    says: 'after the retry pause of a failed join or leave, the membership row is read again',
     when: (step) => step.elapsed === 'backOff',
     holds: (step) => step.started('readRow')?.key === step.before.context.key || 'nothing is read',
   },
   {
     clause: 'M6',
-    says: "a membership's actor starts idle, and tells the registry that it has handled no requests and can be stopped",
+    says: 'a newly started actor for a membership reports that it is idle, so that it can be stopped if no join or leave comes',
     when: ({ before }) => !before.begun,
     holds: (step) =>
       (step.after.is('Settled') && step.reported('membership.quiet')?.asks === 0) || 'it begins elsewhere',

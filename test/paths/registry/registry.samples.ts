@@ -61,7 +61,7 @@ export const samples = samplesOf(registryMachine, {
     },
     {
       clause: 'M4',
-      says: 'unfinished joins are listed at the start and after every retry pause',
+      says: 'the daemon looks for unfinished joins when it starts, and again after the retry pause if that failed',
       when: (step) => !step.before.begun || step.elapsed === 'backOff',
       holds: (step) =>
         (step.after.is('Resuming') && step.started('listPending') !== undefined) || 'they are not asked for',
@@ -106,7 +106,7 @@ export const samples = samplesOf(registryMachine, {
     },
     {
       clause: 'M6',
-      says: "when a membership's actor fails, it is dropped with its requests, and other memberships are not affected",
+      says: 'when the actor for one membership crashes, its open requests are ended and other memberships keep running',
       when: (step) => step.from?.startsWith('membership.') === true && step.heard('effect.failed'),
       holds: ({ before, after, from, effects }) => {
         const [key] = Object.keys(before.context.rows).filter((each) => before.context.rows[each]?.id === from);

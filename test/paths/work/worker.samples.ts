@@ -81,7 +81,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J1',
-      says: 'the worker runs its command, with the right attempt number, only for a post that needs it and never while stopping',
+      says: 'the worker runs its command only for a post that still needs handling, and never while it is stopping',
       when: () => true,
       holds: (step) =>
         step.started('runCommand')?.attempts ===
@@ -90,7 +90,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J2',
-      says: 'the worker holds a post until it is confirmed, parked or withdrawn, or the worker stops, so no later post overtakes it',
+      says: 'the worker does not release a post while it is still working on it, so that no later post overtakes it',
       when: ({ before }) => before.begun && before.status === 'active' && !before.is('Releasing'),
       holds: (step) => {
         const { before } = step;
@@ -105,7 +105,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J2',
-      says: 'the worker takes the next post only after releasing the previous one, and not while paused, stopping or at its --limit',
+      says: 'the worker takes a new post only when it is free: previous post released, not paused or stopping, --limit not reached',
       when: () => true,
       holds: (step) => {
         const { isStopping, remaining, streak } = step.after.context;
@@ -195,7 +195,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J6',
-      says: 'a stop request or a fault is remembered, so that the worker ends after the current step',
+      says: 'a worker that gets a stop request or a fatal error in the middle of a step remembers that it must stop',
       when: (step) => step.before.begun && step.after.status === 'active',
       holds: (step) =>
         step.after.context.isStopping === (step.before.context.isStopping || isStop(step) || isFault(step)) ||
@@ -203,7 +203,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J6',
-      says: 'a worker that is stopped, fails or reaches its --limit exits once it has released its post, and not before',
+      says: 'a worker that has to exit (stop request, error or --limit) first releases the post that it holds',
       when: ({ before }) => before.begun && before.status === 'active',
       holds: (step) => {
         const { isStopping, remaining } = step.before.context;
@@ -215,7 +215,7 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J7',
-      says: 'a request that the mesh does not answer is repeated after a wait',
+      says: 'the worker repeats a request after a wait if the mesh does not answer it',
       when: (step) => (step.heard('mesh.stalled') && !step.before.context.isStopping) || step.elapsed === 'askAgain',
       holds: (step) => {
         const [state, effect] = Object.entries(ASKED).find(([name]) => step.before.is(name)) ?? [];

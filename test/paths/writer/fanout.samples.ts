@@ -60,7 +60,7 @@ export const samples = samplesOf(fanoutMachine, {
   promises: [
     {
       clause: 'F1',
-      says: 'a round that the writer postpones to gather more posts runs after a short delay, and the writer stays ready meanwhile',
+      says: 'when the writer postpones a round to gather more posts, it runs that round after a short delay',
       when: (step) => step.heard('round.deferred') || step.elapsed === 'gatherFor',
       holds: (step) =>
         (step.heard('round.deferred')
@@ -106,7 +106,7 @@ export const samples = samplesOf(fanoutMachine, {
     },
     {
       clause: 'F1',
-      says: 'after a pause or a finished round, the next round starts with all waiting posts',
+      says: 'after a retry pause or a finished round, the writer starts its next round with all waiting posts',
       when: (step) => step.heard('posts.settled') || (step.before.is('Pulling.Holding') && step.elapsed === 'backOff'),
       holds: (step) => step.started('routeRound')?.waiting === step.before.context.waiting || 'nothing is routed',
     },
@@ -130,13 +130,13 @@ export const samples = samplesOf(fanoutMachine, {
     },
     {
       clause: 'F1',
-      says: 'waiting posts start a round at once if nothing else is in progress',
+      says: 'an idle writer starts a round as soon as posts arrive',
       when: ({ after }) => after.is('Pulling.Idle'),
       holds: ({ after }) => after.context.waiting === 0 || 'they wait for nothing',
     },
     {
       clause: 'F1',
-      says: 'posts that arrive while the writer pulls are added to its count of waiting posts, even in the middle of a round',
+      says: 'the writer counts newly arrived posts as waiting even in the middle of a round, so that none is forgotten',
       when: (step) => step.before.is('Pulling') && step.heard('posts.waiting'),
       holds: ({ before, after, fact }) =>
         after.context.waiting === before.context.waiting + fact.count || 'they are forgotten',
@@ -154,7 +154,7 @@ export const samples = samplesOf(fanoutMachine, {
     },
     {
       clause: 'F1',
-      says: 'an idle writer checks for posts that the broker sent but that never arrived, and resumes even if the check fails',
+      says: 'an idle writer periodically checks for posts that the broker sent but that never arrived',
       when: (step) => step.elapsed === 'auditEvery' || step.from === 'auditPosts',
       holds: (step) => {
         if (step.elapsed === 'auditEvery') return step.started('auditPosts') !== undefined || 'nobody looks';
@@ -164,7 +164,7 @@ export const samples = samplesOf(fanoutMachine, {
     },
     {
       clause: 'F1',
-      says: 'the writer pulls posts from the broker while the stream of posts is open, and stops pulling while it reopens the stream',
+      says: 'the writer pulls posts from the broker only while its consumer is open, not while it is reopening it',
       when: ({ before, after }) => after.is('Pulling') || before.is('Pulling'),
       holds: ({ after }) =>
         after.running('hearPosts') === after.is('Pulling') || 'nobody listens, or somebody still does',
@@ -194,7 +194,7 @@ export const samples = samplesOf(fanoutMachine, {
     },
     {
       clause: 'F1',
-      says: 'at its start and at every retry, the writer opens the stream of posts and reports its read position to the daemon',
+      says: 'the writer opens the stream of posts when it starts and after every retry pause',
       when: (step) =>
         !step.before.begun || step.heard('posts.opened') || (step.before.is('Reopening') && step.elapsed === 'backOff'),
       holds: (step) =>
