@@ -30,8 +30,9 @@ const DONE_HERE_ON_CLUSTER: readonly ManagerOp[] = ['provision', 'grant'];
 /** Used when this process does the work itself: the command reports the outcome, so nothing is logged. */
 const silentJournal: Journal = { tell: () => {} };
 
-export const isOnCluster = (workspace: Workspace): boolean =>
-  isCluster(brokerOf(workspace).url) && readSettings(workspace.root) !== undefined;
+const clusterSettings = (workspace: Workspace): ReturnType<typeof readSettings> =>
+  isCluster(brokerOf(workspace).url) ? readSettings(workspace.root) : undefined;
+export const isOnCluster = (workspace: Workspace): boolean => clusterSettings(workspace) !== undefined;
 
 /**
  * Returns the result, from the manager or from this process.
@@ -110,7 +111,7 @@ async function atWorkstation<T>(workspace: Workspace, work: (station: Workstatio
 
 /** For work that needs no manager, because each of its steps is a compare-and-set. */
 export async function withWorkstation<T>(workspace: Workspace, work: (station: Workstation) => Promise<T>): Promise<T> {
-  const settings = isCluster(brokerOf(workspace).url) ? readSettings(workspace.root) : undefined;
+  const settings = clusterSettings(workspace);
   if (settings !== undefined) await awaitLeaders({ ...workspace, settings });
   return atWorkstation(workspace, work);
 }
