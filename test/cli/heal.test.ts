@@ -1,4 +1,5 @@
 /** `cotal up` after parts of a mesh were killed. The tests share one mesh and build on each other. */
+import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { afterAll, expect, it } from 'vitest';
 import { Runbook } from '../support/runbook.ts';
@@ -55,7 +56,7 @@ it('cotal up --port 0 replaces daemon and manager when the port of the killed br
   const [before, { port }] = [children(), JSON.parse(station.read('broker/mesh.json') ?? '')];
   await kill('broker');
   const taken = createServer((socket) => socket.destroy()).listen(port, '127.0.0.1');
-  await until(() => taken.listening, 'the port is not taken');
+  await once(taken, 'listening');
   const { stderr } = await up('--port', '0').finally(() => taken.close());
   expect(stderr).toContain(`manager (pid ${before[1]}) still dials nats://127.0.0.1:${port}; replacing it`);
   expect(before.some(runs)).toBe(false);

@@ -19,7 +19,10 @@ export interface Command {
   readonly output?: string | undefined;
 }
 
-/** What the system says about a pid. A zombie counts as gone. Fields that cannot be read are absent. */
+/**
+ * What the system says about a pid. A zombie counts as gone once all its threads have ended. Fields that cannot be read
+ * are absent.
+ */
 export type SeenProcess =
   | { readonly kind: 'gone' }
   | ({ readonly kind: 'alive'; readonly start?: string } & Partial<Command>);

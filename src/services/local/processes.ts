@@ -29,7 +29,8 @@ export function inspectProcess(pid: number, proc = PROC): SeenProcess {
   const [state, ...fields] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   const isOfKernel = (Number(fields[5]) & KERNEL_THREAD) !== 0;
   const name = `[${stat.slice(stat.indexOf('(') + 1, stat.lastIndexOf(')'))}]`;
-  if (state === 'Z' || state === 'X') return { kind: 'gone' };
+  // The state is that of the main thread. Until the others have ended too, ports and files stay open.
+  if ((state === 'Z' || state === 'X') && Number(fields[16]) <= 1) return { kind: 'gone' };
   const boot = readOr(`${proc}/sys/kernel/random/boot_id`)?.trim();
   const ticks = fields[18];
   const line = readOr(`${proc}/${pid}/cmdline`);

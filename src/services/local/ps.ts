@@ -16,10 +16,11 @@ const UTF8 = process.platform === 'darwin' ? 'UTF-8' : 'C.UTF-8';
 /** Undefined if `ps` does not tell. */
 export function askPs(pid: number): SeenProcess | undefined {
   const row = output('ps', '-ww', '-o', 'stat=', '-o', 'lstart=', '-o', 'args=', '-p', String(pid));
-  const [, state, started, line = ''] = /^\s*(\S)\S*\s+(.+?:\d\d \d{4})\s+(.*)/.exec(row) ?? [];
+  const [, state, started, line = ''] = /^\s*(\S+)\s+(.+?:\d\d \d{4})\s+(.*)/.exec(row) ?? [];
   const startS = Date.parse(`${started} UTC`) / 1000;
   if (state === undefined || Number.isNaN(startS)) return undefined;
-  if (state === 'Z') return { kind: 'gone' };
+  // `l` marks a process with several threads on Linux.
+  if (state.startsWith('Z') && !state.includes('l')) return { kind: 'gone' };
   const pathOf = (descriptor: string): string | undefined =>
     /^n(\/(?!proc\/).*)$/m.exec(output('lsof', '-a', '-p', String(pid), '-d', descriptor, '-Fn'))?.[1];
   return {

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -109,6 +110,20 @@ describe('starting a broker', () => {
     };
     await expect(start({ onSpawn: unrecorded })).rejects.toThrow('the disk is full');
     await until(() => inspectProcess(pid).kind === 'gone', `process ${pid} runs`);
+  });
+
+  it('a killed broker counts as gone only when its port is free', async () => {
+    // The order in which its threads end differs from kill to kill.
+    for (let kills = 0; kills < 6; kills += 1) {
+      const started = await start();
+      if (started.kind !== 'started') throw new Error(JSON.stringify(started));
+      process.kill(started.pid, 'SIGKILL');
+      while (inspectProcess(started.pid).kind !== 'gone');
+      other = createServer().listen(Number(new URL(started.url).port), '127.0.0.1');
+      await once(other, 'listening');
+      expect(other.address()).toMatchObject({ port: Number(new URL(started.url).port) });
+      other.close();
+    }
   });
 
   it('a started broker that does not answer is ended, and the last connection error is reported', async () => {

@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import {
   isSame,
   judgeRecord,
@@ -13,6 +13,7 @@ import {
 import { causeOf, isIntendedExit, restartWait } from '../../../src/domain/launcher/restart.ts';
 import { processRecord, recordPath } from '../../../src/services/local/process-record.ts';
 import { inspectProcess } from '../../../src/services/local/processes.ts';
+import { askPs } from '../../../src/services/local/ps.ts';
 
 const START = '9f0c1a52-1111-4222-8333-444455556666 1234';
 const LATER = '9f0c1a52-1111-4222-8333-444455556666 9999';
@@ -78,6 +79,35 @@ describe('pid files and process identity', () => {
     writeFileSync(join(proc, '17', 'cmdline'), line);
     const seen = inspectProcess(17, proc);
     expect(seen.kind === 'alive' ? seen.argv : seen).toEqual(argv);
+  });
+
+  it.each([
+    ['gone when its last thread has ended', 1, 'gone'],
+    ['alive while other threads are still exiting', 4, 'alive'],
+  ])('the launcher, inspecting a process in /proc, reads a zombie as %s', (_, threads, kind) => {
+    const proc = mkdtempSync(join(tmpdir(), 'plane3-proc-'));
+    onTestFinished(() => rmSync(proc, { recursive: true }));
+    mkdirSync(join(proc, '17'));
+    writeFileSync(
+      join(proc, '17', 'stat'),
+      `17 (nats-server) Z 1 17 17 0 -1 4227084 115 0 0 0 0 0 0 0 20 0 ${threads} 0 4711 0`,
+    );
+    expect(inspectProcess(17, proc).kind).toBe(kind);
+  });
+
+  it.each([
+    ['gone when its last thread has ended', 'Zs', 'gone'],
+    ['alive while other threads are still exiting', 'Zsl', 'alive'],
+  ])('the launcher, inspecting a process with ps, reads a zombie as %s', (_, state, kind) => {
+    const bin = mkdtempSync(join(tmpdir(), 'plane3-ps-'));
+    onTestFinished(() => {
+      vi.unstubAllEnvs();
+      rmSync(bin, { recursive: true });
+    });
+    const row = `${state} Sat Dec 26 09:21:56 2026 [nats-server] <defunct>`;
+    writeFileSync(join(bin, 'ps'), `#!/bin/sh\necho '${row}'\n`, { mode: 0o755 });
+    vi.stubEnv('PATH', bin);
+    expect(askPs(17)?.kind).toBe(kind);
   });
 
   it('a daemon that is no longer allowed to write the pid file does not overwrite another process’s pid file', () => {
