@@ -2,12 +2,14 @@
 import { rmSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import type { Msg } from '@nats-io/nats-core';
-import { expect, it, vi } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { inboxPrefix } from '../../../src/domain/auth/permissions.ts';
 import { endpointGateKey } from '../../../src/domain/manager/auth-rows.ts';
 import { managerSubject, replyPrefix } from '../../../src/domain/wire/subjects.ts';
 import { familyRows } from '../../../src/manager/bind-family.ts';
 import { openManager } from '../../../src/manager/process.ts';
+import { Fence } from '../../../src/services/fence.ts';
+import { systemClock } from '../../../src/services/local/clock.ts';
 import { managerIdentity } from '../../../src/services/local/manager-identity.ts';
 import { credsPath, keepCreds, mint, openCreds } from '../../../src/services/local/mint.ts';
 import { GatedBroker } from '../../../src/services/nats/connection/gated-broker.ts';
@@ -183,6 +185,29 @@ it('a manager that is stopped during a slow lease renewal still releases its lea
   await ended;
   expect(await (await leaseRows()).read()).toEqual({ kind: 'absent' });
   await proxy.close();
+});
+
+it.each([
+  ['700', 700],
+  ['60000', 10_000],
+])('a manager with COTAL_MANAGER_LEASE_FENCE_MS=%s trusts its lease for %i ms after a renewal', async (set, ms) => {
+  // The daemon has a fence too.
+  await suite.running.stop();
+  const renewed = vi.spyOn(Fence.prototype, 'renewed');
+  onTestFinished(() => renewed.mockRestore());
+  const { manager, ended, state } = await started({ COTAL_MANAGER_LEASE_FENCE_MS: set });
+  await until(() => renewed.mock.calls.length > 0, state, PATIENT);
+  const fence = renewed.mock.contexts.at(-1) as Fence;
+  const [sentAt] = renewed.mock.lastCall ?? expect.unreachable();
+  const now = vi.spyOn(systemClock, 'now');
+  const holds = [ms - 1, ms].map((age) => {
+    now.mockReturnValue({ ...sentAt, wallMs: sentAt.wallMs + age });
+    return fence.holds();
+  });
+  now.mockRestore();
+  manager.stop('SIGTERM');
+  await ended;
+  expect(holds).toEqual([true, false]);
 });
 
 it('a second manager is refused by the lease, and the first keeps serving', async () => {
