@@ -70,6 +70,18 @@ it('cotal work --reply posts the command’s stdout, and no post id or text is i
   await untilHandedOff(agent, 0);
 });
 
+it('cotal work gives its command the post’s sequence, hops and ids, with control characters encoded', async () => {
+  const ids = { replyTo: 'q\0\n1', contextId: '\x1b[2J\tc' };
+  const { agent } = await member('vars', { text: 'reply', ...ids, hops: 3 }, 'plain');
+  const [first, second] = (await agent.history('team.vars')).items.map(({ seq }) => seq);
+  const script = 'echo "$COTAL_SEQ,$COTAL_HOPS,$COTAL_REPLY_TO,$COTAL_CONTEXT_ID" >> vars';
+  // As in a worker that another worker has started.
+  const env = { COTAL_HOPS: '9', COTAL_REPLY_TO: 'outer', COTAL_CONTEXT_ID: 'outer' };
+  const { code, stderr } = await ws.run(words('vars', '--limit 2', script), { ...here, env });
+  expect(code, stderr).toBe(0);
+  expect(read('vars')).toBe(`${first},3,q%00%0A1,%1B%5B2J%09c\n${second},0,,\n`);
+});
+
 it('cotal work parks a post after --attempts failed runs, and cotal parked can list, drop or retry it', async () => {
   const { agent } = await member('bea', 'flaky', 'broken', 'wrong', 'good');
   const script = `read text; echo $text >> bea; case $text in

@@ -8,7 +8,7 @@ import { MemoryDaemon } from './daemon.ts';
 import { WorldTime } from './time.ts';
 
 /** Everything that is on its way arrives; nothing of the memory broker waits for more than a turn of the loop. */
-async function arrived(): Promise<void> {
+export async function arrived(): Promise<void> {
   for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
 }
 

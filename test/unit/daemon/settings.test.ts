@@ -1,0 +1,75 @@
+/** What settings of the daemon do, in simulated time. */
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { readNumbers } from '../../../src/domain/config.ts';
+import { credsText, newPair } from '../../../src/services/credential.ts';
+import { Start } from '../../../src/services/daemon/start.ts';
+import { systemClock } from '../../../src/services/local/clock.ts';
+import { mint } from '../../../src/services/local/mint.ts';
+import { Inventory } from '../../../src/services/reader/inventory.ts';
+import { bench, memberNamed } from '../../support/period.ts';
+import { arrived } from '../../support/world/alone.ts';
+import { MemoryDaemon } from '../../support/world/daemon.ts';
+import { WorldTime } from '../../support/world/time.ts';
+
+it('a starting daemon gives up on a broker that never greets after COTAL_DELIVERY_DIAL_TIMEOUT_MS', async () => {
+  const silent = createServer();
+  await once(silent.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void silent.close());
+  const keys = {
+    operator: { system: newPair('account') },
+    space: { account: newPair('account'), signing: newPair('account'), revoked: {} },
+  };
+  const credential = await mint(keys, { profile: { profile: 'delivery', space: 'main' }, name: 'local.delivery' });
+  const start = new Start({
+    space: 'main',
+    server: `nats://127.0.0.1:${(silent.address() as AddressInfo).port}`,
+    store: { identity: () => ({ kind: 'injected', coordinate: 'test' }), read: async () => credsText(credential) },
+    numbers: readNumbers({ COTAL_DELIVERY_DIAL_TIMEOUT_MS: '700' }),
+    clock: systemClock,
+  });
+  await start.readCredential();
+  await start.findBroker();
+
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const failed = start.reachBroker().catch((error: unknown) => [error, performance.now()]);
+  const [socket] = await once(silent, 'connection');
+  onTestFinished(() => void socket.destroy());
+  await vi.advanceTimersByTimeAsync(700);
+  expect(await failed).toMatchObject([{ code: 'start.unreachable' }, 700]);
+});
+
+/** Starts a daemon that finds one entry for each of these members. None of them has a permissions row. */
+async function startedWith(env: Record<string, string>, names: string[]) {
+  const time = new WorldTime();
+  const { broker, period, entry } = bench();
+  const before = await period();
+  await before.entryWriter.store(names.map((name) => entry(memberNamed(name), { channel: 'ops', seq: 1, id: 'p1' })));
+  before.close();
+  const daemon = new MemoryDaemon({ broker, time, incarnation: 'one', numbers: readNumbers(env) });
+  onTestFinished(() => daemon.kill());
+  daemon.start();
+  await arrived();
+  return { daemon, time };
+}
+
+it('a daemon gives up on a member without permissions after COTAL_DELIVERY_GIVE_UP_RETRIES retries', async () => {
+  const env = { COTAL_DELIVERY_GIVE_UP_RETRIES: '2', COTAL_DELIVERY_GIVE_UP_SPACING_MS: '700' };
+  const { daemon, time } = await startedWith(env, ['ann']);
+  for (let retry = 0; retry < 2; retry++) {
+    expect(daemon.journal.told('lane.given-up')).toEqual([]);
+    time.advance(700);
+    await arrived();
+  }
+  expect(daemon.journal.told('lane.given-up')).toMatchObject([{ attempts: 3 }]);
+});
+
+it('a starting daemon reads the store in rounds of at most COTAL_DELIVERY_INVENTORY_ROOM messages', async () => {
+  const read = vi.spyOn(Inventory.prototype, 'read');
+  onTestFinished(() => read.mockRestore());
+  const env = { COTAL_DELIVERY_INVENTORY_FROM: '1', COTAL_DELIVERY_INVENTORY_ROOM: '2' };
+  await startedWith(env, ['ann', 'bob', 'cyd', 'dan', 'eve']);
+  expect(read.mock.calls.map(([members]) => members.length)).toEqual([2, 2, 1]);
+});
