@@ -149,13 +149,21 @@ export class Mesh {
     const url = await repeated(numbers.launchPatienceMs, look, (found) => found === undefined && isAlive());
     if (!isAlive()) return undefined;
     if (url === undefined) throw new Plane3Error('up.broker-silent', { why: 'its port is not known yet', log });
+    const asked = this.settings;
     this.#url = this.#reachable(url);
-    this.#settings = { ...this.settings, port: Number(new URL(url).port) };
-    await this.#introduce().catch((error: unknown) => {
+    this.#settings = { ...asked, port: Number(new URL(url).port) };
+    try {
+      await this.#introduce();
+      await this.#answered();
+    } catch (error) {
+      // A killed broker closes its port a moment before it is gone.
+      if (!(await repeated(EXIT_MS, async () => isAlive(), Boolean))) {
+        this.#settings = asked;
+        return undefined;
+      }
       const isSilent = error instanceof Plane3Error && error.is('keys.unsent');
       throw isSilent ? new Plane3Error('up.broker-silent', { why: error.facts.reason, log }, { cause: error }) : error;
-    });
-    await this.#answered();
+    }
     await this.#takesWrites(running.pid);
     recordOther({ root, what: 'broker', space: this.#space }, running);
     journal.tell('up.adopted', { what: 'nats-server', pid: running.pid });
@@ -399,5 +407,7 @@ export class Mesh {
 }
 
 const COMMAND_LIFE_S = 600;
+/** How long a broker that did not answer gets to finish exiting. */
+const EXIT_MS = 1_000;
 /** Time limit of a request to a store that may have just been opened. */
 const STORE_MS = 30_000;

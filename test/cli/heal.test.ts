@@ -1,7 +1,10 @@
 /** `cotal up` after parts of a mesh were killed. The tests share one mesh and build on each other. */
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { afterAll, expect, it } from 'vitest';
+import { afterAll, expect, it, onTestFinished } from 'vitest';
+import { startOf } from '../../src/services/local/processes.ts';
 import { Runbook } from '../support/runbook.ts';
 import { until } from '../support/until.ts';
 import { runs, Workstation } from '../support/workstation.ts';
@@ -50,6 +53,22 @@ it('cotal up --port 0 restarts a killed broker on the port that the running daem
   await kill('broker');
   expect((await up('--port', '0')).url).toBe(`nats://127.0.0.1:${port}`);
   expect(children()).toEqual(before);
+});
+
+it('cotal up --port 0 starts a new broker when the recorded one dies while it is being asked', async () => {
+  const [before, { port }] = [children(), JSON.parse(station.read('broker/mesh.json') ?? '')];
+  await kill('broker');
+  // Like a killed broker whose last thread waits for the disk, it has a port and no command line.
+  const script = `process.title = '';
+    const server = require('node:net').createServer(() => process.kill(process.pid, 'SIGKILL'));
+    server.listen(0, '127.0.0.1', () => process.stdout.write(String(server.address().port)));`;
+  const dying = spawn(process.execPath, ['-e', script]);
+  onTestFinished(() => void dying.kill('SIGKILL'));
+  const nats = [`nats://127.0.0.1:${await once(dying.stdout, 'data')}`];
+  writeFileSync(station.file(`broker/nats-server_${dying.pid}.ports`), JSON.stringify({ nats }));
+  writeFileSync(station.file('broker.KEY.pid'), `${dying.pid}\n${startOf(dying.pid ?? 0)}\n`);
+  expect((await up('--port', '0')).url).toBe(`nats://127.0.0.1:${port}`);
+  expect([dying.signalCode, children()]).toEqual(['SIGKILL', before]);
 });
 
 it('cotal up --port 0 replaces daemon and manager when the port of the killed broker is taken', async () => {

@@ -3,6 +3,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs
 import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
   type BrokerOutcome,
@@ -118,7 +119,7 @@ describe('starting a broker', () => {
       const started = await start();
       if (started.kind !== 'started') throw new Error(JSON.stringify(started));
       process.kill(started.pid, 'SIGKILL');
-      while (inspectProcess(started.pid).kind !== 'gone');
+      while (inspectProcess(started.pid).kind !== 'gone') await setImmediate();
       other = createServer().listen(Number(new URL(started.url).port), '127.0.0.1');
       await once(other, 'listening');
       expect(other.address()).toMatchObject({ port: Number(new URL(started.url).port) });
