@@ -6,9 +6,13 @@
 import { type Numbers, numbers } from './daemon/numbers.ts';
 import { Plane3Error } from './errors/catalogue.ts';
 import { type ManagerNumbers, managerNumbers } from './manager/manager-numbers.ts';
+import { MANAGER_TTL_MS } from './wire/layout.ts';
 
 /** Longest timer that the platform supports; a longer one would fire at once. */
 const LONGEST_MS = 2 ** 31 - 1;
+
+/** Time for a request that has just passed the manager's fence to arrive before the lease expires. */
+const FENCE_MARGIN_MS = 1_000;
 
 const PREFIX = 'COTAL_DELIVERY_';
 const MANAGER_PREFIX = 'COTAL_MANAGER_';
@@ -46,11 +50,18 @@ export function readNumbers(env: Environment): Numbers {
   return { ...numbers, ...set, brokerGoneMs, brokerGoneBackstopMs: Math.max(backstop, brokerGoneMs) };
 }
 
-/** The manager's numbers: from `COTAL_MANAGER_<NAME>`, otherwise the defaults. @throws as `readNumbers`. */
-export const readManagerNumbers = (env: Environment): ManagerNumbers => ({
-  ...managerNumbers,
-  ...settings(env, MANAGER_PREFIX, Object.keys(managerNumbers) as (keyof ManagerNumbers)[]),
-});
+/**
+ * The manager's numbers: from `COTAL_MANAGER_<NAME>`, otherwise the defaults. The lifetime of its lease is part of the
+ * store's layout, so the fence and the renewals must fit into it.
+ * @throws as `readNumbers`.
+ */
+export function readManagerNumbers(env: Environment): ManagerNumbers {
+  const names = Object.keys(managerNumbers) as (keyof ManagerNumbers)[];
+  const set = { ...managerNumbers, ...settings(env, MANAGER_PREFIX, names) };
+  const leaseFenceMs = Math.min(set.leaseFenceMs, MANAGER_TTL_MS - FENCE_MARGIN_MS);
+  const leaseRenewMs = Math.min(set.leaseRenewMs, Math.ceil(leaseFenceMs / 2));
+  return { ...set, leaseTtlMs: MANAGER_TTL_MS, leaseFenceMs, leaseRenewMs };
+}
 
 function readWhole(variable: string, text: string): number {
   const value = /^\d{1,10}$/.test(text) ? Number(text) : Number.NaN;

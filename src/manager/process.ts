@@ -7,7 +7,6 @@ import { readManagerNumbers } from '../domain/config.ts';
 import { messageOf } from '../domain/errors/catalogue.ts';
 import type { Expiry } from '../domain/inspector/metrics.ts';
 import { parseSpace } from '../domain/names.ts';
-import { MANAGER_TTL_MS } from '../domain/wire/layout.ts';
 import { type ManagerEnd, managerMachine } from '../machines/manager/manager.machine.ts';
 import { ask, listen } from '../services/bind-effects.ts';
 import { bindLease } from '../services/daemon/bind-lease.ts';
@@ -112,8 +111,7 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
   const station = await opened;
   const { ports, keys, store } = station;
   const family = { endpoint: MANAGER_ENDPOINT, instance: identity.instance };
-  // The bucket ends the row after this long, whatever the settings say. Then another manager may serve.
-  const fence = new Fence({ clock, fenceMs: Math.min(numbers.leaseFenceMs, MANAGER_TTL_MS) });
+  const fence = new Fence({ clock, fenceMs: numbers.leaseFenceMs });
   let processEpoch = 0;
 
   const kept = new KeptIdentities({ root, space, identity, family, station, numbers });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { readNumbers, variableOf } from '../../src/domain/config.ts';
+import { readManagerNumbers, readNumbers, variableOf } from '../../src/domain/config.ts';
 import { numbers } from '../../src/domain/daemon/numbers.ts';
 import { Plane3Error } from '../../src/domain/errors/catalogue.ts';
 
@@ -73,5 +73,15 @@ describe('daemon settings from the environment', () => {
     expect(read({ COTAL_DELIVERY_BROKER_GONE_MS: '20000' })).toBe(80_000);
     expect(read({ COTAL_DELIVERY_BROKER_GONE_MS: '20000', COTAL_DELIVERY_BROKER_GONE_BACKSTOP_MS: '5' })).toBe(20_000);
     expect(read({ COTAL_DELIVERY_BROKER_GONE_MS: '2000000000' })).toBe(2_147_483_647);
+  });
+
+  it.each([
+    [{}, [10_000, 8_000, 3_000]],
+    [{ TTL: '60000', FENCE: '50000', RENEW: '20000' }, [10_000, 9_000, 4_500]],
+    [{ TTL: '2000', FENCE: '1000' }, [10_000, 1_000, 500]],
+  ])('with lease settings %j, a manager renews before its fence ends, and that before the lease', (set, times) => {
+    const env = Object.entries(set).map(([name, value]) => [`COTAL_MANAGER_LEASE_${name}_MS`, value]);
+    const { leaseTtlMs, leaseFenceMs, leaseRenewMs } = readManagerNumbers(Object.fromEntries(env));
+    expect([leaseTtlMs, leaseFenceMs, leaseRenewMs]).toEqual(times);
   });
 });

@@ -189,7 +189,7 @@ it('a manager that is stopped during a slow lease renewal still releases its lea
 
 it.each([
   ['700', 700],
-  ['60000', 10_000],
+  ['60000', 9_000],
 ])('a manager with COTAL_MANAGER_LEASE_FENCE_MS=%s trusts its lease for %i ms after a renewal', async (set, ms) => {
   // The daemon has a fence too.
   await suite.running.stop();
