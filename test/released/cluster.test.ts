@@ -60,5 +60,6 @@ it('a cluster set up by an earlier release delivers its pending posts with its o
   renameSync(join(ws.folder, 'mesh', '.cotal'), join(ws.root, '.cotal'));
   const up = await ws.run(['up', '--detach']);
   expect([up.code, up.stderr]).toEqual([0, expect.not.stringContaining('rebuild')]);
+  expect((await ws.run(['doctor'])).stdout).toMatch(/store\.layout.*up to date/);
   expect((await ws.run(['members', 'team.plan', '--json'])).json().durable).toEqual(['local.bob']);
 });

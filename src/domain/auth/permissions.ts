@@ -243,14 +243,14 @@ function scheduler(space: string): Permissions {
 /** Saves, loads and upgrades whole streams, with the rows and timers that changed during their snapshots. */
 function backup(space: string): Permissions {
   const { all, keyed } = savedStreams(space);
-  const { channels, members, acl, auth, delivery } = buckets(space);
+  const { channels, members, acl, auth, delivery, presence } = buckets(space);
   return {
     publish: [
       ...all.flatMap((name) => [
         ...['INFO', 'SNAPSHOT', 'RESTORE', 'UPDATE', 'DELETE'].map((verb) => `${API}.STREAM.${verb}.${name}`),
         `$JS.SNAPSHOT.*.${name}.>`,
       ]),
-      ...['INFO', 'UPDATE'].map((verb) => `${API}.STREAM.${verb}.${bucketStream(delivery)}`),
+      ...[delivery, presence].map(bucketStream).flatMap((name) => [streamInfo(name), `${API}.STREAM.UPDATE.${name}`]),
       ...keyed.map((name) => `${API}.STREAM.MSG.GET.${name}`),
       ...[channels, members, acl, auth].map((name) => keySubject(name, '>')),
       `cotal.${space}.ept.>`,

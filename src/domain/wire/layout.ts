@@ -109,6 +109,9 @@ const plain = {
   metadata: {},
 } as const;
 
+/** The broker holds an open batch beside every limit of its stream. Fast batches (`allow_batched`) are off by default. */
+const writtenByAgents = { allow_atomic: false } as const;
+
 /** Every stream of the space. Includes the buckets, because the bucket client cannot set all of their configuration. */
 export function streamLayouts(options: LayoutOptions): StreamLayout[] {
   const { space, replicas = 1, history = DEFAULT_HISTORY, quota = numbers.quota } = options;
@@ -138,6 +141,7 @@ export function streamLayouts(options: LayoutOptions): StreamLayout[] {
   return [
     {
       ...common,
+      ...writtenByAgents,
       name: name.chat,
       subjects: [`cotal.${space}.chat.>`],
       max_msgs_per_subject: history,
@@ -161,7 +165,7 @@ export function streamLayouts(options: LayoutOptions): StreamLayout[] {
       allow_msg_ttl: true,
       allow_msg_schedules: true,
     },
-    ageing(bucket.presence, 6 * SECOND, false, { storage: 'memory' }),
+    ageing(bucket.presence, 6 * SECOND, false, { ...writtenByAgents, storage: 'memory' }),
     kept(bucket.channels),
     kept(bucket.members),
     kept(bucket.acl),
@@ -181,7 +185,12 @@ export function formatIn({ of, field, have }: Difference): number | undefined {
 
 /** Whether the store has the value of an earlier version. That works too, and `cotal up` replaces it. */
 export const isOutdated = (difference: Difference): boolean =>
-  (formatIn(difference) ?? FORMAT) < FORMAT || hasFirstWindow(difference) || isQuotaStart(difference);
+  (formatIn(difference) ?? FORMAT) < FORMAT ||
+  hasFirstWindow(difference) ||
+  isQuotaStart(difference) ||
+  takesBatches(difference);
+
+const takesBatches = ({ field, have }: Difference): boolean => field === 'allow_atomic' && have === true;
 
 export const isQuotaStart = ({ field }: Difference): boolean => field === `metadata ${QUOTA_AFTER_METADATA}`;
 

@@ -74,10 +74,10 @@ describe('provisioning a space', () => {
   it('provisioning reports each stream setting that differs, and changes and creates nothing', async () => {
     const { connection } = await begin();
     const manager = await jetstreamManager(connection, { checkAPI: false });
-    await manager.streams.add({ ...layoutOf('CHAT_main'), max_msgs_per_subject: 500, allow_atomic: false });
+    await manager.streams.add({ ...layoutOf('CHAT_main'), max_msgs_per_subject: 500, allow_direct: false });
     expect(told(await provision({ connection, space: 'main' }))).toEqual([
       'stream CHAT_main: max_msgs_per_subject is 500, wanted 10000',
-      'stream CHAT_main: allow_atomic is false, wanted true',
+      'stream CHAT_main: allow_direct is false, wanted true',
     ]);
     expect((await manager.streams.info('CHAT_main')).config.max_msgs_per_subject).toBe(500);
     await expect(manager.streams.info('INBOX_main')).rejects.toThrow('stream not found');

@@ -18,6 +18,10 @@ export const backup: Part = {
       "raising the store's format version",
       () => ['INFO', 'UPDATE'].map((verb) => api(`STREAM.${verb}.${kvStream('delivery')}`)),
     ],
+    [
+      'updating the presence bucket',
+      () => ['INFO', 'UPDATE'].map((verb) => api(`STREAM.${verb}.${kvStream('presence')}`)),
+    ],
     ['reading the rows and timers that changed during a backup', () => KEYED.map(byLeader)],
     [
       'writing back the rows and timers that changed during a backup',
