@@ -7,7 +7,11 @@ import type { CommandEntry } from './shared/frame.ts';
 const mesh: readonly CommandEntry[] = [
   { name: 'up', summary: 'start the mesh: broker, delivery daemon and manager', load: () => import('./mesh/up.ts') },
   { name: 'down', summary: 'stop the mesh, or one part of it', load: () => import('./mesh/down.ts') },
-  { name: 'status', summary: 'show the state of every part of the mesh', load: () => import('./mesh/status.ts') },
+  {
+    name: 'status',
+    summary: 'show whether the mesh delivers, and who is behind',
+    load: () => import('./mesh/status.ts'),
+  },
   { name: 'doctor', summary: 'find problems, and say how to solve them', load: () => import('./mesh/doctor.ts') },
   {
     name: 'cluster',

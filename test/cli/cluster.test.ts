@@ -178,7 +178,7 @@ it('cotal up does not mistake an offline cluster node for data loss, and rebuild
   expect((await cotal('up', '-d')).stderr).not.toContain('rebuild');
   const { stdout } = await cotal('status');
   expect(stdout).toContain(`offline on ${nodes[0]?.name}`);
-  expect(stdout).toMatch(/✓ store\.lost/);
+  expect(stdout).not.toContain('store.lost');
   const settings = readSettings(station.root) ?? expect.unreachable();
   await expect(confirmLoss({ root: station.root, space: 'main', settings }, [])).rejects.toThrow('only 2 of 3');
 });

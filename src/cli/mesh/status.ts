@@ -1,4 +1,4 @@
-/** `cotal status`: checks every part of the mesh and prints the results. `cotal doctor` shares this output. */
+/** `cotal status`: checks every part of the mesh and sums up the results. `cotal doctor` lists them all. */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { readNumbers } from '../../domain/config.ts';
@@ -7,18 +7,14 @@ import { factsOf } from '../../launcher/doctor/facts.ts';
 import { duration } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import type { Output } from '../shared/output.ts';
+import { checksText, statusText } from './status-text.ts';
 
 const WATCH_S = 2;
 const DAY_S = 86_400;
 
-export function printFacts(out: Output, facts: readonly Fact[]): void {
-  const width = Math.max(...facts.map(({ name }) => name.length));
-  const mark = (ok: boolean | null) =>
-    ok === null ? out.paint('yellow', '?') : ok ? out.paint('green', '✓') : out.paint('red', '✗');
-  out.answer(
-    { facts: facts.map(({ words, ...fact }) => fact) },
-    facts.map(({ name, ok, words }) => `${mark(ok)} ${name.padEnd(width)}  ${words}`).join('\n'),
-  );
+/** With `--json`, every check, whatever `text` shows. */
+export function printFacts(out: Output, facts: readonly Fact[], text: string = checksText(out, facts)): void {
+  out.answer({ facts: facts.map(({ words, members, ...fact }) => fact) }, text);
 }
 
 export const factOptionsOf = (workspace: { root: string; space: string }): FactOptions => ({
@@ -35,8 +31,9 @@ export const define: Define = (command: Command, frame) => {
   command.action(
     frame.action(async (call, { watch }: { watch?: number | true }) => {
       const workspace = call.workspace();
+      const print = (facts: readonly Fact[]) => printFacts(call.out, facts, statusText(call.out, facts));
       if (watch === undefined) {
-        printFacts(call.out, await factsOf(factOptionsOf(workspace)));
+        print(await factsOf(factOptionsOf(workspace)));
         return 0;
       }
       const everyMs = 1000 * (watch === true ? WATCH_S : watch);
@@ -46,7 +43,7 @@ export const define: Define = (command: Command, frame) => {
         if (stopped.aborted) break;
         call.out.clear();
         call.out.text(call.out.paint('dim', `${new Date().toISOString()}  every ${everyMs / 1000} s, Ctrl-C to stop`));
-        printFacts(call.out, facts);
+        print(facts);
         // Rejects on Ctrl-C; the loop ends then.
         await pause(everyMs, undefined, { signal: stopped }).catch(() => {});
       }

@@ -1,6 +1,7 @@
 /** The result of one check of a mesh: it passed, failed, or could not be made. */
 import type { NatsConnection } from '@nats-io/nats-core';
 import type { Numbers } from '../../domain/daemon/numbers.ts';
+import type { DataOf } from '../../domain/wire/rail.ts';
 
 export interface Fact {
   readonly name: string;
@@ -11,6 +12,8 @@ export interface Fact {
   readonly ok: boolean | null;
   /** For people: what this means, or what is wrong. */
   readonly words: string;
+  /** What the daemon told of each member on the way, for `cotal status`. Like `words`, it is not in the JSON. */
+  readonly members?: DataOf<'owed'>['members'];
 }
 
 export interface FactOptions {

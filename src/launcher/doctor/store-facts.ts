@@ -7,6 +7,7 @@ import { inboxPrefix } from '../../domain/auth/permissions.ts';
 import { describeError } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
 import { describeDifference } from '../../domain/wire/differences.ts';
+import type { DataOf } from '../../domain/wire/rail.ts';
 import { type Discarded, INVALID_NEWS_MS, type InvalidPost } from '../../domain/wire/rows.ts';
 import { streams } from '../../domain/wire/subjects.ts';
 import { GatedBroker } from '../../services/nats/connection/gated-broker.ts';
@@ -95,6 +96,7 @@ export async function shortfallFacts(of: {
   const broker = new GatedBroker({ connection, inboxPrefix: inboxPrefix(publicKey), gate: () => undefined, timeoutMs });
   const short: { member: string; count: number }[] = [];
   const stuck: string[] = [];
+  const all: DataOf<'owed'>['members'] = [];
   let isBehind = false;
   let discarded: Discarded | undefined;
   let invalid: readonly InvalidPost[] | undefined;
@@ -111,6 +113,7 @@ export async function shortfallFacts(of: {
     }
     const { members, more } = answer.data;
     ({ discarded, invalid } = answer.data);
+    all.push(...members);
     for (const { member, shortfall, blocked, behind } of members) {
       isBehind ||= behind === true;
       if (blocked) stuck.push(member);
@@ -131,7 +134,7 @@ export async function shortfallFacts(of: {
         ? 'no member has reached its quota'
         : `posts missed because a quota was reached: ${words}${isBehind ? '' : '; these members have caught up since'}`,
     ),
-    discardedFact(names[1], discarded),
+    { ...discardedFact(names[1], discarded), members: all },
     fact(
       names[2],
       stuck.length === 0,

@@ -1,0 +1,82 @@
+/** The checks of a mesh as text: all of them for `cotal doctor`, and summed up for `cotal status`. */
+import { sizeText } from '../../domain/sizes.ts';
+import type { Fact } from '../../launcher/doctor/fact.ts';
+import type { Output } from '../shared/output.ts';
+import { plural } from '../shared/table.ts';
+
+type Line = Pick<Fact, 'name' | 'ok' | 'words'>;
+type Painter = Pick<Output, 'paint'>;
+
+/** Members that are named; `cotal pending` has them all. */
+const NAMED = 3;
+
+export function checksText(out: Painter, lines: readonly Line[]): string {
+  const width = Math.max(...lines.map(({ name }) => name.length));
+  const mark = (ok: boolean | null) =>
+    ok === null ? out.paint('yellow', '?') : ok ? out.paint('green', '✓') : out.paint('red', '✗');
+  return lines.map(({ name, ok, words }) => `${mark(ok)} ${name.padEnd(width)}  ${words}`).join('\n');
+}
+
+/** What people ask first, then every other check that fails or warns. Failures explain what is unknown, so it is only counted then. */
+export function statusText(out: Painter, facts: readonly Fact[]): string {
+  const of = (name: string) => facts.find((each) => each.name === name);
+  const summed = new Map<string, Line>();
+  const sumUp = (check: string, name: string, brief?: (fact: Fact) => string | undefined): void => {
+    const fact = of(check);
+    if (fact !== undefined && fact.ok !== null) {
+      summed.set(check, { name, ok: fact.ok, words: brief?.(fact) ?? fact.words });
+    }
+  };
+  if (of('mode')?.value === 'standby') sumUp('delivery.process', 'standby');
+  sumUp('delivery.owed', 'behind', () => behindText(facts.find(({ members }) => members)?.members));
+  sumUp('delivery.parked', 'parked');
+  sumUp('store.space', 'room', roomText);
+  sumUp('cluster.nodes', 'nodes');
+
+  const isFailing = facts.some(({ ok }) => ok === false);
+  const rest = facts.filter(({ name }) => !summed.has(name));
+  const unknown = rest.filter(({ ok }) => ok === null);
+  const shown = rest.filter(({ ok, words }) => ok === false || (ok === null ? !isFailing : words.includes('\n!')));
+  const text = checksText(out, [deliveryLine(of), ...summed.values(), ...shown]);
+  if (!isFailing && unknown.length === 0) return text;
+  const more = isFailing && unknown.length > 0 ? `${plural(unknown.length, 'check')} could not be made. ` : '';
+  return `${text}\n${more}"cotal doctor" says what to do.`;
+}
+
+function deliveryLine(of: (name: string) => Fact | undefined): Line {
+  const line = (ok: boolean | null, words: string): Line => ({ name: 'delivery', ok, words });
+  if (of('broker.answers')?.ok === false) return line(false, 'not delivering: the broker does not answer');
+  const mode = of('mode');
+  if (mode?.value === 'open') return line(true, mode.words);
+  // The folder of a standby knows only the lease.
+  const serving = ['delivery.lease', 'delivery.responder', 'delivery.rail'].flatMap((name) => of(name) ?? []);
+  if (serving.some(({ ok }) => ok === false)) return line(false, 'not delivering: no daemon is ready');
+  if (of('store.writes')?.ok === false) return line(false, 'disrupted: the broker cannot write');
+  if (serving.length === 0 || serving.some(({ ok }) => ok === null)) return line(null, 'unknown');
+  const own = of('delivery.process');
+  const isOwn = own?.ok === true && !(own.value as { standby?: true }).standby;
+  return line(true, isOwn ? 'delivering' : 'delivering, through another daemon');
+}
+
+function behindText(members: Fact['members']): string | undefined {
+  if (members === undefined) return undefined;
+  const behind = members.filter(({ pending }) => pending > 0).sort((a, b) => b.pending - a.pending);
+  const named = behind.slice(0, NAMED).map(({ member, pending, oldestAgeMs }) => {
+    const age = oldestAgeMs === null ? '' : `, for ${ageText(oldestAgeMs)}`;
+    return `${member.slice(0, member.lastIndexOf('.'))} (${plural(pending, 'post')}${age})`;
+  });
+  const more = behind.length > NAMED ? ` and ${behind.length - NAMED} more: "cotal pending"` : '';
+  return behind.length === 0 ? 'nobody' : named.join(', ') + more;
+}
+
+function ageText(ms: number): string {
+  const units = { d: 86_400_000, h: 3_600_000, min: 60_000 };
+  const [unit, size] = Object.entries(units).find(([, each]) => ms >= 2 * each) ?? ['s', 1_000];
+  return `${Math.floor(ms / size)} ${unit}`;
+}
+
+function roomText({ ok, value }: Fact): string | undefined {
+  const { usedBytes, capacityBytes } = value as { usedBytes: number; capacityBytes: number | null };
+  if (!ok || capacityBytes === null) return undefined;
+  return `${sizeText(capacityBytes - usedBytes)} left, ${sizeText(usedBytes)} stored`;
+}

@@ -1,0 +1,73 @@
+import { expect, it } from 'vitest';
+import { statusText } from '../../../src/cli/mesh/status-text.ts';
+import { fact } from '../../../src/launcher/doctor/fact.ts';
+
+const MIB = 2 ** 20;
+const healthy = [
+  fact('broker.answers', true, {}, 'answers'),
+  fact('delivery.process', true, { pid: 1 }, 'running (pid 1)'),
+  fact('delivery.lease', true, {}, 'held'),
+  fact('delivery.responder', true, 'bound', 'bound'),
+  fact('delivery.rail', true, '', 'ctl.delivery-admin answers'),
+  fact('delivery.owed', true, {}, '7 pending'),
+  fact('delivery.parked', true, [], 'no posts are parked'),
+  { ...fact('delivery.discarded', true, null, 'none'), members: [] },
+  fact('store.writes', true, {}, 'all accept writes'),
+  fact('store.space', true, { usedBytes: MIB, capacityBytes: 9 * MIB }, 'figures'),
+  fact('credential.evictor', true, {}, 'valid'),
+];
+const status = (...changed) =>
+  statusText({ paint: (_, text) => text }, [...new Map([...healthy, ...changed].map((f) => [f.name, f])).values()])
+    .replace(/ {2,}/g, ' | ')
+    .split('\n');
+
+it('the status of a healthy mesh has four lines', () => {
+  expect(status()).toEqual([
+    '✓ delivery | delivering',
+    '✓ behind | nobody',
+    '✓ parked | no posts are parked',
+    '✓ room | 8 MiB left, 1 MiB stored',
+  ]);
+});
+
+it('status names the members with the most pending posts, and counts the others', () => {
+  const members = [0, 1, 900, 2, 30].map((pending) => ({
+    member: `local.m${pending}.uid`,
+    pending,
+    oldestAgeMs: pending * 10_000,
+  }));
+  expect(status({ ...fact('delivery.discarded', true, null, ''), members })[1]).toBe(
+    '✓ behind | local.m900 (900 posts, for 2 h), local.m30 (30 posts, for 5 min), local.m2 (2 posts, for 20 s) and 1 more: "cotal pending"',
+  );
+});
+
+it('without a daemon, status has the count of the store and every failing check, and counts the unknown ones', () => {
+  expect(
+    status(
+      fact('delivery.process', false, {}, 'not running'),
+      fact('delivery.responder', false, null, 'no answer'),
+      fact('delivery.discarded', null, null, 'unknown: no answer'),
+      fact('store.space', false, { usedBytes: 2, capacityBytes: 1 }, 'the store is full'),
+    ),
+  ).toEqual([
+    '✗ delivery | not delivering: no daemon is ready',
+    '✓ behind | 7 pending',
+    '✓ parked | no posts are parked',
+    '✗ room | the store is full',
+    '✗ delivery.process | not running',
+    '✗ delivery.responder | no answer',
+    '1 check could not be made. "cotal doctor" says what to do.',
+  ]);
+});
+
+it.each([
+  [fact('cluster.nodes', true, {}, '3 of 3 answer'), '✓ nodes | 3 of 3 answer'],
+  [fact('broker.answers', true, {}, 'answers\n! this version loses posts'), '! this version loses posts'],
+  [fact('broker.answers', false, null, 'no answer'), '✗ delivery | not delivering: the broker does not answer'],
+  [fact('delivery.lease', null, null, 'unknown: too old'), '? delivery | unknown'],
+  [fact('store.space', null, null, 'unknown: no answer'), '? store.space | unknown: no answer'],
+  [fact('store.writes', false, {}, 'stopped'), '✗ delivery | disrupted: the broker cannot write'],
+  [fact('delivery.process', true, { standby: true }, ''), '✓ delivery | delivering, through another daemon'],
+])('status does not hide $name: $words', (changed, line) => {
+  expect(status(changed)).toContain(line);
+});
