@@ -63,7 +63,8 @@ export function bindStoreLimit(of: { station: Workstation; journal: Journal; gat
       setLimit: ask(() => linked((broker) => limit.set(broker, measured).then(() => ({ type: 'limit.set' }) as const))),
       ageHistory: ask(() =>
         linked(async (broker) => {
-          await limit.age(broker, measured, clock.now().wallMs);
+          const aged = await limit.age(broker, measured, clock.now().wallMs);
+          if (aged !== undefined) journal.tell('history.aged', aged);
           return { type: 'history.aged' } as const;
         }),
       ),

@@ -61,6 +61,11 @@ export const managerEvents = defineEvents({
     meaning: 'The store is near or at its limit. Reading, confirming, leaving, retiring and purging keep working.',
   },
   'store.roomy': { level: 'info', line: '✓ manager: {message}', meaning: 'The store is no longer near its limit.' },
+  'history.aged': {
+    level: 'info',
+    line: '✓ manager: --retain removed {count} posts from the history, up to #{upTo}: they were stored before {before}',
+    meaning: 'Members still get those that are pending for them.',
+  },
   'store.unlimited': {
     level: 'warn',
     line: '! manager: cannot adjust the limit of the store, so the last one stays: {message}',

@@ -21,7 +21,6 @@ import { UncopiedBytes } from '../../domain/storage/uncopied.ts';
 import { bucketStream, buckets, FANOUT_CONSUMER, keySubject, streams } from '../../domain/wire/subjects.ts';
 import { readSettings } from '../local/saved-settings.ts';
 import { brokerFolder } from '../local/workspace.ts';
-import { MESSAGE_NOT_FOUND } from '../nats/connection/driver-errors.ts';
 import type { GatedBroker } from '../nats/connection/gated-broker.ts';
 import { StreamStore } from '../nats/streams/stream-store.ts';
 import { must } from './must.ts';
@@ -39,12 +38,15 @@ export interface Measurement {
   readonly isDue: boolean;
 }
 
+/** `count` posts, up to the sequence `upTo`, were stored before the time `before`. */
+export type Aged = { count: number; upTo: number; before: string };
+
 const writerSchema = z.object({
   ack_floor: z.object({ stream_seq: z.number() }),
   num_pending: z.number(),
   num_ack_pending: z.number(),
 });
-const foundSchema = z.object({ message: z.object({ seq: z.number() }) });
+const purgedSchema = z.object({ purged: z.number().default(0) });
 /** The broker has promised all its space (`max_file_store`) to the limits of streams. */
 const INSUFFICIENT_STORAGE = '10047';
 
@@ -108,19 +110,21 @@ export class StoreLimit {
     }
   }
 
-  /** The stream's own `max_age` would also remove posts that no daemon has copied yet. */
-  async age(broker: GatedBroker, { limits: { retainMs = 0 }, chat, floor }: Measurement, nowMs: number): Promise<void> {
+  /**
+   * Removes the posts that are older than `--retain` and copied, and returns what it removed. The stream's own `max_age`
+   * would also remove posts that no daemon has copied yet.
+   */
+  async age(broker: GatedBroker, { limits, chat, floor }: Measurement, nowMs: number): Promise<Aged | undefined> {
+    const { retainMs = 0 } = limits;
+    const { messages, first_seq, first_ts } = chat.state;
     const before = nowMs - retainMs;
     // Removing a hundredth of the history at a time spares the broker a write for every post.
-    if (retainMs === 0 || chat.state.messages === 0 || Date.parse(chat.state.first_ts) > before - retainMs / 100)
-      return;
+    if (retainMs === 0 || messages === 0 || Date.parse(first_ts) > before - retainMs / 100) return undefined;
     const stream = streams(this.#space).chat;
-    const query = { start_time: new Date(before).toISOString() };
-    const young = await broker.api(`STREAM.MSG.GET.${stream}`, query, foundSchema);
-    const areAllOld = young.kind === 'refused' && young.code === String(MESSAGE_NOT_FOUND);
-    const upTo = Math.min(floor, areAllOld ? chat.state.last_seq : must(young, 'reply').value.message.seq - 1);
-    if (upTo < chat.state.first_seq) return;
-    must(await broker.api(`STREAM.PURGE.${stream}`, { seq: upTo + 1 }, z.object({})), 'reply');
+    const upTo = await lastBefore(new StreamStore(broker, stream), { after: first_seq - 1, upTo: floor }, before);
+    if (upTo === undefined) return undefined;
+    const { purged } = must(await broker.api(`STREAM.PURGE.${stream}`, { seq: upTo + 1 }, purgedSchema), 'reply').value;
+    return { count: purged, upTo, before: new Date(before).toISOString() };
   }
 
   async #info(broker: GatedBroker, stream: string): Promise<StreamRoom> {
@@ -145,6 +149,22 @@ export class StoreLimit {
     this.#members = { revision, most, all: all.size };
     return this.#members;
   }
+}
+
+/**
+ * The last message of a range that was read and is older than a time. The broker's own search by time also finds nothing
+ * if it meets a block whose messages were removed.
+ */
+async function lastBefore(store: StreamStore, range: { after: number; upTo: number }, timeMs: number) {
+  let last: number | undefined;
+  for (let { after, upTo } = range; after < upTo; ) {
+    const middle = Math.floor((after + upTo) / 2);
+    const page = await store.page({ filter: '>', after: middle, limit: 1 });
+    const [next] = 'damaged' in page ? [] : must(page, 'read').messages;
+    if (next === undefined || next.seq > upTo || next.storedAt >= timeMs) upTo = middle;
+    else after = last = next.seq;
+  }
+  return last;
 }
 
 /** `floor`: every post up to this sequence is copied. `posts`: how many are not. */
