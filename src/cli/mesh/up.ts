@@ -73,7 +73,11 @@ export const define: Define = (command, frame) => {
       'posts to keep for each channel and sender (first start: 10000)',
       integerIn('--history', 1),
     )
-    .option('--quota <n>', 'most pending posts that a member can have (first start: 100000)', integerIn('--quota', 1))
+    .option(
+      '--quota <n>',
+      'pending posts of a member; each further sender may add 1% (first start: 100000)',
+      integerIn('--quota', 1),
+    )
     .option(
       inspectFlag,
       'allow "cotal inspect"; the port is that of the delivery daemon (default: any free one)',

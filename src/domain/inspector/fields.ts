@@ -144,6 +144,7 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   first: 'name',
   backstop: 'name',
   shortfall: 'name',
+  filledBy: 'name',
   closed: 'name',
   channels: 'name',
   follow: 'name',

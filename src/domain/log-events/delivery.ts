@@ -81,6 +81,11 @@ export const deliveryEvents = defineEvents({
     line: '! delivery: post {seq} of {sender} on {channel} was not fanned out: with its envelope it has {bytes} bytes, more than max_payload ({limit})',
     meaning: 'Only agents that were subscribed at the time received the post.',
   },
+  'quota.reached': {
+    level: 'warn',
+    line: '! delivery: {member} misses posts: it is at its quota of {quota} pending posts, and {count} are from {filledBy}',
+    meaning: 'Senders that have little pending for the member still reach it. Logged once a minute for each member.',
+  },
   'copy.refused': {
     level: 'warn',
     meaning: 'The broker refused the entry of one member. The entries of the others are stored.',

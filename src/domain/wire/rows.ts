@@ -27,6 +27,8 @@ export const shortfallSchema = z.object({
   count: z.int().min(1),
   firstSeq: sequenceSchema,
   lastSeq: sequenceSchema,
+  /** The sender with the most pending posts for the member, when it last missed one. */
+  filledBy: z.string().optional(),
 });
 export type Shortfall = z.infer<typeof shortfallSchema>;
 

@@ -123,7 +123,7 @@ const adviceAt = ({ root, space }: FactOptions): readonly Advice[] => {
     },
     {
       about: /^delivery\.shortfall$/,
-      say: 'these members have too many pending posts: let them read their inbox ("cotal inbox"), or raise the quota ("cotal up --detach --quota N"); "cotal channel history" shows what they missed; this is reported until they have caught up',
+      say: 'these members have too many pending posts: stop the sender that filled their quota, let them read their inbox ("cotal inbox"), or raise the quota ("cotal up --detach --quota N"); "cotal channel history" shows what they missed; this is reported until they have caught up',
     },
     {
       about: /^delivery\.blocked$/,

@@ -94,7 +94,7 @@ export async function shortfallFacts(of: {
   const names = ['delivery.shortfall', 'delivery.discarded', 'delivery.blocked', 'delivery.invalid'] as const;
   const { connection, publicKey, space, principal, timeoutMs } = of;
   const broker = new GatedBroker({ connection, inboxPrefix: inboxPrefix(publicKey), gate: () => undefined, timeoutMs });
-  const short: { member: string; count: number }[] = [];
+  const short: { member: string; count: number; filledBy: string | undefined }[] = [];
   const stuck: string[] = [];
   const all: DataOf<'owed'>['members'] = [];
   let isBehind = false;
@@ -117,14 +117,16 @@ export async function shortfallFacts(of: {
     for (const { member, shortfall, blocked, behind } of members) {
       isBehind ||= behind === true;
       if (blocked) stuck.push(member);
-      if (shortfall !== undefined) short.push({ member, count: shortfall.count });
+      if (shortfall !== undefined) short.push({ member, count: shortfall.count, filledBy: shortfall.filledBy });
     }
     const last = members.at(-1)?.member;
     if (!more || last === undefined) break;
     after = last;
   }
   const total = short.reduce((sum, { count }) => sum + count, 0);
-  const words = short.map(({ member, count }) => `${count} for ${member}`).join(', ');
+  const words = short
+    .map(({ member, count, filledBy }) => `${count} for ${member}${filledBy ? ` (filled by ${filledBy})` : ''}`)
+    .join(', ');
   return [
     fact(
       names[0],

@@ -108,7 +108,7 @@ export class ServingPeriod {
     this.#setting = setting;
     this.#tell = tell;
     const owed = new OwedCounts();
-    const shortfalls = new Shortfalls({ rows: ports.rows, clock: setting.clock });
+    const shortfalls = new Shortfalls({ ...setting, rows: ports.rows });
     const invalidate = (member: string) => this.laneStates.invalidate(member);
     const wakeLane = (member: string) => tell({ type: 'members.owed', members: [member] });
     this.demand = new ReaderDemand({ ...ports, ...setting });
@@ -147,7 +147,7 @@ export class ServingPeriod {
         entryWriter: this.entryWriter,
         grantsIndexed,
         needLanes,
-        settled,
+        settled: (member) => this.laneStates.known(member),
       },
       of.unsettled,
     );

@@ -54,7 +54,7 @@ export async function removeSettled(
       return outcome.kind === 'silent' ? 'silent' : 'failed';
     }
     lane.removing -= seqs.length;
-    owed.add(key, -seqs.length);
+    owed.add(key, -seqs.length, seqs);
     tally.add('entries.settled', '', seqs.length);
   }
   return 'removed';

@@ -8,7 +8,7 @@ import type { RowReading } from '../../domain/registry/membership.ts';
 import { type AclState, type MemberRow, mayRead } from '../../domain/wire/rows.ts';
 import { readMemberRowKey } from '../../domain/wire/subjects.ts';
 import type { RoutingIndex } from '../../domain/writer/routing.ts';
-import type { Clock, Entries, EntryToStore, Posts, Rows } from '../ports.ts';
+import type { Clock, Entries, Posts, Rows } from '../ports.ts';
 import type { ReaderDemand } from '../reader/reader-demand.ts';
 import type { ReviewAnswer } from '../reader/reviews.ts';
 import type { EntryWriter } from '../writer/entry-writer.ts';
@@ -117,20 +117,15 @@ export class MembershipWork {
     let copies = 0;
     const before = new StoredBefore();
     let recalled: { kind: string } | undefined;
-    let refusedBy: string | undefined;
     const read = await posts.range({ channel, after: joinCursor, upTo }, async (page) => {
-      const entries: EntryToStore[] = page.flatMap((post) => fanout.entriesFor(post, only));
       recalled ??= await before.readMember(this.#ports.entries, member, joinCursor);
-      const stored =
-        recalled.kind === 'silent' ? recalled : await entryWriter.store(entryWriter.missing(entries, before));
-      if (stored.kind !== 'stored') {
-        refusedBy = stored.kind;
-        return false;
-      }
+      if (recalled.kind === 'silent') return false;
+      const entries = await fanout.entriesFor(page, only, before);
+      if ('kind' in entries) return false;
       copies += entries.length;
-      return true;
+      return (await entryWriter.store(entryWriter.missing(entries, before))).kind === 'stored';
     });
-    if (read.kind === 'silent' || refusedBy !== undefined) return SILENT;
+    if (read.kind === 'silent') return SILENT;
     if (copies > 0) this.#ports.wakeLane(only);
     if (read.first > joinCursor + 1) return { type: 'retention.ate', first: read.first } as const;
     return { type: 'copies.complete', copies } as const;

@@ -10,6 +10,7 @@ import type {
   Stoppable,
   StoredPost,
 } from '../ports.ts';
+import { Admission, type AdmissionPorts, type SentEntry } from './admission.ts';
 import { EarlyPosts } from './early-posts.ts';
 import type { EntryWriter } from './entry-writer.ts';
 import type { OwedCounts } from './owed.ts';
@@ -27,8 +28,7 @@ export interface FanoutPorts extends RoutingPorts {
   readonly entryWriter: EntryWriter;
   readonly owed: OwedCounts;
   readonly quota: Quota;
-  /** How many of the member's entries only wait for their removal. */
-  readonly settled: (member: string) => number;
+  readonly settled: AdmissionPorts['settled'];
   /** Resolves once every ACL row that existed at the call is in the index. */
   readonly grantsIndexed: () => Promise<{ kind: 'told' } | Silent>;
   /** These members got entries. Returns those that have room for a copy, and that the shared lane does not serve. */
@@ -225,14 +225,16 @@ export class FanoutWork {
     this.#wakeWaiters();
     if (this.#attempts > 1 || this.#readFailure !== undefined) await this.readStoredEntries();
     if (this.#readFailure !== undefined) return this.#readFailure;
-    let ready = this.#next?.posts[0] === this.#buffer[0] ? this.#next : this.#buildRound(0);
+    let ready = this.#next?.posts[0] === this.#buffer[0] ? this.#next : undefined;
     this.#next = undefined;
-    if (ready === undefined && this.#buffer.length > 0) {
-      const upTo = this.#buffer.reduce((last, { seq }) => Math.max(last, seq), 0);
-      const told = await this.#ports.grantsIndexed();
-      if (told.kind === 'silent') return told;
-      this.#grantsKnownTo = Math.max(this.#grantsKnownTo, upTo);
-      ready = this.#buildRound(0);
+    while (ready === undefined && this.#buffer.length > 0) {
+      const admission = this.#admission(this.#storedBefore);
+      ready = this.#buildRound(0, admission);
+      if (ready !== undefined) break;
+      const { owed, entries } = this.#ports;
+      const { uncounted } = admission;
+      const read = await (uncounted.size > 0 ? owed.countSenders(entries, uncounted) : this.#learnGrants());
+      if (read.kind === 'silent') return read;
     }
     if (ready === undefined) return undefined;
     // The pull was lost while this call waited, and a later call has begun a round, which is perhaps being stored.
@@ -241,19 +243,24 @@ export class FanoutWork {
     return { posts: ready.posts.length, entries: ready.entries.length };
   }
 
+  async #learnGrants(): Promise<{ kind: 'told' } | Silent> {
+    const upTo = this.#buffer.reduce((last, { seq }) => Math.max(last, seq), 0);
+    const told = await this.#ports.grantsIndexed();
+    if (told.kind === 'told') this.#grantsKnownTo = Math.max(this.#grantsKnownTo, upTo);
+    return told;
+  }
+
   /**
    * The next round, starting here in the buffer. It ends before the first post whose mentions cannot be resolved yet.
+   * There is none while the senders of a member at its quota have to be counted.
    */
-  #buildRound(from: number): Round | undefined {
+  #buildRound(from: number, admission: Admission): Round | undefined {
     const posts: DeliveredPost[] = [];
-    const entries: EntryToStore[] = [];
+    const entries: SentEntry[] = [];
     const reports: DeferredReport[] = [];
-    const admits = this.#quotaCheck();
-    // The round before is being stored, and is not counted yet.
-    if (from > 0) this.#round.entries.forEach(admits);
     let bytes = 0;
     for (const post of this.#buffer.slice(from, from + this.#ports.batchSize)) {
-      const copies = routePost(this.#ports, post, this.#grantsKnownTo, admits);
+      const copies = routePost(this.#ports, post, this.#grantsKnownTo, (entry) => admission.check(entry));
       if (copies === undefined) break;
       const count = entries.length + copies.entries.length;
       bytes += post.data.length * copies.entries.length;
@@ -263,21 +270,15 @@ export class FanoutWork {
       posts.push(post);
       if (entries.length >= this.#ports.batchSize) break;
     }
-    return posts.length === 0 ? undefined : { posts, entries, reports };
+    return posts.length === 0 || admission.uncounted.size > 0 ? undefined : { posts, entries, reports };
   }
 
-  /** Admits entries to the quotas of their members, and counts those that it has admitted. */
-  #quotaCheck(): (entry: EntryToStore) => boolean {
+  #admission(before: StoredBefore, storing?: readonly SentEntry[]): Admission {
     const { owed, quota, settled } = this.#ports;
-    const admitted = new Map<string, number>();
-    return (entry) => {
-      if (this.#storedBefore.has(entry)) return true;
-      const { key } = entry;
-      const count = admitted.get(key) ?? 0;
-      if (owed.of(key) + count - settled(key) >= quota.at(entry.entry.seq)) return false;
-      admitted.set(key, count + 1);
-      return true;
-    };
+    return new Admission(
+      { owed, settled, quotaAt: (seq) => quota.at(seq), isStored: (entry) => before.has(entry) },
+      storing,
+    );
   }
 
   /**
@@ -293,11 +294,22 @@ export class FanoutWork {
     return shortfalls.ofPost(seq);
   }
 
-  /** A post's entries for one member that joined later. Bytes and ids are the same as if a round had made them. */
-  entriesFor(post: StoredPost, only: string): EntryToStore[] {
-    const { entries, reports } = routePost(this.#ports, post, this.#grantsKnownTo, this.#quotaCheck()) ?? EMPTY_ROUND;
-    for (const report of reports) if (report.key === only) report.emit();
-    return entries.filter((entry) => entry.key === only);
+  /**
+   * The entries of these posts for one member that joined later. Bytes and ids are the same as if a round had made them.
+   * @param before Those that the member has already.
+   */
+  async entriesFor(posts: readonly StoredPost[], only: string, before: StoredBefore): Promise<EntryToStore[] | Silent> {
+    for (;;) {
+      const admission = this.#admission(before);
+      const check = (entry: SentEntry) => (entry.key === only ? admission.check(entry) : undefined);
+      const routed = posts.map((post) => routePost(this.#ports, post, this.#grantsKnownTo, check) ?? EMPTY_ROUND);
+      if (admission.uncounted.size === 0) {
+        for (const report of routed.flatMap(({ reports }) => reports)) if (report.key === only) report.emit();
+        return routed.flatMap(({ entries }) => entries.filter(({ key }) => key === only));
+      }
+      const read = await this.#ports.owed.countSenders(this.#ports.entries, admission.uncounted);
+      if (read.kind === 'silent') return read;
+    }
   }
 
   /** Stores the round in atomic batches. A post with more entries than fit into one batch needs several. */
@@ -307,7 +319,7 @@ export class FanoutWork {
     );
     // Route the next round while the broker stores this one. Its posts are already at or below `position`: if somebody
     // joins meanwhile, the catch-up copies them; if somebody leaves, the reader removes their entries.
-    this.#next = this.#buildRound(this.#round.posts.length);
+    this.#next = this.#buildRound(this.#round.posts.length, this.#admission(this.#storedBefore, this.#round.entries));
     return storing;
   }
 

@@ -6,6 +6,7 @@ import { type Message, readPost } from '../../domain/wire/message.ts';
 import type { RoutingIndex, Target } from '../../domain/writer/routing.ts';
 import type { EntryToStore, Journal, StoredPost } from '../ports.ts';
 import type { Tally } from '../tally.ts';
+import type { Excess, SentEntry } from './admission.ts';
 import type { InvalidPosts } from './invalid-posts.ts';
 import type { Shortfalls } from './shortfalls.ts';
 
@@ -32,19 +33,19 @@ export interface DeferredReport {
   emit(): void;
 }
 export interface Routed {
-  readonly entries: readonly EntryToStore[];
+  readonly entries: readonly SentEntry[];
   readonly reports: readonly DeferredReport[];
 }
 
 /**
  * Undefined if the post mentions somebody, and is above `grantsKnownTo`: the index may lack grants that existed before it.
- * @param admits Whether the member's quota has room for the entry.
+ * @param check Why the member's quota has no room for the entry, if so.
  */
 export function routePost(
   ports: RoutingPorts,
   post: StoredPost,
   grantsKnownTo: number,
-  admits: (entry: EntryToStore) => boolean,
+  check: (entry: SentEntry) => Excess | undefined,
 ): Routed | undefined {
   const { space, index, journal, tally } = ports;
   const read = readPost(space, post.subject, post.data);
@@ -73,16 +74,17 @@ export function routePost(
     return { entries: [], reports: [...reports, { emit }] };
   }
   const entryFor = entriesOf({ seq: post.seq, data, message, isInline: ports.format() < 2 });
-  const entries: EntryToStore[] = [];
+  const entries: SentEntry[] = [];
   for (const target of route.targets) {
     const entry = entryFor(target);
-    if (admits(entry)) {
+    const excess = check(entry);
+    if (excess === undefined) {
       entries.push(entry);
       continue;
     }
     const emit = () => {
       tally.add('copies.over-quota');
-      ports.shortfalls.note({ channel, ...target, seq: post.seq });
+      ports.shortfalls.note({ channel, ...target, seq: post.seq }, excess);
     };
     reports.push({ key: target.key, emit });
   }
@@ -105,7 +107,7 @@ export function entriesOf({
   message: Message;
   /** Every entry carries the post, however large it is. */
   isInline?: boolean;
-}): (target: Target) => EntryToStore {
+}): (target: Target) => SentEntry {
   const { channel, id, from } = message;
   const bodies = new Map<string, Body>();
   let digest: string | undefined;
@@ -122,6 +124,14 @@ export function entriesOf({
     digest ??= sha256(data);
     if (!isInline && data.length > INLINE_BYTES) large ??= { sender: from.id, sha256: digest };
     const identity = entryIdentity({ sender: from.id, channel, id, digest, member, generation });
-    return { member, key, channel, id: identity && sha256(identity), ...body, ...(large && { large }) };
+    return {
+      member,
+      key,
+      channel,
+      sender: from.id,
+      id: identity && sha256(identity),
+      ...body,
+      ...(large && { large }),
+    };
   };
 }

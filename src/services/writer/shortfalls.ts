@@ -1,12 +1,14 @@
 /**
  * Records what members did not get because they were at their quota. It is written to the member row, so that status,
- * pending and join can report it: at once the first time, then at most once per second and row.
+ * pending and join can report it: at once the first time, then at most once per second and row. The log tells of it
+ * once a minute.
  */
 
 import { type Member, memberKey } from '../../domain/names.ts';
 import { ANY_GENERATION } from '../../domain/wire/entry.ts';
 import type { Shortfall } from '../../domain/wire/rows.ts';
-import type { Clock, Rows } from '../ports.ts';
+import type { Clock, Journal, Rows } from '../ports.ts';
+import type { Excess } from './admission.ts';
 
 interface Membership {
   readonly channel: string;
@@ -23,24 +25,35 @@ interface ShortfallRecord extends Membership {
 }
 
 const WRITE_EVERY_MS = 1_000;
+const TELL_EVERY_MS = 60_000;
 /** Posts for which the senders can still ask whom they have missed. */
 const MAX_RECENT_POSTS = 10_000;
 
 export class Shortfalls {
   readonly #rows: Rows;
   readonly #clock: Clock;
+  readonly #journal: Journal;
+  /** By member. */
+  readonly #toldAt = new Map<string, number>();
   readonly #records = new Map<string, ShortfallRecord>();
   /** Sequence of a post → how many members did not get it. */
   readonly #recent = new Map<number, number>();
 
-  constructor({ rows, clock }: { rows: Rows; clock: Clock }) {
+  constructor({ rows, clock, journal }: { rows: Rows; clock: Clock; journal: Journal }) {
     this.#rows = rows;
     this.#clock = clock;
+    this.#journal = journal;
   }
 
   /** `generation`: of the membership that did not get the post. */
-  note({ seq, ...of }: Membership & { seq: number }): void {
-    this.#add(of, { since: this.#clock.now().wallMs, count: 1, firstSeq: seq, lastSeq: seq });
+  note({ seq, ...of }: Membership & { seq: number }, excess: Excess): void {
+    const { wallMs, monotonicMs } = this.#clock.now();
+    this.#add(of, { since: wallMs, count: 1, firstSeq: seq, lastSeq: seq, filledBy: excess.filledBy });
+    const member = memberKey(of.member);
+    if (monotonicMs - (this.#toldAt.get(member) ?? Number.NEGATIVE_INFINITY) >= TELL_EVERY_MS) {
+      this.#toldAt.set(member, monotonicMs);
+      this.#journal.tell('quota.reached', { member, ...excess });
+    }
     this.#recent.set(seq, this.ofPost(seq) + 1);
     const [oldest = seq] = this.#recent.keys();
     if (this.#recent.size > MAX_RECENT_POSTS) this.#recent.delete(oldest);
@@ -84,11 +97,12 @@ export class Shortfalls {
   }
 }
 
-/** The range that covers both, with the sum of their counts. */
+/** The range that covers both, with the sum of their counts, and who filled the quota last. */
 export const mergeShortfalls = (one: Shortfall | undefined, other: Shortfall): Shortfall =>
   one === undefined
     ? other
     : {
+        ...(one.lastSeq > other.lastSeq ? one : other),
         since: Math.min(one.since, other.since),
         count: one.count + other.count,
         firstSeq: Math.min(one.firstSeq, other.firstSeq),

@@ -9,6 +9,7 @@ import { bench, memberNamed, SPACE } from '../../support/period.ts';
 
 const ann = memberNamed('ann');
 const place = { channel: 'ops', member: ann };
+const excess = { quota: 1, filledBy: 'local.bob', count: 1 };
 const membership = {
   channel: 'ops',
   owner: 'local.ann',
@@ -22,19 +23,19 @@ const membership = {
 
 /** A record of shortfalls, and how to write ann's row. */
 function recording() {
-  const { broker, clock } = bench();
+  const { broker, clock, journal } = bench();
   const rows = memoryRows(new Wire({ broker }));
   const write = (row: object) =>
     broker.members.publish({
       subject: keySubject(buckets(SPACE).members, memberRowKey('ops', ann)),
       data: encodeRow(row),
     });
-  return { clock, rows, write, shortfalls: new Shortfalls({ rows, clock }) };
+  return { clock, rows, write, shortfalls: new Shortfalls({ rows, clock, journal }) };
 }
 
 it('the writer records a member’s missed posts once its unreadable membership row is readable again', async () => {
   const { clock, rows, write, shortfalls } = recording();
-  shortfalls.note({ ...place, generation: 1, seq: 7 });
+  shortfalls.note({ ...place, generation: 1, seq: 7 }, excess);
   write({ broken: true });
   await shortfalls.flush();
   write(membership);
@@ -45,9 +46,9 @@ it('the writer records a member’s missed posts once its unreadable membership 
 
 it('the count of a member’s missed posts includes those missed while its membership row was unreadable', async () => {
   const { clock, rows, write, shortfalls } = recording();
-  shortfalls.note({ ...place, generation: ANY_GENERATION, seq: 7 });
+  shortfalls.note({ ...place, generation: ANY_GENERATION, seq: 7 }, excess);
   write(membership);
-  shortfalls.note({ ...place, generation: 1, seq: 8 });
+  shortfalls.note({ ...place, generation: 1, seq: 8 }, excess);
   for (let i = 0; i < 2; i++) {
     await shortfalls.flush();
     clock.advance(1_000);

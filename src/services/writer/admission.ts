@@ -1,0 +1,79 @@
+/**
+ * Decides which entries of one round fit. A member takes any entry until it is at its quota. From then on it takes only
+ * those of senders that have less than an allowance pending for it, so whoever filled the quota is the one who loses.
+ */
+import type { EntryToStore } from '../ports.ts';
+import type { OwedCounts } from './owed.ts';
+
+export type SentEntry = EntryToStore & { readonly sender: string };
+
+/** Why an entry does not fit. `filledBy`: the sender with the most entries, of which it has `count`. */
+export interface Excess {
+  readonly quota: number;
+  readonly filledBy: string;
+  readonly count: number;
+}
+
+export interface AdmissionPorts {
+  readonly owed: OwedCounts;
+  quotaAt(seq: number): number;
+  /** The member's entries that only wait for their removal. */
+  settled(member: string): { readonly settledCount: number; readonly settled: readonly number[] } | undefined;
+  /** Whether the store has the entry already. */
+  isStored(entry: EntryToStore): boolean;
+}
+
+const allowanceOf = (quota: number): number => Math.max(1, Math.floor(quota / 100));
+
+export class Admission {
+  /** Members at their quota whose senders are not counted. While there are any, the round is void. */
+  readonly uncounted = new Set<string>();
+  readonly #ports: AdmissionPorts;
+  /** By member: the senders of the entries that were admitted. */
+  readonly #admitted = new Map<string, string[]>();
+  /** By member, once it is at its quota: the entries of each sender, including the admitted ones. */
+  readonly #counts = new Map<string, Map<string, number>>();
+  readonly #excess = new Map<string, Excess>();
+
+  /** @param storing Entries that are being stored, and are not counted yet. */
+  constructor(ports: AdmissionPorts, storing: readonly SentEntry[] = []) {
+    this.#ports = ports;
+    for (const entry of storing) if (!ports.isStored(entry)) this.#admit(entry);
+  }
+
+  /** Admits the entry, or says why not. */
+  check(entry: SentEntry): Excess | undefined {
+    const { owed, quotaAt, settled, isStored } = this.#ports;
+    if (isStored(entry)) return undefined;
+    const { key, sender } = entry;
+    const quota = quotaAt(entry.entry.seq);
+    const pending = owed.of(key) + (this.#admitted.get(key)?.length ?? 0) - (settled(key)?.settledCount ?? 0);
+    const counts = pending < quota ? undefined : this.#countsOf(key);
+    if (counts === undefined || (counts.get(sender) ?? 0) < allowanceOf(quota)) return void this.#admit(entry);
+    const excess = this.#excess.get(key) ?? { quota, ...largestOf(counts) };
+    this.#excess.set(key, excess);
+    return excess;
+  }
+
+  #admit({ key, sender }: SentEntry): void {
+    const admitted = this.#admitted.get(key);
+    if (admitted === undefined) this.#admitted.set(key, [sender]);
+    else admitted.push(sender);
+    const counts = this.#counts.get(key);
+    counts?.set(sender, (counts.get(sender) ?? 0) + 1);
+  }
+
+  #countsOf(key: string): Map<string, number> | undefined {
+    if (this.#counts.has(key)) return this.#counts.get(key);
+    const counts = this.#ports.owed.bySender(key, this.#ports.settled(key)?.settled ?? []);
+    if (counts === undefined) return void this.uncounted.add(key);
+    for (const sender of this.#admitted.get(key) ?? []) counts.set(sender, (counts.get(sender) ?? 0) + 1);
+    this.#counts.set(key, counts);
+    return counts;
+  }
+}
+
+function largestOf(counts: ReadonlyMap<string, number>): Omit<Excess, 'quota'> {
+  const [filledBy, count] = [...counts].reduce((most, each) => (each[1] > most[1] ? each : most));
+  return { filledBy, count };
+}
