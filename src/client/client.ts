@@ -164,6 +164,7 @@ export class Agent {
       announced: () => this.#inbox.wake(),
       isJoined: (channel) => this.#memberships.isJoined(channel),
       isLeaving: (copy) => this.#memberships.isLeaving(copy),
+      isPending: async ({ copySeq, seq }) => (await this.#ask('checkCopy', { copySeq, seq })).pending,
       park: async ({ copySeq, seq }, note) => (await this.#ask('parkPost', { copySeq, seq, ...note })).parked,
     });
     this.#memberships = new Memberships({

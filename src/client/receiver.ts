@@ -49,6 +49,12 @@ export interface Surfaced {
    */
   park(reason: string | Error, details?: ParkDetails): Promise<boolean>;
   /**
+   * False once the post was purged or withdrawn, or any reader of the agent has confirmed or parked it. Always false for
+   * a post without a copy.
+   * @throws Plane3Error `rail.silent` without a daemon, `rail.refused`, `client.closed`.
+   */
+  isPending(): Promise<boolean>;
+  /**
    * A post is kept from the agent's other readers until the loop asks for the next one. Call this to work on it beside
    * the loop: it is then kept until it is confirmed or put off, or the loop ends.
    */
@@ -65,6 +71,7 @@ export interface ReceiverSetting {
   isJoined(channel: string): boolean;
   /** Whether the copy is of a membership whose leave the daemon has not answered yet. */
   isLeaving(copy: PulledCopy): boolean;
+  isPending(copy: PulledCopy): Promise<boolean>;
   /** Has the daemon keep the post of this copy. False if the copy is gone. */
   park(copy: PulledCopy, note: Note): Promise<boolean>;
 }
@@ -212,6 +219,8 @@ export class Receiver {
         await this.#forget(receipt, isParked ? copies : []);
         return isParked;
       },
+      isPending: async () =>
+        (await Promise.all([...receipt.copies.values()].map(this.#setting.isPending))).includes(true),
       hold: () => {
         if (this.#open.has(receipt)) receipt.state = 'held';
       },

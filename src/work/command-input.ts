@@ -25,7 +25,11 @@ function safeWord(text: string): string {
 }
 
 /** Every variable is set, so that none is inherited from a worker further up. */
-export const variablesOf = ({ message, channel, seq }: Surfaced, attempt: number): Record<string, string> => ({
+export const variablesOf = (
+  { message, channel, seq }: Surfaced,
+  attempt: number,
+  mostHops: number,
+): Record<string, string> => ({
   COTAL_FROM: message.from.id,
   COTAL_CHANNEL: channel,
   COTAL_SEQ: String(seq),
@@ -33,5 +37,6 @@ export const variablesOf = ({ message, channel, seq }: Surfaced, attempt: number
   COTAL_REPLY_TO: safeWord(message.replyTo ?? ''),
   COTAL_CONTEXT_ID: safeWord(message.contextId ?? ''),
   COTAL_HOPS: String(hopsOf(message)),
+  COTAL_MAX_HOPS: String(mostHops),
   COTAL_ATTEMPT: String(attempt),
 });

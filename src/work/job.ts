@@ -1,10 +1,24 @@
 /** The work on one post. Each method is an effect of the machine `worker`, and returns its fact. */
+import { setTimeout as pause } from 'node:timers/promises';
 import { type Agent, Plane3Error, type Surfaced } from '../client/client.ts';
-import type { CheckFact, ReplyFact, RunFact, SettleFact, Stalled } from '../machines/work/worker.machine.ts';
+import { terminalText } from '../domain/terminal-text.ts';
+import { STDERR_CHARS } from '../domain/wire/parked.ts';
+import type {
+  CheckFact,
+  ReplyFact,
+  RunFact,
+  SettleFact,
+  Stalled,
+  Withdrawn,
+  WorkerContext,
+} from '../machines/work/worker.machine.ts';
 import type { Chain } from './chains.ts';
 import { type INPUTS, stdinOf, variablesOf } from './command-input.ts';
+import type { Orphans } from './orphans.ts';
+import type { Pipes } from './pipes.ts';
 import { REPLY_BYTES, replyId, replyOf, tooLargeReason } from './reply.ts';
 import { Run } from './run.ts';
+import { NO_BROKER, troubleOf } from './trouble.ts';
 
 /** EX_DATAERR and EX_TEMPFAIL of sysexits.h. */
 export const EXIT_PARK = 65;
@@ -12,7 +26,7 @@ export const EXIT_LATER = 75;
 
 /** What became of a run or a post. */
 export interface Outcome {
-  readonly outcome: 'confirmed' | 'failed' | 'deferred' | 'parked' | 'withdrawn';
+  readonly outcome: 'confirmed' | 'failed' | 'deferred' | 'parked' | 'withdrawn' | 'returned';
   readonly channel: string;
   readonly seq: number | null;
   readonly id: string;
@@ -33,12 +47,20 @@ export interface JobSetting {
   /** Where the command's stdout goes: into a reply, or to a file descriptor. */
   readonly stdout: 'reply' | number;
   readonly mostHops: number;
+  readonly mostDeliveries?: number | undefined;
   readonly timeoutMs: number;
+  readonly orphans: Orphans;
+  openPipes(): Pipes | undefined;
   tell(outcome: Outcome): void;
-  warn(line: string): void;
+  /** Prints a line for people. */
+  say(line: string): void;
+  /** Prints the output of a run that cannot be posted. */
+  print(text: string): void;
 }
 
 const SETTLED = { type: 'post.settled' } as const;
+const WATCH_MS = 2_000;
+const STDOUT_END_BYTES = 1_000;
 
 export class Job {
   readonly #setting: JobSetting;
@@ -48,7 +70,12 @@ export class Job {
   #attempt = 1;
   /** What is known about the last run. */
   #result: Pick<Outcome, 'reason' | 'exitCode' | 'replySeq'> = {};
-  #isStalled = false;
+  /** The end of the stdout of a failed run, which no reply shows. */
+  #stdoutEnd = '';
+  #unguard: (() => void) | undefined;
+  /** Why the mesh has not taken the last request. */
+  #stalledBy: string | undefined;
+  #fate: 'confirmed' | 'parked' | 'withdrawn' | undefined;
   /** The history has no reply up to this sequence. */
   #searchedTo: number;
 
@@ -61,29 +88,45 @@ export class Job {
 
   /** A post that was kept through a wait may have been withdrawn since, and one that came before may have its reply. */
   check(retries: number): Promise<CheckFact> {
-    const { stdout } = this.#setting;
-    const wasKept = retries > 0 || this.#isStalled;
+    const { stdout, mostDeliveries = Number.POSITIVE_INFINITY } = this.#setting;
+    const wasKept = retries > 0 || this.#stalledBy !== undefined;
     return this.#asking(async () => {
-      if (wasKept && !(await this.#isPending())) {
-        this.#result = {};
-        this.#tell('withdrawn');
-        return { type: 'post.withdrawn' };
-      }
+      if (wasKept && (await this.#isWithdrawn('wait'))) return this.#withdrawn();
       const mayHaveReply = stdout === 'reply' && (wasKept || this.#post.redelivered);
-      if (!(mayHaveReply && (await this.#isAnswered()))) return { type: 'post.due' };
-      this.#result = { reason: 'it was answered before' };
-      return { type: 'post.answered' };
+      if (mayHaveReply && (await this.#isAnswered())) {
+        this.#result = { reason: 'it was answered before' };
+        return { type: 'post.answered' };
+      }
+      if (this.#post.attempt <= mostDeliveries) return { type: 'post.due' };
+      this.#result = { reason: `it was delivered ${this.#post.attempt - 1} times and never finished` };
+      return { type: 'post.exhausted' };
     });
   }
 
-  /** Posts that a reader has had come first in a look. */
-  async #isPending(): Promise<boolean> {
-    for (let after = 0, limit = 1; ; limit = Math.min(200, 4 * limit)) {
-      const { items, omitted = [], ...page } = await this.#setting.agent.peek({ after, limit });
-      if ([...items, ...omitted].some(({ seq }) => seq === this.#post.seq)) return true;
-      if (!page.more || items.some(({ delivered }) => !delivered)) return false;
-      after = page.after;
+  /** Resolves when the post is no longer pending. */
+  async watch(signal: AbortSignal): Promise<Withdrawn> {
+    do await pause(WATCH_MS, undefined, { signal });
+    while (!(await this.#isWithdrawn('go on')));
+    signal.throwIfAborted();
+    return this.#withdrawn();
+  }
+
+  /** @param unknown What to do while the mesh is away. A daemon of an earlier release never knows. */
+  async #isWithdrawn(unknown: 'wait' | 'go on'): Promise<boolean> {
+    try {
+      return !(await this.#post.isPending());
+    } catch (error) {
+      if (!(error instanceof Plane3Error) || error.is('client.closed')) throw error;
+      const refusal = error.is('rail.refused') ? error.facts.code : undefined;
+      if (refusal === 'rail.no-lifecycle') return true;
+      if (unknown === 'go on' || refusal === 'rail.unknown-op') return false;
+      throw error;
     }
+  }
+
+  #withdrawn(): Withdrawn {
+    this.#fate = 'withdrawn';
+    return { type: 'post.withdrawn' };
   }
 
   async #isAnswered(): Promise<boolean> {
@@ -98,35 +141,53 @@ export class Job {
   }
 
   async run(attempt: number, abort: AbortSignal): Promise<RunFact> {
-    const { command, input, stdout } = this.#setting;
+    const { command, input, stdout, mostHops, orphans, openPipes } = this.#setting;
     this.#attempt = attempt;
     this.#result = {};
+    this.#stdoutEnd = '';
     this.#run = new Run({
       command,
       stdin: stdinOf(this.#post, input),
-      variables: variablesOf(this.#post, attempt),
+      variables: variablesOf(this.#post, attempt, mostHops),
       stdout: stdout === 'reply' ? { most: REPLY_BYTES } : stdout,
+      pipes: openPipes(),
     });
+    if (this.#run.session !== undefined) this.#unguard = orphans.guard(this.#run.session);
     const end = await this.#run.ended;
     abort.throwIfAborted();
     if (end.kind === 'overflowed') return { type: 'run.overflowed' };
     const { code, signal } = end;
-    if (code === 0) return { type: 'run.succeeded' };
+    if (code === 0) {
+      this.#unguard?.();
+      return { type: 'run.succeeded' };
+    }
     this.#result = code === null ? { reason: `ended by ${signal}` } : { reason: `exit code ${code}`, exitCode: code };
     return { type: code === EXIT_PARK ? 'run.rejected' : code === EXIT_LATER ? 'run.deferred' : 'run.failed' };
   }
 
-  async terminate(cause: string | null, abort: AbortSignal): Promise<void> {
-    this.#result = { reason: cause === 'overflow' ? tooLargeReason() : `no exit within ${this.#setting.timeoutMs} ms` };
+  async terminate(cause: WorkerContext['cause'], abort: AbortSignal): Promise<void> {
+    if (cause === 'overflow') this.#result = { reason: tooLargeReason() };
+    if (cause === 'timeout') this.#result = { reason: `no exit within ${this.#setting.timeoutMs} ms` };
+    if (cause !== 'overflow' && this.#result.reason !== undefined) this.#showStdout();
     await this.#run?.terminate(abort);
+    if (!abort.aborted) this.#unguard?.();
   }
 
   async kill(): Promise<void> {
     await this.#run?.kill();
+    this.#unguard?.();
+  }
+
+  /** Some applications print their errors there. */
+  #showStdout(): void {
+    const end = this.#run?.stdout.subarray(-STDOUT_END_BYTES).toString().trim();
+    if (!end) return;
+    this.#stdoutEnd = end.replace(/^/gm, 'stdout: ').slice(-STDOUT_END_BYTES);
+    this.#setting.say(terminalText(this.#stdoutEnd));
   }
 
   reply(): Promise<ReplyFact> {
-    const { agent, mostHops } = this.#setting;
+    const { agent, mostHops, print } = this.#setting;
     const bounds = { mostHops, earlier: this.#chain.replies, maxPayload: agent.maxPayload };
     const reply = this.#run && replyOf(this.#post, this.#run.stdout, bounds);
     return this.#asking(async (): Promise<ReplyFact> => {
@@ -135,32 +196,42 @@ export class Job {
         this.#result = { reason: reply.unfit, exitCode: 0 };
         return { type: 'reply.unfit' };
       }
+      if (await this.#isWithdrawn('go on')) return this.#withdrawn();
       try {
         this.#result = { replySeq: (await agent.post(reply)).seq };
         this.#chain.replies++;
-        return { type: 'reply.settled' };
       } catch (error) {
-        if (!(error instanceof Plane3Error && error.code === 'post.denied')) throw error;
-        this.#result = { reason: error.message, exitCode: 0 };
-        return { type: 'reply.denied' };
+        if (!(error instanceof Plane3Error && error.is('post.denied'))) throw error;
+        print(`${reply.text}\n`);
+        this.#result = { reason: `done, but not answered: ${agent.principal} may not post to ${reply.channel}` };
       }
+      return { type: 'reply.settled' };
     });
   }
 
   async confirm(): Promise<SettleFact> {
     const confirmed = await this.#post.confirm();
-    if (confirmed.kind === 'unanswered') return this.#stalled(`the broker did not answer (${confirmed.why})`);
-    this.#tell('confirmed');
+    if (confirmed.kind === 'unanswered') return this.#stalled(NO_BROKER);
+    this.#fate = 'confirmed';
     return SETTLED;
   }
 
   park(): Promise<SettleFact> {
     return this.#asking(async () => {
       const { reason = '', exitCode } = this.#result;
-      const isParked = await this.#post.park(reason, { exitCode, stderr: this.#run?.stderr });
-      this.#tell(isParked ? 'parked' : 'withdrawn');
+      const stderrEnd = this.#run?.stderr.slice(this.#stdoutEnd.length + 1 - STDERR_CHARS) ?? '';
+      const isParked = await this.#post.park(reason, { exitCode, stderr: `${this.#stdoutEnd}\n${stderrEnd}`.trim() });
+      this.#fate = isParked ? 'parked' : 'withdrawn';
       return SETTLED;
     });
+  }
+
+  /** Tells what became of the post. Unless it is settled, it goes back. */
+  async release(): Promise<void> {
+    const fate = this.#fate ?? 'returned';
+    if (fate === 'withdrawn') this.#result = {};
+    this.#tell(fate);
+    if (fate === 'returned' || fate === 'withdrawn') await this.#post.retryLater({ delayMs: 0 });
   }
 
   tellRest(waitMs: number): void {
@@ -177,17 +248,19 @@ export class Job {
   async #asking<Fact>(work: () => Promise<Fact>): Promise<Fact | Stalled> {
     try {
       const fact = await work();
-      this.#isStalled = false;
+      this.#stalledBy = undefined;
       return fact;
     } catch (error) {
       if (!(error instanceof Plane3Error) || error.code === 'client.closed') throw error;
-      return this.#stalled(error.message);
+      return this.#stalled(troubleOf(error));
     }
   }
 
   #stalled(why: string): Stalled {
-    if (!this.#isStalled) this.#setting.warn(`${this.#post.channel} #${this.#post.seq} waits: ${why}`);
-    this.#isStalled = true;
+    // The figures in a reason change all the time.
+    const kind = why.replace(/[\d.]+/g, '');
+    if (kind !== this.#stalledBy) this.#setting.say(`! ${this.#post.channel} #${this.#post.seq} waits: ${why}`);
+    this.#stalledBy = kind;
     return { type: 'mesh.stalled' };
   }
 }

@@ -1,10 +1,13 @@
-/** One run of a command, in a process group of its own. It is over when the command exits, whoever holds its pipes. */
+/** One run of a command, in a session of its own. It is over when the command exits, whoever holds its pipes. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { accessSync, constants, statSync } from 'node:fs';
+import { accessSync, constants, fstatSync, statSync } from 'node:fs';
 import { delimiter, resolve } from 'node:path';
+import type { Readable } from 'node:stream';
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
 import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
+import type { Pipes } from './pipes.ts';
+import { killSession, terminateSession } from './session.ts';
 
 export interface RunSetting {
   readonly command: readonly string[];
@@ -12,6 +15,8 @@ export interface RunSetting {
   readonly variables: Readonly<Record<string, string>>;
   /** A file descriptor of ours, or how many bytes of it to keep. */
   readonly stdout: number | { readonly most: number };
+  /** Without them, the command gets sockets. */
+  readonly pipes: Pipes | undefined;
 }
 
 export type RunEnd = { kind: 'exited'; code: number | null; signal: string | null } | { kind: 'overflowed' };
@@ -19,7 +24,6 @@ export type RunEnd = { kind: 'exited'; code: number | null; signal: string | nul
 const STDERR_BYTES = 2_000;
 /** What the command wrote before its exit is read within one turn. Pipes that stay open are those of its children. */
 const PIPES_MS = 100;
-const POLL_MS = 20;
 
 function isProgram(path: string): boolean {
   try {
@@ -38,48 +42,50 @@ export function mustExist(name: string): void {
   throw new Plane3Error('work.command', { name, reason: isPath ? 'it is no executable file' : 'it is not on PATH' });
 }
 
+/** Where output goes that is not kept. A socket, as from a service manager, cannot be opened as `/dev/stdout`. */
+const isRelayed = (fd: number): boolean => fstatSync(fd).isSocket();
+
 export class Run {
   /** Rejects with `work.command` if the command could not be started. */
   readonly ended: Promise<RunEnd>;
-  readonly #child: ChildProcess;
+  /** Undefined if the command could not be started. */
+  readonly session: number | undefined;
   readonly #exited: Promise<RunEnd>;
   readonly #stdout: Buffer[] = [];
   #stderr = Buffer.alloc(0);
 
-  constructor({ command: [name = '', ...args], stdin, variables, stdout }: RunSetting) {
+  constructor({ command: [name = '', ...args], stdin, variables, stdout, pipes }: RunSetting) {
+    const [input, output, errors] = pipes?.theirs ?? (['pipe', 'pipe', 'pipe'] as const);
     const child = spawn(name, args, {
       detached: true,
       env: { ...process.env, ...variables },
-      stdio: ['pipe', typeof stdout === 'number' ? stdout : 'pipe', 'pipe'],
+      stdio: [input, typeof stdout === 'number' && !isRelayed(stdout) ? stdout : output, errors],
     });
-    this.#child = child;
+    pipes?.handedOver();
+    this.session = child.pid;
+    const streams = pipes ?? child;
     // A command need not read its input.
-    child.stdin?.on('error', () => {}).end(stdin);
-    child.stderr?.on('data', (chunk: Buffer) => {
+    streams.stdin?.on('error', () => {}).end(stdin, () => streams.stdin?.destroy());
+    streams.stderr?.on('data', (chunk: Buffer) => {
       process.stderr.write(chunk);
       this.#stderr = Buffer.concat([this.#stderr, chunk]).subarray(-STDERR_BYTES);
     });
     const overflowed = new Promise<RunEnd>((end) => {
-      let room = typeof stdout === 'number' ? 0 : stdout.most;
-      child.stdout?.on('data', (chunk: Buffer) => {
-        room -= chunk.length;
-        if (room >= 0) this.#stdout.push(chunk);
+      let bytes = 0;
+      streams.stdout?.on('data', (chunk: Buffer) => {
+        bytes += chunk.length;
+        if (typeof stdout === 'number') (stdout === process.stdout.fd ? process.stdout : process.stderr).write(chunk);
+        else if (bytes <= stdout.most) this.#stdout.push(chunk);
         else end({ kind: 'overflowed' });
       });
     });
-    this.#exited = this.#exit(name);
-    this.ended = Promise.race([overflowed, this.#exited]);
-  }
-
-  async #exit(name: string): Promise<RunEnd> {
-    const child = this.#child;
-    const closed = new Promise((done) => child.once('close', done));
-    const [code, signal] = await once(child, 'exit').catch((error: unknown) => {
-      throw new Plane3Error('work.command', { name, reason: messageOf(error) }, { cause: error });
+    const outputs = [streams.stdout, streams.stderr].flatMap((stream) => stream ?? []);
+    this.#exited = exitOf(child, name, outputs).finally(() => {
+      pipes?.close();
+      // What its children write to the worker's own output still gets there.
+      if (typeof stdout !== 'number') streams.stdout?.destroy();
     });
-    await Promise.race([closed, pause(PIPES_MS).then(() => nextTurn())]);
-    for (const pipe of child.stdio) pipe?.destroy();
-    return { kind: 'exited', code, signal };
+    this.ended = Promise.race([overflowed, this.#exited]);
   }
 
   get stdout(): Buffer {
@@ -91,24 +97,21 @@ export class Run {
     return this.#stderr.toString().trim();
   }
 
-  /** Resolves when no process of the group is left. */
+  /** Resolves when none of its processes is left. */
   async terminate(abort: AbortSignal): Promise<void> {
-    this.#signal('SIGTERM');
-    await this.#exited;
-    while (!abort.aborted && this.#signal(0)) await pause(POLL_MS);
+    if (this.session !== undefined) await Promise.all([terminateSession(this.session, abort), this.#exited]);
   }
 
   async kill(): Promise<void> {
-    this.#signal('SIGKILL');
-    await this.#exited;
+    if (this.session !== undefined) await Promise.all([killSession(this.session), this.#exited]);
   }
+}
 
-  /** False if the group has no process that we may signal. */
-  #signal(signal: NodeJS.Signals | 0): boolean {
-    try {
-      return this.#child.pid !== undefined && process.kill(-this.#child.pid, signal);
-    } catch {
-      return false;
-    }
-  }
+async function exitOf(child: ChildProcess, name: string, outputs: readonly Readable[]): Promise<RunEnd> {
+  const closed = Promise.allSettled(outputs.map((stream) => once(stream, 'close')));
+  const [code, signal] = await once(child, 'exit').catch((error: unknown) => {
+    throw new Plane3Error('work.command', { name, reason: messageOf(error) }, { cause: error });
+  });
+  await Promise.race([closed, pause(PIPES_MS).then(() => nextTurn())]);
+  return { kind: 'exited', code, signal };
 }

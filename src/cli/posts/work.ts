@@ -1,6 +1,7 @@
 /** `cotal work`: runs a command for each post of an agent. */
-import type { Agent } from '../../client/client.ts';
+import type { Agent, Journal } from '../../client/client.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { coveredByAny } from '../../domain/names.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
 import { INPUTS } from '../../work/command-input.ts';
 import { EXIT_LATER, EXIT_PARK, type Outcome } from '../../work/job.ts';
@@ -11,6 +12,7 @@ import { duration, integerIn, oneOf } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import type { Output } from '../shared/output.ts';
 import { establish } from './rejoin.ts';
+import { type Stops, stopsOf } from './work-stops.ts';
 
 interface Options {
   readonly as: string;
@@ -22,10 +24,15 @@ interface Options {
   readonly backoff?: number;
   readonly pause?: number;
   readonly maxHops?: number;
+  readonly maxDeliveries?: number;
+  readonly concurrency?: number;
+  readonly drain?: number;
   readonly limit?: number;
 }
 
 const DAY_MS = 86_400_000;
+/** So many posts can be unconfirmed at a time. */
+const WINDOW = 256;
 const [STDOUT, STDERR] = [1, 2];
 
 const RULES = `
@@ -50,6 +57,21 @@ export const define: Define = (command, frame) => {
     .option('--backoff <duration>', 'first wait before a run is repeated (default: 1s)', time('--backoff'))
     .option('--pause <duration>', 'first pause once three posts in a row have failed (default: 1m)', time('--pause'))
     .option('--max-hops <n>', 'longest chain of replies between workers (default: 8)', integerIn('--max-hops', 1))
+    .option(
+      '--max-deliveries <n>',
+      'park a post that workers have taken this often without finishing it (default: never)',
+      integerIn('--max-deliveries', 1),
+    )
+    .option(
+      '--concurrency <n>',
+      'work on this many posts at once, in no fixed order (default: 1)',
+      integerIn('--concurrency', 1, WINDOW),
+    )
+    .option(
+      '--drain <duration>',
+      'at a stop, give runs this long to finish; a second signal ends them',
+      time('--drain'),
+    )
     .option('--limit <n>', 'stop after this many posts', integerIn('--limit', 1))
     .action(
       frame.action<[words: string[], options: Options]>(async (call, words, options) => {
@@ -58,17 +80,23 @@ export const define: Define = (command, frame) => {
           throw new Plane3Error('cli.usage', { reason: 'the command goes last, after "--"', command: 'cotal work' });
         }
         mustExist(words[0] ?? '');
-        const stop = call.stopped();
-        const more = { journal: warningsOf(call.out), presence: { kind: 'agent' } };
+        const stops = stopsOf(call, options.drain);
+        const journal = journalOf(call.out);
         // This completes joins that were made without a daemon. A connection that has joined also gets posts live,
         // which nothing keeps if their run fails.
-        await asAgent(call, options.as, async (agent, workspace) => {
-          if (agent.open) throw new Plane3Error('mesh.open', { space: agent.space });
-          const { refusals } = await establish(agent, new JoinedChannels(workspace, agent.member), false);
-          for (const refusal of refusals) call.out.remark(`! ${refusal}`);
-          await checkRights(call.out, agent, options);
-        });
-        await asAgent(call, options.as, (agent) => workAs(call, agent, words, { ...options, stop }), more);
+        await asAgent(
+          call,
+          options.as,
+          async (agent, workspace) => {
+            if (agent.open) throw new Plane3Error('mesh.open', { space: agent.space });
+            const { refusals } = await establish(agent, new JoinedChannels(workspace, agent.member), false);
+            for (const refusal of refusals) call.out.remark(`! ${refusal}`);
+            await checkRights(call.out, agent, options);
+          },
+          { journal },
+        );
+        const more = { journal, presence: { kind: 'agent' } };
+        await asAgent(call, options.as, (agent) => workAs(call, agent, words, options, stops), more);
         return 0;
       }),
     );
@@ -77,25 +105,38 @@ export const define: Define = (command, frame) => {
     command,
     'cotal work --as bob -- ./handle.sh',
     'cotal work --as bob --reply -- codex exec --skip-git-repo-check -',
+    'cotal work --as bob --concurrency 4 --drain 10m --max-deliveries 5 -- ./handle.sh',
     'cotal work --as bob --input json --limit 1 -- jq .from',
   );
 };
 
+/** The worker has its own words for an absent daemon. */
+function journalOf(out: Output): Journal {
+  const { tell } = warningsOf(out);
+  return { tell: (event, ...facts) => void (event !== 'client.plane-not-ready' && tell(event, ...facts)) };
+}
+
 async function checkRights(out: Output, agent: Agent, { reply }: Options): Promise<void> {
   const member = agent.principal;
-  if (reply && (await agent.grant()).post.length === 0) throw new Plane3Error('work.mute', { member });
+  const { post } = await agent.grant();
+  if (reply && post.length === 0) throw new Plane3Error('work.mute', { member });
   const memberships = await agent.memberships().catch(() => undefined);
-  if (memberships?.every(({ state }) => state === 'left')) {
-    out.remark(`! ${member} is a member of no channel; "cotal join" makes it one`);
+  const joined = memberships?.flatMap(({ state, channel }) => (state === 'left' ? [] : [channel]));
+  if (joined?.length === 0) out.remark(`! ${member} is a member of no channel; "cotal join" makes it one`);
+  const mute = reply ? joined?.filter((channel) => !coveredByAny(post, channel)) : undefined;
+  if (mute?.length) {
+    out.remark(
+      `! ${member} may not post to ${mute.join(', ')}: posts from there are run and confirmed, and the output is only printed; "cotal agent grant" changes that`,
+    );
   }
 }
 
-function workAs({ out }: Call, agent: Agent, command: string[], options: Options & { stop: AbortSignal }) {
+function workAs({ out }: Call, agent: Agent, command: string[], options: Options, stops: Stops) {
   out.remark(`• working as ${agent.principal}; Ctrl-C stops it`);
   return work({
     agent,
     command,
-    stop: options.stop,
+    ...stops,
     input: options.input ?? 'text',
     stdout: options.reply ? 'reply' : out.json ? STDERR : STDOUT,
     attempts: options.attempts ?? 3,
@@ -104,9 +145,12 @@ function workAs({ out }: Call, agent: Agent, command: string[], options: Options
     backOffMs: options.backoff ?? 1_000,
     pauseMs: options.pause ?? 60_000,
     mostHops: options.maxHops ?? 8,
-    remaining: options.limit ?? null,
+    mostDeliveries: options.maxDeliveries,
+    concurrency: options.concurrency,
+    limit: options.limit,
     tell: (outcome) => (out.json ? out.answer(outcome, '') : out.remark(lineOf(outcome))),
-    warn: (line) => out.remark(`! ${line}`),
+    say: (line) => out.remark(line),
+    print: (text) => void (out.json ? process.stderr : process.stdout).write(text),
     tellPause: ({ streak, waitMs }) =>
       out.remark(`! ${streak} posts in a row have failed; pausing for ${waitMs / 1_000} s`),
   });
@@ -126,5 +170,7 @@ function lineOf({ outcome, channel, seq, from, attempt, reason, replySeq, waitMs
       return `✗ ${post} is parked: ${reason}; see "cotal parked"`;
     case 'withdrawn':
       return `• ${post} is no longer pending`;
+    case 'returned':
+      return `• ${post} goes back, for the next worker${reason === undefined ? '' : ` (${reason})`}`;
   }
 }

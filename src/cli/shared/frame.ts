@@ -3,6 +3,7 @@
  * with commander. Its work is passed to `frame.action`, which calls it with a `Call`.
  */
 import type { Command } from 'commander';
+import { STOP_SIGNALS } from '../../services/local/signals.ts';
 import type { ExitCode } from './failure.ts';
 import type { Output } from './output.ts';
 import { type SharedOptions, type Workspace, workspaceOf, workspaceToCreate } from './workspace.ts';
@@ -38,8 +39,6 @@ export interface CommandEntry {
   /** Subcommands, such as `agent add`. */
   readonly commands?: readonly CommandEntry[];
 }
-
-const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 export class Frame {
   readonly #out: Output;
@@ -87,7 +86,7 @@ export class Frame {
     if (this.#stop === undefined) {
       const stop = new AbortController();
       this.#stop = stop;
-      for (const signal of SIGNALS) process.on(signal, () => stop.abort(signal));
+      for (const signal of STOP_SIGNALS) process.on(signal, () => stop.abort(signal));
       this.#out.whenClosed(() => stop.abort('stdout'));
     }
     return this.#stop.signal;

@@ -156,6 +156,8 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   graceMs: 'name',
   pauseMs: 'name',
   streak: 'name',
+  isClosing: 'name',
+  isDraining: 'name',
   isStopping: 'name',
 
   // Launcher and stop.

@@ -138,8 +138,8 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   connection: { shown: [] },
   worker: {
     shown: [
-      ...['attempts', 'timeoutMs', 'graceMs', 'backOffMs', 'pauseMs', 'remaining'],
-      ...['failures', 'retries', 'streak', 'cause', 'isStopping'],
+      ...['attempts', 'timeoutMs', 'graceMs', 'backOffMs', 'pauseMs'],
+      ...['failures', 'retries', 'streak', 'cause', 'isClosing', 'isDraining', 'isStopping'],
     ],
   },
   reading: { shown: ['connected', 'follow', 'failures', 'why'] },

@@ -165,6 +165,11 @@ export const deliveryOps = {
       omitted: z.array(z.object({ seq: sequenceSchema, bytes: z.int() })).optional(),
     }),
   },
+  /** Whether the caller's copy is still there, and it may still read the post. */
+  checkCopy: {
+    args: z.strictObject({ copySeq: z.int().min(1), seq: sequenceSchema }),
+    data: z.object({ pending: z.boolean() }),
+  },
   /** Keeps the post of the caller's copy, which it then acknowledges. `parked` is false if there is no such copy. */
   parkPost: {
     args: z.strictObject({ copySeq: z.int().min(1), seq: sequenceSchema, ...noteSchema.shape }),
@@ -295,6 +300,7 @@ const STORE_READS: readonly DeliveryOp[] = [
   'postRecipients',
   'pendingCount',
   'peekPending',
+  'checkCopy',
   'parkPost',
   'listParked',
   'unparkPost',

@@ -1,13 +1,16 @@
 /**
- * worker: runs a command for each post, one post at a time. The post and the process are in `src/work/`.
+ * worker: runs a command for each post, one post at a time; `--concurrency` runs several of these. The post and the
+ * processes are in `src/work/`.
  *
  *   J1  a post is confirmed only after a run has succeeded and its reply is stored, or if its reply was found
  *   J2  a post is kept until it is confirmed, parked or withdrawn, so no later post overtakes it
  *   J3  only failed runs count. After `attempts` of them the post is parked
  *   J4  after three posts in a row have failed, every run waits for a pause that grows, until one succeeds
- *   J5  a run that is cut short ends with its process group: TERM, then KILL
+ *   J5  a run that has failed or is cut short ends with all of its processes: TERM, then KILL
  *   J6  a stop or a fault starts no run and gives the post back. What a finished run has earned is still tried once
  *   J7  what the mesh does not answer is asked again, without another run
+ *   J8  a run ends when its post is no longer pending, and nothing follows from it
+ *   J9  a drain starts no run. The one that has begun may finish, and is not counted if it fails
  */
 import { assign, not, or, raise, setup } from 'xstate';
 import { backOff } from '../../domain/pacing.ts';
@@ -22,7 +25,16 @@ import {
 
 /** The mesh cannot answer or store now. */
 export type Stalled = { type: 'mesh.stalled' };
-export type CheckFact = { type: 'post.due' } | { type: 'post.answered' } | { type: 'post.withdrawn' } | Stalled;
+/** The post is no longer pending. */
+export type Withdrawn = { type: 'post.withdrawn' };
+export type TakeFact = { type: 'post.taken' } | { type: 'limit.reached' };
+export type CheckFact =
+  | { type: 'post.due' }
+  | { type: 'post.answered' }
+  /** It has been delivered too often. */
+  | { type: 'post.exhausted' }
+  | Withdrawn
+  | Stalled;
 export type RunFact =
   | { type: 'run.succeeded' }
   | { type: 'run.failed' }
@@ -37,8 +49,7 @@ export type ReplyFact =
   | { type: 'reply.settled' }
   /** The output cannot be posted. */
   | { type: 'reply.unfit' }
-  /** The agent may not post there, which later posts will find too. */
-  | { type: 'reply.denied' }
+  | Withdrawn
   | Stalled;
 export type SettleFact = { type: 'post.settled' } | Stalled;
 
@@ -48,9 +59,10 @@ export type WorkerEvent =
   | ReplyFact
   | SettleFact
   | EffectFailed
-  | { type: 'post.taken' }
+  | TakeFact
   | { type: 'post.released' }
-  | { type: 'group.gone' }
+  | { type: 'processes.gone' }
+  | { type: 'drain.requested' }
   | { type: 'stop.requested' };
 
 export interface WorkerInput {
@@ -61,8 +73,6 @@ export interface WorkerInput {
   /** The first wait before a repeated run, and the first pause. */
   readonly backOffMs: number;
   readonly pauseMs: number;
-  /** How many more posts to take; null for no limit. */
-  readonly remaining: number | null;
 }
 
 export interface WorkerContext extends WorkerInput {
@@ -72,8 +82,12 @@ export interface WorkerContext extends WorkerInput {
   readonly retries: number;
   /** Posts that have failed since the last one that was confirmed. */
   readonly streak: number;
-  /** Why the run is cut short. */
-  readonly cause: 'timeout' | 'overflow' | 'stop' | null;
+  /** Why the run's processes are ended. */
+  readonly cause: 'failure' | 'deferral' | 'rejection' | 'timeout' | 'overflow' | 'withdrawal' | 'stop' | null;
+  /** No further post is taken. Each of these three implies those above it. */
+  readonly isClosing: boolean;
+  /** No further run is started. */
+  readonly isDraining: boolean;
   readonly isStopping: boolean;
 }
 
@@ -96,11 +110,12 @@ const worker = setup({
     tags: {} as 'serving',
   },
   actors: {
-    takePost: promiseEffect<{ type: 'post.taken' }, undefined>('takePost'),
+    takePost: promiseEffect<TakeFact, undefined>('takePost'),
     checkPost: promiseEffect<CheckFact, { retries: number }>('checkPost'),
     runCommand: promiseEffect<RunFact, { attempts: number }>('runCommand'),
-    terminateGroup: promiseEffect<{ type: 'group.gone' }, Pick<WorkerContext, 'cause'>>('terminateGroup'),
-    killGroup: promiseEffect<{ type: 'group.gone' }, undefined>('killGroup'),
+    watchPost: promiseEffect<Withdrawn, undefined>('watchPost'),
+    terminateRun: promiseEffect<{ type: 'processes.gone' }, Pick<WorkerContext, 'cause'>>('terminateRun'),
+    killRun: promiseEffect<{ type: 'processes.gone' }, undefined>('killRun'),
     postReply: promiseEffect<ReplyFact, undefined>('postReply'),
     confirmPost: promiseEffect<SettleFact, undefined>('confirmPost'),
     parkPost: promiseEffect<SettleFact, undefined>('parkPost'),
@@ -109,23 +124,28 @@ const worker = setup({
   actions: {
     told: raise(answerOf<WorkerEvent>()),
     faulted: raise(toEffectFailed),
-    keepStopping: assign({ isStopping: true }),
+    keepClosing: assign({ isClosing: true }),
+    keepDraining: assign({ isClosing: true, isDraining: true }),
+    keepStopping: assign({ isClosing: true, isDraining: true, isStopping: true }),
     keepCause: assign((_, { cause }: Pick<WorkerContext, 'cause'>) => ({ cause })),
-    countPost: assign(({ context: { remaining } }) => ({ remaining: remaining === null ? null : remaining - 1 })),
     countFailure: assign(({ context }) => ({ failures: context.failures + 1 })),
     countRetry: assign(({ context }) => ({ retries: context.retries + 1 })),
     countFailedPost: assign(({ context }) => ({ streak: context.streak + 1 })),
     forgetStreak: assign({ streak: 0 }),
     forgetRuns: assign({ failures: 0, retries: 0, cause: null }),
+    reportTaken: () => {},
     tellRest: (_, _rest: { waitMs: number }) => {},
     tellPause: (_, _pause: { waitMs: number; streak: number }) => {},
   },
   guards: {
     isStopping: ({ context }) => context.isStopping,
-    isAtLimit: ({ context }) => context.remaining === 0,
+    isDraining: ({ context }) => context.isDraining,
+    isClosing: ({ context }) => context.isClosing,
     isSpent: ({ context }) => context.failures >= context.attempts,
     isFailing: ({ context }) => context.streak >= PAUSE_FROM,
-    isTimedOut: ({ context }) => context.cause === 'timeout',
+    isUnfit: ({ context }) => context.cause === 'rejection' || context.cause === 'overflow',
+    isWithdrawn: ({ context }) => context.cause === 'withdrawal',
+    isDeferred: ({ context }) => context.cause === 'deferral',
   },
   delays: {
     timeout: ({ context }) => context.timeoutMs,
@@ -137,8 +157,10 @@ const worker = setup({
 
 const giveUp = { target: '#worker.Releasing', actions: 'keepStopping' } as const;
 const stalled = [{ guard: 'isStopping', target: '#worker.Releasing' }, { target: 'Stalled' }] as const;
-const cutShort = (cause: WorkerContext['cause']) =>
+const drain = { target: '#worker.Releasing', actions: 'keepDraining' } as const;
+const endRun = (cause: WorkerContext['cause']) =>
   ({ target: 'Ending', actions: { type: 'keepCause', params: { cause } } }) as const;
+const stopRun = { target: 'Ending', actions: ['keepStopping', endRun('stop').actions] } as const;
 
 /** The state in which the effect `id` is asked of the mesh until it answers. */
 const asking = <Invoke>(invoke: Invoke) =>
@@ -152,14 +174,35 @@ const asking = <Invoke>(invoke: Invoke) =>
 
 export const workerMachine = worker.createMachine({
   id: 'worker',
-  context: ({ input }) => ({ ...input, failures: 0, retries: 0, streak: 0, cause: null, isStopping: false }),
+  context: ({ input }) => ({
+    ...input,
+    failures: 0,
+    retries: 0,
+    streak: 0,
+    cause: null,
+    isClosing: false,
+    isDraining: false,
+    isStopping: false,
+  }),
   initial: 'Waiting',
-  on: { ...ignoreLateErrors, 'stop.requested': { actions: 'keepStopping' }, 'effect.failed': giveUp },
+  on: {
+    ...ignoreLateErrors,
+    'limit.reached': { actions: 'keepClosing' },
+    'drain.requested': { actions: 'keepDraining' },
+    'stop.requested': { actions: 'keepStopping' },
+    'effect.failed': giveUp,
+  },
   states: {
     Waiting: {
       tags: 'serving',
       invoke: { id: 'takePost', src: 'takePost', ...raiseOutcome },
-      on: { 'post.taken': { target: 'Checking', actions: 'countPost' }, 'stop.requested': giveUp },
+      on: {
+        'post.taken': { target: 'Checking', actions: 'reportTaken' },
+        'limit.reached': 'Stopped',
+        'drain.requested': 'Stopped',
+        'stop.requested': 'Stopped',
+        'effect.failed': 'Stopped',
+      },
     },
 
     Checking: {
@@ -170,27 +213,34 @@ export const workerMachine = worker.createMachine({
         input: ({ context }: { context: WorkerContext }) => ({ retries: context.retries }),
       } as const),
       on: {
-        'post.due': [{ guard: not('isStopping'), target: 'Running' }, { target: 'Releasing' }],
+        'post.due': [{ guard: not('isDraining'), target: 'Running' }, { target: 'Releasing' }],
         'post.answered': 'Confirming',
+        'post.exhausted': 'Parking',
         'post.withdrawn': 'Releasing',
+        'drain.requested': drain,
       },
     },
 
     Running: {
-      invoke: {
-        id: 'runCommand',
-        src: 'runCommand',
-        input: ({ context }) => ({ attempts: context.failures + 1 }),
-        ...raiseOutcome,
-      },
-      after: { timeout: cutShort('timeout') },
+      invoke: [
+        {
+          id: 'runCommand',
+          src: 'runCommand',
+          input: ({ context }) => ({ attempts: context.failures + 1 }),
+          ...raiseOutcome,
+        },
+        { id: 'watchPost', src: 'watchPost', ...raiseOutcome },
+      ],
+      after: { timeout: endRun('timeout') },
       on: {
         'run.succeeded': 'Replying',
-        'run.failed': 'Failed',
-        'run.deferred': 'Resting',
-        'run.rejected': 'Parking',
-        'run.overflowed': cutShort('overflow'),
-        'stop.requested': { target: 'Ending', actions: ['keepStopping', cutShort('stop').actions] },
+        'run.failed': endRun('failure'),
+        'run.deferred': endRun('deferral'),
+        'run.rejected': endRun('rejection'),
+        'run.overflowed': endRun('overflow'),
+        'post.withdrawn': endRun('withdrawal'),
+        'stop.requested': stopRun,
+        'effect.failed': stopRun,
       },
     },
 
@@ -199,21 +249,22 @@ export const workerMachine = worker.createMachine({
       states: {
         Terminating: {
           invoke: {
-            id: 'terminateGroup',
-            src: 'terminateGroup',
+            id: 'terminateRun',
+            src: 'terminateRun',
             input: ({ context }) => ({ cause: context.cause }),
             ...raiseOutcome,
           },
           after: { grace: 'Killing' },
           on: { 'effect.failed': 'Killing' },
         },
-        Killing: { invoke: { id: 'killGroup', src: 'killGroup', ...raiseOutcome } },
+        Killing: { invoke: { id: 'killRun', src: 'killRun', ...raiseOutcome } },
       },
       on: {
-        'group.gone': [
-          { guard: 'isStopping', target: 'Releasing' },
-          { guard: 'isTimedOut', target: 'Failed' },
-          { target: 'Parking' },
+        'processes.gone': [
+          { guard: 'isUnfit', target: 'Parking' },
+          { guard: or(['isWithdrawn', 'isDraining']), target: 'Releasing' },
+          { guard: 'isDeferred', target: 'Resting' },
+          { target: 'Failed' },
         ],
       },
     },
@@ -227,16 +278,12 @@ export const workerMachine = worker.createMachine({
       description: 'The post is kept, so that no later one overtakes it.',
       entry: ['countRetry', { type: 'tellRest', params: ({ context }) => ({ waitMs: restMs(context) }) }],
       after: { rest: 'Checking' },
-      on: { 'stop.requested': giveUp },
+      on: { 'drain.requested': drain, 'stop.requested': giveUp },
     },
 
     Replying: {
       ...asking({ id: 'postReply', src: 'postReply' } as const),
-      on: {
-        'reply.settled': 'Confirming',
-        'reply.unfit': 'Parking',
-        'reply.denied': { target: 'Parking', actions: 'countFailedPost' },
-      },
+      on: { 'reply.settled': 'Confirming', 'reply.unfit': 'Parking', 'post.withdrawn': 'Releasing' },
     },
 
     Confirming: {
@@ -255,7 +302,7 @@ export const workerMachine = worker.createMachine({
       invoke: { id: 'releasePost', src: 'releasePost', ...raiseOutcome },
       on: {
         'post.released': [
-          { guard: or(['isStopping', 'isAtLimit']), target: 'Stopped' },
+          { guard: 'isClosing', target: 'Stopped' },
           { guard: 'isFailing', target: 'Paused' },
           { target: 'Waiting' },
         ],
@@ -266,7 +313,7 @@ export const workerMachine = worker.createMachine({
     Paused: {
       entry: { type: 'tellPause', params: ({ context }) => ({ waitMs: restMs(context), streak: context.streak }) },
       after: { rest: 'Waiting' },
-      on: { 'stop.requested': 'Stopped' },
+      on: { 'limit.reached': 'Stopped', 'drain.requested': 'Stopped', 'stop.requested': 'Stopped' },
     },
 
     Stopped: { type: 'final' },

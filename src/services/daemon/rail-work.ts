@@ -19,6 +19,7 @@ import {
 import { type AclState, type InvalidPost, mayRead } from '../../domain/wire/rows.ts';
 import { memberRowKey } from '../../domain/wire/subjects.ts';
 import type { Posts, RailRequest, StoredPost } from '../ports.ts';
+import { checkCopy } from '../reader/check-copy.ts';
 import { type OwedPorts, owedTo, owedToAll } from '../reader/owed-answers.ts';
 import { listParked, type ParkingPorts, parkPost, unparkPost } from '../reader/parking.ts';
 import { peekPending } from '../reader/peek.ts';
@@ -219,6 +220,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       return peekPending(ports, lifecycle.member, { after, limit, maxPayload: ports.maxPayload() });
     },
 
+    checkCopy: forMember(checkCopy),
     parkPost: forMember(parkPost),
     listParked: forMember(listParked),
     unparkPost: forMember(unparkPost),

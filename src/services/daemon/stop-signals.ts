@@ -1,5 +1,5 @@
 /** The signals that stop a daemon. */
-const SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const;
+import { STOP_SIGNALS } from '../local/signals.ts';
 
 export interface StopSignals {
   arm(): void;
@@ -7,7 +7,7 @@ export interface StopSignals {
 }
 
 export function stopSignals(stop: (signal: string) => void): StopSignals {
-  const listeners = SIGNALS.map((signal) => [signal, () => stop(signal)] as const);
+  const listeners = STOP_SIGNALS.map((signal) => [signal, () => stop(signal)] as const);
   return {
     arm: () => {
       for (const [signal, listener] of listeners) process.on(signal, listener);

@@ -82,7 +82,7 @@ async function runAgents(mesh: Mesh): Promise<void> {
   });
   await tree.during('cotal work, beside its agent', async () => {
     const stop = new AbortController();
-    const working = work({ agent: ann, command: ['true'], stop: stop.signal, remaining: null });
+    const working = work({ agent: ann, command: ['true'], stop: stop.signal });
     stop.abort();
     await working;
   });

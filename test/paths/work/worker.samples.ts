@@ -11,11 +11,23 @@ const ASKED = { Checking: 'checkPost', Replying: 'postReply', Confirming: 'confi
 
 const starts = (step: WorkerStep, id: string): boolean => step.started(id) !== undefined;
 const isStop = (step: WorkerStep): boolean => step.heard('stop.requested') && step.before.status === 'active';
-const isFault = (step: WorkerStep): boolean => step.heard('effect.failed') && step.from !== 'terminateGroup';
-/** The run was cut short for this cause, and is over now. */
-const hasEnded = (step: WorkerStep, cause: string): boolean =>
-  step.heard('group.gone') && step.before.context.cause === cause && !step.before.context.isStopping;
-const hasFailed = (step: WorkerStep): boolean => step.heard('run.failed') || hasEnded(step, 'timeout');
+const isDrain = (step: WorkerStep): boolean => step.heard('drain.requested') && step.before.status === 'active';
+const isFault = (step: WorkerStep): boolean => step.heard('effect.failed') && step.from !== 'terminateRun';
+/** The processes of a run were ended for one of these causes, and are gone now. */
+const hasEnded = (step: WorkerStep, ...causes: string[]): boolean =>
+  step.heard('processes.gone') && causes.includes(step.before.context.cause);
+const hasFailed = (step: WorkerStep): boolean =>
+  hasEnded(step, 'failure', 'timeout') && !step.before.context.isDraining;
+const isUnfit = (step: WorkerStep): boolean => hasEnded(step, 'rejection', 'overflow');
+const CAUSES = {
+  'run.failed': 'failure',
+  'run.deferred': 'deferral',
+  'run.rejected': 'rejection',
+  'run.overflowed': 'overflow',
+  'post.withdrawn': 'withdrawal',
+  'stop.requested': 'stop',
+  'effect.failed': 'stop',
+};
 const isSpent = (step: WorkerStep): boolean =>
   hasFailed(step) && step.before.context.failures + 1 >= step.before.context.attempts;
 const isFirstAsk = (step: WorkerStep): boolean => step.before.begun && step.elapsed !== 'askAgain';
@@ -26,26 +38,27 @@ const restOf = ({ effects }: WorkerStep) =>
 
 export const samples = samplesOf(workerMachine, {
   inputs: {
-    endless: { ...times, attempts: 2, remaining: null },
-    'one post': { ...times, attempts: 1, remaining: 1 },
+    'two attempts': { ...times, attempts: 2 },
   },
-  events: [{ type: 'stop.requested' }],
+  events: facts('limit.reached', 'drain.requested', 'stop.requested'),
   answers: {
-    takePost: facts('post.taken'),
-    checkPost: facts('post.due', 'post.answered', 'post.withdrawn', 'mesh.stalled'),
+    takePost: facts('post.taken', 'limit.reached'),
+    checkPost: facts('post.due', 'post.answered', 'post.exhausted', 'post.withdrawn', 'mesh.stalled'),
     runCommand: facts('run.succeeded', 'run.failed', 'run.deferred', 'run.rejected', 'run.overflowed'),
-    terminateGroup: facts('group.gone'),
-    killGroup: facts('group.gone'),
-    postReply: facts('reply.settled', 'reply.unfit', 'reply.denied', 'mesh.stalled'),
+    watchPost: facts('post.withdrawn'),
+    terminateRun: facts('processes.gone'),
+    killRun: facts('processes.gone'),
+    postReply: facts('reply.settled', 'reply.unfit', 'post.withdrawn', 'mesh.stalled'),
     confirmPost: facts('post.settled', 'mesh.stalled'),
     parkPost: facts('post.settled', 'mesh.stalled'),
     releasePost: facts('post.released'),
   },
-  clamp: ({ remaining, failures, streak, cause, isStopping }) => ({
-    remaining,
+  clamp: ({ failures, streak, cause, isClosing, isDraining, isStopping }) => ({
     failures,
     streak: Math.min(streak, 3),
-    isTimedOut: cause === 'timeout',
+    cause,
+    isClosing,
+    isDraining,
     isStopping,
   }),
   happy: [
@@ -81,11 +94,11 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J1',
-      says: 'the worker runs its command only for a post that still needs handling, and never while it is stopping',
+      says: 'the worker runs its command only for a post that still needs handling, and never while it drains or stops',
       when: () => true,
       holds: (step) =>
         step.started('runCommand')?.attempts ===
-          (step.heard('post.due') && !step.before.context.isStopping ? step.before.context.failures + 1 : undefined) ||
+          (step.heard('post.due') && !step.before.context.isDraining ? step.before.context.failures + 1 : undefined) ||
         'it runs without a reason, or not at all',
     },
     {
@@ -94,12 +107,15 @@ export const samples = samplesOf(workerMachine, {
       when: ({ before }) => before.begun && before.status === 'active' && !before.is('Releasing'),
       holds: (step) => {
         const { before } = step;
-        const isIdle = ['Waiting', 'Resting', ...Object.keys(ASKED).map((state) => `${state}.Stalled`)].some(before.is);
+        const isIdle = ['Resting', ...Object.keys(ASKED).map((state) => `${state}.Stalled`)].some(before.is);
         const isDue =
-          step.heard('post.settled', 'post.withdrawn') ||
-          isFault(step) ||
+          (!['Waiting', 'Running'].some(before.is) &&
+            (step.heard('post.settled', 'post.withdrawn') || isFault(step))) ||
+          hasEnded(step, 'withdrawal') ||
           (isStop(step) && isIdle) ||
-          (before.context.isStopping && step.heard('post.due', 'mesh.stalled', 'group.gone'));
+          (isDrain(step) && ['Checking', 'Resting'].some(before.is)) ||
+          (before.context.isDraining && step.heard('post.due', 'processes.gone') && !isUnfit(step)) ||
+          (before.context.isStopping && step.heard('mesh.stalled'));
         return starts(step, 'releasePost') === isDue || 'a later post overtakes it, or it is kept for ever';
       },
     },
@@ -108,11 +124,11 @@ export const samples = samplesOf(workerMachine, {
       says: 'the worker takes a new post only when it is free: previous post released, not paused or stopping, --limit not reached',
       when: () => true,
       holds: (step) => {
-        const { isStopping, remaining, streak } = step.after.context;
+        const { isClosing, streak } = step.after.context;
         const isDue =
           !step.before.begun ||
           (step.before.is('Paused') && step.elapsed === 'rest') ||
-          (step.heard('post.released') && !isStopping && remaining !== 0 && streak < 3);
+          (step.heard('post.released') && !isClosing && streak < 3);
         return starts(step, 'takePost') === isDue || 'it has two posts, or none';
       },
     },
@@ -120,8 +136,8 @@ export const samples = samplesOf(workerMachine, {
       clause: 'J2',
       says: 'each post that the worker takes counts toward its --limit, and begins with no failed attempts',
       when: (step) => step.heard('post.taken'),
-      holds: ({ before, after: { context } }) =>
-        (context.remaining === (before.context.remaining && before.context.remaining - 1) && context.failures === 0) ||
+      holds: ({ effects, after }) =>
+        (effects.some(({ action }) => action === 'reportTaken') && after.context.failures === 0) ||
         'it is counted wrongly',
     },
     {
@@ -133,17 +149,17 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J3',
-      says: 'the worker parks a post only if its last attempt failed, the command rejected it, or the output cannot be posted',
+      says: 'the worker parks a post only if its last attempt failed, the command rejected it, the output cannot be posted, or it came too often',
       when: isFirstAsk,
       holds: (step) =>
-        starts(step, 'parkPost') ===
-          (isSpent(step) || hasEnded(step, 'overflow') || step.heard('run.rejected', 'reply.unfit', 'reply.denied')) ||
+        starts(step, 'parkPost') === (isSpent(step) || isUnfit(step) || step.heard('reply.unfit', 'post.exhausted')) ||
         'it is parked too early, or blocks the others',
     },
     {
       clause: 'J3',
       says: 'a failed run of the command with attempts left is retried after a wait that doubles each time and is logged',
-      when: (step) => step.heard('run.deferred') || (hasFailed(step) && !isSpent(step)),
+      when: (step) =>
+        (hasEnded(step, 'deferral') && !step.before.context.isDraining) || (hasFailed(step) && !isSpent(step)),
       holds: (step) => {
         const { streak, retries } = step.before.context;
         const waitMs = restOf(step);
@@ -157,7 +173,7 @@ export const samples = samplesOf(workerMachine, {
       when: ({ before }) => before.begun,
       holds: (step) => {
         const isConfirmed = step.from === 'confirmPost' && step.heard('post.settled');
-        const streak = step.before.context.streak + Number(isSpent(step) || step.heard('reply.denied'));
+        const streak = step.before.context.streak + Number(isSpent(step));
         return step.after.context.streak === (isConfirmed ? 0 : streak) || 'it miscounts';
       },
     },
@@ -170,12 +186,10 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J5',
-      says: 'on a time-out, too much output or a stop request, the command gets SIGTERM and a deadline to exit',
-      when: (step) =>
-        step.before.is('Running') && (step.elapsed === 'timeout' || isStop(step) || step.heard('run.overflowed')),
+      says: 'when a run fails, times out, prints too much, loses its post or is stopped, its processes get SIGTERM and a deadline',
+      when: (step) => step.before.is('Running') && (step.elapsed === 'timeout' || step.heard(...Object.keys(CAUSES))),
       holds: (step) =>
-        (step.started('terminateGroup')?.cause === (step.elapsed ?? (isStop(step) ? 'stop' : 'overflow')) &&
-          step.armed('grace')) ||
+        (step.started('terminateRun')?.cause === (step.elapsed ?? CAUSES[step.fact.type]) && step.armed('grace')) ||
         'the command goes on',
     },
     {
@@ -186,11 +200,11 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J5',
-      says: "the worker sends SIGKILL to the command's process group only when SIGTERM failed to end it in time",
+      says: "the worker sends SIGKILL to the run's processes only when SIGTERM failed to end them in time",
       when: () => true,
       holds: (step) =>
-        starts(step, 'killGroup') ===
-          (step.elapsed === 'grace' || (step.from === 'terminateGroup' && step.heard('effect.failed'))) ||
+        starts(step, 'killRun') ===
+          (step.elapsed === 'grace' || (step.from === 'terminateRun' && step.heard('effect.failed'))) ||
         'it comes too early, or never',
     },
     {
@@ -206,10 +220,10 @@ export const samples = samplesOf(workerMachine, {
       says: 'a worker that has to exit (stop request, error or --limit) first releases the post that it holds',
       when: ({ before }) => before.begun && before.status === 'active',
       holds: (step) => {
-        const { isStopping, remaining } = step.before.context;
         const isDue =
-          (step.from === 'releasePost' && (isStopping || remaining === 0 || isFault(step))) ||
-          (step.before.is('Paused') && isStop(step));
+          (step.from === 'releasePost' && (step.before.context.isClosing || isFault(step))) ||
+          (['Waiting', 'Paused'].some(step.before.is) &&
+            (step.heard('limit.reached', 'drain.requested', 'stop.requested') || isFault(step)));
         return (step.after.status === 'done') === isDue || 'it is too early, or never';
       },
     },
@@ -221,6 +235,27 @@ export const samples = samplesOf(workerMachine, {
         const [state, effect] = Object.entries(ASKED).find(([name]) => step.before.is(name)) ?? [];
         return (step.after.is(state) && (step.elapsed ? starts(step, effect) : step.armed('askAgain'))) || 'it is lost';
       },
+    },
+    {
+      clause: 'J8',
+      says: 'for as long as its command runs, the worker watches whether the post is still pending',
+      when: ({ after }) => after.is('Running'),
+      holds: ({ after }) => after.running('watchPost') || 'a purged post is worked on',
+    },
+    {
+      clause: 'J9',
+      says: 'a drain or --limit leaves a run alone, and the worker remembers to take no further post',
+      when: (step) => step.before.is('Running') && step.heard('drain.requested', 'limit.reached'),
+      holds: (step) => (!step.stopped('runCommand') && step.after.context.isClosing) || 'work is wasted',
+    },
+    {
+      clause: 'J9',
+      says: 'only a drain or a stop keeps the worker from starting runs; at its --limit it still repeats a failed one',
+      when: (step) => step.before.begun && step.after.status === 'active',
+      holds: (step) =>
+        step.after.context.isDraining ===
+          (step.before.context.isDraining || isDrain(step) || step.after.context.isStopping) ||
+        'it drains without a reason, or not at all',
     },
   ],
 });

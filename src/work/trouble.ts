@@ -1,0 +1,28 @@
+/** What keeps a worker from going on, in the words of its user. */
+import { setTimeout as pause } from 'node:timers/promises';
+import { type Agent, Plane3Error } from '../client/client.ts';
+
+const LOOK_MS = 2_000;
+export const NO_BROKER = 'the broker does not answer';
+
+/** Why a request is repeated. */
+export function troubleOf(error: Plane3Error): string {
+  if (error.is('rail.silent')) {
+    return error.facts.reason === 'the connection is down' ? NO_BROKER : 'no delivery daemon answers';
+  }
+  if (error.is('post.unanswered') || error.is('park.unanswered')) return NO_BROKER;
+  return error.is('rail.refused') ? String(error.facts.reason) : error.message;
+}
+
+/** Says once that the mesh is away, and once that it is back. A killed daemon still looks ready, so it is asked. */
+export async function watchMesh(agent: Agent, say: (line: string) => void, signal: AbortSignal): Promise<void> {
+  for (let isAway = false; !signal.aborted; await pause(LOOK_MS, undefined, { signal }).catch(() => {})) {
+    const why = await agent.memberships().then(
+      () => undefined,
+      (error: unknown) => (error instanceof Plane3Error && error.is('rail.silent') ? troubleOf(error) : undefined),
+    );
+    if (signal.aborted || isAway === (why !== undefined)) continue;
+    isAway = !isAway;
+    say(isAway ? `! ${why}; new posts wait until it is back ("cotal doctor" says more)` : '✓ the mesh is back');
+  }
+}
