@@ -9,7 +9,6 @@ const NO_ROOM: readonly number[] = [10077, 10054];
 const ASK_AGAIN_MS = 100;
 /** Subject, headers and frame of a stored post, without its channel. */
 const FRAME_BYTES = 256;
-const ADVICE = '"cotal usage" shows what takes the room, and "cotal purge" frees it';
 const UNEXPLAINED = 'the store has no room for it, and no delivery daemon says for how long; "cotal doctor" says why';
 const HELD_BACK =
   'earlier posts have used up the room that the store had set aside, and no manager and delivery daemon have renewed it; "cotal doctor" says why';
@@ -30,7 +29,7 @@ export async function withRoom(
     if (of.bytes > broker.maxPayload) break;
     const room = await askRail({ broker, space, principal, op: 'roomFor', args: { bytes } });
     if (room.kind !== 'answered') return { ...outcome, message: UNEXPLAINED };
-    if (room.data.refusal !== undefined) return { ...outcome, message: `${room.data.refusal}; ${ADVICE}` };
+    if (room.data.refusal !== undefined) return { ...outcome, message: room.data.refusal };
     if (!mayRepeat || performance.now() > deadline) return { ...outcome, message: HELD_BACK };
     await pause(ASK_AGAIN_MS);
     if (room.data.fits) outcome = await send();

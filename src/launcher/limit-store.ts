@@ -1,5 +1,5 @@
 import { messageOf } from '../domain/errors/catalogue.ts';
-import { describeRoom } from '../domain/storage/room.ts';
+import { describeRoom } from '../domain/storage/room-words.ts';
 import type { Journal } from '../services/ports.ts';
 import { type StorageAccess, withStorage } from '../services/storage/link.ts';
 import { limitOnce } from '../services/storage/store-limit.ts';

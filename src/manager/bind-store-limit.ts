@@ -1,7 +1,7 @@
 /** Binds the machine `store-limit` to the store, on a connection of its own that is dialled again when it has ended. */
 import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
 import { MIB } from '../domain/sizes.ts';
-import { describeRoom } from '../domain/storage/room.ts';
+import { describeRoom } from '../domain/storage/room-words.ts';
 import { type StoreFailed, storeLimitMachine } from '../machines/manager/store-limit.machine.ts';
 import { ask } from '../services/bind-effects.ts';
 import type { Gate } from '../services/fence.ts';

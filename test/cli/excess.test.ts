@@ -2,8 +2,12 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it } from 'vitest';
+import { judgeRoom, roomAdvice } from '../../src/launcher/doctor/room-fact.ts';
 import { keepStoreLimit } from '../../src/manager/embed.ts';
 import { logPath } from '../../src/services/local/process-record.ts';
+import { connectOnce } from '../../src/services/nats/connection/connect.ts';
+import { withStorage } from '../../src/services/storage/link.ts';
+import { StoreLimit } from '../../src/services/storage/store-limit.ts';
 import { MemoryJournal } from '../support/memory/journal.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
@@ -57,4 +61,27 @@ it('a loop that fills the quota of a member takes no post from others, and the l
   await cotal('up --detach');
   expect(await cotal('post team.b second --as quiet')).toContain('at its quota');
   expect((await cotal('inbox --as away')).match(/\b(x|first|second)$/gm)).toEqual([...'xxxxx', 'first']);
+});
+
+it('a limit that is too small for the members is named with the one that is needed, and no purge is advised', async () => {
+  for (const name of ['one', 'two', 'three']) await mesh.member(name, 'team.many');
+  await ws.run(['up', '--detach', '--max-store', '6M']);
+  const measured = await withStorage(
+    {
+      keys: mesh.station.keys,
+      timeoutMs: 30_000,
+      dial: (credential) => connectOnce({ url: mesh.url, name: 'test', credential }),
+    },
+    async (broker) => {
+      const limit = new StoreLimit({ root: ws.root, space: 'main' });
+      const measured = await limit.measure(broker, true);
+      await limit.set(broker, measured);
+      return measured;
+    },
+  );
+  const sender = await mesh.member('sender');
+  const { message } = await sender.post({ channel: 'team.many', text: 'x'.repeat(1_000_000) }).catch((error) => error);
+  const { words, value } = judgeRoom(measured);
+  for (const text of [message, words]) expect(text).toMatch(/8 MiB are kept free .* needs --max-store 9M or more/);
+  expect([message, words, roomAdvice([{ name: 'store.space', value }])].join()).not.toMatch(/purge|is full/);
 });

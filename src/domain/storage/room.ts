@@ -3,7 +3,7 @@
  * that a post becomes (docs/decisions/store-limit.md).
  */
 import { z } from 'zod';
-import { GIB, MIB, sizeText } from '../sizes.ts';
+import { GIB, MIB } from '../sizes.ts';
 import { readJson, shaped } from '../wire/message.ts';
 
 /** What the operator has chosen. 0 switches a limit off. */
@@ -36,6 +36,8 @@ export interface StoreUse {
   readonly readers: number;
   /** Undefined if the broker's disk is not on this machine. */
   readonly disk: Disk | undefined;
+  /** Bytes of that disk which the broker is about to give back. */
+  readonly removed?: number;
   readonly maxPayload: number;
 }
 
@@ -53,6 +55,15 @@ const noticeSchema = z.object({
   largest: z.number(),
   /** Bytes of copies that each member can have at the same time. */
   copiesEach: z.number(),
+  /** Why room is short, if a purge is not the remedy. */
+  cause: z
+    .discriminatedUnion('kind', [
+      /** The broker still has the files of removed posts. */
+      z.object({ kind: z.literal('removed') }),
+      /** `kept` bytes stay free for the next post, which leaves little. The store would need `needed` bytes in all. */
+      z.object({ kind: z.literal('members'), kept: z.number(), needed: z.number() }),
+    ])
+    .optional(),
 });
 export type RoomNotice = z.infer<typeof noticeSchema>;
 export const ROOM_METADATA = 'plane3-room';
@@ -64,16 +75,34 @@ export interface Room extends RoomNotice {
 
 const LOW_SHARE = 0.75;
 
-/** The room that the limits leave; undefined if there is none. */
-export function roomOf(use: StoreUse, { maxStore = 0, reserve }: StoreLimits): Room | undefined {
-  const { used, copies, uncopied, members, readers, disk, maxPayload } = use;
+/** A byte is stored in the history and as a body, and for each member as an entry and as a copy. */
+const growthOf = ({ members }: StoreUse): number => 2 + 2 * members;
+/** Bytes that have to stay free for a post of the largest size. */
+export const keptFree = (use: StoreUse): number => growthOf(use) * use.maxPayload;
+
+/** The room that the limits leave, and why it is short; undefined if there is no limit. */
+export function roomOf(use: StoreUse, limits: StoreLimits): Room | undefined {
+  const room = roomNow(use, limits);
+  if (room === undefined || room.level === 'ok') return room;
+  const { used, disk, removed = 0 } = use;
+  const later = roomNow({ ...use, disk: disk && { ...disk, free: disk.free + removed } }, limits) ?? room;
+  const isBetter = later.level !== room.level || later.largest - room.largest > use.maxPayload / 4;
+  if (isBetter) return { ...room, cause: { kind: 'removed' } };
+  const kept = keptFree(use);
+  const isMostlyEmpty = room.largest * growthOf(use) > used && kept > 3 * room.capacity;
+  if (!isMostlyEmpty || used < LOW_SHARE * room.capacity) return room;
+  const needed = (Math.floor((kept + used / LOW_SHARE) / MIB) + 1) * MIB;
+  return { ...room, cause: { kind: 'members', kept, needed } };
+}
+
+function roomNow(use: StoreUse, { maxStore = 0, reserve }: StoreLimits): Room | undefined {
+  const { used, copies, uncopied, readers, disk, maxPayload } = use;
   const kept = disk === undefined ? 0 : (reserve ?? defaultReserve(disk));
   const onDisk = disk === undefined ? Number.POSITIVE_INFINITY : disk.free - kept;
   const room = Math.min(onDisk, maxStore > 0 ? maxStore - used : Number.POSITIVE_INFINITY);
   if (room === Number.POSITIVE_INFINITY) return undefined;
-  // A byte is stored in the history and as a body, and for each member as an entry and as a copy.
-  const growth = 2 + 2 * members;
-  const capacity = Math.max(0, used + room - growth * maxPayload);
+  const growth = growthOf(use);
+  const capacity = Math.max(0, used + room - keptFree(use));
   const largest = Math.max(0, Math.min(maxPayload, Math.floor(room / growth)));
   const isLow = used > LOW_SHARE * capacity || onDisk < kept;
   return {
@@ -122,6 +151,7 @@ export function isCloseEnough(have: ChatLimit, wanted: ChatLimit, bytes: number)
     near(have.max_msg_size, wanted.max_msg_size) &&
     is?.level === should?.level &&
     is?.by === should?.by &&
+    JSON.stringify(is?.cause) === JSON.stringify(should?.cause) &&
     (['capacity', 'largest', 'copiesEach'] as const).every((field) => near(is?.[field], should?.[field]))
   );
 }
@@ -158,24 +188,4 @@ export function takenNow(chat: StreamRoom): number {
     max_bytes < 0 ? Number.POSITIVE_INFINITY : Math.max(0, max_bytes - chat.state.bytes),
     max_msg_size < 0 ? Number.POSITIVE_INFINITY : max_msg_size,
   );
-}
-
-/** What a sender whose message was refused is told. It says nothing about the posts of others. */
-export function roomFor(chat: StreamRoom, bytes: number): { fits: boolean; refusal?: string } {
-  if (bytes <= takenNow(chat)) return { fits: true };
-  const { notice } = limitIn(chat);
-  if (notice === undefined) return { fits: false, refusal: 'the stream CHAT is at a limit that plane3 did not set' };
-  return { fits: false, ...(notice.level === 'full' && bytes > notice.largest && { refusal: describeRoom(notice) }) };
-}
-
-/** Below this, hardly a post fits with its envelope. */
-const SMALLEST_POST = 512;
-
-/** What a level means for posts, and which limit causes it. */
-export function describeRoom({ level, by, largest }: RoomNotice): string {
-  const limit = by === 'disk' ? "the reserve of the broker's disk" : '--max-store';
-  if (level === 'ok') return `there is room below ${limit}`;
-  if (level === 'low') return `the store is close to ${limit}, where posts are refused`;
-  const which = largest < SMALLEST_POST ? 'all posts' : `posts above ${sizeText(largest)}`;
-  return `the store is full: ${which} are refused, because they would exceed ${limit}`;
 }

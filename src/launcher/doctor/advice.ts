@@ -4,6 +4,7 @@ import { logPath } from '../../services/local/process-record.ts';
 import { isStandby } from '../../services/local/saved-settings.ts';
 import { lossesPath } from '../rebuild/losses.ts';
 import type { Fact, FactOptions } from './fact.ts';
+import { roomAdvice } from './room-fact.ts';
 
 interface Advice {
   readonly about: RegExp;
@@ -33,7 +34,7 @@ const FOR_STANDBY: readonly Advice[] = [
   { about: /^delivery\.(process|lease)$/, say: 'unless it is running, start the daemon: "cotal deliver --standby"' },
 ];
 
-const adviceAt = ({ root, space }: FactOptions): readonly Advice[] => {
+const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonly Advice[] => {
   const log = (what: 'delivery' | 'manager') => logPath({ root, what, space });
   return [
     { about: /^broker\.process$/, say: 'start the mesh with "cotal up"' },
@@ -67,7 +68,7 @@ const adviceAt = ({ root, space }: FactOptions): readonly Advice[] => {
     {
       about: /^store\.space$/,
       after: /^broker\.(process|answers)$/,
-      say: 'find what takes the room with "cotal usage" and remove it with "cotal purge"; or raise --max-store, or free some space on the disk of .cotal/broker/store',
+      say: roomAdvice(facts),
     },
     {
       about: /^revocations\.room$/,
@@ -152,7 +153,7 @@ export function adviceFor(facts: readonly Fact[], workspace: FactOptions): strin
   const isFalse = facts.some(({ ok }) => ok === false);
   const wrong = facts.filter(({ ok }) => (isFalse ? ok === false : ok === null));
   const concerns = (about: RegExp | undefined) => about !== undefined && wrong.some(({ name }) => about.test(name));
-  return (isStandby(workspace.root) ? FOR_STANDBY : adviceAt(workspace))
+  return (isStandby(workspace.root) ? FOR_STANDBY : adviceAt(workspace, facts))
     .filter(({ about, after }) => concerns(about) && !concerns(after))
     .map(({ say, ifUnknown = say }) => (isFalse ? say : ifUnknown))
     .filter((say, nth, all) => all.indexOf(say) === nth);

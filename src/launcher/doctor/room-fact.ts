@@ -1,7 +1,8 @@
 /** The check `store.space`: whether the store has room for posts, and for how long. */
 import { describeError } from '../../domain/errors/catalogue.ts';
 import { sizeText } from '../../domain/sizes.ts';
-import { defaultReserve, describeRoom, takenNow } from '../../domain/storage/room.ts';
+import { defaultReserve, keptFree, takenNow } from '../../domain/storage/room.ts';
+import { describeRoom } from '../../domain/storage/room-words.ts';
 import { type StorageAccess, withStorage } from '../../services/storage/link.ts';
 import { diskOf, type Measurement, StoreLimit } from '../../services/storage/store-limit.ts';
 import { type Fact, type FactOptions, fact } from './fact.ts';
@@ -23,12 +24,23 @@ export async function roomFact(workspace: FactOptions, access: StorageAccess | u
   }
 }
 
+/** What to do about the failed check. */
+export function roomAdvice(facts: readonly Fact[]): string {
+  const { cause } = (facts.find(({ name }) => name === NAME)?.value ?? {}) as { cause?: string | null };
+  if (cause === 'removed') return 'wait two minutes, and check again';
+  const raise = 'raise --max-store, or free some space on the disk of .cotal/broker/store';
+  if (cause === 'members')
+    return `${raise}: each member of the largest channel needs room for two posts of the largest size`;
+  return `find what takes the room with "cotal usage" and remove it with "cotal purge"; or ${raise}`;
+}
+
 /** The state of the room in figures and in words. */
 export function judgeRoom({ use, room, limits, chat }: Measurement) {
   const { used, disk } = use;
   const reserve = disk && (limits.reserve ?? defaultReserve(disk));
   const value = {
     level: room?.level ?? 'ok',
+    cause: room?.cause?.kind ?? null,
     usedBytes: used,
     capacityBytes: room?.capacity ?? null,
     maxStoreBytes: limits.maxStore || null,
@@ -41,7 +53,8 @@ export function judgeRoom({ use, room, limits, chat }: Measurement) {
       ? `${stored}; the broker's disks cannot be seen from here${room === undefined ? ', and no --max-store is set' : ''}`
       : `${stored}; ${sizeText(disk.free)} free, ${sizeText(reserve ?? 0)} of it in reserve`;
   if (room === undefined) return { ok: true, value, words: figures };
-  if (room.level !== 'ok') return { ok: false, value, words: `${describeRoom(room)} (${figures})` };
+  const kept = room.cause === undefined ? `; ${sizeText(keptFree(use))} are kept free for the next post` : '';
+  if (room.level !== 'ok') return { ok: false, value, words: `${describeRoom(room)} (${figures}${kept})` };
   // While posts are being copied, the room is renewed in a moment.
   const isStuck = takenNow(chat) < use.maxPayload && Date.now() - Date.parse(chat.state.last_ts) > 5_000;
   const stuck = `posts are refused until a delivery daemon has fanned out the earlier ones and a manager, or "cotal doctor --fix", has renewed the limit (${figures})`;

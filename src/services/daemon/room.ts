@@ -1,5 +1,5 @@
 /** The operation `roomFor`. Agents may not ask for the info of CHAT themselves: it names all channels and senders. */
-import { roomFor } from '../../domain/storage/room.ts';
+import { roomFor } from '../../domain/storage/room-words.ts';
 import { streams } from '../../domain/wire/subjects.ts';
 import type { GatedBroker } from '../nats/connection/gated-broker.ts';
 import { readStreamRoom } from '../storage/store-size.ts';

@@ -24,6 +24,7 @@ import { brokerFolder } from '../local/workspace.ts';
 import type { GatedBroker } from '../nats/connection/gated-broker.ts';
 import { StreamStore } from '../nats/streams/stream-store.ts';
 import { must } from './must.ts';
+import { removedBytes } from './removed-bytes.ts';
 
 export interface Measurement {
   readonly limits: StoreLimits;
@@ -89,7 +90,11 @@ export class StoreLimit {
       disk: settings === undefined || settings.servers !== undefined ? undefined : diskOf(this.#root),
       maxPayload: broker.maxPayload,
     };
-    const room = roomOf(use, limits);
+    let room = roomOf(use, limits);
+    if (room?.by === 'disk' && room.level !== 'ok') {
+      const of = (stream: string, { state }: StreamRoom): number => removedBytes(this.#root, stream, state.bytes);
+      room = roomOf({ ...use, removed: of(name.chat, chat) + of(name.inbox, inbox) + of(name.dlv, dlv) }, limits);
+    }
     const mayLimitBytes = isAtLeast(broker.connection.info?.version ?? '', KEEPS_ABOVE_MAX_BYTES);
     const wanted = limitOf(room, { bytes: bytes.history, mayLimitBytes });
     const isDue = !isCloseEnough(limitIn(chat), wanted, bytes.history);
