@@ -4,10 +4,11 @@ import { type JetStreamManager, jetstreamManager } from '@nats-io/jetstream';
 import { connect, credsAuthenticator } from '@nats-io/transport-node';
 import type { Agent } from '../../src/client/client.ts';
 import { spaceKeys } from '../../src/services/local/auth-store.ts';
+import { readProcess } from '../../src/services/local/process-record.ts';
 import { connectAsAnybody } from '../support/lease-history.ts';
 import { until } from '../support/until.ts';
 import { type Ran, runs, Workstation } from '../support/workstation.ts';
-import type { AgentModel, Name } from './model.ts';
+import type { AgentModel, Name, Sender } from './model.ts';
 import { COTAL, client, manager } from './product.ts';
 import { RunningAgent } from './running-agent.ts';
 
@@ -43,27 +44,33 @@ export class Mesh {
   }
 
   /** Starts whatever does not run, always at the first address. */
-  async up(): Promise<void> {
+  async up(...flags: string[]): Promise<void> {
     const port = this.#url === '' ? '0' : new URL(this.#url).port;
-    const ran = await this.cotal('up', '--detach', '--port', port, '--durability', 'relaxed', '--json');
+    const ran = await this.cotal('up', '--detach', '--port', port, '--durability', 'relaxed', '--json', ...flags);
     this.#url = ran.json<{ broker: { url: string } }>().broker.url;
   }
 
-  /** As a service manager would. `cotal down` refuses that while a daemon runs. */
-  async stopBroker(): Promise<void> {
-    const broker = this.ws.processes().find(({ line }) => line.includes('nats-server'));
-    if (broker === undefined) throw new Error('no broker runs');
-    process.kill(broker.pid, 'SIGTERM');
-    await this.until(() => (runs(broker.pid) ? 'the broker does not stop' : undefined));
+  /** Ends a part without `cotal down`, as a service manager or a lack of memory would. */
+  async signal(what: 'broker' | 'delivery' | 'manager', signal: NodeJS.Signals): Promise<void> {
+    const record = readProcess({ root: this.ws.root, space: 'main', what });
+    if (record.kind !== 'running') throw new Error(`no ${what} runs`);
+    process.kill(record.pid, signal);
+    await this.until(() => (runs(record.pid) ? `the ${what} does not stop` : undefined));
   }
 
-  async add(name: Name | 'sender'): Promise<void> {
+  /** Spares the wait for the lease of a part that was killed. */
+  async expireLease(part: 'delivery' | 'manager'): Promise<void> {
+    const bucket = `cotal_${part}_main`;
+    await this.atBroker(({ streams }) => streams.purge(`KV_${bucket}`, { filter: `$KV.${bucket}.lease.>` }));
+  }
+
+  async add(name: Name | Sender): Promise<void> {
     const station = await manager.openWorkstation({ root: this.ws.root, space: 'main', url: this.#url });
     const added = manager.addAgent(station, { name, read: ['>'], post: ['>'] });
     this.#creds.set(name, (await added.finally(() => station.close())).credsPath);
   }
 
-  #connect(name: Name | 'sender'): Promise<Agent> {
+  #connect(name: Name | Sender): Promise<Agent> {
     const path = this.#creds.get(name) ?? '';
     const journal = { tell: (...event: unknown[]) => this.note(`${name}: ${JSON.stringify(event)}`) };
     return client.connectAgent({ url: this.#url, creds: () => readFileSync(path), timeoutMs: TIMEOUT_MS, journal });
@@ -87,7 +94,7 @@ export class Mesh {
   }
 
   /** Works with a client of its own, as another process of the agent would. */
-  async as<T>(name: Name | 'sender', work: (agent: Agent) => Promise<T>): Promise<T> {
+  async as<T>(name: Name | Sender, work: (agent: Agent) => Promise<T>): Promise<T> {
     const agent = await this.#connect(name);
     return work(agent).finally(() => agent.close());
   }

@@ -5,15 +5,27 @@ export type Channel = (typeof CHANNELS)[number];
 export type Name = 'quick' | 'slow' | 'throwing';
 export const NAMES: readonly Name[] = ['quick', 'slow', 'throwing'];
 
+/** `sync` only posts the marks of `settle`. */
+export const SENDERS = ['sender', 'quiet', 'sync'] as const;
+export type Sender = (typeof SENDERS)[number];
+/** The small limits that a mesh may get. Each sender's allowance beyond this quota is one post. */
+export const SMALL = { quota: 4, history: 8, retainMs: 3_000 };
+export type Limit = 'quota' | 'history' | 'retain';
+
 /** What a post is to one agent. A post without a claim must never surface for it. */
 export interface Claim {
   readonly channel: Channel;
   readonly as: 'member' | 'mentioned' | 'listener';
-  /** Only `owed` and `allowed` may surface. `barred`: by the grant. `closed`: left, or confirmed for good. */
-  state: 'owed' | 'allowed' | 'barred' | 'confirmed' | 'closed';
+  /**
+   * Only `owed` and `allowed` may surface. `barred`: by the grant. `closed`: left, purged, or confirmed for good.
+   * `parked`: it has to be in the list of parked posts.
+   */
+  state: 'owed' | 'allowed' | 'barred' | 'parked' | 'confirmed' | 'closed';
   surfaced: number;
   /** Nothing has happened that excuses a post that is overtaken, or an attempt that nobody saw. */
   isExact: boolean;
+  /** The agent has tried to park it. Then it may have two entries, unless it `isExact`. */
+  wasParked?: true;
 }
 
 export class AgentModel {
@@ -26,6 +38,8 @@ export class AgentModel {
   isSteady = true;
   /** By the post's text, oldest first. */
   readonly claims = new Map<string, Claim>();
+  /** The senders of all posts that may be pending. */
+  pending: Sender[] = [];
 
   change(
     from: readonly Claim['state'][],
@@ -35,6 +49,11 @@ export class AgentModel {
     for (const [text, claim] of this.claims) if (from.includes(claim.state) && which(claim, text)) claim.state = to;
   }
 
+  /** These posts may be gone, whether pending or parked. */
+  mayLose(which?: (claim: Claim, text: string) => boolean): void {
+    this.change(['owed', 'parked'], 'allowed', which);
+  }
+
   /** It loses its connection: live posts are gone, and copies that were under way come later. */
   cut(): void {
     this.isSteady = false;
@@ -42,13 +61,14 @@ export class AgentModel {
     this.change(['owed'], 'allowed', ({ as }) => as === 'listener');
   }
 
-  owed(): string[] {
-    return [...this.claims].filter(([, { state }]) => state === 'owed').map(([text]) => text);
+  texts(state: Claim['state']): string[] {
+    return [...this.claims].filter(([, claim]) => claim.state === state).map(([text]) => text);
   }
 
   /** Why the agent must not be shown this post now, if so. */
   forbidden(text: string): string | undefined {
-    const state = this.claims.get(text)?.state ?? 'not meant for it';
+    const { state = 'not meant for it', wasParked, isExact } = this.claims.get(text) ?? {};
+    if (wasParked && !isExact && (state === 'parked' || state === 'confirmed')) return undefined;
     return state === 'owed' || state === 'allowed' ? undefined : `${text}, which is ${state}`;
   }
 
@@ -79,6 +99,9 @@ export class Model {
   readonly stopped = new Set<'delivery' | 'manager'>();
   /** The texts of all posts. */
   readonly posts: string[] = [];
+  readonly limits = new Set<Limit>();
+  /** The posts that the history has, unless they are too old. `at`: a moment before the post was stored. */
+  history: { text: string; channel: Channel; sender: Sender; at: number; isFannedOut: boolean }[] = [];
   backup: { classes: Classes; posts: Set<string>; members: Map<AgentModel, AgentModel['member']> } | undefined;
 
   get all(): AgentModel[] {
@@ -89,14 +112,29 @@ export class Model {
     return this.classes[channel] ?? this.classes['=defaults'] ?? 'durable';
   }
 
+  /** A post that newer ones push out of the history before it is fanned out is lost. */
+  trimHistory(): void {
+    if (!this.limits.has('history')) return;
+    this.history = this.history.filter(({ text, channel, sender, isFannedOut }, nth, all) => {
+      const newer = all.slice(nth + 1).filter((each) => each.channel === channel && each.sender === sender);
+      if (newer.length < SMALL.history) return true;
+      if (!isFannedOut) for (const agent of this.all) agent.change(['owed'], 'allowed', (_, each) => each === text);
+      return false;
+    });
+  }
+
   /** A post is made. The class, the memberships and the grants of this moment decide. */
-  post(text: string, channel: Channel, mention?: Name): void {
+  post(text: string, channel: Channel, { mention, sender = 'sender' }: { mention?: Name; sender?: Sender } = {}): void {
     this.posts.push(text);
+    this.history.push({ text, channel, sender, at: Date.now(), isFannedOut: false });
+    this.trimHistory();
     const isLive = this.classOf(channel) === 'live';
     for (const agent of this.all) {
-      const { read, member, process, isSteady } = agent;
+      const { read, member, process, isSteady, pending } = agent;
+      const fits = !this.limits.has('quota') || pending.length < SMALL.quota || !pending.includes(sender);
       const claim = (as: Claim['as'], isOwed: boolean): void => {
-        const state = !read.includes(channel) ? 'barred' : isOwed ? 'owed' : 'allowed';
+        const state = !read.includes(channel) ? 'barred' : isOwed && (fits || as === 'listener') ? 'owed' : 'allowed';
+        if (as !== 'listener') pending.push(sender);
         agent.claims.set(text, { channel, as, state, surfaced: 0, isExact: isSteady });
       };
       if (isLive && mention !== undefined && agent === this.agents[mention]) claim('mentioned', true);

@@ -7,9 +7,19 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import type { Agent } from '../../src/client/client.ts';
 import type { Mesh } from './mesh.ts';
-import { AgentModel, CHANNELS, type Channel, type Claim, type Model, NAMES, type Name } from './model.ts';
-import { HARD, SYNC } from './running-agent.ts';
-import { settle, untilJoined } from './settle.ts';
+import {
+  AgentModel,
+  CHANNELS,
+  type Channel,
+  type Claim,
+  type Limit,
+  type Model,
+  NAMES,
+  type Name,
+  SMALL,
+} from './model.ts';
+import { HARD, HOPELESS, SYNC } from './running-agent.ts';
+import { parkedKeys, settle, untilJoined } from './settle.ts';
 
 export interface Operation<Args extends unknown[]> {
   /** How often it is drawn, compared with the others. */
@@ -51,6 +61,17 @@ async function start(model: Model, mesh: Mesh, name: Name): Promise<void> {
   await mesh.start(name, model.agents[name]);
 }
 
+async function stop(model: Model, mesh: Mesh, name: Name): Promise<void> {
+  const agent = model.agents[name];
+  const { isSteady } = agent;
+  agent.cut();
+  await mesh.stop(name);
+  agent.change(['confirmed'], 'allowed');
+  agent.process = undefined;
+  // It has given back what it had, so later posts come in order.
+  agent.isSteady = isSteady;
+}
+
 /** Adds an agent, and starts it. */
 export async function add(model: Model, mesh: Mesh, name: Name): Promise<void> {
   model.agents[name] = new AgentModel();
@@ -63,8 +84,17 @@ function rewind(model: Model): void {
   for (const agent of model.all) {
     agent.cut();
     agent.change(['confirmed', 'closed'], 'allowed');
+    // It is not modelled where a parked post is then, nor what the limits allow.
+    agent.mayLose(({ wasParked }) => wasParked || model.limits.size > 0);
+    agent.pending.push(...Array(SMALL.quota).fill('sender'), 'quiet');
   }
 }
+
+const LIMIT_FLAGS: Record<Limit, string> = {
+  quota: `--quota=${SMALL.quota}`,
+  history: `--history=${SMALL.history}`,
+  retain: `--retain=${SMALL.retainMs / 1_000}s`,
+};
 
 export const operations = {
   /** The last but four of the posts is hard. */
@@ -86,8 +116,79 @@ export const operations = {
     args: fc.tuple(anyChannel, anyName),
     async run(model, mesh, channel, name) {
       const text = `${nextText(model, channel)}${HARD}`;
-      model.post(text, channel, name);
+      model.post(text, channel, { mention: name });
       await mesh.as('sender', (sender) => sender.post({ channel, text: padded(model, text), mentions: [name] }));
+    },
+  }),
+
+  /** Its sender has little pending, so it gets past a quota. */
+  postQuietly: operation({
+    weight: 4,
+    args: fc.tuple(anyChannel),
+    async run(model, mesh, channel) {
+      const text = nextText(model, channel);
+      model.post(text, channel, { sender: 'quiet' });
+      await mesh.as('quiet', (sender) => sender.post({ channel, text }));
+    },
+  }),
+
+  park: operation({
+    weight: 4,
+    args: fc.tuple(anyChannel),
+    async run(model, mesh, channel) {
+      const text = `${nextText(model, channel)}${HOPELESS}`;
+      model.post(text, channel);
+      await mesh.as('sender', (sender) => sender.post({ channel, text: padded(model, text) }));
+    },
+  }),
+
+  retry: operation({
+    weight: 4,
+    args: fc.tuple(anyName),
+    when: hasDaemon,
+    async run(model, mesh, name) {
+      const agent = model.agents[name];
+      if (agent.texts('parked').length === 0) return;
+      // A retried post may take the place of one that is not fanned out yet.
+      const unsure = model.history.filter(({ isFannedOut }) => !isFannedOut).map(({ text }) => text);
+      if (model.limits.has('quota')) agent.change(['owed'], 'allowed', (_, text) => unsure.includes(text));
+      await mesh.as(name, async (other) => {
+        for (const [text, key] of await parkedKeys(model, name, other)) {
+          agent.change(['parked'], 'owed', (_, each) => each === text);
+          agent.pending.push('sender');
+          if (!(await other.retryParked(key))) throw new Error(`${name} could not retry ${text}`);
+        }
+      });
+    },
+  }),
+
+  purge: operation({
+    weight: 2,
+    args: fc.tuple(anyChannel),
+    when: hasDaemon,
+    async run(model, mesh, channel) {
+      for (const agent of model.all) agent.mayLose(on(channel));
+      model.history = model.history.filter((post) => post.channel !== channel);
+      await mesh.cotal('purge', '--channel', channel, '--yes');
+      // A client may have fetched some of them already.
+      for (const agent of model.all.filter(({ process }) => process === undefined))
+        agent.change(['allowed', 'barred'], 'closed', on(channel));
+    },
+  }),
+
+  /** The mesh gets small limits, and keeps them. */
+  limit: operation({
+    weight: 3,
+    args: fc.tuple(fc.subarray<Limit>(['quota', 'history', 'retain'], { minLength: 1 })),
+    when: (model, limits) => limits.some((each) => !model.limits.has(each)),
+    async run(model, mesh, limits) {
+      model.backup = undefined;
+      // A lower --history is refused while posts are not fanned out.
+      if (limits.includes('history')) await settle(model, mesh);
+      for (const each of limits) model.limits.add(each);
+      model.trimHistory();
+      await mesh.up(...limits.map((each) => LIMIT_FLAGS[each]));
+      model.stopped.clear();
     },
   }),
 
@@ -130,7 +231,7 @@ export const operations = {
     when: runs,
     async run(model, mesh, name, channel) {
       const agent = model.agents[name];
-      agent.change(['owed'], 'allowed', on(channel));
+      agent.mayLose(on(channel));
       agent.process?.joined.delete(channel);
       const { left, reason } = await mesh.agent(name).leave(channel);
       if (!left && hasDaemon(model) && agent.isSteady) throw new Error(`${name} could not leave ${channel}: ${reason}`);
@@ -160,7 +261,7 @@ export const operations = {
     when: (model, name, channel) => hasDaemon(model) && model.agents[name].member[channel] === 'yes',
     async run(model, mesh, name, channel) {
       const agent = model.agents[name];
-      agent.change(['owed'], 'allowed', on(channel));
+      agent.mayLose(on(channel));
       // A join that the running process is still asking for may come after this leave.
       const isAsking =
         agent.process?.joined.delete(channel) === true && !(agent.isSteady && isDurable(mesh.agent(name), channel));
@@ -179,7 +280,7 @@ export const operations = {
       model.backup = undefined;
       agent.cut();
       agent.change(['barred'], 'allowed', ({ channel }) => read.includes(channel));
-      agent.change(['owed'], 'allowed', ({ channel }) => !read.includes(channel));
+      agent.mayLose(({ channel }) => !read.includes(channel));
       if (agent.process !== undefined) agent.process.hasOldCredential = true;
       await mesh.cotal(
         'agent',
@@ -202,6 +303,23 @@ export const operations = {
       await mesh.cotal('agent', 'retire', name);
       await mesh.stop(name);
       await add(model, mesh, name);
+    },
+  }),
+
+  /** The agent is started again with its new key. */
+  rotate: operation({
+    weight: 2,
+    args: fc.tuple(anyName),
+    when: hasDaemon,
+    async run(model, mesh, name) {
+      const isRunning = runs(model, name);
+      model.backup = undefined;
+      model.agents[name].cut();
+      mesh.running.get(name)?.mayEnd();
+      await mesh.cotal('agent', 'rotate', name);
+      if (!isRunning) return;
+      await stop(model, mesh, name);
+      await start(model, mesh, name);
     },
   }),
 
@@ -233,21 +351,7 @@ export const operations = {
     },
   }),
 
-  stopAgent: operation({
-    weight: 2,
-    args: fc.tuple(anyName),
-    when: runs,
-    async run(model, mesh, name) {
-      const agent = model.agents[name];
-      const { isSteady } = agent;
-      agent.cut();
-      await mesh.stop(name);
-      agent.change(['confirmed'], 'allowed');
-      agent.process = undefined;
-      // It has given back what it had, so later posts come in order.
-      agent.isSteady = isSteady;
-    },
-  }),
+  stopAgent: operation({ weight: 2, args: fc.tuple(anyName), when: runs, run: stop }),
 
   startAgent: operation({ weight: 5, args: fc.tuple(anyName), when: (model, name) => !runs(model, name), run: start }),
 
@@ -269,8 +373,24 @@ export const operations = {
     args: fc.tuple(fc.constantFrom('all', 'broker')),
     async run(model, mesh, part) {
       for (const agent of model.all) agent.cut();
-      await (part === 'all' ? mesh.cotal('down') : mesh.stopBroker());
+      await (part === 'all' ? mesh.cotal('down') : mesh.signal('broker', 'SIGTERM'));
       await up(model, mesh);
+    },
+  }),
+
+  kill: operation({
+    weight: 3,
+    args: fc.tuple(fc.constantFrom('delivery', 'manager', 'broker')),
+    when: (model, part) => part === 'broker' || !model.stopped.has(part),
+    async run(model, mesh, part) {
+      for (const agent of part === 'manager' ? [] : model.all) {
+        agent.cut();
+        agent.change(['confirmed'], 'allowed');
+      }
+      await mesh.signal(part, 'SIGKILL');
+      if (part === 'broker') return up(model, mesh);
+      model.stopped.add(part);
+      await mesh.expireLease(part);
     },
   }),
 
@@ -303,6 +423,7 @@ export const operations = {
         );
       }
       model.classes = classes;
+      model.history = model.history.filter(({ text }) => posts?.has(text) && !model.limits.has('history'));
       model.backup = undefined;
       await mesh.cotal('down');
       rmSync(join(mesh.ws.root, '.cotal'), { recursive: true });
@@ -317,7 +438,10 @@ export const operations = {
     args: fc.tuple(fc.constantFrom('INBOX_main', 'DLV_main', 'CHAT_main', 'KV_cotal_lanes_main')),
     async run(model, mesh, stream) {
       rewind(model);
-      if (stream === 'CHAT_main') for (const agent of model.all) agent.change(['owed'], 'allowed');
+      if (stream === 'CHAT_main') {
+        for (const agent of model.all) agent.change(['owed'], 'allowed');
+        model.history = [];
+      }
       await mesh.atBroker(({ streams }) => streams.delete(stream));
       await up(model, mesh);
     },

@@ -6,6 +6,8 @@ import { client } from './product.ts';
 
 /** Ends the text of a post that the slow handler works long on, and that the throwing one fails at once. */
 export const HARD = '!';
+/** Ends the text of a post that every agent parks at first sight. */
+export const HOPELESS = '?';
 /** A live channel that every agent may read. The copy of a mention there proves that the daemon has routed all earlier ones. */
 export const SYNC = 'sync';
 
@@ -32,6 +34,14 @@ export class RunningAgent {
       this.seen.push(text);
       const fault = post.channel === SYNC ? undefined : model.surface(text, post);
       if (fault !== undefined) fail(`${name} got ${fault} (${post.source})`);
+      const claim = model.claims.get(text);
+      if (text.endsWith(HOPELESS) && post.durable && claim !== undefined && !claim.wasParked) {
+        claim.wasParked = true;
+        const isParked = await post.park('hopeless').catch(() => undefined);
+        if (isParked) return model.change(['owed'], 'parked', (each) => each === claim);
+        // It may be parked all the same.
+        claim.isExact = false;
+      }
       try {
         await handlers[name](text.endsWith(HARD), isFirst);
       } catch {

@@ -1,7 +1,7 @@
 /** Runs a list of steps on a new mesh, and draws and shrinks such lists. */
 import fc from 'fast-check';
 import { Mesh } from './mesh.ts';
-import { CHANNELS, Model, NAMES } from './model.ts';
+import { CHANNELS, Model, NAMES, SENDERS } from './model.ts';
 import { add, type Operation, operations } from './operations.ts';
 import { SYNC } from './running-agent.ts';
 
@@ -50,7 +50,7 @@ async function run(commands: Iterable<fc.AsyncCommand<Model, Mesh>>, patienceMs:
   try {
     await real.up();
     await real.cotal('channel', 'set', SYNC, '--class', 'live');
-    await real.add('sender');
+    for (const sender of SENDERS) await real.add(sender);
     for (const name of NAMES) {
       await add(model, real, name);
       for (const channel of CHANNELS) await operations.join.run(model, real, name, channel);

@@ -1,7 +1,8 @@
 /** The only wait for deliveries: afterwards every running agent has got all that it is owed, and nothing is pending. */
 import type { Agent } from '../../src/client/client.ts';
 import type { Mesh } from './mesh.ts';
-import { type Model, NAMES, type Name } from './model.ts';
+import { type Model, type Name, SMALL } from './model.ts';
+import { client } from './product.ts';
 import { SYNC } from './running-agent.ts';
 
 /** Waits until the client says that it follows the channel. */
@@ -21,8 +22,36 @@ export async function settle(model: Model, mesh: Mesh): Promise<void> {
     model.stopped.clear();
   }
   const mark = `settled ${++rounds}`;
-  await mesh.as('sender', (sender) => sender.post({ channel: SYNC, text: mark, mentions: NAMES }));
-  await Promise.all([...mesh.running.keys()].map((name) => settleAgent(model, mesh, name, mark)));
+  // A mark that waited for a stopped agent would use up the allowance of its sender.
+  const mentions = [...mesh.running.keys()];
+  await mesh.as('sync', (sender) => sender.post({ channel: SYNC, text: mark, mentions }));
+  await Promise.all(mentions.map((name) => settleAgent(model, mesh, name, mark)));
+  if (mentions.length > 0) for (const post of model.history) post.isFannedOut = true;
+  await checkHistory(model, mesh);
+}
+
+/** The history has every post that no limit and no purge names. */
+async function checkHistory(model: Model, mesh: Mesh): Promise<void> {
+  const { state } = await mesh.atBroker(({ streams }) => streams.info('CHAT_main', { subjects_filter: '>' }));
+  const left = { ...state.subjects };
+  const since = model.limits.has('retain') ? Date.now() - SMALL.retainMs : 0;
+  for (const { text, channel, sender } of model.history.filter(({ at }) => at > since).reverse()) {
+    const subject = `cotal.main.chat.local.${sender}.${channel}`;
+    if (!(left[subject]-- > 0)) throw new Error(`the history has lost ${text}`);
+  }
+}
+
+/** The keys of the agent's parked posts, by their texts. @throws if one is missing. */
+export async function parkedKeys(model: Model, name: Name, agent: Agent): Promise<Map<string, number>> {
+  const expected = model.agents[name].texts('parked');
+  const keys = new Map<string, number>();
+  for (let page = { items: [], after: 0, more: expected.length > 0 }; page.more; ) {
+    page = await agent.parked({ after: page.after });
+    for (const { key, msg } of page.items) keys.set(client.textOf(msg).trimEnd(), key);
+  }
+  const lost = expected.filter((text) => !keys.has(text));
+  if (lost.length > 0) throw new Error(`${name} has parked ${lost.join(', ')}, which its list lacks`);
+  return new Map(expected.map((text) => [text, keys.get(text)]));
 }
 
 async function settleAgent(model: Model, mesh: Mesh, name: Name, mark: string): Promise<void> {
@@ -40,13 +69,15 @@ async function settleAgent(model: Model, mesh: Mesh, name: Name, mark: string): 
   }
   const drain = (): Promise<void> =>
     mesh.until(async () => {
-      const owed = [...expected.owed(), ...(mesh.running.get(name)?.seen.includes(mark) ? [] : [mark])];
+      const owed = [...expected.texts('owed'), ...(mesh.running.get(name)?.seen.includes(mark) ? [] : [mark])];
       if (owed.length > 0) return `${name} never got ${owed.join(', ')}`;
       const { pending } = await agent.pendingCount();
       return pending === 0 ? undefined : `${pending} posts stay pending for ${name}`;
     });
   await (expected.isSteady ? drain() : mesh.withShortAckWait(name, drain));
+  await parkedKeys(model, name, agent);
   expected.isSteady = true;
+  expected.pending = [];
   expected.change(['confirmed'], 'closed');
   expected.change(['allowed'], 'barred', ({ channel }) => !expected.read.includes(channel));
 }
