@@ -17,8 +17,8 @@ import { isMainThread, parentPort, Worker } from 'node:worker_threads';
 import { catalogue } from '../src/machines/catalogue.ts';
 import { faultsOf } from '../test/support/paths/checks.ts';
 import { explore } from '../test/support/paths/explore.ts';
-import { addsRowTo, goldenTable } from '../test/support/paths/golden.ts';
-import { judge, type Verdict } from '../test/support/paths/judge.ts';
+import { goldenTable } from '../test/support/paths/golden.ts';
+import { judge, quickly, type Verdict } from '../test/support/paths/judge.ts';
 import { mutantsOf } from '../test/support/paths/mutants.ts';
 import { samplesFor } from '../test/support/paths/proved.ts';
 
@@ -41,16 +41,17 @@ function originalOf({ entry, samples }: Awaited<ReturnType<typeof benchFor>>) {
   const exploration = explore(entry.machine, samples);
   const [fault] = faultsOf(exploration);
   if (fault !== undefined) throw new Error(`${entry.name} is red as it is: ${fault}`);
-  return { golden: goldenTable(entry.name, exploration), addsRow: addsRowTo(exploration) };
+  return { golden: goldenTable(entry.name, exploration), exploration };
 }
 
 async function judgeShare({ machine, places, isQuick }: Share): Promise<Verdict[]> {
   const bench = await benchFor(machine);
   const { samples, mutants } = bench;
-  const { golden, addsRow } = originalOf(bench);
+  const { golden, exploration } = originalOf(bench);
+  const quick = isQuick ? quickly(exploration) : undefined;
   return places.flatMap((place) => {
     const mutant = mutants[place];
-    return mutant === undefined ? [] : [judge(mutant, samples, golden, isQuick ? addsRow : undefined)];
+    return mutant === undefined ? [] : [judge(mutant, samples, golden, quick)];
   });
 }
 

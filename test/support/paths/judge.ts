@@ -1,9 +1,9 @@
-import type { AnyStateMachine } from 'xstate';
 import { faultsOf } from './checks.ts';
-import { type Edge, explore } from './explore.ts';
-import { goldenTable } from './golden.ts';
+import { type Exploration, explore, type Witness } from './explore.ts';
+import { addsRowTo, goldenTable } from './golden.ts';
 import type { Mutant } from './mutants.ts';
 import type { AnySamples } from './samples.ts';
+import { shortcutsOf } from './shortcut.ts';
 
 /** What became of a mutant, and by whose hand. */
 export interface Verdict {
@@ -14,24 +14,25 @@ export interface Verdict {
   readonly fault?: string;
 }
 
-type AddsRow = (edge: Edge) => boolean;
+/** What lets a walk end early: the rows of the original's table, and its ways to each change. */
+export const quickly = (original: Exploration) => ({ addsRow: addsRowTo(original), shortcut: shortcutsOf(original) });
+type Quick = ReturnType<typeof quickly>;
 
 class Convicted extends Error {}
 
 /** Walks over a mutant until the first step that breaks a promise. */
-function firstFault(
-  machine: AnyStateMachine,
-  samples: AnySamples,
-  addsRow?: AddsRow,
-): { fault?: string; table?: string } {
+function firstFault(mutant: Mutant, samples: AnySamples, quick?: Quick): { fault?: string; table?: string } {
+  const witness: Witness = (step, edge) => {
+    if (step.after.status === 'error') throw new Convicted(`dies on ${step.event.type}`);
+    for (const { clause, says, when, holds } of samples.promises) {
+      if (when(step) && holds(step) !== true) throw new Convicted(`${clause} ${says}`);
+    }
+    if (edge !== undefined && quick?.addsRow(edge())) throw new Convicted('adds a row to the transition table');
+  };
+  const machine = mutant.make();
   try {
-    const exploration = explore(machine, samples, (step, edge) => {
-      if (step.after.status === 'error') throw new Convicted(`dies on ${step.event.type}`);
-      for (const { clause, says, when, holds } of samples.promises) {
-        if (when(step) && holds(step) !== true) throw new Convicted(`${clause} ${says}`);
-      }
-      if (edge !== undefined && addsRow?.(edge())) throw new Convicted('adds a row to the transition table');
-    });
+    quick?.shortcut(mutant, machine, witness);
+    const exploration = explore(machine, samples, witness);
     for (const fault of faultsOf(exploration)) return { fault };
     return { table: goldenTable(machine.id, exploration) };
   } catch (error) {
@@ -41,9 +42,9 @@ function firstFault(
   }
 }
 
-/** With `addsRow`, the walk also ends at the first new row of the table, and the mutant counts as killed. */
-export function judge(mutant: Mutant, samples: AnySamples, golden: string, addsRow?: AddsRow): Verdict {
-  const { fault, table } = firstFault(mutant.make(), samples, addsRow);
+/** With `quick`, the walk also ends at the first new row of the table, and the mutant counts as killed. */
+export function judge(mutant: Mutant, samples: AnySamples, golden: string, quick?: Quick): Verdict {
+  const { fault, table } = firstFault(mutant, samples, quick);
   if (fault !== undefined) return { mutant: mutant.name, fate: 'killed', fault };
   return { mutant: mutant.name, fate: table === golden ? 'survived' : 'golden' };
 }

@@ -8,6 +8,9 @@ import { anatomyOf, pathOf, transitionName } from './anatomy.ts';
 export interface Mutant {
   /** Stable, and says what was done where: `Claiming.Wanted on row.held #2: guard isStandby removed`. */
   readonly name: string;
+  /** The path of the state that was changed, and the type of the event if it is in one of its transitions. */
+  readonly state: string;
+  readonly event: string | undefined;
   readonly make: () => AnyStateMachine;
 }
 
@@ -106,9 +109,11 @@ function guardMutants(guard: unknown): { what: string; guard: unknown }[] {
 export function mutantsOf(machine: AnyStateMachine, untaken: Readonly<Record<string, string>>): Mutant[] {
   const mutants: Mutant[] = [];
   const original = machine.config as unknown as Config;
-  const add = (name: string, node: AnyStateNode, change: (state: Config) => void) =>
+  const add = (name: string, node: AnyStateNode, change: (state: Config) => void, event?: string) =>
     mutants.push({
       name,
+      state: pathOf(node),
+      event,
       make: () => {
         const config = copy(original) as Config;
         change(
@@ -127,7 +132,12 @@ export function mutantsOf(machine: AnyStateMachine, untaken: Readonly<Record<str
     const config = node.config as Config;
     for (const { slot, eventType } of transitionSlots(node)) {
       const definitions = eventType === '' ? (node.always ?? []) : (node.transitions.get(eventType) ?? []);
-      mutateTransitions({ slot, definitions, excused: (name) => name in untaken, add: (n, c) => add(n, node, c) });
+      mutateTransitions({
+        slot,
+        definitions,
+        excused: (name) => name in untaken,
+        add: (n, c) => add(n, node, c, eventType),
+      });
     }
     for (const delay of Object.keys((config.after ?? {}) as Config)) {
       add(`${place}: without after ${delay}`, node, (state) => {
