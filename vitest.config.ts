@@ -3,11 +3,11 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { groups, patternsOf } from './test/groups.ts';
 
 const TIMEOUT_MS = 240_000;
+const NODE = ['--conditions=plane3-source', '--disable-warning=ExperimentalWarning'];
 
 const projects = groups
   .filter(({ files }) => files !== undefined)
   .map((group, n, all) => ({
-    resolve: { conditions: ['plane3-source', 'node', 'import', 'module', 'default'] },
     test: {
       name: group.name,
       include: patternsOf(group),
@@ -15,11 +15,13 @@ const projects = groups
       testTimeout: TIMEOUT_MS,
       hookTimeout: TIMEOUT_MS,
       pool: 'forks' as const,
+      // Node.js loads the modules itself, from the code that it has compiled for `bin/cotal`.
+      experimental: { viteModuleRunner: false },
       // Pure tests share a process: to load the same modules for each file anew costs more than most of them. Their garbage
       // is many small objects of a short life, for which the usual young generation is too small.
       ...(group.pure === true
-        ? { isolate: false, execArgv: ['--max-semi-space-size=64'], setupFiles: ['test/support/seed.ts'] }
-        : { globalSetup: ['test/support/nats-server.ts'] }),
+        ? { isolate: false, execArgv: [...NODE, '--max-semi-space-size=64'], setupFiles: ['test/support/seed.ts'] }
+        : { execArgv: NODE, globalSetup: ['test/support/nats-server.ts'] }),
     },
   }));
 

@@ -7,7 +7,7 @@
  *   npm test -- --group NAME        any one group; may be repeated
  *
  * The test files of all groups share one run of vitest, so that no core idles while a group waits for its last file.
- * The commands of long groups run beside it, with the processor time that it leaves. A group whose needs are not met
+ * Their commands run beside it, with the processor time that it leaves. A group whose needs are not met
  * counts as failed. The last line is `N passed, N failed`. The exit code is 1 if something failed or nothing ran.
  */
 import { spawn } from 'node:child_process';
@@ -45,10 +45,10 @@ async function runFiles(groups: readonly Group[]): Promise<Count[]> {
 
 async function runCommands(groups: readonly Group[]): Promise<Count[]> {
   const counts: Count[] = [];
-  for (const { name, commands = [], long = false, advisory = false } of groups) {
+  for (const { name, commands = [], advisory = false } of groups) {
     for (const line of commands) {
       say(`── ${name}: ${line}`);
-      const end = await ended([...(long ? ['nice', '-n', '19'] : []), ...line.split(' ')]);
+      const end = await ended(['nice', '-n', '19', ...line.split(' ')]);
       if (!advisory) counts.push(countProgram(`${name}: ${line}`, end));
       else if (end !== undefined) say(`! ${name} ended with ${end}; that fails no commit, but look before a release`);
     }
@@ -92,8 +92,7 @@ const checked = choose(groups).map((group) => ({ group, notes: lacksOf(group) })
 const ready = checked.flatMap(({ group, notes }) => (notes.length === 0 ? [group] : []));
 const { passed, failed, notes } = sum([
   ...checked.map(({ notes }) => ({ passed: 0, failed: Math.min(1, notes.length), notes })),
-  ...(await runCommands(ready.filter(({ long }) => !long))),
-  ...(await Promise.all([runFiles(ready), runCommands(ready.filter(({ long }) => long))])).flat(),
+  ...(await Promise.all([runFiles(ready), runCommands(ready)])).flat(),
 ]);
 say('');
 for (const note of notes) say(`✗ ${note}`);

@@ -92,8 +92,8 @@ it('no seed, JWT or post body appears in any log, recording, inspector frame, me
   expect([...secrets.values()].some((path) => path.includes('alice'))).toBe(true);
   expect(secrets.size).toBeGreaterThan(15);
   expect(said.get('/metrics')).toContain('plane3_copies_stored_total 1');
-  for (const of of ['the daemon', 'the inspector', 'the recording'])
-    expect(said.get(of)?.length).toBeGreaterThan(1_000);
+  for (const source of ['the daemon', 'the inspector', 'the recording'])
+    expect(said.get(source)?.length).toBeGreaterThan(1_000);
   expect([...said.keys()].filter((each) => each.endsWith('.log')).length).toBeGreaterThan(1);
 
   const told = [...said].flatMap(([where, text]) => [

@@ -1,17 +1,11 @@
 /** A project that has another version of the NATS client gets nats-core twice: ours, and that of the transport. */
-import * as transport from '@nats-io/transport-node';
-import { expect, it, vi } from 'vitest';
-import { fixtureOfEachTest, joinDurably, readAll, textOf } from '../../support/agents.ts';
+import { createRequire } from 'node:module';
+import { expect, it } from 'vitest';
 
-vi.mock('@nats-io/nats-core', async () => {
-  const require = (await import('node:module')).createRequire(import.meta.url);
-  require('@nats-io/transport-node');
-  const loaded = Object.entries(require.cache).filter(([path]) => path.includes('/@nats-io/nats-core/'));
-  for (const [path] of loaded) delete require.cache[path];
-  const second = require('@nats-io/nats-core');
-  for (const [path, first] of loaded) require.cache[path] = first;
-  return { ...second };
-});
+const require = createRequire(import.meta.url);
+const transport = require('@nats-io/transport-node');
+for (const path of Object.keys(require.cache)) if (path.includes('/@nats-io/nats-core/')) delete require.cache[path];
+const { fixtureOfEachTest, joinDurably, readAll, textOf } = await import('../../support/agents.ts');
 
 const fixture = fixtureOfEachTest();
 const channel = 'team.general';
