@@ -6,6 +6,9 @@ import { readMember } from '../../src/domain/names.ts';
 import { spaceKeys } from '../../src/services/local/auth-store.ts';
 import { type Cotal, cotalOf } from '../support/cli.ts';
 import { type Mesh, startMesh } from '../support/mesh.ts';
+import { reuseProcess } from '../support/reused-process.ts';
+
+reuseProcess();
 
 let mesh: Mesh;
 let cotal: Cotal;

@@ -6,6 +6,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { recordMesh } from '../../src/services/local/mesh-registry.ts';
 import type { Mesh } from './mesh.ts';
+import { isReused, runReused } from './reused-process.ts';
 
 export const COTAL = fileURLToPath(new URL('../../bin/cotal', import.meta.url));
 
@@ -37,6 +38,20 @@ export interface Cotal {
   dispose(): Promise<void>;
 }
 
+function ranOf(args: readonly string[], lines: readonly string[], end: Pick<Ran, 'code' | 'signal' | 'stderr'>): Ran {
+  const json = <T>() => lines.map((line) => JSON.parse(line) as T);
+  return {
+    ...end,
+    stdout: lines.join('\n'),
+    json,
+    last: <T>() => {
+      const last = json<T>().at(-1);
+      if (last === undefined) throw new Error(`"cotal ${args.join(' ')}" said nothing; stderr: ${end.stderr}`);
+      return last;
+    },
+  };
+}
+
 /** Registers the mesh as `cotal up` does. */
 export function registerMesh(mesh: Mesh, home: string): void {
   recordMesh({
@@ -58,13 +73,9 @@ export function cotalOf(mesh: Mesh, more: { cwd?: string; env?: Readonly<Record<
   registerMesh(mesh, home);
   const env = { ...more.env, COTAL_HOME: home };
   const running = new Set<Running>();
+  const place = () => ({ cwd: more.cwd ?? mesh.root, env: { ...process.env, ...env } });
   const start = (...args: string[]): Running => {
-    const { COTAL_HOME: _home, ...inherited } = process.env;
-    const child = spawn(COTAL, args, {
-      cwd: more.cwd ?? mesh.root,
-      env: { ...inherited, ...env },
-      stdio: ['ignore', 'pipe', 'pipe'],
-    });
+    const child = spawn(COTAL, args, { ...place(), stdio: ['ignore', 'pipe', 'pipe'] });
     const lines: string[] = [];
     let stderr = '';
     createInterface({ input: child.stdout }).on('line', (line) => lines.push(line));
@@ -73,26 +84,18 @@ export function cotalOf(mesh: Mesh, more: { cwd?: string; env?: Readonly<Record<
     });
     const ended = once(child, 'close').then(([code, signal]): Ran => {
       running.delete(one);
-      const json = <T>() => lines.map((line) => JSON.parse(line) as T);
-      return {
-        code: code as number | null,
-        signal: signal as NodeJS.Signals | null,
-        stdout: lines.join('\n'),
-        stderr,
-        json,
-        last: <T>() => {
-          const last = json<T>().at(-1);
-          if (last === undefined) throw new Error(`"cotal ${args.join(' ')}" said nothing; stderr: ${stderr}`);
-          return last;
-        },
-      };
+      return ranOf(args, lines, { code, signal, stderr });
     });
     const one: Running = { child, lines, ended };
     running.add(one);
     return one;
   };
   return {
-    run: (...args) => start(...args).ended,
+    run: async (...args) => {
+      if (!isReused(args) || more.env !== undefined) return start(...args).ended;
+      const { code, stdout, stderr } = await runReused(args, place());
+      return ranOf(args, stdout === '' ? [] : stdout.replace(/\n$/, '').split('\n'), { code, signal: null, stderr });
+    },
     start,
     env,
     dispose: async () => {

@@ -11,6 +11,7 @@ import { spaceKey } from '../../src/domain/names.ts';
 import { namesIn } from '../../src/services/local/files.ts';
 import { hasProc, inspectProcess, PROC } from '../../src/services/local/processes.ts';
 import { pidsByPs } from '../../src/services/local/ps.ts';
+import { isReused, runReused } from './reused-process.ts';
 import { until } from './until.ts';
 
 const COTAL = fileURLToPath(new URL('../../bin/cotal', import.meta.url));
@@ -49,6 +50,11 @@ export interface Running {
 
 type Word = string | number;
 
+const ranOf = (ran: Omit<Ran, 'json'>): Ran => ({
+  ...ran,
+  json: () => JSON.parse(ran.stdout.trim().split('\n').at(-1) ?? ''),
+});
+
 export class Workstation {
   readonly folder = mkdtempSync(join(tmpdir(), 'plane3-ws-'));
   readonly root = join(this.folder, 'root');
@@ -78,7 +84,10 @@ export class Workstation {
 
   /** Runs `cotal` to its end. `--root` is this workstation's unless the words name one. */
   async run(words: readonly Word[], more: { env?: Record<string, string>; cwd?: string } = {}): Promise<Ran> {
-    return this.#ended(this.start(words, more));
+    // Some variables are read only when a process starts.
+    if (!isReused(words) || more.env !== undefined || this.#cotal !== COTAL)
+      return this.#ended(this.start(words, more));
+    return ranOf(await runReused(this.#line(words, more), { cwd: more.cwd ?? this.folder, env: this.#env }));
   }
 
   /** Runs lines of shell, with `cotal` on PATH, up to the first one that fails. */
@@ -89,19 +98,17 @@ export class Workstation {
 
   async #ended(running: Running): Promise<Ran> {
     const { code } = await running.ended;
-    const stdout = running.stdout();
-    return {
-      code,
-      stdout,
-      stderr: running.stderr(),
-      json: () => JSON.parse(stdout.trim().split('\n').at(-1) ?? ''),
-    };
+    return ranOf({ code, stdout: running.stdout(), stderr: running.stderr() });
   }
 
   start(words: readonly Word[], more: { env?: Record<string, string>; cwd?: string } = {}): Running {
+    return this.#spawn(this.#cotal, this.#line(words, more), more);
+  }
+
+  #line(words: readonly Word[], more: { cwd?: string }): string[] {
     const rooted = words.includes('--root') || more.cwd !== undefined ? [] : ['--root', this.root];
     const without = words[0] === 'up' && !this.#manager && !words.includes('--open') ? ['--no-manager'] : [];
-    return this.#spawn(this.#cotal, [...words.map(String), ...without, ...rooted], more);
+    return [...words.map(String), ...without, ...rooted];
   }
 
   #spawn(program: string, words: readonly string[], more: { env?: Record<string, string>; cwd?: string }): Running {

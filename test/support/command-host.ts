@@ -1,0 +1,32 @@
+/**
+ * Runs one command line of `cotal` after the other, so that modules are loaded once: see `reused-process.ts`. It ends the
+ * output of each with a mark on stdout and stderr, and exits like `cotal` if a command leaves anything running.
+ */
+import { setImmediate as turn } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+
+const ENTRY = new URL('../../src/cli/cotal.ts', import.meta.url);
+const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+const { exit, stdout, stderr } = process;
+const running = () => process.getActiveResourcesInfo().filter((kind) => kind !== 'PipeWrap');
+
+process.on('disconnect', () => exit());
+process.on('message', async ({ words, cwd, env, mark }) => {
+  let code = 0;
+  process.exit = (given) => {
+    code = given;
+  };
+  process.argv = [process.execPath, fileURLToPath(ENTRY), ...words];
+  for (const name of Object.keys(process.env)) delete process.env[name];
+  Object.assign(process.env, env);
+  process.chdir(cwd);
+  await import(`${ENTRY}?${mark}`);
+  process.chdir('/');
+  for (const signal of SIGNALS) process.removeAllListeners(signal);
+  for (const stream of [stdout, stderr]) stream.removeAllListeners('error');
+  // A socket that was closed is still listed for a moment.
+  for (let turns = 0; turns < 5 && running().length > 0; turns++) await turn();
+  if (running().length > 0) exit(code);
+  stdout.write(`${mark}${code}\n`);
+  stderr.write(`${mark}\n`);
+});

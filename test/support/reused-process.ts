@@ -1,0 +1,52 @@
+/**
+ * Most of a short command's time is its start. After `reuseProcess()` at the top of a test file, `run` of `Workstation`
+ * and of `cotalOf` gives such commands to a process that stays. `start` and `shell` always begin a new one.
+ */
+import { type ChildProcess, fork } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { tmpdir } from 'node:os';
+
+/** Commands that start no process, are not looked for by others, and end by themselves. */
+const SHORT =
+  /^(agent|backup|channel|cluster|doctor|down|inbox|join|leave|members|parked|pending|post|purge|reconcile-gate|repair|replay|restore|status|timer|usage|hosted workspace) /;
+
+let idle: ChildProcess[] | undefined;
+
+export function reuseProcess(): void {
+  idle = [];
+}
+
+export const isReused = (words: readonly unknown[]): boolean => idle !== undefined && SHORT.test(`${words.join(' ')} `);
+
+/** It ends with the process of the test file. */
+const startHost = (): ChildProcess =>
+  fork(new URL('command-host.ts', import.meta.url), {
+    cwd: tmpdir(),
+    execArgv: ['--conditions=plane3-source', '--preserve-symlinks', '--disable-warning=ExperimentalWarning'],
+    stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+  });
+
+export async function runReused(words: readonly string[], { cwd, env }: { cwd: string; env: NodeJS.ProcessEnv }) {
+  const host = idle?.pop() ?? startHost();
+  const mark = randomUUID();
+  const text = { stdout: '', stderr: '' };
+  const done = new AbortController();
+  const marked = (['stdout', 'stderr'] as const).map(
+    (name) =>
+      new Promise<void>((resolve) => {
+        const hear = (chunk: string) => {
+          text[name] += chunk;
+          if (text[name].endsWith('\n') && text[name].includes(mark)) resolve();
+        };
+        host[name].setEncoding('utf8').on('data', hear);
+        done.signal.addEventListener('abort', () => host[name].off('data', hear));
+      }),
+  );
+  host.send({ words, cwd, env, mark });
+  await Promise.race([Promise.all(marked), once(host, 'close', { signal: done.signal })]);
+  done.abort();
+  const [stdout = '', code] = text.stdout.split(mark);
+  if (code !== undefined) idle?.push(host);
+  return { code: code === undefined ? host.exitCode : Number(code), stdout, stderr: text.stderr.split(mark)[0] ?? '' };
+}
