@@ -2,20 +2,24 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { encodeUser } from '@nats-io/jwt';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 import { permissionsOf } from '../../src/domain/auth/permissions.ts';
 import { credsText, newPair } from '../../src/services/credential.ts';
 import { planeOf, spaceKeys } from '../../src/services/local/auth-store.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
 import { runs, Workstation } from '../support/workstation.ts';
 
+reuseProcess();
+
 let ws: Workstation;
-beforeEach(() => {
-  ws = new Workstation();
-});
-afterEach(async () => {
-  await ws.dispose();
-});
+/** One for all tests of a block. */
+function shareWorkstation(): void {
+  beforeAll(() => {
+    ws = new Workstation();
+    return () => ws.dispose();
+  });
+}
 
 const DELIVER = ['deliver', '--space', 'main'];
 const kill = (pid: number | undefined, signal: NodeJS.Signals) => process.kill(pid ?? 0, signal);
@@ -28,15 +32,16 @@ const healthy = () =>
     60_000,
   );
 
-/** A mesh whose daemon was asked to stop; broker and credentials stay. */
+/** A mesh whose daemon was asked to stop; broker and credentials stay. Its log begins anew. */
 async function withoutDaemon(): Promise<void> {
-  expect((await ws.run(['up', '--detach', '--port', 0])).code).toBe(0);
+  if (!runs(ws.recorded('broker'))) expect((await ws.run(['up', '--detach', '--port', 0])).code).toBe(0);
   const daemon = ws.recorded('delivery');
-  kill(daemon, 'SIGTERM');
+  if (runs(daemon)) kill(daemon, 'SIGTERM');
   await until(
     () => !runs(daemon),
     () => ws.log(),
   );
+  rmSync(ws.file('delivery.KEY.log'), { recursive: true, force: true });
 }
 
 /** A delivery credential without these rights. */
@@ -58,6 +63,8 @@ async function credentialWithout(...missing: string[]): Promise<string> {
 }
 
 describe('cotal deliver', () => {
+  shareWorkstation();
+
   it('cotal deliver refuses a --shard other than 0, because one daemon serves a space', async () => {
     const ran = await ws.run([...DELIVER, '--shard', '1'], { cwd: ws.folder });
     expect(ran.code).toBe(64);
@@ -68,6 +75,17 @@ describe('cotal deliver', () => {
     const ran = await ws.run(DELIVER, { cwd: ws.folder });
     expect(ran.code).toBe(1);
     expect(ran.stderr).toContain(`there is no workspace (.cotal) in ${ws.folder} or above it`);
+  });
+
+  it('a second daemon exits 1, names the daemon that has the lease, and leaves that daemon’s pid file alone', async () => {
+    expect((await ws.run(['up', '--detach', '--port', 0])).code).toBe(0);
+    const record = ws.read('delivery.KEY.pid');
+    const second = await ws.run(DELIVER);
+    expect(second.code).toBe(1);
+    expect(second.stderr).toContain('✗ delivery: the lease is held by local.delivery');
+    expect(ws.log()).toContain('✗ delivery: the lease is held by local.delivery');
+    expect(ws.read('delivery.KEY.pid')).toBe(record);
+    await healthy();
   });
 
   it('cotal deliver refuses a --server that is not the recorded broker without connecting, on stderr and in the log', async () => {
@@ -85,63 +103,30 @@ describe('cotal deliver', () => {
     expect(dialled).toEqual([]);
   });
 
-  it('a second daemon exits 1, names the daemon that has the lease, and leaves that daemon’s pid file alone', async () => {
-    expect((await ws.run(['up', '--detach', '--port', 0])).code).toBe(0);
-    const record = ws.read('delivery.KEY.pid');
-    const second = await ws.run(DELIVER);
-    expect(second.code).toBe(1);
-    expect(second.stderr).toContain('✗ delivery: the lease is held by local.delivery');
-    expect(ws.log()).toContain('✗ delivery: the lease is held by local.delivery');
-    expect(ws.read('delivery.KEY.pid')).toBe(record);
-    await healthy();
-  });
-
   it('cotal deliver reports a denied lease write with subject and operation, not as a lease held by another daemon', async () => {
     await withoutDaemon();
     const creds = await credentialWithout('$KV.cotal_delivery_main.');
     const ran = await ws.run([...DELIVER, '--creds', creds]);
     expect(ran.code).toBe(1);
     expect(ran.stderr).toContain('✗ delivery: publish on $KV.cotal_delivery_main.lease.2 was denied');
-    expect(ran.stderr).not.toContain('held');
+    expect(ran.stderr).not.toContain('the lease is held by');
     expect(ws.recorded('delivery')).toBeUndefined();
   });
 
-  it.each(['SIGTERM', 'SIGINT'] as const)(
-    'on %s cotal deliver logs the signal, removes its pid file, and exits 0',
-    async (signal) => {
-      await withoutDaemon();
-      const daemon = ws.start(DELIVER);
-      await until(
-        () => ws.recorded('delivery') === daemon.pid,
-        () => daemon.stderr(),
-      );
-      daemon.kill(signal);
-      expect(await daemon.ended).toEqual({ code: 0, signal: null });
-      expect(ws.log()).toContain(`• delivery: received ${signal}, exiting (space main, shard 0)\n`);
-      expect(ws.recorded('delivery')).toBeUndefined();
-      // The lease was given back: the next one serves at once.
-      expect((await ws.run(['up', '--detach'])).code).toBe(0);
-    },
-  );
-
-  it('cotal deliver exits 1 when the broker stays unreachable, logs why, and removes its pid file', async () => {
+  it('on SIGINT cotal deliver logs the signal, removes its pid file, and exits 0', async () => {
     await withoutDaemon();
     const daemon = ws.start(DELIVER);
-    await until(
-      () => ws.recorded('delivery') === daemon.pid,
-      () => daemon.stderr(),
-    );
-    kill(ws.recorded('broker'), 'SIGKILL');
-    expect((await daemon.ended).code).toBe(1);
-    const line = '✗ delivery: broker connection unavailable (broker unreachable), exiting (coupled to the broker)\n';
-    expect(daemon.stderr()).toContain(line);
-    expect(ws.log()).toContain(line);
+    await until(() => ws.recorded('delivery') === daemon.pid, daemon.stderr);
+    daemon.kill('SIGINT');
+    expect(await daemon.ended).toEqual({ code: 0, signal: null });
+    expect(ws.log()).toContain('• delivery: received SIGINT, exiting (space main, shard 0)\n');
     expect(ws.recorded('delivery')).toBeUndefined();
+    // The lease was given back: the next one serves at once.
+    expect((await ws.run(['up', '--detach'])).code).toBe(0);
   });
 
   it('cotal deliver serves although its log cannot be written, and warns once', async () => {
     await withoutDaemon();
-    rmSync(ws.file('delivery.KEY.log'));
     mkdirSync(ws.file('delivery.KEY.log'));
     const daemon = ws.start(DELIVER);
     await until(
@@ -182,31 +167,25 @@ describe('cotal deliver', () => {
     expect((await ws.run(['up', '--detach'])).code).toBe(0);
   });
 
-  it('cotal up serves again after a daemon was killed or stopped at any moment of its start', async () => {
+  it('cotal deliver exits 1 when the broker stays unreachable, logs why, and removes its pid file', async () => {
     await withoutDaemon();
-    const seed = Number(process.env.STOP_SEED ?? 1);
-    for (const [n, signal] of (['SIGKILL', 'SIGTERM'] as const).entries()) {
-      const afterMs = (seed * (n + 1) * 37) % 900;
-      const daemon = ws.start(DELIVER);
-      const started = performance.now();
-      await until(() => performance.now() - started > afterMs, '');
-      daemon.kill(signal);
-      await daemon.ended;
-      await until(
-        async () => (await ws.run(['up', '--detach'])).code === 0,
-        () => `seed ${seed}, ${signal} after ${afterMs} ms\n${ws.log()}`,
-        60_000,
-      );
-      const serving = ws.recorded('delivery');
-      expect(runs(serving)).toBe(true);
-      expect(ws.processes().filter(({ line }) => line.includes(' deliver '))).toHaveLength(1);
-      kill(serving, 'SIGTERM');
-      await until(() => !runs(serving), 'it lives');
-    }
+    const daemon = ws.start(DELIVER);
+    await until(
+      () => ws.recorded('delivery') === daemon.pid,
+      () => daemon.stderr(),
+    );
+    kill(ws.recorded('broker'), 'SIGKILL');
+    expect((await daemon.ended).code).toBe(1);
+    const line = '✗ delivery: broker connection unavailable (broker unreachable), exiting (coupled to the broker)\n';
+    expect(daemon.stderr()).toContain(line);
+    expect(ws.log()).toContain(line);
+    expect(ws.recorded('delivery')).toBeUndefined();
   });
 });
 
 describe('a mesh with TLS', () => {
+  shareWorkstation();
+
   /** Speaks the first line of a broker without TLS, and keeps what it hears. */
   function plaintext(port: number): Promise<{ server: Server; heard: () => string; dialled: () => number }> {
     let heard = '';

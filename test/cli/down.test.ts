@@ -8,8 +8,11 @@ import { findNatsServer } from '../../src/services/local/nats-binary.ts';
 import { inspectProcess, startOf } from '../../src/services/local/processes.ts';
 import { holderNow } from '../../src/services/local/reservation.ts';
 import { TestJournal } from '../support/delivery/daemon.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
 import { type Running, runs, Workstation } from '../support/workstation.ts';
+
+reuseProcess();
 
 let ws: Workstation;
 beforeEach(() => {
@@ -93,20 +96,25 @@ describe('cotal down delivery', () => {
     await staysStopped(up);
   });
 
-  it('cotal down delivery deletes the daemon’s credential file only after the daemon has exited', async () => {
+  it('cotal down delivery is refused while another stop runs, takes over from a killed one, and deletes the credential last', async () => {
     await ws.run([...UP, '--detach']);
     const daemon = ws.recorded('delivery');
     kill(daemon, 'SIGSTOP');
-    const down = ws.start(['down', 'delivery']);
+    // It waits as long as the daemon sleeps.
+    const first = ws.start(['down', 'delivery'], { env: { COTAL_DELIVERY_STOP_GRACE_MS: '60000' } });
     await until(() => holderNow(ws.file('delivery.KEY.pid.stopping')), 'no reservation');
-    while (runs(daemon)) {
-      // Read first: a credential that is gone while the daemon still runs is the fault.
-      const kept = ws.hasCredential();
-      if (runs(daemon)) expect(kept).toBe(true);
-      await until(() => true, '');
-    }
-    expect((await down.ended).code).toBe(0);
-    expect(ws.hasCredential()).toBe(false);
+    const second = await ws.run(['down', 'delivery']);
+    expect(second.code).toBe(1);
+    expect(second.stderr).toContain(`process ${first.pid} is already stopping delivery`);
+    first.kill('SIGKILL');
+    await first.ended;
+
+    const third = ws.start(['down', 'delivery']);
+    // A credential that is gone while the daemon still runs is the fault, so it is read first.
+    await until(() => !ws.hasCredential() || !runs(daemon), third.stderr, 60_000);
+    expect(runs(daemon)).toBe(false);
+    expect((await third.ended).code).toBe(0);
+    expect([ws.hasCredential(), daemons()]).toEqual([false, []]);
   });
 
   it('cotal down delivery keeps a crashed daemon stopped while a foreground cotal up is waiting to restart it', async () => {
@@ -120,36 +128,8 @@ describe('cotal down delivery', () => {
     await staysStopped(up);
   });
 
-  it('cotal down delivery is refused while another stop runs, and names the pid of that stop', async () => {
-    await ws.run([...UP, '--detach']);
-    const daemon = ws.recorded('delivery');
-    kill(daemon, 'SIGSTOP');
-    // It waits as long as the daemon sleeps.
-    const first = ws.start(['down', 'delivery'], { env: { COTAL_DELIVERY_STOP_GRACE_MS: '60000' } });
-    await until(() => holderNow(ws.file('delivery.KEY.pid.stopping')), 'no reservation');
-    const second = await ws.run(['down', 'delivery']);
-    expect(second.code).toBe(1);
-    expect(second.stderr).toContain(`process ${first.pid} is already stopping delivery`);
-    kill(daemon, 'SIGCONT');
-    expect((await first.ended).code).toBe(0);
-  });
-
-  it('cotal down delivery takes over from an earlier stop that was killed', async () => {
-    await ws.run([...UP, '--detach']);
-    kill(ws.recorded('delivery'), 'SIGSTOP');
-    const first = ws.start(['down', 'delivery']);
-    await until(() => holderNow(ws.file('delivery.KEY.pid.stopping')), 'no reservation');
-    first.kill('SIGKILL');
-    await first.ended;
-    expect((await ws.run(['down', 'delivery'])).code).toBe(0);
-    expect(daemons()).toEqual([]);
-  });
-
   it('cotal down delivery also finds and stops a daemon that has no pid file yet', async () => {
-    await ws.run([...UP, '--detach']);
-    await ws.run(['down', 'delivery']);
-    // The credential went with it: the daemon by hand waits for the row of another one instead.
-    expect((await ws.run(['up', '--detach'])).code).toBe(0);
+    expect((await ws.run([...UP, '--detach'])).code).toBe(0);
     const standby = ws.start(['deliver', '--space', 'main', '--standby']);
     await ws.said(standby, 'standing by');
     expect(ws.recorded('delivery')).not.toBe(standby.pid);
@@ -235,8 +215,6 @@ describe('cotal down', () => {
 
   it('cotal down broker is refused while a daemon runs, even one that was started by hand', async () => {
     await ws.run([...UP, '--detach']);
-    await ws.run(['down', 'delivery']);
-    await ws.run(['up', '--detach']);
     const launched = ws.recorded('delivery');
     kill(launched, 'SIGTERM');
     await until(() => !runs(launched), 'it lives');

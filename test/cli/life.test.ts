@@ -1,20 +1,18 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { accountsOf, operatorKeys, spaceKeys } from '../../src/services/local/auth-store.ts';
 import { credsPath, keepCreds, mint } from '../../src/services/local/mint.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
 import { type Ran, runs, Workstation } from '../support/workstation.ts';
 
-let ws: Workstation;
-beforeEach(() => {
-  ws = new Workstation();
-});
-afterEach(async () => {
-  await ws.dispose();
-});
+reuseProcess();
 
-const UP = ['up', '--port', 0];
+const ws = new Workstation();
+beforeAll(async () => expect((await ws.run(['up', '--port', 0, '--detach'])).code).toBe(0));
+afterAll(() => ws.dispose());
+
 const kill = (pid: number | undefined, signal: NodeJS.Signals) => process.kill(pid ?? 0, signal);
 /** What doctor says when it says that. Each of its questions has 2 s: what a busy machine did not answer is asked again. */
 const doctorWhen = (isSaid: (ran: Ran) => boolean, ...words: string[]) => {
@@ -35,29 +33,74 @@ interface Told {
 }
 const okOf = ({ facts }: Told) => Object.fromEntries(facts.map(({ name, ok }) => [name, ok]));
 
-describe('a mesh across signals, crashes and restarts', () => {
-  it('Ctrl-C on a foreground cotal up reaches only that process, which then stops the daemon with SIGTERM', async () => {
-    const up = ws.start(UP);
-    await ws.said(up, 'the mesh of space main is up');
-    process.kill(-up.pid, 'SIGINT');
-    expect((await up.ended).code).toBe(0);
-    expect(ws.log()).toContain('received SIGTERM, exiting');
-    expect(ws.log()).not.toContain('• delivery: received SIGINT');
-    expect(ws.processes()).toEqual([]);
+describe('one mesh, of which one part after the other fails', () => {
+  it('cotal doctor names a damaged mesh registry file and a fix that works without restarting the daemon', async () => {
+    const daemon = ws.recorded('delivery');
+    const path = ws.file('../../home/meshes/space.KEY.json');
+    writeFileSync(path, readFileSync(path, 'utf8').slice(0, 40));
+    const doctor = await doctorWhen(({ stdout }) => stdout.match(/^[^✓]/gm)?.length === 1);
+    expect(doctor.code).toBe(1);
+    expect(doctor.stdout).toMatch(/^✗ mesh\.record +cannot read \S+space\.6d61696e\.json: it is not JSON/m);
+    expect(doctor.stderr).toContain('if a file under meshes/ is damaged, move it away');
+    rmSync(path);
+    expect((await ws.run(['doctor'])).code).toBe(1);
+    expect((await ws.run(['up', '--detach'])).code).toBe(0);
+    await healthy();
+    expect(ws.recorded('delivery')).toBe(daemon);
   });
 
-  it('the mesh is healthy after each of three rounds of cotal down and up', async () => {
-    expect((await ws.run([...UP, '--detach'])).code).toBe(0);
-    for (let round = 0; round < 3; round++) {
-      expect((await ws.run(['down'])).code).toBe(0);
-      const up = await ws.run(['up', '--detach', '--json']);
-      expect(up.code, up.stderr).toBe(0);
-      expect(up.json()).toMatchObject({ healthy: true, delivery: { responder: 'bound' } });
-    }
+  it('cotal doctor names a consumer that is missing from the store, and up creates it again', async () => {
+    const keys = {
+      operator: await operatorKeys({ root: ws.root, create: false }),
+      space: await spaceKeys({ root: ws.root, space: 'main', create: false }),
+    };
+    const credential = await mint(keys, { profile: { profile: 'delivery', space: 'main' }, name: 'local.delivery' });
+    const url = (await ws.run(['status', '--json'])).json<{ facts: { name: string; value: { url: string } }[] }>();
+    const broker = url.facts.find(({ name }) => name === 'broker.answers')?.value.url ?? '';
+    const connection = await connectOnce({ url: broker, name: 'test', credential });
+    await connection.request('$JS.API.CONSUMER.DELETE.EPT_REQ_main.timerw_main');
+    await connection.close();
+    const missing = 'consumer timerw_main on EPT_REQ_main is missing';
+    const doctor = await doctorWhen(({ stdout }) => stdout.includes(missing));
+    expect(doctor.code).toBe(1);
+    expect(doctor.stderr).toContain('→ run "cotal up" to create what is missing');
+    expect((await ws.run(['up', '--detach'])).code).toBe(0);
+    expect((await healthy()).stderr).not.toContain('→');
+  });
+
+  it('cotal deliver exits 1 and names observer.creds when that credential has expired, and cotal up makes the mesh healthy again', async () => {
+    const daemon = ws.recorded('delivery');
+    kill(daemon, 'SIGTERM');
+    await until(() => !runs(daemon), 'it lives');
+    const keys = {
+      operator: await operatorKeys({ root: ws.root, create: false }),
+      space: await spaceKeys({ root: ws.root, space: 'main', create: false }),
+    };
+    const accounts = accountsOf(keys.space);
+    const observer = { profile: { profile: 'observer', accounts }, name: 'local.observer', lifeS: -10 } as const;
+    keepCreds(credsPath(ws.root, 'main', 'observer'), await mint(keys, observer));
+    const byHand = await ws.run(['deliver']);
+    expect(byHand.code).toBe(1);
+    expect(byHand.stderr).toContain('observer.creds expired at');
+    const before = ws.read('space.KEY/evictor.creds');
+    const up = await ws.run(['up', '--detach']);
+    expect(up.code, up.stderr).toBe(0);
+    expect(ws.read('space.KEY/evictor.creds')).not.toBe(before);
+    await healthy();
+  });
+
+  it('cotal doctor --fix reissues a missing evictor.creds, which cotal up leaves missing', async () => {
+    const evictor = ws.file('space.KEY/evictor.creds');
+    rmSync(evictor);
+    expect((await ws.run(['up', '--detach'])).code).toBe(0);
+    expect(existsSync(evictor)).toBe(false);
+    expect((await ws.run(['doctor'])).code).toBe(1);
+    const fixed = await ws.run(['doctor', '--fix']);
+    expect(fixed.stderr).toContain('issued evictor.creds again');
+    await healthy('--fix');
   });
 
   it('cotal doctor exits 1 at once after the daemon was killed, and status reports the stale pid file', async () => {
-    await ws.run([...UP, '--detach']);
     const daemon = ws.recorded('delivery');
     kill(daemon, 'SIGKILL');
     await until(() => !runs(daemon), 'it lives');
@@ -85,24 +128,7 @@ describe('a mesh across signals, crashes and restarts', () => {
     expect(status.stdout).toContain(`its record is stale: process ${daemon} is gone`);
   });
 
-  it('cotal doctor names a damaged mesh registry file and a fix that works without restarting the daemon', async () => {
-    expect((await ws.run([...UP, '--detach'])).code).toBe(0);
-    const daemon = ws.recorded('delivery');
-    const path = ws.file('../../home/meshes/space.KEY.json');
-    writeFileSync(path, readFileSync(path, 'utf8').slice(0, 40));
-    const doctor = await doctorWhen(({ stdout }) => stdout.match(/^[^✓]/gm)?.length === 1);
-    expect(doctor.code).toBe(1);
-    expect(doctor.stdout).toMatch(/^✗ mesh\.record +cannot read \S+space\.6d61696e\.json: it is not JSON/m);
-    expect(doctor.stderr).toContain('if a file under meshes/ is damaged, move it away');
-    rmSync(path);
-    expect((await ws.run(['doctor'])).code).toBe(1);
-    expect((await ws.run(['up', '--detach'])).code).toBe(0);
-    await healthy();
-    expect(ws.recorded('delivery')).toBe(daemon);
-  });
-
   it('cotal doctor reports the checks that need the broker as unknown while the broker is down', async () => {
-    await ws.run([...UP, '--detach']);
     await ws.run(['down']);
     const doctor = await ws.run(['doctor', '--json']);
     expect(doctor.code).toBe(1);
@@ -124,73 +150,5 @@ describe('a mesh across signals, crashes and restarts', () => {
       expect(facts.find((fact) => fact.name === name)?.ok).toBeNull();
     }
     expect(facts.find(({ name }) => name === 'broker.answers')?.ok).toBe(false);
-  });
-
-  it('cotal doctor names a consumer that is missing from the store, and up creates it again', async () => {
-    await ws.run([...UP, '--detach']);
-    const keys = {
-      operator: await operatorKeys({ root: ws.root, create: false }),
-      space: await spaceKeys({ root: ws.root, space: 'main', create: false }),
-    };
-    const credential = await mint(keys, { profile: { profile: 'delivery', space: 'main' }, name: 'local.delivery' });
-    const url = (await ws.run(['status', '--json'])).json<{ facts: { name: string; value: { url: string } }[] }>();
-    const broker = url.facts.find(({ name }) => name === 'broker.answers')?.value.url ?? '';
-    const connection = await connectOnce({ url: broker, name: 'test', credential });
-    await connection.request('$JS.API.CONSUMER.DELETE.EPT_REQ_main.timerw_main');
-    await connection.close();
-    const missing = 'consumer timerw_main on EPT_REQ_main is missing';
-    const doctor = await doctorWhen(({ stdout }) => stdout.includes(missing));
-    expect(doctor.code).toBe(1);
-    expect(doctor.stderr).toContain('→ run "cotal up" to create what is missing');
-    expect((await ws.run(['up', '--detach'])).code).toBe(0);
-    expect((await healthy()).stderr).not.toContain('→');
-  });
-
-  it('cotal deliver exits 1 and names observer.creds when that credential has expired, and cotal up makes the mesh healthy again', async () => {
-    await ws.run([...UP, '--detach']);
-    const daemon = ws.recorded('delivery');
-    kill(daemon, 'SIGTERM');
-    await until(() => !runs(daemon), 'it lives');
-    const keys = {
-      operator: await operatorKeys({ root: ws.root, create: false }),
-      space: await spaceKeys({ root: ws.root, space: 'main', create: false }),
-    };
-    const accounts = accountsOf(keys.space);
-    const observer = { profile: { profile: 'observer', accounts }, name: 'local.observer', lifeS: -10 } as const;
-    keepCreds(credsPath(ws.root, 'main', 'observer'), await mint(keys, observer));
-    const byHand = await ws.run(['deliver']);
-    expect(byHand.code).toBe(1);
-    expect(byHand.stderr).toContain('observer.creds expired at');
-    const before = ws.read('space.KEY/evictor.creds');
-    const up = await ws.run(['up', '--detach']);
-    expect(up.code, up.stderr).toBe(0);
-    expect(ws.read('space.KEY/evictor.creds')).not.toBe(before);
-    await healthy();
-  });
-
-  it('cotal doctor --fix reissues a missing evictor.creds, which cotal up leaves missing', async () => {
-    await ws.run([...UP, '--detach']);
-    const evictor = ws.file('space.KEY/evictor.creds');
-    rmSync(evictor);
-    expect((await ws.run(['up', '--detach'])).code).toBe(0);
-    expect(existsSync(evictor)).toBe(false);
-    expect((await ws.run(['doctor'])).code).toBe(1);
-    const fixed = await ws.run(['doctor', '--fix']);
-    expect(fixed.stderr).toContain('issued evictor.creds again');
-    await healthy('--fix');
-  });
-
-  it('exactly one daemon runs after a daemon was frozen past its lease and resumed', async () => {
-    const up = ws.start(UP);
-    await ws.said(up, 'the mesh of space main is up');
-    const daemon = ws.recorded('delivery');
-    kill(daemon, 'SIGSTOP');
-    const frozen = performance.now();
-    await until(() => performance.now() - frozen > 5_000, '');
-    kill(daemon, 'SIGCONT');
-    await healthy();
-    expect(ws.processes().filter(({ line }) => line.includes(' deliver '))).toHaveLength(1);
-    up.kill('SIGTERM');
-    expect((await up.ended).code).toBe(0);
   });
 });

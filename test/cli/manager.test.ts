@@ -7,8 +7,11 @@ import { openWorkstation } from '../../src/manager/embed.ts';
 import { managerIdentity } from '../../src/services/local/manager-identity.ts';
 import { mint } from '../../src/services/local/mint.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
 import { runs, Workstation } from '../support/workstation.ts';
+
+reuseProcess();
 
 const WAIT_MS = 90_000;
 
@@ -127,9 +130,15 @@ it('cotal doctor exits 1 for a manager that exited or hangs, and expects no mana
   await doctorSays(0, (ok) => Object.keys(ok).length === 0);
 });
 
-it('cotal doctor reports a manager that is stuck in its start, even after up --no-manager', async () => {
+it('cotal manager exits 1 after waiting for a missing daemon, and doctor reports one that waits, even after up --no-manager', async () => {
   await ws.run(['up', '--detach', '--port', 0, '--no-manager']);
   await ws.run(['down', 'delivery']);
+  const env = { COTAL_MANAGER_RAIL_WAIT_MS: '1500' };
+  const alone = await ws.run(['manager'], { env });
+  expect(alone.code).toBe(1);
+  expect(alone.stderr).toContain('nobody answered reloadStoreIdentity on ctl.delivery-admin within 1.5 s');
+  expect(ws.read('manager.KEY.log')).toContain('ctl.delivery-admin');
+
   const waiting = ws.start(['manager'], { env: { COTAL_MANAGER_RAIL_WAIT_MS: '600000' } });
   const began = () => ws.read(`manager.KEY.starting.${waiting.pid}`) !== undefined;
   await until(began, waiting.stderr, WAIT_MS);
@@ -181,16 +190,6 @@ it('cotal agent retire does not delete the credential of a newer agent with the 
   expect(ws.read('space.KEY/agents/local.bob.creds')).toBe(kept);
   await connection.close();
   await station.close();
-});
-
-it('cotal manager exits 1 after waiting for a missing daemon, and logs the subject that nobody answered', async () => {
-  await ws.run(['up', '--detach', '--port', 0, '--no-manager']);
-  await ws.run(['down', 'delivery']);
-  const env = { COTAL_MANAGER_RAIL_WAIT_MS: '1500' };
-  const alone = await ws.run(['manager'], { env });
-  expect(alone.code).toBe(1);
-  expect(alone.stderr).toContain('nobody answered reloadStoreIdentity on ctl.delivery-admin within 1.5 s');
-  expect(ws.read('manager.KEY.log')).toContain('ctl.delivery-admin');
 });
 
 it('cotal reconcile-gate reopens a gate left frozen by a dead manager, but refuses while no daemon runs', async () => {

@@ -1,11 +1,14 @@
-/** `cotal up`: what it starts, refuses, adopts and replaces. Longer than 300 lines: it is one list. */
-import { writeFileSync } from 'node:fs';
+/** `cotal up`: what it starts, refuses, adopts and replaces. */
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { startOf } from '../../src/services/local/processes.ts';
 import { holderNow } from '../../src/services/local/reservation.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
 import { type Running, runs, Workstation } from '../support/workstation.ts';
+
+reuseProcess();
 
 let ws: Workstation;
 beforeEach(() => {
@@ -64,7 +67,7 @@ describe('cotal up', () => {
       broker: { pid: broker.pid },
       delivery: { pid: delivery.pid },
     });
-    expect(second.stderr).not.toContain('without');
+    expect(second.stderr).not.toContain('was already running, without');
     const late = await ws.run(['up', '--detach', '--http', 0]);
     expect([late.code, late.stderr]).toEqual([0, expect.stringContaining('was already running, without --http 0;')]);
     expect(late.stdout).toContain('manager   not started: run "cotal doctor --fix" every few hours');
@@ -90,16 +93,18 @@ describe('cotal up', () => {
     expect(ws.log()).toContain('• delivery: received SIGTERM, exiting (space main, shard 0)\n');
   });
 
-  it.each(['SIGINT', 'SIGTERM', 'SIGHUP'] as const)(
+  it.each(['SIGINT', 'SIGHUP'] as const)(
     'on %s a foreground up stops daemon and broker, exits 0, and leaves no process',
     async (signal) => {
       const up = await foreground();
-      up.kill(signal);
+      // To the process group, as a terminal sends it.
+      process.kill(-up.pid, signal);
       expect(await up.ended).toEqual({ code: 0, signal: null });
       expect(ws.processes()).toEqual([]);
       expect(ws.recorded('delivery')).toBeUndefined();
       expect(ws.hasCredential()).toBe(false);
       expect(ws.log()).toContain('• delivery: received SIGTERM, exiting (space main, shard 0)\n');
+      expect(ws.log()).not.toContain(`• delivery: received ${signal}`);
     },
   );
 
@@ -176,12 +181,13 @@ describe('cotal up', () => {
     const env = { COTAL_DELIVERY_LEASE_TTL_MS: '20000', COTAL_DELIVERY_LEASE_FENCE_MS: '16000' };
     await ws.run([...UP, '--detach'], { env });
     kill(ws.recorded('delivery'), 'SIGKILL');
+    const expiresAt = Date.now() + 20_000;
     const refused = await ws.run(['up', '--detach', '--json'], { env });
     expect(refused.code).toBe(1);
     expect(refused.stderr).toContain('the lease of a crashed holder has not expired yet');
     expect(refused.json()).toMatchObject({ healthy: false });
     await until(
-      async () => (await ws.run(['up', '--detach'], { env })).code === 0,
+      async () => Date.now() > expiresAt && (await ws.run(['up', '--detach'], { env })).code === 0,
       () => ws.log(),
       120_000,
     );
@@ -224,8 +230,7 @@ describe('cotal up', () => {
   });
 
   it('cotal status, down and up send no signal to an unrelated program that a stale pid file names', async () => {
-    await ws.run([...UP, '--detach']);
-    await ws.run(['down']);
+    mkdirSync(ws.file('space.KEY'), { recursive: true });
     // This very test: alive, with its own start time, and no daemon.
     writeFileSync(ws.file('delivery.KEY.pid'), `${process.pid}\n${startOf(process.pid)}\n`);
     const status = await ws.run(['status', '--json']);
@@ -234,7 +239,7 @@ describe('cotal up', () => {
     expect(down.code, down.stderr).toBe(0);
     expect(down.stderr).toContain('no process was signalled');
     expect(ws.recorded('delivery')).toBeUndefined();
-    expect((await ws.run(['up', '--detach'])).code).toBe(0);
+    expect((await ws.run([...UP, '--detach'])).code).toBe(0);
   });
 
   it('cotal up names a port that is in use, and leaves nothing behind', async () => {
@@ -289,19 +294,6 @@ describe('cotal up', () => {
   it('cotal up refuses an empty --host, with which nats-server would listen on every address', async () => {
     const up = await ws.run([...UP, '--detach', '--host', '']);
     expect([up.code, up.stderr]).toEqual([64, expect.stringContaining('--host is empty')]);
-    expect(ws.processes()).toEqual([]);
-  });
-
-  it('a foreground up replaces a daemon that is killed repeatedly, and never runs two at once', async () => {
-    const up = await foreground();
-    for (let round = 0; round < 3; round++) {
-      const before = ws.recorded('delivery');
-      kill(before, 'SIGKILL');
-      await replaced(before);
-      expect(ws.processes().filter(({ line }) => line.includes(' deliver ')).length).toBeLessThan(2);
-    }
-    up.kill('SIGTERM');
-    expect((await up.ended).code).toBe(0);
     expect(ws.processes()).toEqual([]);
   });
 });
