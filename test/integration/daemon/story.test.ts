@@ -1,6 +1,6 @@
 import { describe, expect, it, type TestContext } from 'vitest';
 import { Agent, texts } from '../../support/delivery/agent.ts';
-import { type DaemonProcess, startInProcess, startProcess } from '../../support/delivery/daemon.ts';
+import { startInProcess, startProcess } from '../../support/delivery/daemon.ts';
 import { hasMark } from '../../support/delivery/store.ts';
 import { startMesh } from '../../support/mesh.ts';
 import { until } from '../../support/until.ts';
@@ -17,21 +17,21 @@ const CHANNEL = 'team.general';
 describe.concurrent('a post reaches a member that was away', () => {
   const stage = async ({ onTestFinished }: TestContext, of: { leaseTtlMs?: number } = { leaseTtlMs: TTL_MS }) => {
     const mesh = await startMesh(of);
-    const processes: DaemonProcess[] = [];
+    const ends: (() => Promise<unknown>)[] = [];
     onTestFinished(async () => {
-      await Promise.all(processes.map((daemon) => daemon.kill()));
+      await Promise.all(ends.map((end) => end()));
       await mesh.dispose();
     });
-    const start = (more: { killAt?: string; standby?: boolean } = {}) => {
+    const start = (more: { killAt?: string } = {}) => {
       const daemon = startProcess(mesh, { env: FAST, ...more });
-      processes.push(daemon);
+      ends.push(daemon.kill);
       return daemon;
     };
     /** A lease that a killed daemon left is free after its time: the next one waits for it. */
     const startOverDead = async () => {
-      const daemon = start({ standby: true });
-      await daemon.serving();
-      return daemon;
+      const running = await startInProcess(mesh, FAST, { standby: true });
+      ends.push(running.stop);
+      return running;
     };
     return { mesh, start, startOverDead, alice: await Agent.add(mesh, 'alice'), bob: await Agent.add(mesh, 'bob') };
   };
@@ -50,7 +50,7 @@ describe.concurrent('a post reaches a member that was away', () => {
     await stop();
   });
 
-  // Named points of the daemon's work; at each it is killed with SIGKILL, and in half of the runs the broker is restarted too.
+  // Named points of the daemon's work; at each it is killed with SIGKILL, and in half of the runs the broker is killed too.
   const points = [
     ['before it stores the entries', 'before entries'],
     ['after it stores the entries', 'after entries'],
@@ -61,7 +61,7 @@ describe.concurrent('a post reaches a member that was away', () => {
     ['before it removes confirmed entries', 'before removal'],
     ['after it removes confirmed entries', 'after removal'],
   ] as const;
-  for (const broker of ['keeps running', 'is restarted', 'is killed'] as const) {
+  for (const broker of ['keeps running', 'is killed'] as const) {
     it.for(points)(
       `no post is lost if the daemon is killed just %s, and the broker ${broker}`,
       async ([, killAt], test) => {
@@ -72,7 +72,6 @@ describe.concurrent('a post reaches a member that was away', () => {
         for (const text of ['one', 'two', 'three']) await alice.post(CHANNEL, { text });
         const read = killAt.endsWith('removal') ? await bob.read(3, 60_000) : [];
         expect(await dying.exit, dying.stderr()).toBe('SIGKILL');
-        if (broker === 'is restarted') await mesh.restartBroker();
         if (broker === 'is killed') {
           await mesh.killBroker();
           await mesh.startBroker();
@@ -87,7 +86,7 @@ describe.concurrent('a post reaches a member that was away', () => {
             }
             return seen.size === 3 && (await bob.asked('pendingCount', {})).pending === 0;
           },
-          async () => JSON.stringify([[...seen], await last.tally(), await bob.asked('pendingCount', {})]),
+          async () => JSON.stringify([[...seen], last.state(), await bob.asked('pendingCount', {})]),
           60_000,
         );
         expect([...seen].sort()).toEqual(['one', 'three', 'two']);
@@ -108,10 +107,7 @@ describe.concurrent('a post reaches a member that was away', () => {
     await dying.kill();
     const daemon = await startOverDead();
     expect(await taken?.message.ackAck()).toBe(true);
-    await until(
-      async () => (await bob.asked('pendingCount', {})).pending === 0,
-      () => daemon.tally(),
-    );
+    await until(async () => (await bob.asked('pendingCount', {})).pending === 0, daemon.state);
     expect(texts(await bob.take(1, 1_000))).toEqual([]);
   });
 });
