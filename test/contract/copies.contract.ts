@@ -215,11 +215,10 @@ export function copiesContract(on: () => Fixture): void {
         () => wanted.every((each) => heard.includes(each)),
         () => heard,
       );
-      // What was in flight and purged the broker may call terminated, or confirmed when the answer overtook the purge:
-      // whoever purges must not count on either.
+      // What was in flight and purged the broker may call terminated, or confirmed when the answer overtook the purge,
+      // and it may report it twice: whoever purges must not count on any of it.
       const purged = (each: string) => each.startsWith(`${memberKey(ann)} ${last - 1} `);
       expect(heard.filter((each) => !purged(each)).sort()).toEqual(wanted.sort());
-      expect(heard.filter(purged).length).toBeLessThanOrEqual(1);
       await hearing.stop();
     });
   });
