@@ -1,32 +1,22 @@
 /** A workspace as release 2cb570c left it: one account, pending posts, a retired agent, a timer. Its keys are throw-away keys. */
-import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { accountsOf, addPlaneAccount, meshKeys } from '../../src/services/local/auth-store.ts';
 import { startBroker, stopBroker } from '../../src/services/local/broker.ts';
 import { mint } from '../../src/services/local/mint.ts';
 import { findNatsServer } from '../../src/services/local/nats-binary.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
-import { Workstation } from '../support/workstation.ts';
-import { unpack } from './samples.ts';
+import type { Workstation } from '../support/workstation.ts';
+import { MeshSample } from './mesh-sample.ts';
 
+let mesh: MeshSample;
 let ws: Workstation;
-let expected: Record<string, string[]> & { surfaces: Record<string, string[]> };
 beforeEach(() => {
-  ws = new Workstation({}, { manager: true, scaled: false });
-  unpack('mesh-2cb570c.tgz', ws.folder);
-  renameSync(join(ws.folder, 'mesh', '.cotal'), join(ws.root, '.cotal'));
-  expected = JSON.parse(readFileSync(join(ws.folder, 'expected.json'), 'utf8'));
+  mesh = new MeshSample('2cb570c', { manager: true }).withWorkspace();
+  ws = mesh.ws;
 });
-afterEach(() => ws.dispose());
 
-async function cotal(...words: string[]) {
-  const ran = await ws.run(words);
-  expect(ran.code, ran.stdout + ran.stderr).toBe(0);
-  return ran;
-}
-const up = () => cotal('up', '--detach', '--port', '0');
-const plans = async (...words: string[]) => (await cotal(...words)).stdout.match(/(?<!\.)plan \d/g);
 const keys = () => meshKeys({ root: ws.root, space: 'main', create: false });
 
 /** Starts a broker on the keys as they are, as the released version did. */
@@ -54,24 +44,23 @@ async function brokerOfOneAccount(root: string) {
 it('cotal up migrates an old workspace from one NATS account to two, once, and keeps its data and agent credentials', async () => {
   const creds = ws.read('space.KEY/agents/local.bob.creds');
   const { revoked } = (await keys()).space;
-  expect((await up()).stderr).toContain('moved the streams of space main');
-  for (const [name, posts] of Object.entries(expected.surfaces))
-    expect(await plans('inbox', '--as', name)).toEqual(posts);
-  expect((await cotal('members', 'team.plan', '--json')).json().durable).toEqual(expected['members of team.plan']);
-  expect(await plans('channel', 'history', 'team.plan', '--as', 'bob')).toEqual(expected['history of team.plan']);
-  expect((await cotal('agent', 'list')).stdout).toMatch(/gone.*retired/);
-  expect((await cotal('timer', 'list')).stdout).toContain(expected.timer);
+  expect(await mesh.up()).toContain('moved the streams of space main');
+  await mesh.expectRecords();
   expect((await keys()).space.revoked).toMatchObject(revoked);
-  expect((await cotal('doctor')).stdout).toMatch(/store\.layout.*up to date/);
-  await cotal('post', 'team.plan', 'plan 4', '--as', 'alice');
-  await cotal('down');
-  expect((await up()).stderr).not.toContain('moved');
-  expect(await plans('inbox', '--as', 'bob')).toEqual(['plan 4']);
+  expect((await mesh.cotal('doctor')).stdout).toMatch(/store\.layout.*up to date/);
+  await mesh.post('plan 4');
+  await mesh.cotal('down');
+  expect(await mesh.up()).not.toContain('moved');
+  await mesh.expectPending('bob', ['plan 4']);
   expect(ws.read('space.KEY/agents/local.bob.creds')).toBe(creds);
 });
 
 const storeOf = async (account: 'agents' | 'plane') =>
   join(ws.file('broker/store/jetstream'), accountsOf((await keys()).space)[account]);
+async function expectTwoAccounts() {
+  const stores = [await storeOf('agents'), await storeOf('plane')];
+  expect(stores.map((store) => existsSync(join(store, 'streams', 'CHAT_main')))).toEqual([false, true]);
+}
 const STEPS = [
   async () => {
     rmSync(ws.file('broker/nats-server.conf'));
@@ -87,9 +76,9 @@ it.each([
   ['moving the streams', 3],
 ])('cotal up finishes a migration from one NATS account to two that was interrupted after %s', async (_, done) => {
   for (const step of STEPS.slice(0, done)) await step();
-  await up();
-  expect(await plans('inbox', '--as', 'bob')).toEqual(expected.surfaces.bob);
-  await cotal('doctor');
+  await mesh.up();
+  await mesh.expectPending();
+  await expectTwoAccounts();
 });
 
 it('cotal up refuses to migrate an old workspace whose streams exist under both NATS accounts, and names both folders', async () => {
@@ -102,17 +91,17 @@ it('cotal up refuses to migrate an old workspace whose streams exist under both 
 
 it('an old workspace with one NATS account still delivers while its broker runs, and cotal doctor says to migrate it to two', async () => {
   await brokerOfOneAccount(ws.root);
-  await cotal('up', '--detach');
-  expect(await plans('inbox', '--as', 'bob')).toEqual(expected.surfaces.bob);
+  await mesh.up('');
+  expect(await mesh.inbox('bob')).toEqual(mesh.expected.surfaces.bob);
   const doctor = await ws.run(['doctor']);
   expect([doctor.code, doctor.stdout + doctor.stderr]).toEqual([
     1,
     expect.stringContaining('move the space to two accounts'),
   ]);
-  await cotal('down');
-  await up();
-  expect(await plans('inbox', '--as', 'carol')).toEqual(expected.surfaces.carol);
-  await cotal('doctor');
+  await mesh.cotal('down');
+  await mesh.up();
+  expect(await mesh.inbox('carol')).toEqual(mesh.expected.surfaces.carol);
+  await expectTwoAccounts();
 });
 
 it('cotal up refuses to migrate an old workspace to two NATS accounts while an external broker serves it', async () => {

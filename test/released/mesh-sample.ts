@@ -1,0 +1,86 @@
+/** Opens the sample of a workspace. Agents use the library, which is faster than a command for each look. */
+import { readFileSync, renameSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished } from 'vitest';
+import { type Agent, connectAgent, textOf } from '../../src/client/client.ts';
+import { Workstation } from '../support/workstation.ts';
+import { unpack } from './samples.ts';
+
+export class MeshSample {
+  readonly ws: Workstation;
+  /** What the release showed before it was stopped. */
+  readonly expected;
+  url = '';
+
+  constructor(release: string, { manager = false } = {}) {
+    this.ws = new Workstation({}, { manager, scaled: false });
+    onTestFinished(async () => void (await this.ws.dispose()));
+    unpack(`mesh-${release}.tgz`, this.ws.folder);
+    this.expected = JSON.parse(readFileSync(this.file('expected.json'), 'utf8'));
+  }
+
+  file = (name: string) => join(this.ws.folder, name);
+
+  withWorkspace(): this {
+    renameSync(this.file('mesh/.cotal'), join(this.ws.root, '.cotal'));
+    return this;
+  }
+
+  async cotal(line: string, code = 0) {
+    const ran = await this.ws.run(line.split(' '));
+    expect(ran.code, ran.stdout + ran.stderr).toBe(code);
+    return ran;
+  }
+
+  /** Returns stderr. */
+  async up(flags = '--port 0'): Promise<string> {
+    const ran = await this.cotal(`up --detach --json ${flags}`.trim());
+    this.url = ran.json<{ broker: { url: string } }>().broker.url;
+    return ran.stderr;
+  }
+
+  /** @param name Of an agent of the workspace, or of an exported file. */
+  async as<T>(name: string, work: (agent: Agent) => Promise<T>): Promise<T> {
+    const path = name.includes('.') ? this.file(name) : this.ws.file(`space.KEY/agents/local.${name}.creds`);
+    const creds = readFileSync(path, 'utf8').replace(/nats:\/\/\S+/, this.url);
+    const agent = await connectAgent({ url: this.url, creds, timeoutMs: 30_000 });
+    return work(agent).finally(() => agent.close());
+  }
+
+  post = (text: string) => this.as('alice', (agent) => agent.post({ channel: 'team.plan', text }));
+
+  /** Confirms all that is pending, and returns the texts. */
+  inbox = (name: string) =>
+    this.as(name, async (agent) => {
+      const texts: string[] = [];
+      const { pending } = await agent.pendingCount();
+      for await (const post of agent.read({ limit: Math.max(1, pending), idleMs: 60_000 })) {
+        texts.push(textOf(post.message));
+        await post.confirm();
+      }
+      return texts;
+    });
+
+  async expectPending(bob = 'bob', later: string[] = []): Promise<void> {
+    expect(await this.inbox(bob)).toEqual([...this.expected.surfaces.bob, ...later]);
+    expect(await this.inbox('carol')).toEqual([...this.expected.surfaces.carol, ...later]);
+  }
+
+  /** What every sample has besides its pending posts. */
+  async expectRecords(): Promise<void> {
+    const { expected } = this;
+    const { items } = await this.as('bob', (agent) => agent.history('team.plan'));
+    expect(items.map(({ msg }) => textOf(msg))).toEqual(expected['history of team.plan']);
+    const [members, agents, timers] = await Promise.all(
+      ['members team.plan --json', 'agent list', 'timer list'].map((line) => this.cotal(line)),
+    );
+    expect(members.json().durable).toEqual(expected['members of team.plan']);
+    expect(agents.stdout).toMatch(/gone.*retired/);
+    expect(timers.stdout).toContain(expected.timer);
+  }
+
+  async expectDelivering(): Promise<void> {
+    await this.post('plan 4');
+    expect(await this.inbox('bob')).toEqual(['plan 4']);
+  }
+}
