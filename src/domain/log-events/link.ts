@@ -77,7 +77,7 @@ export const linkEvents = defineEvents({
   },
   'link.bridge-unfit': {
     level: 'warn',
-    line: '! provider: dropped message {seq} for {agent}, which cannot be delivered in this space: {why}',
-    meaning: 'It was acknowledged, because it would otherwise block all messages after it.',
+    line: '! provider: skipped message {seq} for {agent}, which cannot be delivered in this space: {why}',
+    meaning: 'It would block all messages after it. The server records it as `delivery.skipped`.',
   },
 });

@@ -27,7 +27,7 @@ export const providerEvents = defineEvents({
   'delivery.skipped': {
     level: 'warn',
     line: '! hosted: skipped deliveries {seq} to {through} of {agent}',
-    meaning: 'An operator moved the cursor of an agent past these deliveries.',
+    meaning: 'An operator skipped these deliveries, or their node cannot pass them on.',
   },
   'replay.failed': { level: 'warn', meaning: 'Messages could not be read or recorded. The alarm tries again.' },
   'sweep.failed': { level: 'error', meaning: 'The clean-up of the node failed. The alarm tries again.' },

@@ -7,6 +7,7 @@
  */
 import { listed, type Row, type Statement, sql } from '../storage/port.ts';
 import { type Engine, type ProviderAt, seconds } from './engine.ts';
+import { lookAgain } from './retention.ts';
 
 export interface Ack {
   /** Name of the agent. */
@@ -35,9 +36,11 @@ const known = `SELECT a.id, a.name, a.delivery_ack_seq AS cursor, j.value ->> 'u
   FROM json_each(?) j CROSS JOIN agents a ON a.workspace_id = ? AND a.name = j.value ->> 'agent' AND a.released_at IS NULL
   WHERE +a.location_node_id = ? AND +a.provider_name = ?`;
 
-/** Builds three statements for the caller's batch. Of several acks for one agent, the highest valid one counts. */
+/** Builds four statements for the caller's batch. Of several acks for one agent, the highest valid one counts. */
 export function acknowledging(engine: Engine, at: ProviderAt, acks: readonly Ack[]): readonly Statement[] {
   const asked = [listed(acks), at.workspace, at.node, at.provider];
+  const covered = `FROM (SELECT DISTINCT id, cursor FROM (${known})) k
+    CROSS JOIN deliveries d ON d.agent_id = k.id AND d.seq <= k.cursor AND d.status IN ('queued', 'delivered')`;
   return [
     sql(
       `WITH k AS MATERIALIZED (${known})
@@ -50,11 +53,12 @@ export function acknowledging(engine: Engine, at: ProviderAt, acks: readonly Ack
       ...asked,
       at.workspace,
     ),
+    lookAgain(sql(covered, ...asked)),
+    // One that its node could not pass on has its `dead_lettered_at` already.
     sql(
-      `UPDATE deliveries SET status = 'acked', acked_at = ? WHERE id IN (
-         WITH k AS MATERIALIZED (SELECT DISTINCT id, cursor FROM (${known}))
-         SELECT d.id FROM k CROSS JOIN deliveries d ON d.agent_id = k.id AND d.seq <= k.cursor
-           AND d.status IN ('queued', 'delivered'))`,
+      `UPDATE deliveries SET acked_at = ?, status = iif(dead_lettered_at IS NULL, 'acked', 'dead_lettered'),
+         last_dispatch_error = iif(dead_lettered_at IS NULL, last_dispatch_error, 'skipped')
+       WHERE id IN (SELECT d.id ${covered})`,
       seconds(engine),
       ...asked,
     ),
@@ -63,7 +67,7 @@ export function acknowledging(engine: Engine, at: ProviderAt, acks: readonly Ack
 }
 
 /** Reads the results of `acknowledging`. */
-export function ackOutcome(acks: readonly Ack[], [, , rows = []]: readonly (readonly Row[])[]): AckOutcome {
+export function ackOutcome(acks: readonly Ack[], [, , , rows = []]: readonly (readonly Row[])[]): AckOutcome {
   const agents = new Map(rows.map((row) => [String(row.name), { agent: String(row.id), cursor: Number(row.cursor) }]));
   return {
     cursors: [...agents.values()],

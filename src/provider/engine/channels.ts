@@ -1,6 +1,7 @@
 /** Channels and their members. */
 import { type Row, type Statement, sql } from '../storage/port.ts';
 import { type Engine, seconds } from './engine.ts';
+import { lookAgain } from './retention.ts';
 
 /** The channels that the agent with this id has joined. */
 export const channelsOf = (engine: Engine, agent: string): Promise<readonly Row[]> =>
@@ -87,11 +88,13 @@ export async function leaveChannel(engine: Engine, { workspace, channel, agent }
  */
 function givingUp(engine: Engine, channel: string, agent: string): readonly Statement[] {
   const waiting = "d.agent_id = a.id AND d.status IN ('queued', 'delivered')";
+  const left = `FROM agents a CROSS JOIN deliveries d ON ${waiting} CROSS JOIN messages m ON m.id = d.message_id
+    WHERE a.id = ? AND a.location_node_id IS NULL AND m.channel_id = ?`;
   return [
+    lookAgain(sql(left, agent, channel)),
     sql(
-      `UPDATE deliveries SET status = 'dead_lettered', dead_lettered_at = ?, last_dispatch_error = 'left' WHERE id IN (
-         SELECT d.id FROM agents a CROSS JOIN deliveries d ON ${waiting} CROSS JOIN messages m ON m.id = d.message_id
-         WHERE a.id = ? AND a.location_node_id IS NULL AND m.channel_id = ?)`,
+      `UPDATE deliveries SET status = 'dead_lettered', dead_lettered_at = ?, last_dispatch_error = 'left'
+       WHERE id IN (SELECT d.id ${left})`,
       seconds(engine),
       agent,
       channel,

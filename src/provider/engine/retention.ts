@@ -1,7 +1,7 @@
 /**
  * Retention: removes what is older than `retainDays`: events, invocations that have ended, and messages that nobody
  * waits for, with their deliveries. A message that has to stay is marked `held`, so that later runs do not read it
- * again; a trigger clears the mark when one of its deliveries ends.
+ * again, until one of its deliveries ends (`lookAgain`).
  */
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { Journal } from '../../services/ports.ts';
@@ -69,3 +69,14 @@ async function removeOrHold(engine: Engine, ids: string): Promise<number> {
   ]);
   return removed.length;
 }
+
+/**
+ * Has retention look at messages again. It belongs before each statement that acknowledges, skips or gives up deliveries.
+ * A trigger would do that, but D1's remote parser fails on some. Databases that 0.3.0 migrated have one, which does no harm.
+ * @param deliveries the FROM clause of these deliveries, as `d`
+ */
+export const lookAgain = (deliveries: Statement): Statement =>
+  sql(
+    `UPDATE messages SET held = 0 WHERE held = 1 AND id IN (SELECT d.message_id ${deliveries.sql})`,
+    ...deliveries.params,
+  );

@@ -1,6 +1,7 @@
-/** Stuck cursors (rule 7): finds them, and lets an operator skip what an agent does not acknowledge. */
+/** Stuck cursors (rule 7): finds them, and records what an operator or a node skips. */
 import { listed, sql } from '../storage/port.ts';
 import { type Engine, seconds } from './engine.ts';
+import { lookAgain } from './retention.ts';
 
 export interface Stuck {
   readonly agent: string;
@@ -55,7 +56,8 @@ export async function skipDeliveries(
   const event = engine.newId('ev');
   const now = seconds(engine);
   const isRecorded = 'EXISTS (SELECT 1 FROM workspace_events WHERE id = ?)';
-  const [recorded, , , [row] = []] = await engine.storage.batch([
+  const waiting = "agent_id = ? AND seq <= ? AND status IN ('queued', 'delivered')";
+  const [recorded, , , , [row] = []] = await engine.storage.batch([
     sql(
       `INSERT INTO workspace_events (id, workspace_id, type, subject, detail, created_at)
        SELECT ?, a.workspace_id, 'delivery.skipped', a.id, ?, ?
@@ -68,9 +70,10 @@ export async function skipDeliveries(
       agent,
       seq,
     ),
+    lookAgain(sql(`FROM deliveries d WHERE ${waiting}`, agent, through)),
     sql(
       `UPDATE deliveries SET status = 'dead_lettered', dead_lettered_at = ?, last_dispatch_error = 'skipped'
-       WHERE agent_id = ? AND seq <= ? AND status IN ('queued', 'delivered') AND ${isRecorded}`,
+       WHERE ${waiting} AND ${isRecorded}`,
       now,
       agent,
       through,
@@ -90,4 +93,31 @@ export async function skipDeliveries(
   if (seq !== row?.next) return { outcome: 'refused', why: `seq: the delivery after the cursor is ${row?.next}` };
   if (through > Number(row.last)) return { outcome: 'refused', why: `${field}: the last delivery is ${row.last}` };
   return { outcome: 'refused', why: `${field}: has not been sent yet, and the agent is online` };
+}
+
+/**
+ * Records that a node cannot pass a delivery on. Earlier ones may still be open, so the cursor stays: the acknowledgement
+ * that covers the delivery dead-letters it. Returns the event, or undefined if the delivery has ended or was recorded before.
+ */
+export async function recordUndeliverable(
+  engine: Engine,
+  { agent, seq, detail }: { readonly agent: string; readonly seq: number; readonly detail: object },
+): Promise<string | undefined> {
+  const event = engine.newId('ev');
+  const now = seconds(engine);
+  const open = "agent_id = ? AND seq = ? AND status IN ('queued', 'delivered') AND dead_lettered_at IS NULL";
+  const [recorded] = await engine.storage.batch([
+    sql(
+      `INSERT INTO workspace_events (id, workspace_id, type, subject, detail, created_at)
+       SELECT ?, workspace_id, 'delivery.skipped', agent_id, json_set(?, '$.message_id', message_id), ?
+       FROM deliveries WHERE ${open} RETURNING id`,
+      event,
+      JSON.stringify({ seq, through: seq, ...detail }),
+      now,
+      agent,
+      seq,
+    ),
+    sql(`UPDATE deliveries SET dead_lettered_at = ? WHERE ${open}`, now, agent, seq),
+  ]);
+  return recorded?.length === 1 ? event : undefined;
 }

@@ -6,7 +6,7 @@ import { dialectOfRelease, releasesTwice } from '../dialect/dialect.ts';
 import { viewsOf } from '../dialect/views.ts';
 import { type Agent, changeAgent, createAgent, findAgent, releaseAgent, rotateToken } from '../engine/directory.ts';
 import { dispatchInvocation } from '../engine/messages.ts';
-import { skipDeliveries } from '../engine/stuck.ts';
+import { recordUndeliverable, skipDeliveries } from '../engine/stuck.ts';
 import { bodyOf, ok, Refused } from './answers.ts';
 import { callerByHeader, workspaceCaller } from './callers.ts';
 import type { Exchange } from './exchange.ts';
@@ -52,6 +52,7 @@ const takeover = z.strictObject({
 });
 const sequence = z.int().min(1);
 const skip = z.strictObject({ seq: sequence, through: sequence.optional(), actor: remark, reason: remark });
+const undeliverable = z.strictObject({ seq: sequence, reason: remark });
 const release = z.strictObject({
   name,
   reason: remark,
@@ -139,6 +140,20 @@ export async function postSkip({ engine, journal, request, name: agent }: Exchan
   if (skipped.outcome === 'refused') throw new Refused(409, 'delivery_not_skippable', skipped.why);
   journal.tell('delivery.skipped', { workspace, agent, agentId: id, seq, through, auditId: skipped.event });
   return ok({ agent_id: id, name: agent, delivery_ack_seq: through, audit_id: skipped.event });
+}
+
+/** A node says that it cannot pass a delivery on to one of its agents, before it acknowledges it. */
+export async function postUndeliverable({ engine, journal, request, name: agent }: Exchange): Promise<Response> {
+  const caller = await callerByHeader(engine, request);
+  const { workspace } = caller;
+  const { seq, reason } = await bodyOf(request, undeliverable);
+  const { id, location_node_id: node } = present(await findAgent(engine, { workspace, name: agent }));
+  if (caller.kind !== 'node' || caller.node !== node)
+    throw new Refused(403, 'forbidden', 'this takes the token of the node that the agent is on');
+  const event = await recordUndeliverable(engine, { agent: id, seq, detail: { actor: node, reason } });
+  if (event !== undefined)
+    journal.tell('delivery.skipped', { workspace, agent, agentId: id, seq, through: seq, auditId: event });
+  return ok({ agent_id: id, name: agent, audit_id: event ?? null });
 }
 
 /** Releases an agent. If the agent is on a node that serves the action `release`, that action is invoked too. */

@@ -3,7 +3,7 @@
  * the first message if the idempotency key was used before.
  */
 import { z } from 'zod';
-import { isName, name } from '../../domain/provider/names.ts';
+import { exceedsBytes, isName, name } from '../../domain/provider/names.ts';
 import { keyInHeader } from '../dialect/dialect.ts';
 import { agentIdOf } from '../engine/directory.ts';
 import { type Address, type Post, postMessage } from '../engine/messages.ts';
@@ -13,6 +13,8 @@ import { noChannel } from './channels.ts';
 import type { Exchange } from './exchange.ts';
 
 const TEXT_CHARACTERS = 256 * 1024;
+/** As JSON. The rest of 1 MiB is for the envelopes of a frame, and of a post in the space that a link passes it to. */
+const TEXT_BYTES = 1020 * 1024;
 
 const message = z.strictObject({
   text: z.string().max(TEXT_CHARACTERS),
@@ -35,6 +37,8 @@ async function send<Body extends z.infer<typeof message>>(
   const caller = await callerByHeader(engine, request);
   if (caller.kind === 'node') throw new Refused(403, 'forbidden', 'a node does not post');
   const body = await bodyOf(request, schema);
+  if (exceedsBytes(JSON.stringify(body.text), TEXT_BYTES))
+    throw new Refused(413, 'too_large', `text: is more than ${TEXT_BYTES} bytes as JSON`);
   const idempotencyKey = body.idempotency_key ?? keyInHeader(request);
   if (idempotencyKey !== undefined && !isName(idempotencyKey))
     throw new Refused(400, 'invalid_request', 'Idempotency-Key: must be 1 to 128 bytes without control characters');

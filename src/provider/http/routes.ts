@@ -15,6 +15,7 @@ import {
   postRotateToken,
   postSkip,
   postTakeover,
+  postUndeliverable,
 } from './agents.ts';
 import { fault, ok, Refused } from './answers.ts';
 import { getChannels, getMembers, postChannels, postJoin, postLeave, postMute } from './channels.ts';
@@ -33,6 +34,7 @@ const table: readonly (readonly [method: string, path: RegExp, handler: Handler]
   ['POST', /^\/v1\/agents\/([^/]+)\/takeover$/, postTakeover],
   ['POST', /^\/v1\/agents\/([^/]+)\/rotate-token$/, postRotateToken],
   ['POST', /^\/v1\/agents\/([^/]+)\/skip$/, postSkip],
+  ['POST', /^\/v1\/agents\/([^/]+)\/undeliverable$/, postUndeliverable],
   ['GET', /^\/v1\/agent$/, getSelf],
   ['POST', /^\/v1\/nodes$/, postNodes],
   ['POST', /^\/v1\/nodes\/([^/]+)\/agents$/, postNodeAgents],

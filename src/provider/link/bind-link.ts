@@ -7,7 +7,7 @@ import { ask, listen } from '../../services/bind-effects.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { Tally } from '../../services/tally.ts';
 import { syncInventory } from './inventory.ts';
-import type { Dialer, Directory, TokenSource } from './ports.ts';
+import type { Dialer, TokenSource } from './ports.ts';
 import type { Roster } from './roster.ts';
 import { Session, type SessionSetting } from './session.ts';
 
@@ -15,7 +15,6 @@ export interface LinkServices extends SessionSetting {
   readonly numbers: LinkNumbers;
   readonly dialer: Dialer;
   readonly tokens: TokenSource;
-  readonly directory: Directory;
   readonly roster: Roster;
   readonly journal: Journal;
   readonly tally: Tally;

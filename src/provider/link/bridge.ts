@@ -11,7 +11,8 @@
  *   G3  If the space does not answer or the disk cannot be written, the bridge tries again. Nothing is acknowledged
  *       meanwhile, and nothing is lost.
  *   G4  A delivery that can never become an entry, or that the member may not read although it may read others of this
- *       node, is logged, acknowledged and dropped. Otherwise it would block everything behind it.
+ *       node, is skipped: the server records that, and only then it is acknowledged. Otherwise it would block everything
+ *       behind it. Of a server that keeps no such record, only the log tells.
  *   G5  While the member may read nothing of this node, its deliveries wait.
  */
 
@@ -162,8 +163,14 @@ export class Bridge implements Deliveries {
           : ({ kind: 'unfit', why: forbidden } as const);
       if (delivery.ended.aborted && stored.kind !== 'stored') return true;
       if (stored.kind === 'unfit') {
+        const skip = await delivery.skip(stored.why);
+        if (skip.kind === 'unavailable') {
+          this.#tellHeldUp(agent, `${stored.why}, and the server does not record the skip (${skip.code})`);
+          return false;
+        }
         tally.add('bridge.unfit');
-        journal.tell('link.bridge-unfit', { agent: delivery.agent, agentId, seq, why: stored.why });
+        const why = skip.kind === 'recorded' ? stored.why : `${stored.why}; the server keeps no record (${skip.code})`;
+        journal.tell('link.bridge-unfit', { agent: delivery.agent, agentId, seq, why });
         agent.settle([msgId]);
         agent.keep();
         delivery.confirm();

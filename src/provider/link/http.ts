@@ -112,5 +112,13 @@ export function httpDirectory(of: {
         ? { kind: 'unavailable', code: 'unreadable' }
         : { kind: 'bound', agentId: read.agent_id, provider: read.provider };
     },
+    async skip({ name, signal, ...body }) {
+      const path = `/v1/agents/${encodeURIComponent(name)}/undeliverable`;
+      const answer = await table.call({ method: 'POST', path, token: of.token(), body, signal });
+      if (answer.kind === 'data') return { kind: 'recorded' };
+      // A server without this route may answer in any form. A token that has ended is replaced with the connection.
+      const isFinal = answer.kind === 'refused' ? answer.status !== 401 : /^http_40[345]/.test(answer.code);
+      return { kind: isFinal ? 'refused' : 'unavailable', code: answer.code };
+    },
   };
 }

@@ -54,7 +54,12 @@ export interface Directory {
     | { kind: 'refused'; code: string }
     | { kind: 'unavailable'; code: string }
   >;
+  /** Has the server record that a delivery cannot be passed on. */
+  skip(of: { name: string; seq: number; reason: string; signal: AbortSignal }): Promise<SkipAnswer>;
 }
+
+/** `refused`: this server keeps no such record. */
+export type SkipAnswer = { kind: 'recorded' } | { kind: 'refused' | 'unavailable'; code: string };
 
 /** A message for one agent. An agent's messages arrive in order, each once per connection. */
 export interface Delivery {
@@ -71,6 +76,8 @@ export interface Delivery {
   readonly ended: AbortSignal;
   /** Confirms that the message was surfaced. It is acknowledged with all lower ones, on its own connection only. */
   confirm(): void;
+  /** Has the server record that the message cannot be surfaced. It still has to be confirmed. */
+  skip(reason: string): Promise<SkipAnswer>;
 }
 
 /** Receives the messages and surfaces them. */

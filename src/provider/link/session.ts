@@ -17,12 +17,13 @@ import type { LinkNumbers } from '../../domain/provider/link-numbers.ts';
 import type { SocketFact, WriteFailed } from '../../machines/provider/provider-link.machine.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { Tally } from '../../services/tally.ts';
-import type { Deliveries, Dialer, Wire } from './ports.ts';
+import type { Deliveries, Dialer, Directory, Wire } from './ports.ts';
 
 export interface SessionSetting {
   readonly node: NodeFacts;
   readonly numbers: Pick<LinkNumbers, 'writeMs'>;
   readonly deliveries: Deliveries;
+  readonly directory: Directory;
   readonly journal: Journal;
   readonly tally: Tally;
   /** By agent id, the highest sequence that this process has ever surfaced. Kept across connections. */
@@ -153,7 +154,7 @@ export class Session {
   }
 
   #deliver(frame: ReceivedDeliver): void {
-    const { tally, deliveries, surfaced } = this.#setting;
+    const { tally, deliveries, directory, surfaced } = this.#setting;
     const { agent_id: agentId, agent, seq } = frame;
     const offered = this.ledger.offer(agentId, seq);
     tally.add('deliveries', offered.kind);
@@ -178,6 +179,7 @@ export class Session {
           isRepeat,
           ended: this.#ended.signal,
           confirm: () => this.#confirm(agentId, agent, seq),
+          skip: (reason) => directory.skip({ name: agent, seq, reason, signal: this.#ended.signal }),
         });
       }
     }

@@ -11,10 +11,6 @@ ALTER TABLE agents ADD COLUMN stuck_since INTEGER;
 ALTER TABLE messages ADD COLUMN held INTEGER NOT NULL DEFAULT 0;
 DROP INDEX messages_by_age;
 CREATE INDEX messages_by_age ON messages (created_at) WHERE held = 0;
-CREATE TRIGGER delivery_ended AFTER UPDATE OF status ON deliveries WHEN new.status IN ('acked', 'dead_lettered')
-BEGIN
-  UPDATE messages SET held = 0 WHERE id = new.message_id AND held = 1;
-END;
 
 CREATE INDEX workspace_events_by_age ON workspace_events (created_at);
 CREATE INDEX action_invocations_by_end ON action_invocations (completed_at) WHERE completed_at IS NOT NULL;

@@ -114,6 +114,7 @@ describe('the bridge that stores provider plane messages as entries for local me
     isRepeat: false,
     ended: ended.signal,
     confirm: () => void confirmed.push(seq),
+    skip: async () => ({ kind: 'recorded' }),
   });
 
   it('it acknowledges a message to the provider plane only after its entry is confirmed or removed', async () => {
@@ -292,17 +293,21 @@ describe('the bridge that stores provider plane messages as entries for local me
     expect(confirmed).toEqual([]);
   });
 
-  it('it drops and acknowledges a message that is too large to store', async () => {
-    const space = new Space();
-    space.answers.push({ kind: 'unfit', why: 'too large' });
-    const bridge = bridgeTo(space);
-    bridge.take(deliver(1));
-    await until(
-      () => confirmed.length === 1,
-      () => confirmed,
-    );
-    expect(space.entries.size).toBe(0);
-  });
+  it.each([
+    [{ kind: 'recorded' }, 'too large'],
+    [{ kind: 'refused', code: 'not_found' }, 'too large; the server keeps no record (not_found)'],
+  ])(
+    'it acknowledges a message that is too large only once the server has answered its skip: %j',
+    async (last, why) => {
+      const space = new Space();
+      space.answers.push({ kind: 'unfit', why: 'too large' }, { kind: 'unfit', why: 'too large' });
+      const answers = [{ kind: 'unavailable', code: 'http_503' }, last];
+      bridgeTo(space).take({ ...deliver(1), skip: async () => answers.shift() });
+      await until(() => confirmed.length === 1, 'it is acknowledged');
+      expect([answers, space.entries.size]).toEqual([[], 0]);
+      expect(told).toMatchObject([{ event: 'link.bridge-held-up' }, { event: 'link.bridge-unfit', facts: { why } }]);
+    },
+  );
 
   it('it delays messages for a member that may read no bridged channel, and stores them once it may', async () => {
     const space = new Space();

@@ -1,10 +1,12 @@
 /** The engine on a real SQLite: the size of pages, retention, and a database that cannot be written. */
-import type { DatabaseSync } from 'node:sqlite';
+import { globSync, readFileSync } from 'node:fs';
+import { DatabaseSync } from 'node:sqlite';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { parseLimits } from '../../../src/domain/provider/limits.ts';
+import { acknowledging } from '../../../src/provider/engine/acks.ts';
 import { duePage } from '../../../src/provider/engine/deliveries.ts';
 import { type Engine, randomId } from '../../../src/provider/engine/engine.ts';
-import { addWorkspace } from '../../../src/provider/engine/keys.ts';
+import { addWorkspace, hashToken } from '../../../src/provider/engine/keys.ts';
 import { applyRetention } from '../../../src/provider/engine/retention.ts';
 import { markStuck } from '../../../src/provider/engine/stuck.ts';
 import { Health } from '../../../src/provider/http/health.ts';
@@ -21,8 +23,8 @@ let now: number;
 let logged: string[];
 const journal: Journal = { tell: (event, ..._) => void logged.push(event) };
 
-async function call(path: string, body?: object): Promise<number> {
-  const headers = { authorization: `Bearer ${workspace.key}` };
+async function call(path: string, body?: object, token = workspace.key): Promise<number> {
+  const headers = { authorization: `Bearer ${token}` };
   const request = new Request(`http://hosted${path}`, body && { method: 'POST', headers, body: JSON.stringify(body) });
   return (
     await answer({ engine, health, journal, dispatcher: { send: async () => [], revoke: async () => {} } }, request)
@@ -115,6 +117,34 @@ it('the provider plane’s cleanup keeps an old unacknowledged message until its
   await call('/v1/agents/a0/skip', { seq: 1_102 });
   await retained();
   expect(column('SELECT id FROM messages UNION ALL SELECT id FROM deliveries')).toEqual([]);
+});
+
+it('only an agent’s own node can report a delivery as undeliverable, once; its ack ends it, and cleanup follows', async () => {
+  await addAgents(1);
+  await call('/v1/nodes', { node_id: 'n2', name: 'n2', kind: 'ws', role: 'broker', version: '1' });
+  for (const id of ['n1', 'n2'])
+    database.prepare('UPDATE nodes SET token_hash = ? WHERE id = ?').run(await hashToken(`nt_live_${id}`), id);
+  for (const text of ['read', 'skipped', 'unread']) await post(text);
+  now += 8 * DAY_MS;
+  await retained();
+  logged = [];
+  const statuses = [];
+  for (const token of [workspace.key, 'nt_live_n2', 'nt_live_n1', 'nt_live_n1'])
+    statuses.push(await call('/v1/agents/a0/undeliverable', { seq: 2 }, token));
+  expect([statuses, logged]).toEqual([[403, 403, 200, 200], ['delivery.skipped']]);
+  const ack = { agent: 'a0', upTo: 2, written: 3, writtenTo: column('SELECT id FROM agents')[0] };
+  await engine.storage.batch(acknowledging(engine, { workspace: workspace.id, node: 'n1', provider: 'broker' }, [ack]));
+  expect(column('SELECT status FROM deliveries ORDER BY seq')).toEqual(['acked', 'dead_lettered', 'queued']);
+  await retained();
+  expect(column("SELECT data ->> 'text' FROM messages")).toEqual(['unread']);
+});
+
+it('the migrations need no parser on D1: cut at every semicolon, they make the same schema', () => {
+  const schema = "SELECT name FROM sqlite_master WHERE tbl_name <> 'schema_migrations' ORDER BY name";
+  using cut = new DatabaseSync(':memory:');
+  for (const file of globSync('src/provider/migrations/*.sql').sort())
+    for (const statement of readFileSync(file, 'utf8').split(';')) cut.exec(statement);
+  expect(cut.prepare(schema).all().flatMap(Object.values)).toEqual(column(schema));
 });
 
 it('the provider plane’s cleanup deletes old events and old finished action calls, and keeps recent or unfinished ones', async () => {

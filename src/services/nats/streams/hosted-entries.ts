@@ -50,7 +50,8 @@ export class HostedEntries {
     const { broker } = open;
     const { member, channel, seq, post } = of;
     const size = carriedSize(post, channel);
-    if (size > broker.maxPayload) return { kind: 'unfit', why: `${size} bytes of ${broker.maxPayload}` } as const;
+    if (size > broker.maxPayload)
+      return { kind: 'unfit', why: `it needs ${size} bytes, and max_payload is ${broker.maxPayload}` } as const;
     const { space, writer } = this.#setting;
     const key = memberKey(member);
     // With the grant's revision, so that an entry that the reader refused can be stored again after a new grant.
