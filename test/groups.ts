@@ -62,6 +62,7 @@ export const groups: readonly Group[] = [
       'integration/timers/timers',
       'integration/writer/{ids,watch-lost}',
       'model/found',
+      'cli/hosted-posts',
       'released/{mesh,unfinished,upgrade}',
       'worker/acceptance-in-process',
       'torture/**/*',

@@ -171,6 +171,11 @@ const providers: readonly CommandEntry[] = [
         load: () => import('./provider/hosted-serve.ts'),
       },
       {
+        name: 'backup',
+        summary: 'save the database in one file, also while it is served',
+        load: () => import('./provider/hosted-backup.ts'),
+      },
+      {
         name: 'dev',
         summary: 'run the provider plane as a Cloudflare Worker on this machine',
         load: () => import('./provider/hosted-dev.ts'),

@@ -16,6 +16,12 @@ interface Options {
   readonly drop?: readonly string[];
 }
 
+/** A hosted post has the number of its delivery, which another post may have too. A key is unique. */
+interface Choice {
+  readonly by: 'seq' | 'key';
+  readonly number: number;
+}
+
 const TEXT_CHARS = 100;
 const STDERR_LINES = 5;
 
@@ -34,8 +40,10 @@ export const define: Define = (command, frame) => {
         const action = retry === undefined ? 'drop' : 'retry';
         if (chosen.length === 0) throw new Plane3Error('flag.empty', { name: `--${action}` });
         const numberOf = (text: string) => integerIn(`--${action}`, 0, Number.MAX_SAFE_INTEGER)(text.replace(/^#/, ''));
-        const seqs = chosen.join().toLowerCase() === 'all' ? undefined : chosen.map(numberOf);
-        return asAgent(call, as, (agent) => unpark(call.out, agent, action, seqs));
+        const choiceOf = (text: string): Choice =>
+          /^key:/i.test(text) ? { by: 'key', number: numberOf(text.slice(4)) } : { by: 'seq', number: numberOf(text) };
+        const choices = chosen.join().toLowerCase() === 'all' ? undefined : chosen.map(choiceOf);
+        return asAgent(call, as, (agent) => unpark(call.out, agent, action, choices));
       }),
     );
   examples(command, 'cotal parked', 'cotal parked --as bob --retry all', 'cotal parked --as bob --drop 17,18');
@@ -70,11 +78,16 @@ async function whoHasParked(call: Call): Promise<string[]> {
   return read.members.flatMap(({ member, parked }) => (parked ? [member.slice(0, member.lastIndexOf('.'))] : []));
 }
 
+const oneLine = (text: string): string => terminalText(text).replace(/\s+/g, ' ');
+
+function startOf(msg: ParkedPost['msg']): string {
+  if (msg === undefined) return '';
+  const text = textOf(msg);
+  return ` of ${msg.from.id}: ${oneLine(text.slice(0, TEXT_CHARS))}${text.length > TEXT_CHARS ? '…' : ''}`;
+}
+
 function linesOf(out: Output, member: string, { channel, seq, parkedAt, reason, stderr, msg }: ParkedPost): string {
-  const oneLine = (text: string) => terminalText(text).replace(/\s+/g, ' ');
-  const text = msg === undefined ? '' : textOf(msg);
-  const start = oneLine(text.slice(0, TEXT_CHARS)) + (text.length > TEXT_CHARS ? '…' : '');
-  const post = `${out.paint('dim', `${channel} #${seq}`)}${msg === undefined ? '' : ` of ${msg.from.id}: ${start}`}`;
+  const post = `${out.paint('dim', `${channel} #${seq}`)}${startOf(msg)}`;
   const end = stderr ? terminalText(stderr).split('\n').slice(-STDERR_LINES) : [];
   return [
     `${out.paint('bold', member)} ${post}`,
@@ -83,14 +96,33 @@ function linesOf(out: Output, member: string, { channel, seq, parkedAt, reason, 
   ].join('\n');
 }
 
-/** @param seqs Undefined for all. They are chosen first: a worker may park a retried post again at once. */
-async function unpark(out: Output, agent: Agent, action: 'retry' | 'drop', seqs?: readonly number[]): Promise<0> {
+type Chosen = Pick<ParkedPost, 'key' | 'channel' | 'seq'> & { readonly id: string | undefined; readonly title: string };
+
+/** @param choices Undefined for all. */
+async function choose(agent: Agent, choices?: readonly Choice[]): Promise<Chosen[]> {
   const member = agent.principal;
-  const posts: Pick<ParkedPost, 'key' | 'channel' | 'seq'>[] = [];
-  for await (const { key, channel, seq } of parkedOf(agent))
-    if (seqs?.includes(seq) ?? true) posts.push({ key, channel, seq });
-  const missing = seqs?.find((seq) => !posts.some((post) => post.seq === seq));
-  if (missing !== undefined) throw new Plane3Error('park.not-found', { member, seq: missing });
+  const posts: Chosen[] = [];
+  for await (const post of parkedOf(agent)) {
+    const { key, channel, seq, msg } = post;
+    if (choices?.some(({ by, number }) => post[by] === number) ?? true)
+      posts.push({ key, channel, seq, id: msg?.id, title: `${channel} #${seq}${startOf(msg)}` });
+  }
+  for (const { by, number } of choices ?? []) {
+    const found = posts.filter((post) => post[by] === number);
+    if (found.length === 0)
+      throw new Plane3Error('park.not-found', { member, seq: by === 'seq' ? number : `key:${number}` });
+    // After a crash, one post may be parked twice.
+    if (new Set(found.map(({ channel, id, key }) => `${channel} ${id ?? key}`)).size === 1) continue;
+    const listed = found.map(({ key, title }) => `key:${key} is ${title}`).join('; ');
+    throw new Plane3Error('park.ambiguous', { member, seq: number, found: listed });
+  }
+  return posts;
+}
+
+/** All are chosen first: a worker may park a retried post again at once. */
+async function unpark(out: Output, agent: Agent, action: 'retry' | 'drop', choices?: readonly Choice[]): Promise<0> {
+  const member = agent.principal;
+  const posts = await choose(agent, choices);
   for (const { key, channel, seq } of posts) {
     const isFound = await (action === 'retry' ? agent.retryParked(key) : agent.dropParked(key));
     const outcome = !isFound ? 'gone' : action === 'retry' ? 'retried' : 'dropped';

@@ -37,6 +37,11 @@ export const workErrors = defineErrors({
     template: '{member} has no parked post #{seq}',
     help: 'Nothing was changed. "cotal parked" shows the numbers.',
   },
+  'park.ambiguous': {
+    kind: 'refuse',
+    template: '{member} has several parked posts #{seq}: {found}',
+    help: 'Nothing was changed. Give key:N in place of the number.',
+  },
   'park.unknown': {
     kind: 'retry',
     template: 'unknown which posts are parked: {reason}',

@@ -4,23 +4,20 @@ import {
   closeSync,
   existsSync,
   fsyncSync,
-  lstatSync,
   openSync,
-  readlinkSync,
   readSync,
-  realpathSync,
   renameSync,
   rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
-import { dirname, resolve } from 'node:path';
+import { dirname } from 'node:path';
 import { z } from 'zod';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { settingsSchema } from '../../domain/launcher/mesh-settings.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
 import { floorRowSchema } from '../../domain/wire/rows.ts';
-import { SECRET_FILE, syncFolders } from '../../services/local/files.ts';
+import { SECRET_FILE, syncFolders, targetOf } from '../../services/local/files.ts';
 import { snapshotSchema } from '../../services/nats/streams/snapshots.ts';
 
 const FIRST_LINE = Buffer.from('plane3 backup\n');
@@ -90,14 +87,6 @@ export async function writeArchive(
     closeSync(file);
     rmSync(fresh, { force: true });
   }
-}
-
-/** The file that a path leads to. It need not exist yet. */
-function targetOf(path: string): string {
-  // Unlike `existsSync`, this throws for links that form a loop.
-  if (statSync(path, { throwIfNoEntry: false })) return realpathSync(path);
-  const isLink = lstatSync(path, { throwIfNoEntry: false }) !== undefined;
-  return isLink ? targetOf(resolve(realpathSync(dirname(path)), readlinkSync(path))) : path;
 }
 
 /** @param reached Is told the offset of each chunk. */

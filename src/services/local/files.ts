@@ -1,6 +1,19 @@
 /** Writes files atomically, and reads JSON files through a schema. */
 import { randomBytes } from 'node:crypto';
-import { closeSync, fsyncSync, mkdirSync, openSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  fsyncSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readlinkSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import type { z } from 'zod';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -40,6 +53,14 @@ export function writeAtomic(
     const reason = (error as NodeJS.ErrnoException).code ?? String(error);
     throw new Plane3Error('file.unwritable', { path, reason }, { cause: error });
   }
+}
+
+/** The file that a path leads to. It need not exist yet. */
+export function targetOf(path: string): string {
+  // Unlike `existsSync`, this throws for links that form a loop.
+  if (statSync(path, { throwIfNoEntry: false })) return realpathSync(path);
+  const isLink = lstatSync(path, { throwIfNoEntry: false }) !== undefined;
+  return isLink ? targetOf(resolve(realpathSync(dirname(path)), readlinkSync(path))) : path;
 }
 
 /** A new file name is on disk only once its folder is synced. Syncs `folder` and its parents up to `top`. */

@@ -1,0 +1,140 @@
+/** From a served database over the link into a space: large messages, replies, parked posts, and the database's backup. */
+import { readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
+import { textOf } from '../../src/client/client.ts';
+import { addHostedWorkspace } from '../../src/provider/server/serve.ts';
+import { joinDurably } from '../support/agents.ts';
+import { Runbook } from '../support/runbook.ts';
+import { RunningMesh } from '../support/running-mesh.ts';
+import { until } from '../support/until.ts';
+import type { Running } from '../support/workstation.ts';
+
+const mesh = new RunningMesh();
+const { ws } = mesh;
+const db = join(ws.root, 'hosted.db');
+const soon = <T>(condition: () => T, diagnostics: () => unknown) => until(condition, diagnostics, 90_000);
+let server: Running;
+let url: string;
+let key: string;
+
+async function serve() {
+  server = ws.start(['hosted', 'serve', '--db', db, '--port', 0, '--json']);
+  url = await soon(() => JSON.parse(server.stdout()).url, server.stderr);
+}
+beforeAll(async () => {
+  ({ key } = await addHostedWorkspace({ db, name: 'acme' }));
+  await serve();
+});
+
+async function api(path: string, body: object, token = key) {
+  const headers = { authorization: `Bearer ${token}` };
+  const response = await fetch(`${url}/v1/${path}`, { method: 'POST', headers, body: JSON.stringify(body) });
+  return { status: response.status, ...(await response.json()) };
+}
+
+function rows(sql: string, file = db) {
+  using database = new DatabaseSync(file, { timeout: 30_000 });
+  return database.prepare(sql).all();
+}
+
+/** Links the hosted agent of this name to the local one, on a node of that name too. */
+function link(name: string): Running {
+  const words = ['provider', '--url', url, '--node-id', name, '--map', `${name}=local.${name}`, '--poll', 50];
+  const running = ws.start(words, { env: { COTAL_WORKSPACE_KEY: key } });
+  onTestFinished(() => running.kill('SIGKILL'));
+  return running;
+}
+
+it('the largest hosted message reaches its member, and what the link cannot pass on is skipped on the record', async () => {
+  const ann = await mesh.connect(await mesh.add('ann', ['hosted.ann.dm']));
+  const { id } = (await api('agents', { name: 'ann' })).data;
+  const largest = `${'\u0001'.repeat(174_079)}abcd`;
+  expect(await api('dm', { to: 'ann', text: `${largest}e` })).toMatchObject({
+    status: 413,
+    error: { code: 'too_large', message: 'text: is more than 1044480 bytes as JSON' },
+  });
+  expect((await api('dm', { to: 'ann', text: largest, from: '"'.repeat(128) })).status).toBe(201);
+  // Release 0.3.0 accepted this one.
+  const old = (await api('dm', { to: 'ann', text: 'too large' })).data.id;
+  rows(`UPDATE messages SET data = json_set(data, '$.text', '${'x'.repeat(1_048_200)}') WHERE id = '${old}'`);
+  await api('channels/general/messages', { text: 'not for her' });
+  await api('dm', { to: 'ann', text: 'last' });
+
+  const linked = link('ann');
+  const skips = () =>
+    rows(`SELECT detail FROM workspace_events WHERE type = 'delivery.skipped' AND subject = '${id}' ORDER BY rowid`);
+  await soon(() => skips().length === 2, linked.stderr);
+  expect(skips().map(({ detail }) => JSON.parse(detail))).toMatchObject([
+    { seq: 2, actor: 'ann', message_id: old, reason: expect.stringContaining('max_payload is 1048576') },
+    { seq: 3, actor: 'ann', reason: 'local.ann may not read hosted.ann.general' },
+  ]);
+  const texts = [];
+  for await (const post of ann.read({ limit: 2, idleMs: 90_000 })) {
+    texts.push(textOf(post.message));
+    await post.confirm();
+  }
+  expect(texts).toEqual([largest, 'last']);
+  const ends = () =>
+    rows(`SELECT status, last_dispatch_error FROM deliveries WHERE agent_id = '${id}' ORDER BY seq`).map(Object.values);
+  await soon(() => ends()[3][0] === 'acked', ends);
+  expect(ends().map(([status, why]) => (status === 'acked' ? status : [status, why]))).toEqual([
+    'acked',
+    ['dead_lettered', 'skipped'],
+    ['dead_lettered', 'skipped'],
+    'acked',
+  ]);
+});
+
+it('cotal parked refuses a number that a local and a hosted post have, and takes the key that it names', async () => {
+  const bob = await mesh.connect(await mesh.add('bob', ['team.>', 'hosted.>']));
+  await joinDurably(bob, 'team.plan');
+  const { seq } = await (await mesh.member('alice')).post({ channel: 'team.plan', text: 'local' });
+  await api('agents', { name: 'bob' });
+  rows(`UPDATE agents SET delivery_seq = ${seq - 1}, delivery_ack_seq = ${seq - 1} WHERE name = 'bob'`);
+  await api('dm', { to: 'bob', text: 'hosted' });
+  link('bob');
+  for await (const post of bob.read({ limit: 2, idleMs: 90_000 })) await post.park('no');
+  const parked = async () => (await bob.parked()).items.map(({ msg }) => textOf(msg));
+
+  const refused = await ws.run(['parked', '--as', 'bob', '--drop', seq]);
+  expect([refused.code, await parked()]).toEqual([1, ['local', 'hosted']]);
+  const [chosen] = refused.stderr.match(/key:\d+(?= is hosted\.bob\.dm #\d+ of hosted\.workspace: hosted)/);
+  expect((await ws.run(['parked', '--as', 'bob', '--drop', chosen])).stdout).toContain('was dropped');
+  expect(await parked()).toEqual(['local']);
+});
+
+it('the manual’s commands back up a database that is served, and restore it with all its messages', async () => {
+  const manual = new Runbook('../provider-plane.md');
+  const backup = join(ws.root, 'hosted.backup');
+  await api('agents', { name: 'dan' });
+  const send = (text: string) => api('dm', { to: 'dan', text });
+  const messages = (file = db) => rows('SELECT id, data FROM messages ORDER BY id', file);
+  expect((await ws.run(['hosted', 'backup', backup, '--db', db])).code).toBe(0);
+  for (let n = 0; n < 20; n++) await send(`message ${n}`);
+  const before = messages();
+  expect((await manual.run('Backup', ws)).stdout).toContain(`(messages: ${before.length})`);
+  expect([messages(backup), statSync(backup).mode & 0o777]).toEqual([before, 0o600]);
+
+  const notes = join(ws.root, 'notes.txt');
+  writeFileSync(notes, 'mine');
+  for (const [file, from, why] of [
+    [db, backup, 'it exists and is not a backup'],
+    [notes, db, 'it exists and is not a backup'],
+    [backup, `${db}.typo`, 'there is no such file'],
+  ])
+    expect(await ws.run(['hosted', 'backup', file, '--db', from])).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining(why),
+    });
+  expect(readFileSync(notes, 'utf8')).toBe('mine');
+
+  await send('after the backup');
+  server.kill('SIGKILL');
+  await server.ended;
+  await manual.run('Backup', ws);
+  await serve();
+  expect(messages()).toEqual(before);
+  expect((await send('again')).data.recipients).toMatchObject([{ seq: 21 }]);
+});
