@@ -1,10 +1,10 @@
 // Runs a command of this project from a fresh clone, with nothing prepared.
 //
-//   node scripts/bootstrap.mjs <command> [arguments…]
+//   node scripts/bootstrap.mjs [--tools] <command> [arguments…]
 //
 // This is plain JavaScript without dependencies, because it runs before any are installed, with the system's node.
-//   1. installs the dependencies if they are missing or older than the lockfile;
-//   2. installs the relay broker of the tests if npm skipped it because the system's node is too old for it;
+//   1. installs what running needs, if it is missing or older than the lockfile;
+//   2. with --tools, or if they were there before, adds the tools for tests and scripts (tools/package.json);
 //   3. runs the command with the project's own node first on PATH, forwards every signal, and exits like the command.
 import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -15,16 +15,16 @@ import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const modules = join(root, 'node_modules');
-const stamp = join(modules, '.plane3-lock');
+const stamps = { running: join(modules, '.plane3-lock'), tools: join(modules, '.plane3-tools') };
 const installing = join(root, '.installing');
-const tools = { ...process.env, PATH: [join(modules, '.bin'), process.env.PATH].join(delimiter) };
+const ownNodeFirst = { ...process.env, PATH: [join(modules, '.bin'), process.env.PATH].join(delimiter) };
 
 const say = (text) => process.stderr.write(`• plane3: ${text}\n`);
 const fingerprint = () =>
   createHash('sha256')
     .update(readFileSync(join(root, 'package-lock.json')))
     .digest('hex');
-const installed = () => existsSync(stamp) && readFileSync(stamp, 'utf8') === fingerprint();
+const installed = (stamp) => existsSync(stamp) && readFileSync(stamp, 'utf8') === fingerprint();
 
 function npm(args, env) {
   const run = spawnSync('npm', args, { cwd: root, env, stdio: ['ignore', 2, 2] });
@@ -85,24 +85,30 @@ function withInstallLock(work) {
   release();
 }
 
-if (!installed()) {
+function install(stamp, what, args, env) {
+  if (installed(stamp)) return;
+  say(`installing ${what} …`);
+  npm([...args, '--workspaces', '--include-workspace-root', '--no-audit', '--no-fund', '--loglevel=error'], env);
+  // npm does not sync to disk. Without this, the stamp could survive a power cut that left installed files empty.
+  if (spawnSync('sync', ['-f', modules]).status !== 0) spawnSync('sync');
+  writeFileSync(stamp, fingerprint());
+}
+
+const asksForTools = process.argv[2] === '--tools';
+const [command, ...args] = process.argv.slice(asksForTools ? 3 : 2);
+
+if (!installed(stamps.running) || (asksForTools && !installed(stamps.tools))) {
   withInstallLock(() => {
-    if (installed()) return;
-    say('installing dependencies (first run, about a minute) …');
-    npm(['ci', '--no-audit', '--no-fund', '--loglevel=error'], process.env);
-    if (process.platform === 'linux' && process.arch === 'x64' && !existsSync(join(modules, 'relay-broker-current'))) {
-      npm(['install', '--no-audit', '--no-fund', '--no-save', '--loglevel=error'], tools);
-    }
-    // npm does not sync to disk. Without this, the stamp could survive a power cut that left installed files empty.
-    if (spawnSync('sync', ['-f', modules]).status !== 0) spawnSync('sync');
-    writeFileSync(stamp, fingerprint());
-    say('dependencies installed');
+    const wantsTools = asksForTools || existsSync(stamps.tools);
+    install(stamps.running, 'dependencies', ['ci', '--omit=dev'], process.env);
+    // Unlike `ci`, `install` leaves the files of a running mesh alone. On an old node, npm would skip a relay broker.
+    if (wantsTools)
+      install(stamps.tools, 'the development tools', ['install', '--no-save', '--include=dev'], ownNodeFirst);
   });
 }
 
-const [command, ...args] = process.argv.slice(2);
 if (command !== undefined) {
-  const child = spawn(command, args, { cwd: process.cwd(), env: tools, stdio: 'inherit' });
+  const child = spawn(command, args, { cwd: process.cwd(), env: ownNodeFirst, stdio: 'inherit' });
   const signals = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'];
   // A terminal sends SIGINT and SIGHUP to the whole process group. The child already has them and must not get them
   // twice.

@@ -12,6 +12,7 @@ if (!isCheckout || ['pack', 'publish'].includes(command)) {
   const inherited = /^(npm_config_(dry_run|global|location|prefix|omit)|NODE_ENV)$/i;
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !inherited.test(name)));
   env.PATH = [resolve('node_modules/.bin'), env.PATH].join(delimiter);
-  const install = existsSync('node_modules/.bin/tsc') ? [] : ['scripts/bootstrap.mjs', 'node'];
-  execFileSync('node', [...install, 'scripts/build.ts'], { env, stdio: ['ignore', 2, 2] });
+  const run = (program, ...args) => execFileSync(program, args, { env, stdio: ['ignore', 2, 2] });
+  if (!existsSync('node_modules/.bin/tsc')) run('npm', 'install', '--no-save', '--ignore-scripts');
+  run('node', 'scripts/build.mjs');
 }

@@ -85,8 +85,7 @@ it('the bootstrap script marks the dependencies as installed only once they are 
 /** A checkout with `bin/cotal`, whose `node` does nothing. */
 function checkout(): string {
   const cotal = join(root, 'bin', 'cotal');
-  for (const name of ['bin', 'src', 'node_modules/relay-broker-current', 'node_modules/.bin'])
-    mkdirSync(join(root, name), { recursive: true });
+  for (const name of ['bin', 'src', 'node_modules/.bin']) mkdirSync(join(root, name), { recursive: true });
   copyFileSync(COTAL, cotal);
   writeFileSync(join(root, 'node_modules/.bin/node'), '#!/bin/sh\n', { mode: 0o755 });
   return cotal;
@@ -104,6 +103,22 @@ it('bin/cotal reinstalls changed dependencies at the next up, and for no other c
   expect(await run('up')).toEqual([0, null]);
   expect(await run('up')).toEqual([0, null]);
   expect(readFileSync(installations, 'utf8')).toBe('ci\nci\n');
+});
+
+it('the tools are added when asked for, without removing what runs, and are kept through a git pull', async () => {
+  const cotal = checkout();
+  const installations = join(folder, 'installations');
+  const run = (...command: string[]) => once(bootstrap(`echo "$1 $2" >> ${installations}`, command), 'exit');
+  const withTools = [process.execPath, join(root, 'scripts', 'bootstrap.mjs'), '--tools'];
+
+  await run(cotal, 'up');
+  expect(readFileSync(installations, 'utf8')).toBe('ci --omit=dev\n');
+  await run(...withTools);
+  await run(...withTools);
+  expect(readFileSync(installations, 'utf8')).toBe('ci --omit=dev\ninstall --no-save\n');
+  writeFileSync(join(root, 'package-lock.json'), '{ "pulled": true }');
+  await run(cotal, '--root', '.', 'up');
+  expect(readFileSync(installations, 'utf8')).toBe('ci --omit=dev\ninstall --no-save\n'.repeat(2));
 });
 
 it('bin/cotal still runs after a git pull when the checkout is read-only', async () => {

@@ -13,12 +13,12 @@ it('the prepare script builds the package on npm pack in a fresh clone, but not 
   const npm = (...words: string[]) => execFileSync('npm', [...words, '--offline'], { cwd: root, stdio: 'pipe' });
   const { scripts } = JSON.parse(readFileSync('package.json', 'utf8'));
   const manifest = { name: 'small', version: '1.0.0', scripts, devDependencies: { tool: 'file:tool' } };
-  for (const name of ['bootstrap', 'prepare']) cpSync(`scripts/${name}.mjs`, join(root, `scripts/${name}.mjs`));
+  cpSync('scripts/prepare.mjs', join(root, 'scripts/prepare.mjs'));
   mkdirSync(join(root, 'tool'));
   writeFileSync(join(root, 'package.json'), JSON.stringify(manifest));
   writeFileSync(join(root, 'tool/package.json'), '{}');
   writeFileSync(join(root, 'tool/index.js'), "require('node:fs').appendFileSync('built', 'once')");
-  writeFileSync(join(root, 'scripts/build.ts'), "require('tool')");
+  writeFileSync(join(root, 'scripts/build.mjs'), "import 'tool'");
 
   npm('install');
   npm('ci');

@@ -2,7 +2,8 @@
  * Implements `cotal hosted dev`: runs the real worker on local workerd, with D1 and the SQLite of the Durable Objects
  * in a folder. It needs wrangler, which the package does not install.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -12,6 +13,8 @@ import { newWorkspace } from '../engine/keys.ts';
 import { written } from '../repair/statements.ts';
 
 const CONFIG = join(import.meta.dirname, '..', '..', 'worker', 'wrangler.jsonc');
+/** Only a checkout has it. It installs wrangler at the first use. */
+const BOOTSTRAP = join(import.meta.dirname, '..', '..', '..', 'scripts', 'bootstrap.mjs');
 
 export interface DevOptions {
   /** 0 picks a free port, which wrangler prints. */
@@ -141,6 +144,7 @@ const exitOf = (child: ChildProcess): Promise<number> =>
 
 function wrangler(): string {
   try {
+    if (existsSync(BOOTSTRAP)) execFileSync(process.execPath, [BOOTSTRAP, '--tools'], { stdio: ['ignore', 2, 2] });
     const folder = dirname(createRequire(import.meta.url).resolve('wrangler/package.json'));
     return join(folder, 'bin', 'wrangler.js');
   } catch {

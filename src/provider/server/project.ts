@@ -12,35 +12,35 @@ const BANNER = '// The provider plane of plane3. "cotal hosted init" writes and 
  * Writes the project. In one that it wrote before, it replaces the worker, adds migrations and keeps the configuration.
  * @throws Plane3Error `hosted.project` if files of another project are in the way.
  */
-export async function writeProject(folder: string): Promise<{ readonly updated: boolean }> {
+export async function writeProject(folder: string, source: string = WORKER): Promise<{ readonly updated: boolean }> {
   const at = (name: string): string => join(folder, name);
   const updated = existsSync(at('worker.js')) && readFileSync(at('worker.js'), 'utf8').startsWith(BANNER);
   const file = ['worker.js', 'migrations', 'wrangler.jsonc', 'wrangler.json', 'wrangler.toml'].map(at).find(existsSync);
   if (!updated && file !== undefined) throw new Plane3Error('hosted.project', { file });
-  const packed = join(WORKER, 'worker.js');
-  const worker = existsSync(packed) ? readFileSync(packed, 'utf8') : await bundled();
+  const packed = join(source, 'worker.js');
+  const worker = existsSync(packed) ? readFileSync(packed, 'utf8') : await bundled(source);
   mkdirSync(folder, { recursive: true });
   writeFileSync(at('worker.js'), worker);
   cpSync(MIGRATIONS, at('migrations'), { recursive: true });
-  if (!existsSync(at('wrangler.jsonc'))) writeFileSync(at('wrangler.jsonc'), configuration());
+  if (!existsSync(at('wrangler.jsonc'))) writeFileSync(at('wrangler.jsonc'), configuration(source));
   return { updated };
 }
 
-const configuration = (): string =>
-  readFileSync(join(WORKER, 'wrangler.jsonc'), 'utf8')
+const configuration = (source: string): string =>
+  readFileSync(join(source, 'wrangler.jsonc'), 'utf8')
     .replace('"worker.ts"', '"worker.js"')
     .replace('"../provider/migrations"', '"migrations"');
 
 /** The Worker and its libraries as one module, with their licences. Only a checkout has esbuild. */
-async function bundled(): Promise<string> {
+async function bundled(source: string): Promise<string> {
   const { build } = await import('esbuild');
-  const root = join(WORKER, '..', '..');
+  const root = join(source, '..', '..');
   const licences = ['xstate', 'zod'].map(
     (name) => `/*! ${name}\n${readFileSync(join(root, 'node_modules', name, 'LICENSE'), 'utf8')}*/`,
   );
   const { outputFiles } = await build({
     absWorkingDir: root,
-    entryPoints: [join(WORKER, 'worker.ts')],
+    entryPoints: [join(source, 'worker.ts')],
     bundle: true,
     format: 'esm',
     target: 'es2024',

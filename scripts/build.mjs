@@ -1,0 +1,26 @@
+// Builds `dist/`: what an installed package runs. Node.js runs no TypeScript below `node_modules`.
+// This is plain JavaScript, so that an install from git needs no other node than the user's.
+import { execFileSync } from 'node:child_process';
+import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { buildSync } from 'esbuild';
+import { bundle } from './bundle.mjs';
+
+const remove = (folder) => rmSync(folder, { recursive: true, force: true });
+
+remove('dist');
+execFileSync('tsc', ['-p', 'tsconfig.build.json'], { stdio: 'inherit' });
+for (const folder of ['provider/migrations', 'inspector/page']) {
+  cpSync(`src/${folder}`, `dist/${folder}`, { recursive: true });
+}
+// Those that scripts call in loops. A bundle has half a megabyte.
+for (const command of ['post', 'ask', 'inbox']) {
+  const file = resolve(`dist/${command}.cjs`);
+  writeFileSync(file, await bundle(resolve('.'), 'dist/cli/cotal.js', command, file));
+}
+remove('dist/worker');
+const { writeProject } = await import('../dist/provider/server/project.js');
+await writeProject('dist/worker', resolve('src/worker'));
+// The demo needs a checkout.
+const examples = readdirSync('examples').filter((name) => name.endsWith('.ts') && name !== 'demo.ts');
+buildSync({ entryPoints: examples.map((name) => `examples/${name}`), outdir: 'dist/examples', target: 'node20' });
