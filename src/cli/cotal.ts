@@ -24,4 +24,6 @@ async function main(argv: readonly string[]): Promise<number> {
   }
 }
 
-process.exit(await main(process.argv.slice(2)));
+// A command that is left with nothing to wait for has not succeeded.
+process.exitCode = 1;
+void main(process.argv.slice(2)).then(process.exit);

@@ -12,15 +12,15 @@ const running = () => process.getActiveResourcesInfo().filter((kind) => kind !==
 
 process.on('disconnect', () => exit());
 process.on('message', async ({ words, cwd, env, mark }) => {
-  let code = 0;
-  process.exit = (given) => {
-    code = given;
-  };
+  const exited = new Promise((resolve) => {
+    process.exit = resolve;
+  });
   process.argv = [process.execPath, fileURLToPath(ENTRY), ...words];
   for (const name of Object.keys(process.env)) delete process.env[name];
   Object.assign(process.env, env);
   process.chdir(cwd);
   await import(`${ENTRY}?${mark}`);
+  const code = await exited;
   process.chdir('/');
   for (const signal of SIGNALS) process.removeAllListeners(signal);
   for (const stream of [stdout, stderr]) stream.removeAllListeners('error');
