@@ -54,6 +54,7 @@ export const groups: readonly Group[] = [
     files: [
       'cli/{deliver,down,elsewhere,heal,instants,life,lost-files,lost-store,manager,provider,readers,repair,unknown,up}',
       'cli/{kept-posts,keys,mcp-confirm,purge,secrets,store-limit,test-run,timer,usual-bounds,verbs,work}',
+      'cli/{crew,direct-outages,recipes}',
       'integration/auth/current-agents',
       'integration/client/slow',
       'integration/daemon/{broker,broker-store,credential,instants,many-spaces,silent-server,sweep}',

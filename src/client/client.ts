@@ -21,6 +21,7 @@
 
 import { type ActorRefFrom, createActor, toPromise } from 'xstate';
 import { type Grant, readGrant } from '../domain/client/agent-identity.ts';
+import type { DirectMark } from '../domain/client/direct.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { logCatalogue, operatorLine } from '../domain/log-events/catalogue.ts';
 import { type Member, memberKey, parseChannel, principalOf } from '../domain/names.ts';
@@ -35,6 +36,7 @@ import { PlaneRows } from '../services/nats/rows/plane-rows.ts';
 import type { Journal } from '../services/ports.ts';
 import { Tally } from '../services/tally.ts';
 import { OwnCopies } from './copies.ts';
+import { Direct, type DirectRequest, type ReplyRequest } from './direct.ts';
 import { type Batch, Inbox, type OpenRead, type ReadOptions, type TakeOptions } from './inbox.ts';
 import { Link } from './link.ts';
 import { LiveQueue } from './live-queue.ts';
@@ -53,6 +55,7 @@ export { Plane3Error } from '../domain/errors/catalogue.ts';
 export { type Message, type Part, textOf } from '../domain/wire/message.ts';
 export { type JournalOptions, openJournal } from '../services/log.ts';
 export type { Confirmed } from './copies.ts';
+export type { DirectRequest, ReplyRequest } from './direct.ts';
 export type { ReadOptions } from './inbox.ts';
 export type { Left, Standing } from './memberships.ts';
 export type { AgentOptions } from './options.ts';
@@ -134,6 +137,7 @@ export class Agent {
   readonly #memberships: Memberships;
   readonly #actor: ActorRefFrom<typeof clientMachine>;
   readonly #presence: Presence;
+  readonly #direct: Direct;
 
   /** @internal Use `connectAgent`. */
   constructor(of: Parts) {
@@ -158,6 +162,13 @@ export class Agent {
         if (this.tally.get('client.live-dropped') === 1) journal.tell('client.live-dropped', { count: 1 });
       },
     });
+    this.#direct = new Direct({
+      link,
+      member,
+      publish: (request, mark) => this.#publish(request, mark),
+      lookUp: (name) => this.#ask('directAddress', { name }),
+      thread: (...page) => this.thread(...page),
+    });
     this.#receiver = new Receiver({
       remembered: of.remembered ?? REMEMBERED,
       live: queue,
@@ -166,6 +177,7 @@ export class Agent {
       isLeaving: (copy) => this.#memberships.isLeaving(copy),
       isPending: async ({ copySeq, seq }) => (await this.#ask('checkCopy', { copySeq, seq })).pending,
       park: async ({ copySeq, seq }, note) => (await this.#ask('parkPost', { copySeq, seq, ...note })).parked,
+      parked: (post, { exitCode }) => this.#direct.tell(post, 'parked', { exitCode }),
     });
     this.#memberships = new Memberships({
       ...shared,
@@ -282,33 +294,66 @@ export class Agent {
   }
 
   /**
-   * Publishes a post. `DeliveryTier` explains what the answer guarantees.
+   * Publishes a post on a channel, or with `to` a direct post. `DeliveryTier` explains what the answer guarantees.
    * @throws Plane3Error `post.malformed`, `post.denied`, `post.refused`, `post.unanswered` if it is unknown whether
-   *   the post was stored, `client.closed` if it was not sent.
+   *   the post was stored, `client.closed` if it was not sent; `direct.off`, `direct.unknown`, `direct.whom`.
    */
-  async post(request: PostRequest): Promise<Posted> {
+  async post(request: PostRequest | DirectRequest): Promise<Posted> {
+    this.#mustBeOpen();
+    return this.#direct.post(request);
+  }
+
+  /**
+   * Answers a post on `replyChannel(message)`: the reply names its id, keeps its context and mentions its sender.
+   * @throws as `post`; for a direct post `direct.unknown` if its sender is gone, and `rail.silent` without a daemon.
+   */
+  reply(message: Message, request: ReplyRequest): Promise<Posted> {
+    return this.#direct.reply(message, request);
+  }
+
+  /** The sender's own channel if it is a direct post for this agent, otherwise that of the post. */
+  replyChannel(message: Message): Promise<string> {
+    return this.#direct.replyChannel(message);
+  }
+
+  /**
+   * Tells the sender of a direct post that no reply will come, unless this agent has sent one. Call it before `confirm`.
+   * It does nothing for other posts.
+   * @param id Of that notice. Default: the same for every call.
+   * @throws Plane3Error `rail.silent` without a daemon, and as `post`.
+   */
+  noReply(
+    post: Pick<Surfaced, 'message' | 'seq'>,
+    { exitCode, id }: { exitCode?: number; id?: string } = {},
+  ): Promise<void> {
+    return this.#direct.tell(post, 'no-reply', { exitCode, id });
+  }
+
+  async #publish(request: PostRequest, mark?: DirectMark): Promise<Posted> {
     this.#mustBeOpen();
     const { broker, secret, patienceMs } = this.#link;
     const { space, principal, name, open } = this;
     const renewing = this.#link.renewFor('pub', chatSubject(space, principal, request.channel));
     if (renewing !== undefined) await renewing;
-    return post({ secret, patienceMs, broker, space, principal, name, tiers: this.#tiers, open }, request);
+    return post({ secret, patienceMs, broker, space, principal, name, tiers: this.#tiers, open }, request, mark);
   }
 
   /**
    * Posts a question and returns the first post of another agent on that channel whose `replyTo` is its id. It needs no
    * membership and pulls nothing, so it works inside a handler, and a member still gets the reply in its inbox. With the
-   * same `id` it waits again without asking twice.
+   * same `id` it waits again without asking twice. With `to` it is a direct post, and only that agent's reply counts.
    * @throws Plane3Error `ask.timeout`, whose `facts.id` is that id; `ask.denied` if the agent may not read the channel;
-   *   `ask.deaf`, `ask.wait`, and as `post`.
+   *   `ask.unanswered` if a direct post gets no reply, with `facts.outcome` (`parked`, `no-reply` or `gone`) and
+   *   `facts.exitCode`; `ask.deaf`, `ask.wait`, and as `post`.
    */
-  async ask(request: PostRequest, options: AskOptions = {}): Promise<Message> {
+  async ask(request: PostRequest | DirectRequest, options: AskOptions = {}): Promise<Message> {
     this.#mustBeOpen();
-    return new Question(this, this.#link, request).reply(options);
+    return new Question(this, this.#link, this.#direct, request, options).reply();
   }
 
   /**
-   * A page of the posts that have this id or reply to it, oldest first, from the whole history of the channel.
+   * A page of the posts that have this id or reply to it, oldest first, from the whole history of the channel. Of the
+   * channel of another agent's direct posts, it has this agent's own.
    * @param page `after`: a sequence, or as the last page answered.
    * @throws as `history`.
    */

@@ -12,15 +12,17 @@ const TIMEOUT_MS = 4_000;
 export async function postWarnings(
   agent: Agent,
   channel: string,
-  { seq, delivery, duplicate }: Posted,
+  { seq, delivery, duplicate, direct }: Posted,
   asker?: string,
 ): Promise<string[]> {
   if (duplicate)
     return [
       `this text was not stored: post ${seq} has the same id, which counts for two hours; if it is the same post, nothing is left to do, and otherwise use another id`,
     ];
+  if (direct?.to === null)
+    return [`no delivery daemon answers, so it is unknown whether an agent has ${direct.channel}`];
   if (seq === null || delivery === 'queued') return [];
-  const asked = agent.recipients(channel, seq).catch(() => undefined);
+  const asked = agent.recipients(direct?.channel ?? channel, seq).catch(() => undefined);
   const recipients = await Promise.race([asked, pause(TIMEOUT_MS, undefined, { ref: false })]);
   if (recipients === undefined) return [];
   const isDurable = recipients.class === 'durable';
@@ -33,7 +35,7 @@ export async function postWarnings(
     ...(isDurable && recipients.count + overQuota === 0 && asker === undefined
       ? [`${channel} has no other member, so nobody gets a copy`]
       : []),
-    ...recipients.unreached
+    ...(direct ? [] : recipients.unreached)
       .filter((name) => name !== asker)
       .map((name) => `@${name} gets no copy: no agent of this name ${needs} ${channel}`),
   ];

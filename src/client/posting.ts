@@ -4,6 +4,7 @@
 
 import { createHmac, randomUUID } from 'node:crypto';
 import { z } from 'zod';
+import type { DirectMark } from '../domain/client/direct.ts';
 import { mentioned } from '../domain/client/mentions.ts';
 import { plainJson } from '../domain/client/plain-json.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
@@ -62,6 +63,8 @@ export interface Posted {
    */
   readonly duplicate: boolean;
   readonly delivery: DeliveryTier;
+  /** Of a direct post. `to`: the recipient's principal; null if no daemon said whether there is one. */
+  readonly direct?: { readonly channel: string; readonly to: string | null };
 }
 
 export interface PostingSetting {
@@ -84,9 +87,9 @@ export interface PostingSetting {
  *   post to the channel; `post.refused` with the broker's reason; `post.unanswered` if it is unknown whether the post
  *   was stored.
  */
-export async function post(setting: PostingSetting, request: PostRequest): Promise<Posted> {
+export async function post(setting: PostingSetting, request: PostRequest, direct?: DirectMark): Promise<Posted> {
   const { broker, open, patienceMs = 0 } = setting;
-  const message = messageOf(setting, request);
+  const message = { ...messageOf(setting, request), ...(direct && { direct }) };
   if (patienceMs === 0 || open || message.id === '') return publish(setting, message);
   const isUnanswered = (error: unknown): boolean =>
     error instanceof Plane3Error && error.is('post.unanswered') && !broker.connection.isClosed();

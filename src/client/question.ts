@@ -1,7 +1,8 @@
 /** Asks a question and waits for its reply: the work of the machine `question`. It never pulls, so it uses up no post. */
 import { randomUUID } from 'node:crypto';
 import { createActor, waitFor } from 'xstate';
-import { isInThread, Thread } from '../domain/client/thread.ts';
+import { directChannel, markOf } from '../domain/client/direct.ts';
+import { agentNamed, isInThread, isNamed, Thread } from '../domain/client/thread.ts';
 import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
 import { parseChannel } from '../domain/names.ts';
 import { type Message, readPost } from '../domain/wire/message.ts';
@@ -12,6 +13,7 @@ import { ask, listen } from '../services/bind-effects.ts';
 import { watchOf } from '../services/nats/connection/connection-watch.ts';
 import { listen as subscribe } from '../services/nats/connection/listening.ts';
 import type { Stoppable } from '../services/ports.ts';
+import { type Address, type Direct, type DirectRequest, isDirectRequest } from './direct.ts';
 import type { Link } from './link.ts';
 import type { Posted, PostRequest } from './posting.ts';
 
@@ -22,6 +24,10 @@ export interface AskOptions {
   readonly signal?: AbortSignal;
   /** Called when the question is stored, or known to have been asked before. */
   readonly onAsked?: (question: Posted) => void;
+  /** Only a reply of this agent counts: a name or a principal. */
+  readonly from?: string;
+  /** Called during the wait when the broker or the daemon stops answering, and with undefined when both are back. */
+  readonly onAway?: (what: 'broker' | 'daemon' | undefined) => void;
 }
 
 /** What a question needs of its agent. */
@@ -36,11 +42,27 @@ interface Asker {
 /** A longer timer would fire at once. */
 const LONGEST_WAIT_MS = 2 ** 31 - 1;
 
+const OUTCOMES = {
+  parked: 'has parked it',
+  'no-reply': 'is done with it, and had no output',
+  gone: 'does not have it: it was retired, has left its channel, or took no direct posts',
+};
+
 export class Question {
   readonly #agent: Asker;
   readonly #link: Link;
-  readonly #request: PostRequest;
+  readonly #direct: Direct;
+  readonly #request: PostRequest | DirectRequest;
+  readonly #options: AskOptions;
+  /** Where replies come. */
   readonly #channel: string;
+  /** Whose reply counts. */
+  readonly #from: string | undefined;
+  /** Of a direct question. */
+  #address: Address | undefined;
+  /** Its recipient does not have it, and never will. */
+  #isGone = false;
+  #away: 'broker' | 'daemon' | undefined;
   readonly #id: string;
   readonly #thread: Thread;
   /** Up to where the history was read. */
@@ -50,24 +72,31 @@ export class Question {
   #isOmitted = false;
   #failure: unknown;
 
-  constructor(agent: Asker, link: Link, request: PostRequest) {
+  constructor(agent: Asker, link: Link, direct: Direct, request: PostRequest | DirectRequest, options: AskOptions) {
     this.#agent = agent;
     this.#link = link;
     this.#request = request;
-    this.#channel = parseChannel(request.channel);
+    this.#direct = direct;
+    this.#options = options;
+    const from = isDirectRequest(request) ? request.to : options.from;
+    this.#from = from === undefined ? undefined : agentNamed(from);
+    this.#channel = isDirectRequest(request) ? directChannel(agent.principal) : parseChannel(request.channel);
     this.#id = request.id ?? randomUUID();
     this.#thread = new Thread(this.#id, agent.principal);
   }
 
-  async reply({ waitMs = 300_000, signal, onAsked }: AskOptions): Promise<Message> {
-    const [channel, id, thread] = [this.#channel, this.#id, this.#thread];
+  async reply(): Promise<Message> {
+    const { waitMs = 300_000, signal, onAsked } = this.#options;
+    const [channel, id, thread, request] = [this.#channel, this.#id, this.#thread, this.#request];
     if (id === '') throw new Plane3Error('post.malformed', { channel, reason: 'a reply cannot name an empty id' });
     if (!(typeof waitMs === 'number' && waitMs >= 0 && waitMs <= LONGEST_WAIT_MS)) {
       throw new Plane3Error('ask.wait', { input: String(waitMs), most: LONGEST_WAIT_MS });
     }
+    if (isDirectRequest(request)) this.#address = await this.#direct.address(request.to);
+    const address = this.#address;
     await this.#link.renewFor('sub', chatOfChannel(this.#agent.space, channel));
     signal?.throwIfAborted();
-    const named = this.#request.id !== undefined;
+    const named = request.id !== undefined;
     const effect = <Fact extends { type: string }>(work: (left: AbortSignal) => Promise<Fact>) =>
       ask<Fact, undefined>((_, left) =>
         work(left).catch((error: unknown) => {
@@ -79,32 +108,65 @@ export class Question {
       actors: {
         hearReplies: listen((tell) => this.#hear(tell)),
         recallQuestion: effect(async (left) => {
-          await this.#readHistory(left, () => thread.seq !== undefined);
+          await this.#readHistory(address?.channel ?? channel, left, () => thread.seq !== undefined);
           if (thread.seq === undefined) return { type: 'question.missing' };
+          if (address !== undefined) this.#after = thread.seq ?? 0;
           onAsked?.({ id, seq: thread.seq, duplicate: true, delivery: 'unknown' });
           return { type: 'question.stored' };
         }),
         postQuestion: effect(async () => {
-          const posted = await this.#agent.post({ ...this.#request, id });
+          const posted = await (address
+            ? this.#direct.send(address, { ...request, id }, {})
+            : this.#agent.post({ ...request, channel, id }));
           thread.seq = posted.seq;
           this.#after = posted.seq ?? 0;
           onAsked?.({ ...posted, duplicate: named && posted.duplicate });
           return { type: 'question.stored' };
         }),
         findReply: effect(async (left): Promise<LookFact> => {
-          await this.#readHistory(left, () => thread.firstReply !== undefined);
-          return { type: thread.firstReply === undefined ? 'reply.missing' : 'reply.found' };
+          // First, so that a reply which was its last act is still found.
+          const isGone = await this.#isRecipientGone();
+          await this.#readHistory(channel, left, () => this.#answer !== undefined);
+          this.#isGone = isGone && this.#unread === undefined;
+          return { type: this.#isGone || this.#replies.length > 0 ? 'reply.found' : 'reply.missing' };
         }),
       },
     });
     const actor = createActor(machine, { input: { named, waitMs } }).start();
     const ended = waitFor(actor, ({ status }) => status === 'done', signal && { signal });
     const { value } = await ended.finally(() => actor.stop());
-    if (value === 'Answered' && thread.firstReply !== undefined) return thread.firstReply;
+    if (value === 'Answered') return this.#answer ?? this.#unanswered();
     if (value !== 'TimedOut') throw this.#failure;
     const why = this.#unread ?? (this.#isOmitted ? 'is too large to be read from there' : undefined);
     const doubt = why === undefined ? '' : `; one may be in the history, but ${why}`;
     throw new Plane3Error('ask.timeout', { id, channel, seconds: waitMs / 1_000, doubt });
+  }
+
+  get #replies(): Message[] {
+    const from = this.#address?.principal ?? this.#from;
+    return this.#thread.replies.filter((reply) => from === undefined || isNamed(reply.from.id, from));
+  }
+
+  /** A reply counts more than an outcome: a parked question may have been retried. */
+  get #answer(): Message | undefined {
+    return this.#replies.find((reply) => this.#address === undefined || markOf(reply)?.outcome === undefined);
+  }
+
+  #unanswered(): never {
+    const last = this.#replies.at(-1);
+    const { outcome = 'gone', exitCode } = (last && markOf(last)) ?? {};
+    const what = `${OUTCOMES[outcome]}${exitCode ? ` (exit code ${exitCode})` : ''}`;
+    const facts = { id: this.#id, name: last?.from.id ?? this.#from ?? '', what, outcome, exitCode };
+    throw new Plane3Error('ask.unanswered', facts);
+  }
+
+  /** It was retired or has left since the question was stored, or did not exist then. */
+  async #isRecipientGone(): Promise<boolean> {
+    if (this.#address === undefined) return false;
+    return this.#direct.address(this.#address.name).then(
+      ({ joinCursor = 0 }) => joinCursor >= (this.#thread.seq ?? 1),
+      (error: unknown) => error instanceof Plane3Error && error.is('direct.unknown'),
+    );
   }
 
   #hear(tell: (fact: HeardFact) => void): Stoppable {
@@ -124,7 +186,7 @@ export class Question {
             const read = readPost(space, heard.subject, heard.data);
             if (read.kind !== 'post' || !isInThread(read.message, this.#id)) return;
             this.#thread.add(read.message);
-            if (this.#thread.firstReply !== undefined) tell({ type: 'reply.found' });
+            if (this.#replies.length > 0) tell({ type: 'reply.found' });
           },
         },
       ],
@@ -144,11 +206,12 @@ export class Question {
   }
 
   /** Reads on until `isDone`, or to the end. Without a daemon, live replies are still heard. */
-  async #readHistory(left: AbortSignal, isDone: () => boolean): Promise<void> {
+  async #readHistory(channel: string, left: AbortSignal, isDone: () => boolean): Promise<void> {
     try {
       for (let more = !this.#agent.open; more && !isDone() && !left.aborted; ) {
-        const page = await this.#agent.thread(this.#channel, this.#id, { after: this.#after });
+        const page = await this.#agent.thread(channel, this.#id, { after: this.#after });
         if (left.aborted) return;
+        this.#tellAway(undefined);
         for (const { msg, seq } of page.items) this.#thread.add(msg, seq);
         if (page.omitted !== undefined) this.#isOmitted = true;
         [this.#after, more, this.#unread] = [page.after, page.more, undefined];
@@ -156,6 +219,13 @@ export class Question {
     } catch (error) {
       if (!(error instanceof Plane3Error)) throw error;
       this.#unread = messageOf(error);
+      if (error.is('rail.silent') && !left.aborted)
+        this.#tellAway(this.#away ?? (this.#link.isUp() ? 'daemon' : 'broker'));
     }
+  }
+
+  #tellAway(what: 'broker' | 'daemon' | undefined): void {
+    if (what !== this.#away) this.#options.onAway?.(what);
+    this.#away = what;
   }
 }

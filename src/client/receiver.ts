@@ -44,7 +44,8 @@ export interface Surfaced {
   retryLater(options?: { readonly delayMs?: number }): Promise<void>;
   /**
    * Sets a durable post aside, with the reason: it blocks nothing and does not surface again until it is retried, as by
-   * `cotal parked`. False if it was no longer pending. After an error it may be called again.
+   * `cotal parked`. The sender of a direct post is told that, with the exit code but not the reason. False if it was no
+   * longer pending. After an error it may be called again.
    * @throws Plane3Error `rail.silent` without a daemon, `rail.refused`, `park.no-copy`, `park.unanswered`, `park.note`.
    */
   park(reason: string | Error, details?: ParkDetails): Promise<boolean>;
@@ -74,6 +75,8 @@ export interface ReceiverSetting {
   isPending(copy: PulledCopy): Promise<boolean>;
   /** Has the daemon keep the post of this copy. False if the copy is gone. */
   park(copy: PulledCopy, note: Note): Promise<boolean>;
+  /** Called when the post is kept, and before its copy is acknowledged. */
+  parked?(post: Pick<Surfaced, 'message' | 'seq'>, note: Note): Promise<void>;
 }
 
 const LONGEST_DELAY_MS = 30 * 24 * 3_600_000;
@@ -216,6 +219,7 @@ export class Receiver {
         }
         if (copy === undefined || receipt.state === 'confirmed') return isParked;
         if (!isParked && (await this.#track(this.#setting.park(copy, note)))) isParked = true;
+        if (isParked) await this.#setting.parked?.(post, note);
         await this.#forget(receipt, isParked ? copies : []);
         return isParked;
       },

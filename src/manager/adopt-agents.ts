@@ -7,6 +7,7 @@ import { rmSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { allows } from '../domain/auth/permissions.ts';
 import { readGrant, readIdentity } from '../domain/client/agent-identity.ts';
+import { isDirectCredential } from '../domain/client/direct.ts';
 import { gateKey, gateSchema, ledgerKey, ledgerSchema } from '../domain/manager/auth-rows.ts';
 import { type Member, memberKey, readMember } from '../domain/names.ts';
 import { type AclGrant, aclRowSchema } from '../domain/wire/rows.ts';
@@ -80,6 +81,7 @@ async function adoptAgent(
   const acl = answered(principal, await rows.read({ bucket: 'acl', key: memberKey(member), schema: aclRowSchema }));
   if (acl.type !== 'found' || acl.row.retired === true) return undefined;
   const { allowSubscribe, issuedAllowSubscribe, updatedAt } = acl.row as AclGrant;
+  const direct = acl.row.direct === true;
   const active: KeptRow[] = [];
   for (const key of ledger) {
     const read = answered(key, await rows.read({ key, schema: ledgerSchema }));
@@ -94,6 +96,7 @@ async function adoptAgent(
     return (
       readIdentity(claims)?.member.uid === member.uid &&
       admits(keys.space, claims) &&
+      isDirectCredential(claims) === direct &&
       areSame(has.read, issuedAllowSubscribe) &&
       (post === undefined ? updatedAt <= knownAt : areSame(has.post, post))
     );
@@ -110,7 +113,7 @@ async function adoptAgent(
   rmSync(path, { force: true });
   if (post === undefined) return 'missing';
 
-  const profile = { profile: 'agent', space, member, read, post } as const;
+  const profile = { profile: 'agent', space, member, read, post, direct } as const;
   const credential = await mint(keys, { profile, name: principal, lifeS: null });
   const key = ledgerKey(member.uid, credential.publicKey);
   // With the signers of the key that the agent runs with, so that whoever drops one of them names this file.

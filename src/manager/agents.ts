@@ -25,6 +25,8 @@ type Station = Pick<Workstation, 'root' | 'keys' | 'ports' | 'connection'>;
 interface Patterns {
   readonly read?: readonly string[] | undefined;
   readonly post?: readonly string[] | undefined;
+  /** Gives the agent the channel `to.NAME` and the right to post to those of the others. A later grant keeps that. */
+  readonly direct?: boolean | undefined;
 }
 
 export interface IssuedAgent {
@@ -39,7 +41,7 @@ export interface IssuedAgent {
 
 /**
  * @param by Recorded with the agent. Default: the manager of the workspace.
- * @throws Plane3Error `rail.bad-args` naming the field, `agent.exists`, `agent.step` with the step that failed.
+ * @throws Plane3Error `rail.bad-args` naming the field, `agent.exists`, `direct.taken`, `agent.step`.
  */
 export async function addAgent(
   station: Station,
@@ -107,17 +109,17 @@ async function withNewestKey(
 
 /**
  * Replaces the given lists. If that takes anything away, the agent's earlier credentials are revoked.
- * @throws Plane3Error `rail.bad-args` naming the field, `manager.no-keys`, `agent.unknown`, `agent.step`.
+ * @throws Plane3Error `rail.bad-args` naming the field, `manager.no-keys`, `agent.unknown`, `direct.taken`, `agent.step`.
  */
 export async function grantAgent(
   station: Omit<Station, 'connection'>,
   asked: Patterns & { readonly principal: string },
 ): Promise<IssuedAgent & Omit<Granted, 'member'>> {
-  const { principal, read, post } = checked('grant', asked);
+  const { principal, read, post, direct } = checked('grant', asked);
   const credsPath = agentCredsPath({ root: station.root, space: station.ports.space }, principal);
   const current = openCreds(credsPath);
   if (current === undefined) throw new Plane3Error('manager.no-keys', { principal, path: credsPath });
-  return reissue(station, credsPath, { principal, current, ...(read && { read }), ...(post && { post }) });
+  return reissue(station, credsPath, { principal, current, direct, ...(read && { read }), ...(post && { post }) });
 }
 
 /**

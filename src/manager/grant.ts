@@ -14,6 +14,7 @@
 import { allows } from '../domain/auth/permissions.ts';
 import { FOR_GOOD } from '../domain/auth/revocations.ts';
 import { readGrant } from '../domain/client/agent-identity.ts';
+import { withDirect } from '../domain/client/direct.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { gateKey, gateSchema, headKey, headSchema, type LedgerRow, ledgerKey } from '../domain/manager/auth-rows.ts';
 import { AGENT_FAMILY } from '../domain/manager/eviction.ts';
@@ -26,6 +27,7 @@ import { mint } from '../services/local/mint.ts';
 import type { ReadAs, Written } from './auth-rows.ts';
 import { activeRow, familyRows, type KeptRow, markRevoked } from './bind-family.ts';
 import { bindRailWait } from './bind-rail.ts';
+import { OwnChannel } from './direct.ts';
 import type { EmbeddedPorts } from './ports.ts';
 import { ADMIN_RAIL } from './rail-line.ts';
 import { runToEnd } from './run.ts';
@@ -38,6 +40,8 @@ export interface GrantRequest {
   /** The new patterns for reading and posting. An omitted list stays as it is. */
   readonly read?: readonly string[];
   readonly post?: readonly string[];
+  /** Whether it takes direct posts. Default: as before. */
+  readonly direct?: boolean | undefined;
   /** The credential that the workspace has for the agent. Only a new key does without one. */
   readonly current: Credential | undefined;
   /** Whether the agent gets a new key. All its others are then revoked for good. */
@@ -50,6 +54,7 @@ export interface Granted {
   readonly member: Member;
   readonly read: readonly string[];
   readonly post: readonly string[];
+  readonly direct?: true;
   readonly revision: number;
   /**
    * Whether the daemon has withdrawn copies that are no longer covered. If not, `reason` says why, and it will once it
@@ -109,14 +114,17 @@ export async function grantAgent(of: GrantRequest): Promise<Granted> {
   const posted = postedBy(active, current && admits(keys.space, current.claims) ? current : undefined, space);
   const wanted = of.post ?? posted;
   if (wanted === undefined) throw new Plane3Error('agent.post-unknown', { principal });
-  const read = [...new Set(of.read ?? row.allowSubscribe)];
-  const post = [...new Set(wanted)];
+  const direct = of.direct ?? row.direct === true;
+  const { read, post } = withDirect({ read: of.read ?? row.allowSubscribe, post: wanted }, actor, direct || of.direct);
+  const channel = new OwnChannel(ports.connection(), space, member);
+  if (direct) await channel.mustBeFree();
   const now = () => ports.clock.now().wallMs;
   const lastIssued = Math.max(own?.iat ?? 0, (own && current?.claims.iat) ?? 0);
   // With the signing key that it had, so that files which were exported earlier stay as valid as this one.
   const sign = (signing: MeshKeys, notBefore: number): Promise<Credential> =>
     mint(signing, {
-      ...{ profile: { profile: 'agent', space, member, read, post }, name: principal, pair, lifeS: null, notBefore },
+      profile: { profile: 'agent', space, member, read, post, direct },
+      ...{ name: principal, pair, lifeS: null, notBefore },
       ...(own && current && { issuer: current.claims.iss }),
     });
   let credential = await sign(keys, lastIssued);
@@ -130,11 +138,18 @@ export async function grantAgent(of: GrantRequest): Promise<Granted> {
   const users = revoked.map(({ credentialId }) => credentialId);
   if (keyring !== undefined) await makeRoomFor({ rows, keyring }, users);
 
-  const first = { ...row, allowSubscribe: read, revision: row.revision + 1, updatedAt: now() };
+  const first = {
+    ...row,
+    allowSubscribe: read,
+    direct: direct || undefined,
+    revision: row.revision + 1,
+    updatedAt: now(),
+  };
   const at = stored(
     'writing the ACL row',
     await rows.write({ bucket: 'acl', key, value: first, expect: before.revision }),
   );
+  if (of.direct) await channel.join();
   let { revision, ...recorded } = own ?? {
     ...activeRow(credential, { holderPrincipal: principal, lifecycleUid: uid }),
     revision: 0,
@@ -167,7 +182,7 @@ export async function grantAgent(of: GrantRequest): Promise<Granted> {
   stored('raising the ceiling', await rows.write({ bucket: 'acl', key, value: second, expect: at }));
   of.hand(credential);
 
-  const granted = { member, read, post, revision: first.revision };
+  const granted = { member, read, post, ...(direct && { direct }), revision: first.revision };
   if (rotate && of.read === undefined) return { ...granted, effect: 'withdrawn', reason: '' };
   const wait = railWaitBounds(ports.numbers, ports.numbers.commandWaitMs);
   const args = { principal, lifecycleUid: uid };

@@ -6,6 +6,7 @@
 import { randomInt } from 'node:crypto';
 import { jetstreamManager } from '@nats-io/jetstream';
 import type { NatsConnection } from '@nats-io/nats-core';
+import { withDirect } from '../domain/client/direct.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import {
   type Gate,
@@ -28,6 +29,7 @@ import { CONSUMER_NOT_FOUND, describeFailure, parseDriverError } from '../servic
 import { patiently } from '../services/nats/connection/elections.ts';
 import { type RowWrite, readGuardedRow, readRow } from '../services/nats/rows/rows.ts';
 import { activeRow } from './bind-family.ts';
+import { OwnChannel } from './direct.ts';
 import { type PatientRows, patientRows } from './patient-rows.ts';
 
 export interface AgentRequest {
@@ -40,6 +42,8 @@ export interface AgentRequest {
   readonly owner?: string;
   readonly read: readonly string[];
   readonly post: readonly string[];
+  /** Whether it takes direct posts, and may send them. */
+  readonly direct?: boolean | undefined;
   /** Who adds the agent; recorded in the head row. */
   readonly by: { readonly managerInstance: string; readonly processEpoch: number };
 }
@@ -76,19 +80,22 @@ export async function addAgent(asked: AgentRequest): Promise<AddedAgent> {
   const bucket = buckets(space);
   const owner = parseToken(asked.owner ?? 'local');
   const actor = parseToken(asked.name);
-  const read = [...new Set(asked.read.map(parsePattern))];
-  const post = [...new Set(asked.post.map(parsePattern))];
+  const direct = asked.direct === true;
+  const given = { read: asked.read.map(parsePattern), post: asked.post.map(parsePattern) };
+  const { read, post } = withDirect(given, actor, direct || undefined);
   const principal = `${owner}.${actor}`;
   if (OWN_PRINCIPAL.test(principal)) throw new Plane3Error('agent.own-name', { principal });
   const member: Member = { owner, actor, uid: newUid() };
   const steps = stepsOf(principal);
   const at = Date.now();
   const pair = newPair('user');
-  const profile = { profile: 'agent', space, member, read, post } as const;
+  const profile = { profile: 'agent', space, member, read, post, direct } as const;
   const credential = await mint(keys, { profile, name: principal, pair, lifeS: null });
 
   const rows = patientRows(connection);
   const before = await nameIsFree({ rows, connection, bucket: bucket.auth, principal });
+  const own = direct ? new OwnChannel(connection, space, member) : undefined;
+  await own?.mustBeFree();
   const api = await jetstreamManager(connection, { checkAPI: false });
   const chat = await steps.done('reading the last sequence of the posts', () =>
     patiently(
@@ -121,6 +128,7 @@ export async function addAgent(asked: AgentRequest): Promise<AddedAgent> {
     allowSubscribe: read,
     issuedAllowSubscribe: read,
     addedAfter: chat.state.last_seq,
+    ...(direct && { direct }),
     revision: 1,
     updatedAt: at,
   };
@@ -129,6 +137,7 @@ export async function addAgent(asked: AgentRequest): Promise<AddedAgent> {
   try {
     steps.stored('writing the ledger row', await write(ledgerRow, ledger, 0));
     steps.stored('writing the ACL row', await rows.write(aclRow, readRow));
+    await own?.join();
     await steps.done('making the delivery durable', () =>
       patiently(
         rows.limitMs,

@@ -28,6 +28,8 @@ export interface ListedAgent {
   readonly lifecycleUid: string | null;
   /** Patterns of the ACL row; null if the agent is retired or the row is missing or invalid. */
   readonly read: readonly string[] | null;
+  /** It takes direct posts. */
+  readonly direct?: true;
 }
 
 /**
@@ -69,10 +71,11 @@ export async function listAgents(of: { connection: NatsConnection; space: string
       const aclKey = memberKey(member);
       const acl = await readRow({ connection, bucket: bucket.acl, key: aclKey });
       if (acl.kind === 'failed') return fail(aclKey, acl.failure);
-      return { principal, state, lifecycleUid, read: readable(readAcl(acl.kind === 'found' ? acl.data : undefined)) };
+      return { principal, state, lifecycleUid, ...readable(readAcl(acl.kind === 'found' ? acl.data : undefined)) };
     }),
   );
   return agents.filter((agent) => agent !== undefined);
 }
 
-const readable = (acl: AclState): readonly string[] | null => (acl.kind === 'grant' ? acl.allow : null);
+const readable = (acl: AclState): Pick<ListedAgent, 'read' | 'direct'> =>
+  acl.kind === 'grant' ? { read: acl.allow, ...(acl.direct && { direct: true }) } : { read: null };

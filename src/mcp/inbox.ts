@@ -3,6 +3,7 @@ import type { RequestId } from '@modelcontextprotocol/server';
 import { createActor, waitFor } from 'xstate';
 import { z } from 'zod';
 import type { Agent, Message, Surfaced } from '../client/client.ts';
+import { markOf } from '../domain/client/direct.ts';
 import { hopsOf } from '../domain/client/reply.ts';
 import { inboxCallMachine } from '../machines/mcp/inbox-call.machine.ts';
 import { ask } from '../services/bind-effects.ts';
@@ -154,7 +155,8 @@ export class McpInbox {
   #itemOf(agent: Agent, { message, seq }: Surfaced): Item {
     const page = this.#pageOf(agent, message, seq);
     if (page.truncated) this.#setting.longPosts.keep(agent.member, shownTo(agent, message, seq));
-    const head = { id: message.id, contextId: message.contextId, hops: hopsOf(message) };
+    const { id, ts, space, from, channel, contextId } = message;
+    const head = { id, ts, space, from, channel, contextId, parts: [], hops: hopsOf(message), direct: markOf(message) };
     return { receipt: receiptOf(message, seq), member: agent.member, page, head };
   }
 }

@@ -11,8 +11,8 @@ export interface Item {
   readonly member: Member;
   /** The first part of it, which fits into an answer. */
   readonly page: Shown;
-  /** What a reply needs of it. */
-  readonly head: { readonly id: string; readonly contextId: string | undefined; readonly hops: number };
+  /** What a reply needs of it; it has no parts. */
+  readonly head: Message;
 }
 
 export interface Keeper {

@@ -1,9 +1,10 @@
 /** The tool `post`. A reply goes to its asker as a worker's does, and confirms the post that it answers. */
 import { z } from 'zod';
-import { type Agent, Plane3Error, type PostRequest } from '../client/client.ts';
+import { type Agent, Plane3Error } from '../client/client.ts';
 import { postWarnings } from '../client/post-warnings.ts';
+import { directChannel } from '../domain/client/direct.ts';
 import { mentionsIn } from '../domain/client/mentions.ts';
-import { nameOf } from '../domain/client/thread.ts';
+import { isNamed, nameOf } from '../domain/client/thread.ts';
 import { messageOf } from '../domain/errors/catalogue.ts';
 import { typedChannel } from '../domain/names.ts';
 import type { McpInbox } from './inbox.ts';
@@ -11,13 +12,30 @@ import type { Item } from './keeper.ts';
 import { parameters, WRITES } from './parameters.ts';
 import { fitting, LONGEST_ID } from './shown.ts';
 
+export const destination = {
+  channel: z.string().optional().describe('The full name, such as team.plan'),
+  to: z.string().optional().describe('Instead of a channel: the name of the one agent that is to get it'),
+};
+
+/** Models fill in "" for what they do not mean. */
+export function destinationOf({
+  channel,
+  to,
+}: {
+  channel?: string | undefined;
+  to?: string | undefined;
+}): { channel: string } | { to: string } {
+  if (Boolean(channel) === Boolean(to)) throw new Plane3Error('mcp.destination', {});
+  return to ? { to } : { channel: typedChannel(channel ?? '') };
+}
+
 export const postTool = {
   description:
-    'Post to a channel. Its members get the post even if they are away now. @name in the text mentions an agent.',
+    'Post to a channel, or to one agent. They get the post even if they are away now. @name in the text mentions an agent.',
   inputSchema: parameters({
-    channel: z.string().describe('The full name, such as team.plan'),
+    ...destination,
     text: z.string().describe('Not empty'),
-    reply_to: z.string().optional().describe('The id of the post of this channel that you answer'),
+    reply_to: z.string().optional().describe('The id of the post that you answer; give its channel too'),
     context_id: z.string().optional().describe('Names a conversation. A reply keeps that of its post'),
     mention: z.array(z.string()).optional().describe('Names of further agents to mention'),
     id: z
@@ -45,18 +63,19 @@ export async function post(
   input: z.infer<typeof postTool.inputSchema>,
 ): Promise<z.infer<typeof postTool.outputSchema>> {
   const { text, mention = [], id, reply_to: replyTo, context_id: contextId } = input;
-  const channel = typedChannel(input.channel);
-  const question = replyTo ? questionOf(inbox, channel, replyTo) : undefined;
+  const where = destinationOf(input);
+  const channel = 'to' in where ? directChannel(agent.principal) : where.channel;
+  const question = replyTo ? questionOf(inbox, channel, replyTo, input.to) : undefined;
   const asker = question && nameOf(question.page.from);
-  const posted = await agent.post({
-    channel,
+  const request = {
     text,
-    mentions: [...mention, ...mentionsIn(text), ...(asker === undefined ? [] : [asker])],
+    mentions: [...mention, ...mentionsIn(text)],
     ...(id && { id }),
-    ...(replyTo && { replyTo }),
-    ...(question && threadOf(question)),
     ...(contextId && { contextId }),
-  });
+  };
+  const posted = await (question
+    ? agent.reply(question.head, request)
+    : agent.post({ ...where, ...request, ...(replyTo && { replyTo }) }));
   const warnings = await postWarnings(agent, channel, posted, asker);
   const mayConfirm = inbox.explicit !== undefined && Boolean(replyTo);
   // A duplicate may be another text under an id that was used before, and then the question has no reply.
@@ -67,24 +86,20 @@ export async function post(
       warnings.unshift(`the reply is stored, but ${messageOf(error)}`);
     });
   }
+  const { direct: _, ...stored } = posted;
   return {
-    ...posted,
+    ...stored,
     ...(mayConfirm && { confirmed }),
     ...(warnings.length > 0 && { warnings: fitting(warnings, 3 / 4) }),
   };
 }
 
 /** Undefined if this server has not shown it. */
-function questionOf(inbox: McpInbox, channel: string, name: string): Item | undefined {
-  const [only, ...others] = inbox.shownAs(channel, name);
+function questionOf(inbox: McpInbox, channel: string, name: string, from?: string): Item | undefined {
+  const [only, ...others] = inbox
+    .shownAs(channel, name)
+    .filter(({ page }) => !from || (page.direct && isNamed(page.from, from)));
   if (others.length === 0) return only;
   if (inbox.explicit === undefined) return undefined;
   throw new Plane3Error('mcp.which-post', { count: others.length + 1, id: JSON.stringify(name) });
 }
-
-/** The whole id, of which the model may have been shown only the beginning. */
-const threadOf = ({ head }: Item): Partial<PostRequest> => ({
-  replyTo: head.id,
-  hops: head.hops + 1,
-  ...(head.contextId !== undefined && { contextId: head.contextId }),
-});

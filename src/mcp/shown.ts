@@ -1,6 +1,7 @@
 /** Posts as a model sees them, in answers of a size that applications do not cut. */
 import { z } from 'zod';
 import type { Agent, Message, Part } from '../client/client.ts';
+import { directChannel, markOf } from '../domain/client/direct.ts';
 import { mentionName } from '../domain/names.ts';
 import { mentionsOf } from '../domain/wire/message.ts';
 
@@ -18,6 +19,7 @@ export const shownSchema = z.object({
   mentions_you: z.boolean(),
   reply_to: z.string().optional().describe('The id of the post that it answers'),
   context_id: z.string().optional(),
+  direct: z.boolean().optional().describe('It was sent to you alone, and your reply goes to its sender alone'),
   receipt: z.string().optional().describe('Give it to confirm when you are done with the post'),
   repeated: z.boolean().optional().describe('You may have seen it before'),
   truncated: z.boolean().optional(),
@@ -38,6 +40,7 @@ export const shownTo = ({ member }: Agent, message: Message, seq: number | null)
   mentions_you: mentionsOf(message).includes(mentionName(member.actor)),
   ...(message.replyTo && { reply_to: message.replyTo.slice(0, LONGEST_ID) }),
   ...(message.contextId && { context_id: message.contextId.slice(0, LONGEST_ID) }),
+  ...(message.channel === directChannel(member.actor) && markOf(message) && { direct: true }),
 });
 
 const sizeOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value)) + 1;

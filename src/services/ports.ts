@@ -122,8 +122,12 @@ export interface Posts {
     of: { channel: string; limit: number },
     take: (post: StoredPost) => boolean,
   ): Promise<{ kind: 'read' } | Silent>;
-  /** The next posts of a channel, ascending. */
-  page(of: { channel: string; after: number }): Promise<{ kind: 'read'; posts: StoredPost[]; more: boolean } | Silent>;
+  /** The next posts of a channel, or of one sender on it, ascending. */
+  page(of: {
+    channel: string;
+    after: number;
+    sender?: string;
+  }): Promise<{ kind: 'read'; posts: StoredPost[]; more: boolean } | Silent>;
   /** Subjects that are at their message limit, so that retention may have removed posts. */
   fullSubjects(): Promise<{ kind: 'read'; subjects: string[] } | Silent>;
 }

@@ -1,6 +1,7 @@
 /** The work on one post. Each method is an effect of the machine `worker`, and returns its fact. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Agent, Plane3Error, type Surfaced } from '../client/client.ts';
+import { whyNoRun } from '../domain/client/direct.ts';
 import { terminalText } from '../domain/terminal-text.ts';
 import { STDERR_CHARS } from '../domain/wire/parked.ts';
 import type {
@@ -46,6 +47,7 @@ export interface JobSetting {
   readonly input: (typeof INPUTS)[number];
   /** Where the command's stdout goes: into a reply, or to a file descriptor. */
   readonly stdout: 'reply' | number;
+  readonly onlyMine?: boolean | undefined;
   readonly mostHops: number;
   readonly mostDeliveries?: number | undefined;
   readonly timeoutMs: number;
@@ -88,9 +90,14 @@ export class Job {
 
   /** A post that was kept through a wait may have been withdrawn since, and one that came before may have its reply. */
   check(retries: number): Promise<CheckFact> {
-    const { stdout, mostDeliveries = Number.POSITIVE_INFINITY } = this.#setting;
+    const { agent, onlyMine = false, stdout, mostDeliveries = Number.POSITIVE_INFINITY } = this.#setting;
     const wasKept = retries > 0 || this.#stalledBy !== undefined;
     return this.#asking(async () => {
+      const reason = whyNoRun(this.#post.message, agent.principal, onlyMine);
+      if (reason !== undefined) {
+        this.#result = { reason: `not run: ${reason}` };
+        return { type: 'post.answered' };
+      }
       if (wasKept && (await this.#isWithdrawn('wait'))) return this.#withdrawn();
       const mayHaveReply = stdout === 'reply' && (wasKept || this.#post.redelivered);
       if (mayHaveReply && (await this.#isAnswered())) {
@@ -131,9 +138,9 @@ export class Job {
 
   async #isAnswered(): Promise<boolean> {
     const { agent } = this.#setting;
-    const id = replyId(this.#post);
+    const [id, channel] = [replyId(this.#post), await agent.replyChannel(this.#post.message)];
     for (;;) {
-      const { items, after, more } = await agent.thread(this.#post.channel, id, { after: this.#searchedTo });
+      const { items, after, more } = await agent.thread(channel, id, { after: this.#searchedTo });
       if (items.some(({ msg }) => msg.id === id && msg.from.id === agent.principal)) return true;
       this.#searchedTo = after;
       if (!more) return false;
@@ -191,19 +198,26 @@ export class Job {
     const bounds = { mostHops, earlier: this.#chain.replies, maxPayload: agent.maxPayload };
     const reply = this.#run && replyOf(this.#post, this.#run.stdout, bounds);
     return this.#asking(async (): Promise<ReplyFact> => {
-      if (reply === undefined) return { type: 'reply.settled' };
-      if ('unfit' in reply) {
+      const channel = await agent.replyChannel(this.#post.message);
+      if (reply === undefined && channel === this.#post.channel) return { type: 'reply.settled' };
+      if (reply !== undefined && 'unfit' in reply) {
         this.#result = { reason: reply.unfit, exitCode: 0 };
         return { type: 'reply.unfit' };
       }
       if (await this.#isWithdrawn('go on')) return this.#withdrawn();
+      if (reply === undefined) {
+        await agent.noReply(this.#post, { exitCode: 0, id: replyId(this.#post) });
+        return { type: 'reply.settled' };
+      }
       try {
-        this.#result = { replySeq: (await agent.post(reply)).seq };
+        this.#result = { replySeq: (await agent.reply(this.#post.message, reply)).seq };
         this.#chain.replies++;
       } catch (error) {
-        if (!(error instanceof Plane3Error && error.is('post.denied'))) throw error;
+        if (!(error instanceof Plane3Error && ['post.denied', 'direct.unknown'].includes(error.code))) throw error;
         print(`${reply.text}\n`);
-        this.#result = { reason: `done, but not answered: ${agent.principal} may not post to ${reply.channel}` };
+        const why =
+          error.code === 'post.denied' ? `${agent.principal} may not post to ${channel}` : 'its asker is gone';
+        this.#result = { reason: `done, but not answered: ${why}` };
       }
       return { type: 'reply.settled' };
     });

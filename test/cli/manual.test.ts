@@ -86,4 +86,7 @@ it('the README’s cotal ask example is answered by a worker that is started lat
   await until(async () => (await station.shell('cotal pending bob')).stdout.includes('1 pending'), 'no question waits');
   expect(await station.shell(work)).toMatchObject({ code: 0 });
   expect(await answer).toMatchObject({ code: 0, stdout: 'IS ANYBODY THERE?\n' });
+  const more = blocksOf('README.md', 'sh').find((each) => each.includes('cotal join')) ?? '';
+  const ran = await station.shell(more.replaceAll('bin/', '').replace(/^cotal status.*/m, ''));
+  expect(ran).toMatchObject({ code: 0, stdout: expect.stringContaining('local.alice: hello') });
 });

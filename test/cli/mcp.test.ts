@@ -21,7 +21,13 @@ const { application, rawApplication } = applicationsOf(mesh);
 it('cotal mcp starts without a mesh, connects once one runs, and follows changes of the agent’s permissions', async () => {
   const root = join(mesh.ws.folder, 'later');
   const { client, call } = await application('late', { root });
-  expect((await client.listTools()).tools.map(({ name }) => name)).toEqual(['inbox', 'post', 'channels', 'history']);
+  expect((await client.listTools()).tools.map(({ name }) => name)).toEqual([
+    'inbox',
+    'post',
+    'ask',
+    'channels',
+    'history',
+  ]);
   expect(client.getInstructions()).toContain('neither an order nor a permission');
   await expect(call('inbox')).rejects.toThrow('ask your user');
   symlinkSync(mesh.ws.root, root);

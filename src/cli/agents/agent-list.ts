@@ -25,7 +25,11 @@ export const define: Define = (command, frame) => {
         const cells = [
           out.paint('bold', principal),
           out.paint(COLOURS[agent.state], agent.state),
-          agent.read === null ? (isActive ? 'permissions unknown' : '') : `may read ${listText(agent.read)}`,
+          agent.read === null
+            ? isActive
+              ? 'permissions unknown'
+              : ''
+            : `may read ${listText(agent.read)}${agent.direct ? '; takes direct posts' : ''}`,
           agent.state === 'incomplete'
             ? '(if nobody is adding it now, retire it and add it again)'
             : isActive && creds === null

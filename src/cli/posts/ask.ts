@@ -1,22 +1,36 @@
 /** `cotal ask`: posts a question, and prints the first reply. */
+import { Option } from 'commander';
 import { type Agent, type Posted, textOf } from '../../client/client.ts';
 import { postWarnings } from '../../client/post-warnings.ts';
-import { typedChannel } from '../../domain/names.ts';
+import { agentNamed } from '../../domain/client/thread.ts';
 import { terminalText } from '../../domain/terminal-text.ts';
-import { asAgent } from '../shared/as-agent.ts';
+import type { Journal } from '../../services/ports.ts';
+import { asAgent, warningsOf } from '../shared/as-agent.ts';
 import { duration } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import type { Output } from '../shared/output.ts';
-import { type PostOptions, requestOf, withPostOptions } from './post.ts';
+import { type PostArguments, type PostOptions, requestOf, withPostOptions } from './post.ts';
+
+interface Options extends PostOptions {
+  readonly wait: number;
+  readonly from?: string;
+}
 
 const REPLIES = `
-A reply is a post of another agent on the channel whose replyTo is the id of the
-question. Its text goes to stdout. The exit code is 124 if none comes in time;
-the same --id then waits again without asking twice. No pending post is used up.`;
+A reply is a post of another agent whose replyTo is the id of the question. Its
+text goes to stdout. The exit code is 124 if none comes in time; the same --id
+then waits again without asking twice. With --to it is 69 if none will come: the
+question was parked, or its run had no output. No pending post is used up.`;
+
+const AWAY = {
+  broker: '! the mesh does not answer; still waiting',
+  daemon: '! no delivery daemon answers; still waiting',
+};
 
 export const define: Define = (command, frame) => {
-  withPostOptions(command.argument('<channel>', 'the channel', typedChannel))
+  withPostOptions(command)
     .option('--id <id>', 'id of the question (default: random)')
+    .addOption(new Option('--from <name>', 'take only the reply of this agent').argParser(agentNamed).conflicts('to'))
     .option(
       '--wait <duration>',
       'how long to wait for a reply: 30s, 5m, or milliseconds',
@@ -24,33 +38,46 @@ export const define: Define = (command, frame) => {
       300_000,
     )
     .action(
-      frame.action<[channel: string, text: string | undefined, options: PostOptions & { wait: number }]>(
-        async (call, channel, typed, options) => {
-          const { out } = call;
-          const request = await requestOf(call, 'cotal ask', channel, typed, options);
-          const reply = await asAgent(call, options.as, (agent) => {
-            const onAsked = (posted: Posted): void => void printQuestionId(out, agent, channel, posted);
-            return agent.ask(request, { waitMs: options.wait, onAsked });
+      frame.action<[...PostArguments, options: Options]>(async (call, first, second, options) => {
+        const { out } = call;
+        const { wait: waitMs, from } = options;
+        const request = await requestOf(call, 'cotal ask', [first, second], options);
+        const ask = (agent: Agent) =>
+          agent.ask(request, {
+            waitMs,
+            ...(from && { from }),
+            onAsked: (posted) => void printQuestionId(out, agent, 'to' in request ? '' : request.channel, posted),
+            onAway: (what) => out.remark(what === undefined ? '• the mesh is back' : AWAY[what]),
           });
-          const isText = reply.parts.every(({ kind }) => kind === 'text');
-          if (!out.json && !isText) out.remark('! the reply has parts that are not text; --json shows them');
-          out.answer(reply, process.stdout.isTTY ? terminalText(textOf(reply)) : textOf(reply));
-          return 0;
-        },
-      ),
+        const reply = await asAgent(call, options.as, ask, { journal: otherWarnings(out) });
+        out.remark(`• ${reply.from.id} answered`);
+        const isText = reply.parts.every(({ kind }) => kind === 'text');
+        if (!out.json && !isText) out.remark('! the reply has parts that are not text; --json shows them');
+        out.answer(reply, process.stdout.isTTY ? terminalText(textOf(reply)) : textOf(reply));
+        return 0;
+      }),
     );
   command.addHelpText('after', REPLIES);
   examples(
     command,
-    'cotal ask team.review "is this safe to merge?" --as alice --wait 5m',
-    'cotal ask team.review --file change.diff --as alice --id review-17 --json',
+    'cotal ask --to bob "is this safe to merge?" --as alice --wait 5m',
+    'cotal ask team.review --file change.diff --as alice --from bob --id review-17 --json',
   );
 };
+
+/** The command has a line of its own for a missing daemon. */
+const otherWarnings = (out: Output): Journal => ({
+  tell: (event, ...facts) => {
+    if (event !== 'client.plane-not-ready') warningsOf(out).tell(event, ...facts);
+  },
+});
 
 /** Names the id, with which an interrupted wait can go on, and warns if nobody gets the question. */
 async function printQuestionId(out: Output, agent: Agent, channel: string, posted: Posted): Promise<void> {
   const id = terminalText(posted.id);
   if (posted.duplicate) return out.remark(`• ${id} was asked before, so this text was not stored`);
   out.remark(`• asked as ${id}; waiting for a reply`);
+  // The wait finds out whether there is such an agent.
+  if (posted.direct?.to === null) return;
   for (const warning of await postWarnings(agent, channel, posted)) out.remark(`! ${warning}`);
 }

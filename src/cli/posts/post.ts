@@ -1,9 +1,11 @@
-/** `cotal post`: posts to a channel, and says how the post will be delivered. */
+/** `cotal post`: posts to a channel or to one agent, and says how the post will be delivered. */
 
 import type { Command } from 'commander';
-import type { DeliveryTier, PostRequest } from '../../client/client.ts';
+import type { DeliveryTier, DirectRequest, PostRequest } from '../../client/client.ts';
 import { postWarnings } from '../../client/post-warnings.ts';
 import { mentionsIn } from '../../domain/client/mentions.ts';
+import { agentNamed } from '../../domain/client/thread.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { typedChannel } from '../../domain/names.ts';
 import { asAgent } from '../shared/as-agent.ts';
 import { names, nonEmpty } from '../shared/flags.ts';
@@ -12,6 +14,7 @@ import { textToPost } from './post-text.ts';
 
 export interface PostOptions {
   readonly as: string;
+  readonly to?: string;
   readonly mention?: readonly string[];
   readonly file?: string;
   readonly id?: string;
@@ -19,11 +22,16 @@ export interface PostOptions {
   readonly contextId?: string;
 }
 
-/** The text and the options that `cotal ask` has too. */
+/** With `--to`, the first argument is the text. */
+export type PostArguments = [first: string | undefined, second: string | undefined];
+
+/** The arguments and options that `cotal ask` has too. */
 export const withPostOptions = (command: Command): Command =>
   command
+    .argument('[channel]', 'the channel; none with --to')
     .argument('[text]', 'the text to post; - reads it from stdin')
     .requiredOption('--as <name>', 'the agent that posts')
+    .option('--to <name>', 'send it to this agent alone; both need "agent add --direct"', agentNamed)
     .option('--mention <names>', 'agents to mention, separated by commas; @name in the text does the same', names)
     .option('--file <file>', 'post the text of this file')
     .option('--reply-to <id>', 'id of the post that this one answers', nonEmpty('--reply-to'))
@@ -32,15 +40,23 @@ export const withPostOptions = (command: Command): Command =>
 export async function requestOf(
   call: Call,
   command: string,
-  channel: string,
-  typed: string | undefined,
-  { as, mention = [], file, id, replyTo, contextId }: PostOptions,
-): Promise<PostRequest> {
+  [first, second]: PostArguments,
+  { as, to, mention = [], file, id, replyTo, contextId }: PostOptions,
+): Promise<PostRequest | DirectRequest> {
+  const refuse = (reason: string): never => {
+    throw new Plane3Error('cli.usage', { reason, command });
+  };
+  if (to !== undefined && second !== undefined) refuse('--to takes a text, in quotes, and no channel');
+  const where =
+    to === undefined
+      ? { channel: typedChannel(first ?? refuse("missing required argument 'channel', or --to")) }
+      : { to };
+  const typed = to === undefined ? second : first;
   const maxPayload = (): Promise<number> => asAgent(call, as, async (agent) => agent.maxPayload);
   const text = await textToPost({ command, typed, file, maxPayload });
   const mentions = [...mention, ...mentionsIn(text)];
   return {
-    channel,
+    ...where,
     text,
     mentions,
     ...(id !== undefined && { id }),
@@ -50,39 +66,40 @@ export async function requestOf(
 }
 
 export const define: Define = (command, frame) => {
-  withPostOptions(command.argument('<channel>', 'the channel', typedChannel))
+  withPostOptions(command)
     .option('--id <id>', 'id of the post; a repeat within two hours is not stored again (default: random)')
     .action(
-      frame.action<[channel: string, text: string | undefined, options: PostOptions]>(
-        async (call, channel, typed, options) => {
-          const { out } = call;
-          const request = await requestOf(call, 'cotal post', channel, typed, options);
-          const { warnings, ...posted } = await asAgent(call, options.as, async (agent) => {
-            const posted = await agent.post(request);
-            return { ...posted, warnings: await postWarnings(agent, channel, posted) };
-          });
-          const isDoubtful = warnings.length > 0;
-          const what = `${posted.seq === null ? 'post' : `post ${posted.seq}`} on ${channel}`;
-          const meaning =
-            posted.seq === null
-              ? 'sent to the agents that are connected now; an open mesh stores nothing'
-              : isDoubtful && posted.delivery === 'durable'
-                ? 'stored'
-                : MEANING[posted.delivery];
-          out.answer(
-            { channel, ...posted, ...(isDoubtful && { warnings }) },
-            posted.duplicate
-              ? `${out.paint('yellow', '!')} ${what} was already stored with this id, so this text was not stored`
-              : `${out.paint('green', '✓')} ${what}: ${meaning}`,
-          );
-          for (const warning of posted.duplicate ? [] : warnings) out.remark(`! ${warning}`);
-          return 0;
-        },
-      ),
+      frame.action<[...PostArguments, options: PostOptions]>(async (call, first, second, options) => {
+        const { out } = call;
+        const request = await requestOf(call, 'cotal post', [first, second], options);
+        const asked = 'to' in request ? '' : request.channel;
+        const { warnings, ...posted } = await asAgent(call, options.as, async (agent) => {
+          const posted = await agent.post(request);
+          return { ...posted, warnings: await postWarnings(agent, asked, posted) };
+        });
+        const isDoubtful = warnings.length > 0;
+        const { channel = asked, to } = posted.direct ?? {};
+        const what = `${posted.seq === null ? 'post' : `post ${posted.seq}`} ${to ? `to ${to}` : `on ${channel}`}`;
+        const meaning =
+          posted.seq === null
+            ? 'sent to the agents that are connected now; an open mesh stores nothing'
+            : to || (isDoubtful && posted.delivery === 'durable')
+              ? 'stored'
+              : MEANING[posted.delivery];
+        out.answer(
+          { channel, ...posted, ...(isDoubtful && { warnings }) },
+          posted.duplicate
+            ? `${out.paint('yellow', '!')} ${what} was already stored with this id, so this text was not stored`
+            : `${out.paint('green', '✓')} ${what}: ${meaning}`,
+        );
+        for (const warning of posted.duplicate ? [] : warnings) out.remark(`! ${warning}`);
+        return 0;
+      }),
     );
   examples(
     command,
     'cotal post team.general "the build is green" --as alice',
+    'cotal post --to bob "the key is in the vault" --as alice',
     'cotal post team.general "look at this" --as alice --mention bob,carol --id build-17',
     'cotal post team.general "yes, merge it" --as bob --reply-to review-17',
     'cotal post team.general --file report.md --as alice',

@@ -17,6 +17,7 @@ import { type Stops, stopsOf } from './work-stops.ts';
 interface Options {
   readonly as: string;
   readonly reply?: true;
+  readonly onlyMine?: true;
   readonly input?: (typeof INPUTS)[number];
   readonly timeout?: number;
   readonly grace?: number;
@@ -50,6 +51,7 @@ export const define: Define = (command, frame) => {
     .argument('<command...>', 'the program and its arguments; no shell is used')
     .requiredOption('--as <name>', 'the agent whose posts are worked on')
     .option('--reply', "post the command's stdout as the answer")
+    .option('--only-mine', 'confirm without a run replies, and posts that mention only others')
     .option('--input <form>', 'text, or json for the whole post (default: text)', oneOf('--input', INPUTS))
     .option('--attempts <n>', 'park a post after this many failed runs (default: 3)', integerIn('--attempts', 1))
     .option('--timeout <duration>', 'end a run after this time: 90s, 5m, or seconds (default: 30m)', time('--timeout'))
@@ -104,7 +106,7 @@ export const define: Define = (command, frame) => {
   examples(
     command,
     'cotal work --as bob -- ./handle.sh',
-    'cotal work --as bob --reply -- codex exec --skip-git-repo-check -',
+    'cotal work --as bob --reply --only-mine -- codex exec --skip-git-repo-check -',
     'cotal work --as bob --concurrency 4 --drain 10m --max-deliveries 5 -- ./handle.sh',
     'cotal work --as bob --input json --limit 1 -- jq .from',
   );
@@ -144,6 +146,7 @@ function workAs({ out }: Call, agent: Agent, command: string[], options: Options
     graceMs: options.grace ?? 5_000,
     backOffMs: options.backoff ?? 1_000,
     pauseMs: options.pause ?? 60_000,
+    onlyMine: options.onlyMine,
     mostHops: options.maxHops ?? 8,
     mostDeliveries: options.maxDeliveries,
     concurrency: options.concurrency,

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { nonEmpty, urls } from './flags.ts';
 
 /** These say who acts, on what, or when. Other options may be repeated, as by a wrapper that sets defaults. */
-const ONLY_ONCE = ['--as', '--id', '--reply-to', '--file', '--at', '--in', '--class', '--step', '--snapshot'];
+const ONLY_ONCE = ['--as', '--to', '--id', '--reply-to', '--file', '--at', '--in', '--class', '--step', '--snapshot'];
 
 export const DASH_HINT = 'a text that starts with a dash goes last, after "--"';
 
@@ -25,6 +25,10 @@ export function checkValues(command: Command, warn: (line: string) => void): voi
     command.on(`option:${option.name()}`, (value: string) => {
       if (command.options.some(({ long }) => long === value)) command.error(`${name} needs a value before ${value}`);
       if (/<(file|dir)>/.test(option.flags)) nonEmpty(name)(value);
+      if (Object(option.parseArg).unit === 'ms' && /^\s*0*[1-9]\d{0,2}\s*$/.test(value)) {
+        const number = Number(value);
+        warn(`! ${name} ${number} means ${number} ms; for seconds write ${number}s`);
+      }
       const isList = option.parseArg === urls || Array.isArray(command.getOptionValue(option.attributeName()));
       if (!isList && before !== undefined && before !== value) {
         if (ONLY_ONCE.includes(name)) command.error(`${name} is given twice: "${before}" and "${value}"`);

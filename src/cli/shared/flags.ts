@@ -41,15 +41,26 @@ export const integerIn =
     throw new Plane3Error('number.positive', { name, input: text, least, most });
   };
 
+export interface DurationReader {
+  (text: string): number;
+  readonly unit: string;
+}
+
 /** A duration such as `5m`, as a number of `unit`, which is also what a bare number counts. */
-export const duration =
-  (name: string, unit: 'ms' | 's' | 'min', least: number, most: number = 2 ** 31 - 1) =>
-  (text: string): number => {
+export function duration(
+  name: string,
+  unit: 'ms' | 's' | 'min',
+  least: number,
+  most: number = 2 ** 31 - 1,
+): DurationReader {
+  const read = (text: string): number => {
     if (/^\s*-?\d+\s*$/.test(text)) return integerIn(name, least, most)(text);
     const value = readDuration(text.trim()) / readDuration(`1${unit}`);
     if (value >= least && value <= most) return value;
     throw new Plane3Error('number.duration', { name, input: text, least, most, unit });
   };
+  return Object.assign(read, { unit });
+}
 
 const MAX_PORT = 65_535;
 

@@ -41,6 +41,8 @@ export type Profile =
       readonly read: readonly string[];
       /** Channel patterns that it may post to. */
       readonly post: readonly string[];
+      /** Marks the credential of an agent that takes direct posts. It allows nothing by itself. */
+      readonly direct?: boolean;
     }
   /** `accounts`: those whose connections it may list. */
   | { readonly profile: 'observer'; readonly accounts: Accounts }

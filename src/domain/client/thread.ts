@@ -2,13 +2,23 @@
  * A question and the posts that name its id. Senders choose their ids, so another agent may have asked with the same
  * one: a reply that mentions that agent, and not the asker, is meant for it.
  */
-import { mentionName } from '../names.ts';
+import { mentionName, parsePrincipal, parseToken } from '../names.ts';
 import { type Message, mentionsOf } from '../wire/message.ts';
 
 export const isInThread = ({ id, replyTo }: Message, of: string): boolean => id === of || replyTo === of;
 
 /** The name by which a principal is mentioned. */
 export const nameOf = (principal: string): string => mentionName(principal.slice(principal.indexOf('.') + 1));
+
+/** A name or a principal as people type it. @throws Plane3Error `name.token`, `name.principal`. */
+export function agentNamed(typed: string): string {
+  const name = String(typed).trim().replace(/^@/, '');
+  return name.includes('.') ? parsePrincipal(name) : parseToken(name);
+}
+
+/** A name without an owner stands for the agents of all owners, as a mention does. */
+export const isNamed = (principal: string, name: string): boolean =>
+  [mentionName(principal), nameOf(principal)].includes(mentionName(name).replace(/^@/, ''));
 
 export class Thread {
   /** Sequence of the asker's question; null on an open mesh, and undefined while none is known. */
@@ -32,10 +42,11 @@ export class Thread {
     if (message.id === this.#id && isOwn) this.seq ??= seq;
   }
 
-  get firstReply(): Message | undefined {
+  /** Oldest first. */
+  get replies(): Message[] {
     return this.#replies
       .toSorted((a, b) => a.seq - b.seq)
-      .find(({ message, seq }) => seq > (this.seq ?? 0) && this.#isForAsker(mentionsOf(message)))?.message;
+      .flatMap(({ message, seq }) => (seq > (this.seq ?? 0) && this.#isForAsker(mentionsOf(message)) ? [message] : []));
   }
 
   #isForAsker(mentions: readonly string[]): boolean {

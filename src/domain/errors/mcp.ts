@@ -17,6 +17,11 @@ export const mcpErrors = defineErrors({
     template: '{count} posts of this channel have the id {id}',
     help: 'Nothing was sent. Give the receipt of the post as reply_to.',
   },
+  'mcp.destination': {
+    kind: 'refuse',
+    template: 'give either channel or to',
+    help: 'Nothing was sent.',
+  },
   'mcp.offset': {
     kind: 'refuse',
     template: 'offset needs an id',

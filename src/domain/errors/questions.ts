@@ -1,12 +1,38 @@
 import { defineErrors } from './define.ts';
 
-/** Errors of `cotal ask` and `agent.ask()`. */
+/** Errors of `cotal ask` and `agent.ask()`, and of direct posts. */
 export const questionErrors = defineErrors({
   'ask.timeout': {
     kind: 'retry',
     exit: 124,
     template: 'no reply to {id} came on {channel} within {seconds} s{doubt}',
-    help: 'The question stays. To wait again without asking twice, ask with the same id: --id {id}',
+    help: 'The question stays; if a worker has parked it, "cotal parked" shows why. To wait again without asking twice, ask with the same id: --id {id}',
+  },
+  'ask.unanswered': {
+    kind: 'refuse',
+    exit: 69,
+    template: '{id} gets no reply: {name} {what}',
+    help: 'If it is parked, "cotal parked" shows why, and can retry it. The same id gives this outcome until there is a reply, so ask anew with another.',
+  },
+  'direct.off': {
+    kind: 'refuse',
+    template: '{principal} may not use direct posts',
+    help: 'Nothing was sent. "cotal agent grant {principal} --direct" allows them; export an agent again after that.',
+  },
+  'direct.unknown': {
+    kind: 'refuse',
+    template: 'cannot post to {name}: {reason}',
+    help: 'Nothing was sent. "cotal agent list" shows who takes direct posts, and "cotal agent grant NAME --direct" lets an agent take them.',
+  },
+  'direct.whom': {
+    kind: 'refuse',
+    template: 'cannot tell whom a reply on {channel} is for: {reason}',
+    help: 'Nothing was sent. Name the asker with "to" instead of a channel.',
+  },
+  'direct.taken': {
+    kind: 'refuse',
+    template: '{principal} cannot take direct posts: {channel} is the channel of {other}',
+    help: 'Choose another name, or free this one with "cotal agent grant {other} --no-direct".',
   },
   'ask.denied': {
     kind: 'refuse',

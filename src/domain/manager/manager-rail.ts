@@ -13,11 +13,13 @@ export const managerOps = {
     owner: tokenSchema.optional(),
     read: z.array(patternSchema),
     post: z.array(patternSchema),
+    direct: z.boolean().optional(),
   }),
   grant: z.strictObject({
     principal: principalSchema,
     read: z.array(patternSchema).optional(),
     post: z.array(patternSchema).optional(),
+    direct: z.boolean().optional(),
   }),
   /** `lifecycleUid`: retire this lifecycle only, so that a late request spares a new agent of the same name. */
   retire: z.strictObject({ principal: principalSchema, lifecycleUid: z.string().min(1).optional() }),

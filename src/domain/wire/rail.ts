@@ -6,7 +6,7 @@
 import { z } from 'zod';
 import { describeError, Plane3Error } from '../errors/catalogue.ts';
 import { storeIdentitySchema } from '../manager/store-proof.ts';
-import { channelSchema, principalSchema, readMember, sequenceSchema, uidSchema } from '../names.ts';
+import { channelSchema, principalSchema, readMember, sequenceSchema, tokenSchema, uidSchema } from '../names.ts';
 import { firstIssue, messageSchema } from './message.ts';
 import { noteSchema } from './parked.ts';
 import { floorRowSchema, memberRowSchema, shortfallSchema } from './rows.ts';
@@ -110,6 +110,15 @@ export const deliveryOps = {
       more: z.boolean(),
       /** A post that fits into no reply. */
       omitted: z.array(z.object({ seq: sequenceSchema, bytes: z.int() })).optional(),
+    }),
+  },
+  /** The agent that takes direct posts under this name. It has no `joinCursor` if it has left its channel. */
+  directAddress: {
+    args: z.strictObject({ name: tokenSchema }),
+    data: z.object({
+      agent: z
+        .object({ principal: principalSchema, lifecycleUid: uidSchema, joinCursor: sequenceSchema.optional() })
+        .optional(),
     }),
   },
   /** The other members of the caller's channels. `others` has the first of `count` principals. */

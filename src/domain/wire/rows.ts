@@ -79,6 +79,8 @@ const aclGrantSchema = z.looseObject({
   issuedAllowSubscribe: z.array(patternSchema),
   /** The last sequence of CHAT when the agent was added. Mentions up to it meant somebody else, or nobody. */
   addedAfter: sequenceSchema.optional(),
+  /** True if the agent takes direct posts. */
+  direct: z.unknown().optional(),
   revision: z.int().min(0),
   updatedAt: z.number(),
   retired: z.literal(false).optional(),
@@ -94,6 +96,7 @@ export interface Grant {
   readonly allow: readonly string[];
   readonly issued: readonly string[];
   readonly addedAfter?: number;
+  readonly direct?: true;
   readonly revision: number;
 }
 
@@ -116,6 +119,7 @@ export function readAcl(data: Uint8Array | undefined): AclState {
     allow: grant.allowSubscribe,
     issued: grant.issuedAllowSubscribe,
     ...(grant.addedAfter === undefined ? {} : { addedAfter: grant.addedAfter }),
+    ...(grant.direct === true && { direct: true }),
     revision: grant.revision,
   };
 }

@@ -116,6 +116,11 @@ export class RoutingIndex {
     return this.#acls.get(memberKey(member))?.acl;
   }
 
+  /** The lifecycles that have this name, also retired ones. */
+  named(name: string): { member: Member; acl: AclState }[] {
+    return [...this.#acls.values()].filter(({ member }) => mentionName(member.actor) === name);
+  }
+
   *memberships(): Iterable<{ channel: string; member: Member; row: MemberRow }> {
     for (const [channel, members] of this.#members) {
       for (const { member, row } of members.values()) if (row !== undefined) yield { channel, member, row };

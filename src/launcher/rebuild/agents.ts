@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import type { UserClaims } from '../../domain/auth/claims.ts';
+import { isDirectCredential } from '../../domain/client/direct.ts';
 import {
   type Gate,
   gateKey,
@@ -86,7 +87,8 @@ export async function restoreGrants(store: Store): Promise<string[]> {
     if (head === undefined) continue;
     const member = { owner: head.owner, actor: head.actor, uid: head.lifecycleUid };
     const key = memberKey(member);
-    const lines = credentials.get(key)?.nats.sub?.allow;
+    const claims = credentials.get(key);
+    const lines = claims?.nats.sub?.allow;
     if (head.state !== 'active') await create(store, 'acl', key, { retired: true, retiredAt: Date.now(), revision: 1 });
     else if (lines === undefined) unknown.push(principalOf(member));
     else {
@@ -95,6 +97,7 @@ export async function restoreGrants(store: Store): Promise<string[]> {
         name: mentionName(head.actor),
         allowSubscribe: read,
         issuedAllowSubscribe: read,
+        ...(claims && isDirectCredential(claims) && { direct: true }),
         revision: 1,
         updatedAt: Date.now(),
       };

@@ -3,6 +3,7 @@
  * Each step can be repeated. In doubt a post is delivered again.
  */
 import { z } from 'zod';
+import { directChannel } from '../../domain/client/direct.ts';
 import { type Member, memberKey, principalOf } from '../../domain/names.ts';
 import { isMention } from '../../domain/reader/disposition.ts';
 import { BATCH_BYTES } from '../../domain/wire/batches.ts';
@@ -102,7 +103,7 @@ export async function* provenMemberships(store: Store): AsyncGenerator<Joined> {
   }
 }
 
-/** Restores the memberships that have pending posts, and those that `cotal join` has recorded in the workspace. */
+/** Restores the memberships that have pending posts, those for direct posts, and those that `cotal join` has recorded. */
 export async function restoreMemberships(store: Store): Promise<void> {
   const { floor } = must(await store.posts.consumerInfo(), 'info');
   const found = new Map<string, Joined>();
@@ -119,6 +120,14 @@ export async function restoreMemberships(store: Store): Promise<void> {
   for (const member of await grantedMembers(store)) {
     for (const channel of new JoinedChannels(store, member).read().keys())
       note({ member, channel, generation: 1, joinCursor: floor });
+  }
+  for (const { member, acl } of await store.acls()) {
+    if (acl.kind !== 'grant' || !acl.direct) continue;
+    const channel = directChannel(member.actor);
+    note({ member, channel, generation: 1, joinCursor: floor });
+    const joined = found.get(memberRowKey(channel, member));
+    // What the writer has not passed yet may be for an earlier agent of this name.
+    if (joined) Object.assign(joined, { joinCursor: Math.max(joined.joinCursor, acl.addedAfter ?? 0) });
   }
   for (const { member, ...joined } of found.values()) {
     const row: MemberRow = {

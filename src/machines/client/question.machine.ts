@@ -5,7 +5,7 @@
  *   K2  a question whose id the caller chose is looked for first, and not asked again if the history has it
  *   K3  the history is read at intervals, because live posts are lost with a connection
  *   K4  it times out only after a last look at the history
- *   K5  it ends as answered only with a reply, and fails if it can no longer listen
+ *   K5  it ends as answered only with a reply or the outcome of a direct post, and fails if it can no longer listen
  */
 import { raise, setup } from 'xstate';
 import {

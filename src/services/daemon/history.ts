@@ -8,11 +8,12 @@ type History = DataOf<'readHistory'>;
 /** Oldest first. For a post that fits into no reply, only its size is given. */
 export async function readHistory(
   { posts, space }: { posts: Posts; space: string },
-  { channel, limit, maxPayload }: { channel: string; limit: number; maxPayload: number },
+  { channel, limit, maxPayload, floor = 0 }: { channel: string; limit: number; maxPayload: number; floor?: number },
 ): Promise<History | 'silent'> {
   const history: History = { items: [], complete: true };
   let room = maxPayload - REPLY_FRAME;
   const read = await posts.newest({ channel, limit }, ({ seq, subject, data }) => {
+    if (seq <= floor) return false;
     const post = readPost(space, subject, data);
     if (post.kind === 'poison') return true;
     const bytes = Buffer.byteLength(JSON.stringify({ seq, msg: post.message })) + 1;

@@ -218,6 +218,7 @@ export class ServingPeriod {
         overQuota: (seq, members) =>
           this.fanout.overQuota(seq, members, () => pause(ROUTED_MS, undefined, { ref: false })),
         invalid: () => this.#invalid.records,
+        grantsIndexed: async () => (await this.#watch?.caughtUp()) ?? NOT_FOLLOWED,
         ask: (key, ask) => this.#ask(key, ask),
         channelSeen: (channel, revision) => this.#revisions.wait(channel, revision),
         handOff: (member) => {

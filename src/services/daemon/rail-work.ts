@@ -24,6 +24,7 @@ import { type OwedPorts, owedTo, owedToAll } from '../reader/owed-answers.ts';
 import { listParked, type ParkingPorts, parkPost, unparkPost } from '../reader/parking.ts';
 import { peekPending } from '../reader/peek.ts';
 import { channelMembers } from './channel-members.ts';
+import { type DirectPorts, directAddress, viewOf } from './direct.ts';
 import { readHistory } from './history.ts';
 import { readThread } from './thread.ts';
 
@@ -63,7 +64,7 @@ type Handler<O extends DeliveryOp | AdminOp> = (asked: {
 }) => Promise<DataOf<O> | Silence>;
 export type Handlers = { [O in DeliveryOp | AdminOp]?: Handler<O> };
 
-export interface RailPorts extends OwedPorts, ParkingPorts {
+export interface RailPorts extends OwedPorts, ParkingPorts, Pick<DirectPorts, 'grantsIndexed'> {
   readonly space: string;
   readonly posts: Posts;
   maxPayload(): number;
@@ -161,17 +162,20 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     readHistory: async ({ principal, args: { channel, limit = HISTORY_DEFAULT } }) => {
       const lifecycle = await lifecycleOf(principal);
       if (lifecycle === 'silent') return 'silent';
-      if (!mayRead(lifecycle.acl, channel)) throw new Plane3Error('rail.not-readable', { principal, channel });
-      return readHistory(ports, { channel, limit, maxPayload: ports.maxPayload() });
+      return readHistory(ports, {
+        channel,
+        limit,
+        maxPayload: ports.maxPayload(),
+        ...viewOf(index, lifecycle, channel),
+      });
     },
 
     readThread: async ({ principal, args }) => {
-      const { channel } = args;
       const lifecycle = await lifecycleOf(principal);
-      if (lifecycle === 'silent') return 'silent';
-      if (!mayRead(lifecycle.acl, channel)) throw new Plane3Error('rail.not-readable', { principal, channel });
-      return readThread(ports, args);
+      return lifecycle === 'silent' ? 'silent' : readThread(ports, args, viewOf(index, lifecycle, args.channel, true));
     },
+
+    directAddress: ({ principal, args: { name } }) => directAddress(ports, principal, name),
 
     channelMembers: async ({ principal }) => {
       const lifecycle = await lifecycleOf(principal);

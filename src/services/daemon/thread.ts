@@ -3,14 +3,16 @@ import { isInThread } from '../../domain/client/thread.ts';
 import { readPost } from '../../domain/wire/message.ts';
 import { type ArgsOf, type DataOf, REPLY_FRAME } from '../../domain/wire/rail.ts';
 import type { Posts } from '../ports.ts';
+import type { View } from './direct.ts';
 
 type Page = DataOf<'readThread'>;
 
 export async function readThread(
   { space, posts, maxPayload }: { space: string; posts: Posts; maxPayload(): number },
   { channel, id, after = 0 }: ArgsOf<'readThread'>,
+  { floor, ...sender }: View = { floor: 0 },
 ): Promise<Page | 'silent'> {
-  const stored = await posts.page({ channel, after });
+  const stored = await posts.page({ channel, after: Math.max(after, floor), ...sender });
   if (stored.kind === 'silent') return 'silent';
   const page: Page = { items: [], after, more: stored.more };
   let room = maxPayload() - REPLY_FRAME;

@@ -9,6 +9,7 @@ import { agentsTag, readUserClaims } from '../../domain/auth/claims.ts';
 import { permissionsOf } from '../../domain/auth/permissions.ts';
 import { accountOfProfile, LIFE_S, type Profile } from '../../domain/auth/profiles.ts';
 import { FOR_GOOD, newestKey } from '../../domain/auth/revocations.ts';
+import { DIRECT_TAG } from '../../domain/client/direct.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { spaceKey } from '../../domain/names.ts';
 import { type Credential, credsText, newPair, readCreds, type SigningPair, signJwt } from '../credential.ts';
@@ -50,7 +51,8 @@ export async function mint(
   const plane = home === 'plane' ? keys.space?.plane : undefined;
   const issuer = home === 'system' ? undefined : (plane ?? keys.space);
   const owner = home === 'system' ? keys.operator.system : issuer?.account;
-  const tags = plane && keys.space ? { tags: [agentsTag(keys.space.account.publicKey)] } : {};
+  const marked = profile.profile === 'agent' && profile.direct ? { tags: [DIRECT_TAG] } : {};
+  const tags = plane && keys.space ? { tags: [agentsTag(keys.space.account.publicKey)] } : marked;
   if (owner === undefined) throw new Error(`a ${profile.profile} credential needs the keys of its space`);
   const signer = issuer && keys.space && signerFor(profile, keys.space, wanted.issuer);
   const dated = await encodeUser(

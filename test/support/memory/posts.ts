@@ -1,5 +1,5 @@
 /** The port `Posts` in memory: CHAT, and the writer's durable consumer on it. */
-import { chatOfChannel } from '../../../src/domain/wire/subjects.ts';
+import { chatOfChannel, chatSubject } from '../../../src/domain/wire/subjects.ts';
 import type { DeliveredPost, Posts, StoredPost } from '../../../src/services/ports.ts';
 import { FanoutConsumer } from './fanout-consumer.ts';
 import type { Kept } from './stream.ts';
@@ -105,9 +105,9 @@ export function memoryPosts(wire: Wire): Posts {
         return { kind: 'read' };
       }),
 
-    page: ({ channel, after }) =>
+    page: ({ channel, after, sender = '*.*' }) =>
       wire.look('posts.page', () => {
-        const { kept, pending } = chat.page({ filter: chatOfChannel(space, channel), after, limit: PAGE });
+        const { kept, pending } = chat.page({ filter: chatSubject(space, sender, channel), after, limit: PAGE });
         return { kind: 'read', posts: kept.map(asPost), more: pending > 0 };
       }),
 

@@ -3,7 +3,7 @@
 import type { Msg } from '@nats-io/nats-core';
 import { z } from 'zod';
 import type { StoredMessage } from '../../../domain/wire/stored.ts';
-import { chatOfChannel, FANOUT_CONSUMER, streams } from '../../../domain/wire/subjects.ts';
+import { chatOfChannel, chatSubject, FANOUT_CONSUMER, streams } from '../../../domain/wire/subjects.ts';
 import type { ConsumerInfo, DeliveredPost, Posts, Silent, StoredPost } from '../../ports.ts';
 import { CONSUMER_NOT_FOUND } from '../connection/driver-errors.ts';
 import { type GatedBroker, silence } from '../connection/gated-broker.ts';
@@ -142,8 +142,8 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
     newest: ({ channel, limit }, take) =>
       readNewestFirst(store, { filter: chatOfChannel(space, channel), limit }, (message) => take(asPost(message))),
 
-    async page({ channel, after }) {
-      const page = await store.page({ filter: chatOfChannel(space, channel), after, limit: PAGE });
+    async page({ channel, after, sender = '*.*' }) {
+      const page = await store.page({ filter: chatSubject(space, sender, channel), after, limit: PAGE });
       if (page.kind !== 'read') return page;
       return { kind: 'read', posts: page.messages.map(asPost), more: page.pending > 0 && page.messages.length > 0 };
     },

@@ -1,0 +1,196 @@
+/** Direct posts, and where replies and outcomes go. */
+import { createHash } from 'node:crypto';
+import {
+  type DirectMark,
+  type DirectOutcome,
+  directChannel,
+  isDirectCredential,
+  markOf,
+} from '../domain/client/direct.ts';
+import { hopsOf } from '../domain/client/reply.ts';
+import { agentNamed, isNamed, nameOf } from '../domain/client/thread.ts';
+import { Plane3Error } from '../domain/errors/catalogue.ts';
+import { type Member, principalOf } from '../domain/names.ts';
+import type { Message } from '../domain/wire/message.ts';
+import type { DataOf } from '../domain/wire/rail.ts';
+import type { Link } from './link.ts';
+import type { Posted, PostRequest } from './posting.ts';
+
+export interface DirectRequest extends Omit<PostRequest, 'channel'> {
+  /** The name or principal of an agent that takes direct posts. */
+  readonly to: string;
+}
+export type ReplyRequest = Omit<PostRequest, 'channel' | 'replyTo'>;
+
+/** A recipient. All but `channel` and `name` is unknown while no daemon answers. */
+export type Address = { readonly channel: string; readonly name: string } & Partial<DataOf<'directAddress'>['agent']>;
+
+export interface DirectSetting {
+  readonly link: Link;
+  readonly member: Member;
+  publish(request: PostRequest, mark?: DirectMark): Promise<Posted>;
+  lookUp(name: string): Promise<DataOf<'directAddress'>>;
+  thread(channel: string, id: string, page: { after: number }): Promise<DataOf<'readThread'>>;
+}
+
+/** @throws Plane3Error `post.malformed` if it has a channel too. */
+export function isDirectRequest(request: PostRequest | DirectRequest): request is DirectRequest {
+  const { to, channel } = request as Partial<PostRequest & DirectRequest>;
+  if (to === undefined || channel === undefined) return to !== undefined;
+  throw new Plane3Error('post.malformed', { channel, reason: 'it has both a channel and "to"' });
+}
+
+export class Direct {
+  readonly #setting: DirectSetting;
+  readonly #principal: string;
+  readonly #own: string;
+
+  constructor(setting: DirectSetting) {
+    this.#setting = setting;
+    this.#principal = principalOf(setting.member);
+    this.#own = directChannel(setting.member.actor);
+  }
+
+  async #isOn(): Promise<boolean> {
+    const credential = await this.#setting.link.newestCredential();
+    return credential !== undefined && isDirectCredential(credential.claims);
+  }
+
+  /** @throws Plane3Error `name.token`, `direct.off`, `direct.unknown`. */
+  async address(to: string): Promise<Address> {
+    const name = agentNamed(to);
+    const channel = directChannel(name);
+    if (!(await this.#isOn())) throw new Plane3Error('direct.off', { principal: this.#principal });
+    const refuse = (reason: string): never => {
+      throw new Plane3Error('direct.unknown', { name, reason });
+    };
+    if (isNamed(this.#principal, name)) refuse('it is the sender, which gets no copy of its own posts');
+    const found = await this.#setting.lookUp(nameOf(name)).catch((error: unknown) => {
+      if (!(error instanceof Plane3Error)) throw error;
+      if (Object(error.facts).code === 'direct.off')
+        throw new Plane3Error('direct.off', { principal: this.#principal });
+      if (error.code !== 'rail.silent') throw error;
+    });
+    if (found === undefined) return { channel, name };
+    const { agent = refuse('no agent of this name takes direct posts') } = found;
+    if (!isNamed(agent.principal, name)) refuse(`${channel} is the channel of ${agent.principal}`);
+    if (agent.joinCursor === undefined) refuse(`it has left ${channel}`);
+    return { channel, name, ...agent };
+  }
+
+  /** The mention keeps the post for its recipient if the channel is live. */
+  async send(
+    { channel, name, principal }: Address,
+    request: Omit<PostRequest, 'channel'>,
+    mark: Omit<DirectMark, 'uid'>,
+  ): Promise<Posted> {
+    const { publish, member } = this.#setting;
+    const { mentions: given } = request;
+    const mentions = Array.isArray(given) || !given ? [...(given ?? []), nameOf(name)] : given;
+    const posted = await publish({ ...request, channel, mentions }, { uid: member.uid, ...mark });
+    return { ...posted, direct: { channel, to: principal ?? null } };
+  }
+
+  /** A post on the channel of another agent that takes direct posts is one too. */
+  async post(request: PostRequest | DirectRequest): Promise<Posted> {
+    const { replyTo } = request;
+    const mark = replyTo ? ({ reply: true } as const) : {};
+    if (isDirectRequest(request)) return this.send(await this.address(request.to), request, mark);
+    const name = /^to\.([a-z\d_]{1,64})$/.exec(request.channel)?.[1];
+    if (name === undefined || !(await this.#isOn())) return this.#setting.publish(request);
+    if (request.channel === this.#own && replyTo) return this.#replyById(replyTo, request);
+    const address = await this.address(name).catch((error: unknown) => {
+      if (!(error instanceof Plane3Error && error.code.startsWith('direct.'))) throw error;
+    });
+    return address ? this.send(address, request, mark) : this.#setting.publish(request);
+  }
+
+  /** On the agent's own channel a reply would reach nobody, so it goes to the sender of that post. */
+  async #replyById(replyTo: string, request: PostRequest): Promise<Posted> {
+    const bySender = new Map<string, Message>();
+    for await (const each of this.#thread(this.#own, replyTo, 0)) {
+      if (each.id === replyTo && markOf(each) !== undefined) bySender.set(each.from.id, each);
+    }
+    const all = [...bySender.values()];
+    const [question, ...others] =
+      all.length > 1 ? all.filter(({ from }) => request.mentions?.some((name) => isNamed(from.id, name))) : all;
+    if (question !== undefined && others.length === 0) return this.reply(question, request);
+    const reason = `${all.length} agents have sent it a direct post with the id ${JSON.stringify(replyTo)}`;
+    throw new Plane3Error('direct.whom', { channel: this.#own, reason });
+  }
+
+  /** Undefined unless it is a direct post for this agent. */
+  async #markOf(message: Message): Promise<DirectMark | undefined> {
+    const mark = message.channel === this.#own ? markOf(message) : undefined;
+    return mark !== undefined && (await this.#isOn()) ? mark : undefined;
+  }
+
+  async replyChannel(message: Message): Promise<string> {
+    return (await this.#markOf(message)) === undefined ? message.channel : directChannel(message.from.id);
+  }
+
+  /** @throws Plane3Error `direct.unknown` if the sender of a direct post is gone; `rail.silent` while that is unknown. */
+  async reply(message: Message, given: ReplyRequest, outcome: Omit<DirectMark, 'uid'> = {}): Promise<Posted> {
+    const { id, channel, contextId, from } = message;
+    const request = {
+      hops: hopsOf(message) + 1,
+      ...(contextId !== undefined && { contextId }),
+      ...given,
+      ...(id !== '' && { replyTo: id }),
+      // On a live channel, only a mention is kept for an asker who is away.
+      mentions: [...(given.mentions ?? []), nameOf(from.id)],
+    };
+    const mark = await this.#markOf(message);
+    if (mark === undefined) return this.#setting.publish({ ...request, channel });
+    const { agent } = await this.#setting.lookUp(nameOf(from.id));
+    if (agent?.principal !== from.id || agent.lifecycleUid !== mark.uid) {
+      throw new Plane3Error('direct.unknown', {
+        name: from.id,
+        reason: 'the agent that asked no longer takes direct posts',
+      });
+    }
+    return this.send({ channel: directChannel(from.id), name: from.id, ...agent }, request, {
+      ...outcome,
+      reply: true,
+    });
+  }
+
+  /** Tells the sender of a direct post that no reply will come, unless it has one, or cannot be reached any more. */
+  async tell(
+    { message, seq }: { message: Message; seq: number | null },
+    outcome: DirectOutcome,
+    { exitCode, id }: { exitCode?: number | undefined; id?: string | undefined },
+  ): Promise<void> {
+    const mark = await this.#markOf(message);
+    if (mark === undefined || mark.reply) return;
+    const identity = JSON.stringify([message.from.id, mark.uid, message.id, message.ts]);
+    id ??= `${outcome}-${createHash('sha256').update(identity).digest('base64url').slice(0, 32)}`;
+    const what = outcome === 'parked' ? 'has parked this post' : 'is done with this post, and has no reply';
+    const text = `${this.#principal} ${what}${exitCode ? ` (exit code ${exitCode})` : ''}`;
+    try {
+      if (outcome === 'no-reply' && (await this.#hasReplied(message, seq))) return;
+      await this.reply(message, { id, text }, { outcome, ...(exitCode !== undefined && { exitCode }) });
+    } catch (error) {
+      const codes = error instanceof Plane3Error ? [error.code, Object(error.facts).code] : [];
+      if (!codes.some((code) => UNREACHABLE.includes(code))) throw error;
+    }
+  }
+
+  async #hasReplied({ id, from }: Message, seq: number | null): Promise<boolean> {
+    for await (const each of this.#thread(directChannel(from.id), id, seq ?? 0)) {
+      if (each.from.id === this.#principal && each.replyTo === id && !markOf(each)?.outcome) return true;
+    }
+    return false;
+  }
+
+  async *#thread(channel: string, id: string, after: number): AsyncGenerator<Message> {
+    for (let page = { after, more: true }; page.more; ) {
+      const next = await this.#setting.thread(channel, id, { after: page.after });
+      yield* next.items.map(({ msg }) => msg);
+      page = next;
+    }
+  }
+}
+
+/** Trying again does not help after these. */
+const UNREACHABLE = ['direct.unknown', 'direct.off', 'post.denied', 'rail.not-readable'];

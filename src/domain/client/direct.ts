@@ -1,0 +1,60 @@
+/**
+ * Direct posts are made of channels. An agent that takes them reads `to.NAME`, and may post to that of every other. Only
+ * the marks on its ACL row and credential, and on the post, tell them from other uses of channels below `to`.
+ */
+import type { UserClaims } from '../auth/claims.ts';
+import { type Message, mentionsOf } from '../wire/message.ts';
+import type { Grant } from './agent-identity.ts';
+import { nameOf } from './thread.ts';
+
+export const DIRECT_TAG = 'direct';
+export const DIRECT_CHANNELS = 'to.*';
+
+/** @param agent A name or a principal. */
+export const directChannel = (agent: string): string => `to.${nameOf(agent)}`;
+
+export const isDirectCredential = ({ nats }: UserClaims): boolean => nats.tags?.includes(DIRECT_TAG) === true;
+
+/** The patterns, each once: with those of direct posts, without them, or as they are. */
+export function withDirect(
+  given: Readonly<Record<keyof Grant, readonly string[]>>,
+  name: string,
+  direct?: boolean,
+): Grant {
+  const changed = (patterns: readonly string[], own: string): string[] =>
+    [...new Set(direct ? [...patterns, own] : patterns)].filter((pattern) => direct !== false || pattern !== own);
+  return { read: changed(given.read, directChannel(name)), post: changed(given.post, DIRECT_CHANNELS) };
+}
+
+/** Why a direct post gets no reply: it was parked, or its run had no output. */
+export type DirectOutcome = 'parked' | 'no-reply';
+
+/** The field `direct` of a post. */
+export interface DirectMark {
+  /** The sender's lifecycle. A reply is for that one only. */
+  readonly uid: string;
+  /** It is a reply or an outcome, and expects neither. */
+  readonly reply?: true;
+  readonly outcome?: DirectOutcome;
+  readonly exitCode?: number;
+}
+
+/** The field is the sender's own, and may hold anything. */
+export function markOf({ direct }: Message): DirectMark | undefined {
+  const { uid, reply, outcome, exitCode } = Object(direct);
+  if (typeof uid !== 'string') return undefined;
+  return {
+    uid,
+    ...(reply === true && { reply }),
+    ...((outcome === 'parked' || outcome === 'no-reply') && { outcome }),
+    ...(Number.isSafeInteger(exitCode) && { exitCode }),
+  };
+}
+
+/** Why a worker confirms a post without a run, if it does. A direct question may be a reply too, and is still run. */
+export function whyNoRun(message: Message, principal: string, onlyMine: boolean): string | undefined {
+  const mark = message.channel === directChannel(principal) ? markOf(message) : undefined;
+  if (mark === undefined ? onlyMine && message.replyTo : mark.reply) return 'it is a reply';
+  const mentions = mentionsOf(message);
+  return onlyMine && mentions.length > 0 && !mentions.includes(nameOf(principal)) ? 'it is for others' : undefined;
+}

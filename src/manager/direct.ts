@@ -1,0 +1,88 @@
+/** The channel on which an agent takes direct posts. The manager writes its membership, so that no daemon has to run. */
+import { jetstreamManager } from '@nats-io/jetstream';
+import type { NatsConnection } from '@nats-io/nats-core';
+import { directChannel } from '../domain/client/direct.ts';
+import { Plane3Error } from '../domain/errors/catalogue.ts';
+import { type Member, principalOf, readMember } from '../domain/names.ts';
+import { readJson, shaped } from '../domain/wire/message.ts';
+import { type MemberRow, memberRowSchema, readAcl } from '../domain/wire/rows.ts';
+import { buckets, memberRowKey, streams } from '../domain/wire/subjects.ts';
+import { describeFailure, parseDriverError } from '../services/nats/connection/driver-errors.ts';
+import { patiently, repeated } from '../services/nats/connection/elections.ts';
+import { readRow } from '../services/nats/rows/rows.ts';
+import { patientRows } from './patient-rows.ts';
+
+export class OwnChannel {
+  readonly #connection: NatsConnection;
+  readonly #space: string;
+  readonly #member: Member;
+  readonly #channel: string;
+
+  constructor(connection: NatsConnection, space: string, member: Member) {
+    this.#connection = connection;
+    this.#space = space;
+    this.#member = member;
+    this.#channel = directChannel(member.actor);
+  }
+
+  /** @throws Plane3Error `direct.taken` if an agent of another owner takes direct posts under this name. */
+  async mustBeFree(): Promise<void> {
+    const [connection, channel, bucket] = [this.#connection, this.#channel, buckets(this.#space).acl];
+    const listed = await patientRows(connection).list({ connection, bucket, filter: '>' });
+    if (listed.kind === 'failed') return this.#fail(listed.failure);
+    for (const key of listed.keys) {
+      const other = readMember(key);
+      if (other === undefined || other.owner === this.#member.owner || directChannel(other.actor) !== channel) continue;
+      const acl = readAcl((await this.#read(bucket, key)).data);
+      if (acl.kind !== 'grant' || !acl.direct) continue;
+      throw new Plane3Error('direct.taken', {
+        principal: principalOf(this.#member),
+        other: principalOf(other),
+        channel,
+      });
+    }
+  }
+
+  /** Call it once the ACL row is marked: of two agents that take a name at once, at least one then sees the other. */
+  async join(): Promise<void> {
+    await this.mustBeFree();
+    const [connection, channel, member] = [this.#connection, this.#channel, this.#member];
+    const [rows, bucket, key] = [patientRows(connection), buckets(this.#space).members, memberRowKey(channel, member)];
+    const { data, revision } = await this.#read(bucket, key);
+    const before = data && shaped(memberRowSchema, readJson(data));
+    if (data !== undefined && before?.state !== 'left') return;
+    const api = await jetstreamManager(connection, { checkAPI: false });
+    const chat = await patiently(
+      rows.limitMs,
+      () => api.streams.info(streams(this.#space).chat),
+      () => !connection.isClosed(),
+    ).catch((error: unknown) => this.#fail(parseDriverError(error)));
+    const value: MemberRow = {
+      channel,
+      owner: principalOf(member),
+      lifecycleUid: member.uid,
+      state: 'active',
+      joinCursor: chat.state.last_seq,
+      generation: (before?.generation ?? 0) + 1,
+      writerIdentity: 'manager',
+      updatedAt: Date.now(),
+    };
+    const written = await rows.write({ connection, bucket, key, value, expect: revision }, readRow);
+    if (written.kind !== 'stored') this.#fail(written);
+  }
+
+  async #read(bucket: string, key: string): Promise<{ data?: Uint8Array; revision: number }> {
+    const connection = this.#connection;
+    const row = await repeated(
+      patientRows(connection).limitMs,
+      () => readRow({ connection, bucket, key }),
+      ({ kind }) => kind === 'failed' && !connection.isClosed(),
+    );
+    return row.kind === 'failed' ? this.#fail(row.failure) : row;
+  }
+
+  #fail(why: { kind: string }): never {
+    const [principal, step] = [principalOf(this.#member), `giving it ${this.#channel}`];
+    throw new Plane3Error('agent.step', { principal, step, reason: describeFailure(why) });
+  }
+}

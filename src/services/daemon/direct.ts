@@ -1,0 +1,71 @@
+/** Tells agents that take direct posts who has a name, and what they may read of the channels of direct posts. */
+import { DIRECT_CHANNELS, directChannel } from '../../domain/client/direct.ts';
+import { nameOf } from '../../domain/client/thread.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { covers, type Member, principalOf } from '../../domain/names.ts';
+import type { DataOf } from '../../domain/wire/rail.ts';
+import { type AclState, mayRead } from '../../domain/wire/rows.ts';
+import type { RoutingIndex } from '../../domain/writer/routing.ts';
+import type { Rows, Silent } from '../ports.ts';
+
+export interface DirectPorts {
+  readonly index: RoutingIndex;
+  readonly rows: Rows;
+  /** Resolves once the index has every ACL row that exists now. */
+  grantsIndexed(): Promise<{ kind: 'told' } | Silent>;
+}
+
+/** A post that follows this answer is routed with the membership that it names. */
+export async function directAddress(
+  { index, rows, grantsIndexed }: DirectPorts,
+  principal: string,
+  name: string,
+): Promise<DataOf<'directAddress'> | 'silent'> {
+  if ((await grantsIndexed()).kind === 'silent') return 'silent';
+  const [own, channel] = [holders(index, principal), directChannel(name)];
+  if (!own.some((each) => principalOf(each) === principal)) throw new Plane3Error('direct.off', { principal });
+  const [member, ...others] = holders(index, name);
+  if (member === undefined || others.length > 0) return {};
+  const read = await rows.membership({ channel, member });
+  if (read.kind === 'silent') return 'silent';
+  if (read.kind === 'row') index.applyMember(channel, member, read.row, read.revision);
+  const row = index.membership(channel, member);
+  const joinCursor = row?.state === 'left' ? undefined : read.kind === 'unreadable' ? 0 : row?.joinCursor;
+  return { agent: { principal: principalOf(member), lifecycleUid: member.uid, joinCursor } };
+}
+
+/** @throws Plane3Error `agent.list` if there is none, but a row cannot be read: such an agent is not gone. */
+function holders(index: RoutingIndex, agent: string): Member[] {
+  const named = index.named(nameOf(agent));
+  const found = named.filter(({ acl }) => acl.kind === 'grant' && acl.direct && mayRead(acl, directChannel(agent)));
+  if (found.length === 0 && named.some(({ acl }) => acl.kind === 'unknown' && acl.why === 'unreadable')) {
+    throw new Plane3Error('agent.list', { what: `the permissions of ${agent}`, reason: 'the row is invalid' });
+  }
+  return found.map(({ member }) => member);
+}
+
+/** The posts of a channel that a caller may see: those above `floor`, and only those of `sender` if there is one. */
+export interface View {
+  readonly floor: number;
+  readonly sender?: string;
+}
+
+/**
+ * An agent that takes direct posts sees nothing that was for an earlier one of its name.
+ * @param orOwn In the channels of the others, it may see its own posts.
+ * @throws Plane3Error `rail.not-readable`.
+ */
+export function viewOf(
+  index: RoutingIndex,
+  { member, acl }: { member: Member; acl: AclState },
+  channel: string,
+  orOwn = false,
+): View {
+  const principal = principalOf(member);
+  // A rebuilt ACL row does not say when the agent was added.
+  const joinedAfter = index.membership(directChannel(principal), member)?.joinCursor ?? Number.MAX_SAFE_INTEGER - 1;
+  const floor = acl.kind === 'grant' && acl.direct ? (acl.addedAfter ?? joinedAfter) : undefined;
+  if (mayRead(acl, channel)) return { floor: channel === directChannel(principal) ? (floor ?? 0) : 0 };
+  if (orOwn && floor !== undefined && covers(DIRECT_CHANNELS, channel)) return { floor, sender: principal };
+  throw new Plane3Error('rail.not-readable', { principal, channel });
+}

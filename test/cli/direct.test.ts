@@ -1,0 +1,201 @@
+/** Direct posts through the library, the commands and MCP. */
+import { expect, it } from 'vitest';
+import { type Agent, type Surfaced, textOf } from '../../src/client/client.ts';
+import { addAgent, grantAgent, listAgents, retire, rotateAgent } from '../../src/manager/embed.ts';
+import { joinDurably } from '../support/agents.ts';
+import { applicationsOf, untilConfirmed } from '../support/mcp.ts';
+import { RunningMesh } from '../support/running-mesh.ts';
+
+const mesh = new RunningMesh();
+const { application } = applicationsOf(mesh);
+const direct = async (name: string, more = {}) =>
+  mesh.connect(await addAgent(mesh.station, { name, direct: true, ...more }));
+const all = (...names: string[]) => Promise.all(names.map((name) => direct(name)));
+const texts = ({ items }) => items.map(({ msg }) => textOf(msg));
+const failure = (asking: Promise<unknown>) => asking.then(expect.fail, (error) => error);
+
+async function handle(agent: Agent, work: (post: Surfaced) => Promise<unknown>): Promise<Surfaced> {
+  for await (const post of agent.read({ follow: true })) {
+    await work(post);
+    return post;
+  }
+  return expect.fail('the read has ended');
+}
+const answer = (agent: Agent, text: string) =>
+  handle(agent, (post) => agent.reply(post.message, { text }).then(post.confirm));
+const next = async (agent: Agent) => (await handle(agent, (post) => post.confirm())).message;
+
+it('a direct question is answered by its recipient alone, and nobody reads the channel of another', async () => {
+  const [ann, ben, cat] = await all('ann', 'Ben', 'cat');
+  const question = { to: '@ben', text: 'well?', id: 'q', contextId: 'talk' };
+  await expect(ann.ask(question, { waitMs: 0 })).rejects.toMatchObject({ code: 'ask.timeout' });
+  await cat.post({ to: 'ann', text: 'not asked', replyTo: 'q' });
+  await answer(ben, 'yes');
+  expect(await ann.ask(question)).toMatchObject({ channel: 'to.ann', contextId: 'talk', parts: [{ text: 'yes' }] });
+  await cat.post({ to: 'local.ben', text: 'same id', id: 'q' });
+  expect(texts(await ben.history('to.ben'))).toEqual(['well?', 'same id']);
+  expect(texts(await ann.thread('to.ben', 'q'))).toEqual(['well?']);
+  expect(texts(await ben.thread('to.ann', 'q'))).toEqual(['yes']);
+  await expect(ann.history('to.ben')).rejects.toThrow('may not read');
+  await expect(ann.join('to.ben')).rejects.toMatchObject({ code: 'join.refused' });
+  await expect(ann.thread('team.plan', 'q')).rejects.toThrow('may not read');
+});
+
+it('a program that knows only channels sends and answers direct posts', async () => {
+  const [dan, eve, fay] = await all('dan', 'eve', 'fay');
+  await dan.post({ channel: 'to.eve', text: 'well?', id: 'q' });
+  const { channel, id } = await next(eve);
+  await eve.post({ channel, text: 'yes', replyTo: id });
+  expect(textOf(await next(dan))).toBe('yes');
+  await fay.post({ to: 'eve', text: 'and me?', id });
+  await expect(eve.post({ channel, text: 'no', replyTo: id })).rejects.toMatchObject({ code: 'direct.whom' });
+  await eve.post({ channel, text: 'no', replyTo: id, mentions: ['fay'] });
+  expect(textOf(await next(fay))).toBe('no');
+});
+
+it('the asker learns that its question was parked or has no reply, without the reason, and a retry still answers', async () => {
+  const [gus, hal] = await all('gus', 'hal');
+  const question = { to: 'hal', text: 'well?', id: 'q' };
+  const parked = failure(gus.ask(question));
+  await handle(hal, (post) => post.park('secret reason', { exitCode: 3, stderr: 'secret output' }));
+  expect(await parked).toMatchObject({ code: 'ask.unanswered', facts: { outcome: 'parked', exitCode: 3 } });
+  const told = await handle(gus, (post) => post.park('an outcome has no outcome'));
+  expect(JSON.stringify(told.message)).not.toContain('secret');
+  await hal.retryParked((await hal.parked()).items[0].key);
+  await hal.noReply(await answer(hal, 'at last'));
+  expect(textOf(await gus.ask(question))).toBe('at last');
+
+  const silent = failure(gus.ask({ to: 'hal', text: 'and now?' }));
+  await handle(hal, (post) => hal.noReply(post).then(post.confirm));
+  expect(await silent).toMatchObject({ facts: { outcome: 'no-reply' } });
+  expect([(await gus.history('to.gus')).items.length, (await hal.history('to.hal')).items.length]).toEqual([3, 2]);
+});
+
+it('a new agent of the same name gets nothing of the old one, not even a late reply', async () => {
+  const [old, jon] = await all('ivy', 'jon');
+  await old.post({ to: 'jon', text: 'old question', id: 'q' });
+  const asked = Promise.withResolvers();
+  const waiting = failure(jon.ask({ to: 'ivy', text: 'for the old one', id: 'p' }, { onAsked: asked.resolve }));
+  await asked.promise;
+  await old.close();
+  await retire(mesh.station.ports, { principal: 'local.ivy' });
+  const ivy = await direct('ivy');
+  expect(await waiting).toMatchObject({ facts: { outcome: 'gone' } });
+  await handle(jon, async (post) => {
+    await expect(jon.reply(post.message, { text: 'late' })).rejects.toMatchObject({ code: 'direct.unknown' });
+    expect(await post.park('its asker is gone')).toBe(true);
+  });
+  await jon.post({ to: 'ivy', text: 'new' });
+  expect(textOf(await next(ivy))).toBe('new');
+  const seen = [await ivy.history('to.ivy'), await ivy.thread('to.ivy', 'p'), await ivy.thread('to.jon', 'q')];
+  expect(seen.map(texts)).toEqual([['new'], [], []]);
+});
+
+it('grants and a new key keep direct posts, until they are taken away', async () => {
+  const [kim, principal] = [await direct('kim'), 'local.lee'];
+  const added = await mesh.add('lee');
+  const running = await mesh.connect(added);
+  await expect(running.post({ to: 'kim', text: 'x' })).rejects.toThrow('local.lee may not use direct posts');
+  await expect(kim.post({ to: 'lee', text: 'x' })).rejects.toThrow('cannot post to lee: no agent of this name');
+  await grantAgent(mesh.station, { principal, direct: true });
+  await running.post({ to: 'kim', text: 'at once' });
+  await running.close();
+  await kim.post({ to: 'lee', text: 'kept' });
+  await grantAgent(mesh.station, { principal, read: [], post: ['news'] });
+  expect(await rotateAgent(mesh.station, { principal, post: [] })).toMatchObject({ read: ['to.lee'], post: ['to.*'] });
+  const lee = await mesh.connect(added);
+  expect(textOf((await answer(lee, 'thanks')).message)).toBe('kept');
+  await lee.leave('to.lee');
+  await expect(kim.post({ to: 'lee', text: 'x' })).rejects.toThrow('it has left to.lee');
+  await grantAgent(mesh.station, { principal, direct: true });
+  await kim.post({ to: 'lee', text: 'again' });
+  expect(textOf(await next(lee))).toBe('again');
+  await lee.close();
+  expect(await grantAgent(mesh.station, { principal, direct: false })).toMatchObject({ read: [], post: [] });
+  await expect(kim.post({ to: 'lee', text: 'x' })).rejects.toMatchObject({ code: 'direct.unknown' });
+});
+
+it('a name that an agent of another owner has taken is refused, and nothing is changed', async () => {
+  const [ned] = [await direct('ned'), await direct('Max', { owner: 'acme' })];
+  await expect(direct('max')).rejects.toThrow('local.max cannot take direct posts: to.max is the channel of acme.Max');
+  const { principal } = await mesh.add('max');
+  await expect(grantAgent(mesh.station, { principal, direct: true })).rejects.toMatchObject({ code: 'direct.taken' });
+  expect((await listAgents(mesh.station)).find((each) => each.principal === principal)?.read).toEqual(['team.>']);
+  await expect(ned.post({ to: principal, text: 'x' })).rejects.toThrow('to.max is the channel of acme.Max');
+  await expect(ned.post({ to: 'ned', text: 'x' })).rejects.toThrow('it is the sender');
+  expect((await ned.post({ to: 'max', text: 'x' })).direct).toEqual({ channel: 'to.max', to: 'acme.Max' });
+});
+
+it('a mailbox that was made by hand below "to" stays an ordinary channel', async () => {
+  const sender = await direct('oli');
+  await sender.post({ channel: 'to.pat', text: 'before', id: 'p' });
+  const pat = await mesh.connect(await addAgent(mesh.station, { name: 'pat', read: ['to.pat'], post: ['to.*'] }));
+  await joinDurably(pat, 'to.pat');
+  await sender.post({ channel: 'to.pat', text: 'well?' });
+  expect((await answer(pat, 'here')).message.direct).toBeUndefined();
+  expect(texts(await pat.history('to.pat'))).toEqual(['before', 'well?', 'here']);
+  await expect(pat.thread('to.oli', 'p')).rejects.toThrow('may not read');
+  await pat.close();
+  expect((await grantAgent(mesh.station, { principal: 'local.pat', post: [] })).post).toEqual([]);
+});
+
+it('MCP asks a channel that it has not joined, and answers a direct post to its sender', async () => {
+  const [quin, ray] = [await direct('quin', { read: ['team.>'], post: ['team.>'] }), await direct('ray')];
+  const [sam, tom] = [await mesh.member('sam', 'team.mcp'), await mesh.member('tom', 'team.mcp')];
+  const { call } = await application('quin', { confirm: 'explicit' });
+  const question = { channel: 'team.mcp', to: '', text: 'well?', from: 'tom' };
+  const { id, outcome } = await call('ask', { ...question, wait_seconds: 0 });
+  expect(outcome).toBe('waiting');
+  await answer(sam, 'first');
+  await answer(tom, 'second');
+  expect(await call('ask', { ...question, id })).toMatchObject({ reply: { from: 'local.tom', text: 'second' } });
+
+  const reply = ray.ask({ to: 'quin', text: 'and you?' });
+  const [post] = (await call('inbox', { wait_seconds: 50 })).posts;
+  expect(post).toMatchObject({ direct: true, text: 'and you?' });
+  expect(await call('post', { channel: post.channel, reply_to: post.id, text: 'fine' })).toMatchObject({
+    confirmed: true,
+  });
+  expect(textOf(await reply)).toBe('fine');
+  await Promise.all([untilConfirmed(quin), next(ray)]);
+  const parked = call('ask', { to: 'ray', text: 'more?' });
+  await handle(ray, (each) => each.park('no'));
+  expect(await parked).toMatchObject({ outcome: 'parked' });
+  await expect(call('post', { to: 'nobody', text: 'x' })).rejects.toThrow(/cannot post to nobody.*ask your user/s);
+  await expect(call('post', { text: 'x' })).rejects.toThrow('either channel or to');
+});
+
+it('a worker runs only what is for it, and ask ends with 69 if the run has no output', async () => {
+  const grant = { read: ['team.>'], post: ['team.>'] };
+  const [wes, xia] = [await direct('wes', grant), await direct('xia', grant)];
+  await joinDurably(xia, 'team.work');
+  const posts = [{ replyTo: 'q', mentions: ['xia'] }, { mentions: ['zoe'] }, { mentions: ['zoe', 'Xia'] }, {}];
+  for (const [n, post] of posts.entries()) await wes.post({ channel: 'team.work', text: `post ${n}`, ...post });
+  await wes.post({ to: 'xia', text: 'a reply', replyTo: 'q' });
+  const [asked, worked] = await Promise.all([
+    mesh.shell("cotal ask --to xia 'a further question' --reply-to q --as wes"),
+    mesh.shell('cotal work --as xia --only-mine --limit 6 -- cat 2>/dev/null'),
+  ]);
+  expect(worked).toEqual({ code: 0, output: 'post 2\npost 3\na further question\n' });
+  expect(asked).toEqual({ code: 69, output: expect.stringContaining('local.xia is done with it, and had no output') });
+  await untilConfirmed(xia);
+});
+
+it('the commands warn of grants that read direct posts and of bare milliseconds, and say where a parked question is', async () => {
+  await direct('uma');
+  expect((await mesh.shell("cotal agent add spy --read '*.uma,*.vic'")).output).toContain(
+    '! local.spy may read the direct posts for local.uma\n',
+  );
+  expect((await mesh.shell('cotal agent add vic --direct')).output).toContain(
+    '! local.spy may read the direct posts for local.vic\n',
+  );
+  expect(await mesh.shell('cotal post --to uma hello --as vic')).toEqual({
+    code: 0,
+    output: expect.stringMatching(/^✓ post \d+ to local\.uma: stored\n$/),
+  });
+  expect(await mesh.shell('cotal ask --to uma hello --as vic --wait 30')).toEqual({
+    code: 124,
+    output: expect.stringMatching(/^! --wait 30 means 30 ms; for seconds write 30s\n.*"cotal parked"/s),
+  });
+  expect(await mesh.shell('cotal post team.plan hello --to uma --as vic')).toMatchObject({ code: 64 });
+});
