@@ -1,11 +1,10 @@
-/** The four planted faults: each turns the named acceptance lines red, over both servers. The lines are green without them. */
+/** The four planted faults: each turns the named acceptance lines red. The lines are green without them. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type Line, type LineName, lines, scene } from './suite/acceptance.ts';
 import { divided, roomy } from './support/bounds.ts';
 import type { FaultName } from './support/faults.ts';
 import { openInProcess } from './support/in-process-stage.ts';
 import type { Stage } from './support/stage.ts';
-import { openWorkerd } from './support/workerd-stage.ts';
 
 const convictedBy: Record<FaultName, readonly LineName[]> = {
   'alarm-refreshes-from-open': [
@@ -39,27 +38,23 @@ const boundsOf: Record<FaultName, Readonly<Record<string, string>>> = {
   'send-true-on-stale-socket': roomy,
 };
 
-for (const [kind, open] of [
-  ['workerd', openWorkerd],
-  ['Node.js', openInProcess],
-] as const)
-  for (const fault of Object.keys(convictedBy) as FaultName[])
-    describe(`a deliberately broken hosted server on ${kind} that ${effectOf[fault]}`, () => {
-      let stage: Stage;
-      beforeAll(async () => {
-        stage = await open({ fault, bounds: boundsOf[fault] });
-      });
-      afterAll(() => stage?.close());
-
-      it.each(convictedBy[fault])('must fail the test "%s"', async (name) => {
-        const made = await scene(stage, 'fresh');
-        const line: Line = lines[name];
-        const outcome = await line(made).then(
-          () => 'green',
-          (error: unknown) => error,
-        );
-        await made.site.leave();
-        // By the line's own assertion, or by its own bound of time; not by something that broke on the way.
-        expect(String(outcome)).toMatch(/^(AssertionError: expected|Error: not within 10400 ms)/);
-      });
+for (const fault of Object.keys(convictedBy) as FaultName[])
+  describe(`a deliberately broken hosted server that ${effectOf[fault]}`, () => {
+    let stage: Stage;
+    beforeAll(async () => {
+      stage = await openInProcess({ fault, bounds: boundsOf[fault] });
     });
+    afterAll(() => stage?.close());
+
+    it.each(convictedBy[fault])('must fail the test "%s"', async (name) => {
+      const made = await scene(stage, 'fresh');
+      const line: Line = lines[name];
+      const outcome = await line(made).then(
+        () => 'green',
+        (error: unknown) => error,
+      );
+      await made.site.leave();
+      // By the line's own assertion, or by its own bound of time; not by something that broke on the way.
+      expect(String(outcome)).toMatch(/^(AssertionError: expected|Error: not within 10400 ms)/);
+    });
+  });

@@ -4,8 +4,8 @@ import { parkable, roomy } from './support/bounds.ts';
 import { openInProcess } from './support/in-process-stage.ts';
 import { openWorkerd } from './support/workerd-stage.ts';
 
+// On workerd, killed.test.ts cuts the same steps.
 interruptedOver('the hosted server on Node.js', () => openInProcess({ bounds: parkable }));
-interruptedOver('the hosted server on workerd', () => openWorkerd({ bounds: parkable }));
 
 const narrow = { ...parkable, HOSTED_WINDOW_FRAMES: '4' };
 sweptOver('the hosted server on Node.js', () => openInProcess({ bounds: narrow }));

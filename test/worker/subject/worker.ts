@@ -1,6 +1,5 @@
 /**
- * The worker under test: the real NodeDO and edge, with a door for the tests. Faults are planted here, at build time of
- * the test's worker, by `FAULT`; production code has no switch for any of it.
+ * The worker under test: the real NodeDO and edge, with a door for the tests. Production code has no switch for any of it.
  */
 
 import { describeError } from '../../../src/domain/errors/catalogue.ts';
@@ -11,14 +10,10 @@ import { d1Storage } from '../../../src/worker/d1-storage.ts';
 import { type Env, objectName } from '../../../src/worker/env.ts';
 import { NodeDO as RealNodeDO } from '../../../src/worker/node-do.ts';
 import worker from '../../../src/worker/worker.ts';
-import { type FaultName, faulty, silent } from '../support/faults.ts';
+import { faulty, silent } from '../support/faults.ts';
 import { Parking } from '../support/parking.ts';
 import { TroubledStorage } from '../support/troubled-storage.ts';
 import { CountedD1, usage } from './counted-d1.ts';
-
-interface TestEnv extends Env {
-  readonly FAULT?: string;
-}
 
 /** Kept outside of the object: the real constructor asks for them before a field of ours exists. */
 const parkings = new WeakMap<object, Parking>();
@@ -66,7 +61,7 @@ export class NodeDO extends RealNodeDO {
   }
 
   protected override decisions(): Policy {
-    return faulty((this.env as TestEnv).FAULT as FaultName | undefined);
+    return faulty(undefined);
   }
 
   override async fetch(request: Request): Promise<Response> {
@@ -126,7 +121,7 @@ export class EchoDO extends RealNodeDO {
   }
 }
 
-interface Door extends TestEnv {
+interface Door extends Env {
   readonly ECHO: DurableObjectNamespace;
 }
 

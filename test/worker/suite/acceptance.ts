@@ -373,8 +373,7 @@ export async function scene(stage: Stage, variant: VariantName): Promise<Scene> 
   return made;
 }
 
-export const variantNames = ['fresh', 'after hibernation', 'after a reset', 'beside an old peer'] as const;
-export type VariantName = (typeof variantNames)[number];
+export type VariantName = 'fresh' | 'after hibernation' | 'after a reset' | 'beside an old peer';
 
 /** A provider was bound when everything stopped: the database says offline within the bound with nobody connecting. */
 async function livedBefore({ site, stage }: Scene): Promise<void> {

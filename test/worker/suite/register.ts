@@ -1,8 +1,8 @@
-/** Registers the acceptance lines for a stage, in every variant. */
+/** Registers the acceptance lines for a stage, in the given variants. */
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { divided, roomy } from '../support/bounds.ts';
 import type { Stage, StageOptions } from '../support/stage.ts';
-import { bounded, type LineName, lines, scene, type VariantName, variantNames } from './acceptance.ts';
+import { bounded, type LineName, lines, scene, type VariantName } from './acceptance.ts';
 
 const roomyLines = (Object.keys(lines) as LineName[]).filter((title) => !bounded.includes(title));
 
@@ -27,7 +27,7 @@ const situations: Record<VariantName, string> = {
 export function acceptanceOver(
   name: string,
   open: (options: StageOptions) => Promise<Stage>,
-  variants: readonly VariantName[] = variantNames,
+  variants: readonly VariantName[],
 ): void {
   for (const { kind, bounds, titles } of kinds)
     describe(kind, () => {

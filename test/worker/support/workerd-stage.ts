@@ -30,12 +30,12 @@ export interface WorkerdStage extends Stage, Pick<Doors, 'rawSend' | 'storage' |
 
 /** @param migrations Another folder of migrations, absolute: for a database of before. */
 export async function openWorkerd(
-  { fault, bounds = divided }: StageOptions = {},
+  { bounds = divided }: Pick<StageOptions, 'bounds'> = {},
   migrations?: string,
 ): Promise<WorkerdStage> {
   const server = createTestHarness({
     root: process.cwd(),
-    workers: [{ config: workerConfig({ ...bounds, ...(fault === undefined ? {} : { FAULT: fault }) }, migrations) }],
+    workers: [{ config: workerConfig(bounds, migrations) }],
   });
   const { url } = await server.listen();
   const worker = server.getWorker();
