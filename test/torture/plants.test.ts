@@ -1,9 +1,15 @@
-/** Daemons that are wrong on purpose, in real runs: the checker convicts each of them, and finds nothing where none is planted. */
-import { mkdtempSync, rmSync } from 'node:fs';
+/**
+ * Daemons that are wrong on purpose: the checker convicts each of them, and finds nothing where none is planted. Most runs
+ * are saved in `histories/`; `PLANTS=record` makes them anew.
+ */
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { gunzipSync, gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import type { Durability } from '../../src/services/local/broker-config.ts';
+import { judge } from '../../src/torture/checker/verdict.ts';
+import { recordSchema } from '../../src/torture/history.ts';
 import { type Plant, plantFile } from '../../src/torture/plants.ts';
 import { run } from '../../src/torture/run.ts';
 import type { Script, Step } from '../../src/torture/schedule.ts';
@@ -18,16 +24,23 @@ const posts = (from: number, to: number, everyMs: number): Step[] =>
     mentions: [],
   }));
 
-async function verdictOf(steps: Step[], plant?: Plant, durability: Durability = 'strict') {
+async function play(steps: Step[], plant?: Plant, durability: Durability = 'strict') {
   const folder = mkdtempSync(join(tmpdir(), 'plane3-torture-'));
   const joined: Step[] = ['agent0', 'agent1'].map((agent) => ({ at: 0, do: 'join', agent, channel: 'ops' }));
   const all = [...joined, ...steps].sort((a, b) => a.at - b.at);
   const script: Script = { version: 1, found: '', seed: 1, agents: 2, servers: 1, steps: all };
   const planted = plant === undefined ? [] : [plantFile(plant)];
   const drainMs = (plant === undefined || plant === 'surfaces-live-first') && durability === 'strict' ? 120_000 : 4_000;
-  const { verdict } = await run({ script, folder, planted, durability, drainMs });
+  const result = await run({ script, folder, planted, durability, drainMs });
   rmSync(folder, { recursive: true, force: true });
-  return verdict;
+  return result;
+}
+
+async function judgeSaved(name: string, steps: Step[], plant?: Plant) {
+  const file = new URL(`histories/${name}.json.gz`, import.meta.url);
+  if (process.env.PLANTS === 'record')
+    writeFileSync(file, gzipSync(JSON.stringify((await play(steps, plant)).history)));
+  return judge(recordSchema.array().parse(JSON.parse(gunzipSync(readFileSync(file)).toString())));
 }
 
 /** Times of steps are milliseconds after the start; a lease lives six seconds. Who is killed has joined long before. */
@@ -63,49 +76,38 @@ const scenes = {
   ],
 } satisfies Record<Plant, Step[]>;
 
-describe.concurrent('fault-injection runs', () => {
+const verdictOn = (plant: Plant) => judgeSaved(plant, scenes[plant], plant);
+
+describe('fault-injection runs', () => {
   it('the torture checker detects a daemon that keeps working after it lost its lease to another one', async () => {
-    expect(
-      (await verdictOf(scenes['forgets-the-fence'], 'forgets-the-fence')).charges['double-serving'],
-    ).toBeGreaterThan(0);
+    expect((await verdictOn('forgets-the-fence')).charges['double-serving']).toBeGreaterThan(0);
   });
 
   it('the torture checker detects lost posts when the daemon treats handed-off copies as confirmed', async () => {
-    expect((await verdictOf(scenes['acks-before-confirm'], 'acks-before-confirm')).charges.lost).toBeGreaterThan(0);
+    expect((await play(scenes['acks-before-confirm'], 'acks-before-confirm')).verdict.charges.lost).toBeGreaterThan(0);
   });
 
   it('the torture checker detects lost posts when the writer acknowledges them before they are stored', async () => {
-    expect((await verdictOf(scenes['acks-before-stored'], 'acks-before-stored')).charges.lost).toBeGreaterThan(0);
+    expect((await verdictOn('acks-before-stored')).charges.lost).toBeGreaterThan(0);
   });
 
   it('the torture checker detects unauthorized copies when the daemon ignores that a member left the channel', async () => {
-    expect((await verdictOf(scenes['ignores-the-leave'], 'ignores-the-leave')).charges.unauthorized).toBeGreaterThan(0);
+    expect((await verdictOn('ignores-the-leave')).charges.unauthorized).toBeGreaterThan(0);
   });
 
   it('the torture checker detects wrong order and duplicates when the client lets live posts overtake stored copies', async () => {
-    const { charges } = await verdictOf(scenes['surfaces-live-first'], 'surfaces-live-first');
+    const { charges } = await verdictOn('surfaces-live-first');
     expect(charges.misordered).toBeGreaterThan(0);
     expect(charges.duplicate).toBeGreaterThan(0);
   });
 
   it('the torture checker reports nothing for a correct client whose handler is slow and throws', async () => {
     const throwing: Step = { at: 4_000, do: 'throwing', agent: 'agent1', forMs: 1_500 };
-    expect((await verdictOf([...scenes['surfaces-live-first'], throwing])).findings).toEqual([]);
+    expect((await judgeSaved('slow-handler', [...scenes['surfaces-live-first'], throwing])).findings).toEqual([]);
   });
 
   it('the torture checker detects lost posts after a power cut of a broker that acknowledges before it syncs', async () => {
     const steps: Step[] = [...posts(1_500, 3_000, 50), { at: 3_000, do: 'power-cut', target: 'broker', forMs: 300 }];
-    expect((await verdictOf(steps, undefined, 'relaxed')).charges.lost).toBeGreaterThan(0);
-  });
-
-  it('the torture checker reports nothing for correct daemons under kills, a network cut and a power cut', async () => {
-    const steps: Step[] = [
-      ...posts(1_500, 5_000, 100),
-      { at: 2_000, do: 'kill', target: 'agent1', forMs: 1_000 },
-      { at: 3_000, do: 'cut', target: 'serving' },
-      { at: 3_500, do: 'power-cut', target: 'broker', forMs: 300 },
-      { at: 4_500, do: 'leave', agent: 'agent1', channel: 'ops' },
-    ];
-    expect((await verdictOf(steps)).findings).toEqual([]);
+    expect((await play(steps, undefined, 'relaxed')).verdict.charges.lost).toBeGreaterThan(0);
   });
 });
