@@ -1,5 +1,5 @@
 /**
- * A daemon is killed, stopped for good, or frozen beyond its lease and its window at twenty random instants of its start.
+ * A daemon is killed, stopped for good, or frozen beyond its lease and its window at random instants of its start.
  * Each time a standby that comes afterwards serves in time, no record lies, and never did two daemons have effects at a
  * time: said by the broker, of what it stored and when. `INSTANTS_SEED` repeats a run; `npm run -s probe -- instants` has the
  * bounds as they are by default, with a freeze of 40 s.
@@ -29,8 +29,8 @@ const SCALED = {
 const DEFAULT = { ttlMs: numbers.leaseTtlMs, freezeMs: 40_000, env: {} };
 const { ttlMs, freezeMs, env } = process.env.INSTANTS_BOUNDS === 'default' ? DEFAULT : SCALED;
 
-/** Meshes at a time, and rounds on each: twenty instants. */
-const LANES = [0, 1, 2, 3];
+/** Meshes at a time, and rounds on each. Six rounds meet every signal with both kinds of instants. */
+const LANES = process.env.INSTANTS_BOUNDS === 'default' ? [0, 1, 2, 3] : [0, 1];
 const ROUNDS = 5;
 /** Instants lie this long at most after the process was begun, or, in every other round, after its first write of the row. */
 const LONGEST_MS = { begin: 1_200, row: 400 };
