@@ -5,7 +5,10 @@ import { type Agent, textOf } from '../../src/client/client.ts';
 import { spaceKeys } from '../../src/services/local/auth-store.ts';
 import { joinDurably } from '../support/agents.ts';
 import { connectAsAnybody } from '../support/lease-history.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
+
+reuseProcess();
 
 const mesh = new RunningMesh();
 

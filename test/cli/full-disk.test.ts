@@ -2,8 +2,11 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
+
+reuseProcess();
 
 interface Fact {
   readonly name: string;
@@ -42,7 +45,7 @@ async function facts(
 }
 
 describe('a full disk', () => {
-  it('cotal status, doctor and up report a full disk until the broker is restarted with free space', async () => {
+  it('cotal status, doctor and up report a full disk until the broker is restarted with free space, and down works on it', async () => {
     expect((await ws.run(['up', '--port', 0, '--detach'])).code).toBe(0);
     expect((await ws.run(['agent', 'add', 'alice', '--post', 'team'])).code).toBe(0);
     await until(
@@ -86,10 +89,7 @@ describe('a full disk', () => {
       { ok: true, value: { chat: true, inbox: true, dlv: true, stopped: [] } },
       true,
     ]);
-  });
 
-  it('cotal down stops a mesh whose disk is full', async () => {
-    expect((await ws.run(['up', '--port', 0, '--detach'])).code).toBe(0);
     fill();
     const down = await ws.run(['down']);
     expect(down.code, down.stderr).toBe(0);

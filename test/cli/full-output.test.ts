@@ -7,6 +7,9 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { COTAL, type Cotal, cotalOf } from '../support/cli.ts';
 import { type InProcess, startInProcess } from '../support/delivery/daemon.ts';
 import { type Mesh, startMesh } from '../support/mesh.ts';
+import { reuseProcess } from '../support/reused-process.ts';
+
+reuseProcess();
 
 const run = promisify(execFile);
 let mesh: Mesh;

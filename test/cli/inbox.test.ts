@@ -3,9 +3,12 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import type { Agent } from '../../src/client/client.ts';
 import { readAll, textOf, untilHandedOff } from '../support/agents.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
 import type { Ran } from '../support/workstation.ts';
+
+reuseProcess();
 
 const mesh = new RunningMesh();
 const { ws } = mesh;

@@ -1,5 +1,5 @@
 /** Input as people type it and programs pass it: it is understood, or refused with its cause. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { type Agent, type PostRequest, textOf } from '../../src/client/client.ts';
@@ -94,9 +94,10 @@ describe('input to commands', () => {
   });
 
   it('cotal cluster init and agent export combine repeated --node and --server flags', async () => {
-    expect(
-      await run('mkdir c && cotal cluster init --root c --node 127.0.0.1:5001 --node 127.0.0.1:5002 --out nodes'),
-    ).not.toContain('twice');
+    await run('mkdir c && cotal cluster init --root c --node 127.0.0.1:5001 --node 127.0.0.1:5002 --out nodes');
+    expect(readdirSync(join(mesh.ws.root, 'nodes'))).toEqual(
+      expect.arrayContaining(['127.0.0.1-5001', '127.0.0.1-5002']),
+    );
     await mesh.add('far');
     const other = mesh.url.replace('127.0.0.1', 'localhost');
     const exported = await run(`cotal agent export Far --server ${mesh.url} --server ${other} --json 2>/dev/null`);

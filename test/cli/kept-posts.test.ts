@@ -14,8 +14,11 @@ import { agentCredsPath } from '../../src/services/local/mint.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { takeSnapshot } from '../../src/services/nats/streams/snapshots.ts';
 import { connectAsAnybody } from '../support/lease-history.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
+
+reuseProcess();
 
 vi.mock('../../src/services/nats/streams/snapshots.ts', { spy: true });
 

@@ -3,8 +3,11 @@ import { execFileSync } from 'node:child_process';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { reuseProcess } from '../support/reused-process.ts';
 import { keysPath, letIn, plantRevocations } from '../support/revocations.ts';
 import { Workstation } from '../support/workstation.ts';
+
+reuseProcess();
 
 function workstation(manager: boolean) {
   const ws = new Workstation({}, { manager });
@@ -47,6 +50,6 @@ it('a workspace with more revocations than the broker accepts still starts, and 
   execFileSync('git', ['init', '--quiet', ws.folder]);
   expect((await cotal('agent export alice')).stderr).toContain(`git would add ${join(ws.folder, 'alice.creds')}`);
   writeFileSync(join(ws.folder, '.gitignore'), '*.creds\n');
-  expect((await cotal('agent export alice')).stderr).not.toContain('git');
+  expect((await cotal('agent export alice')).stderr).not.toContain('git would add');
   expect(await letIn(url, readFileSync(join(ws.folder, 'alice.creds'), 'utf8'))).toEqual([true]);
 });

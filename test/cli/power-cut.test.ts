@@ -6,8 +6,11 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { writeAtomic } from '../../src/services/local/files.ts';
 import { Disk } from '../../src/torture/disk.ts';
 import { powerUp } from '../support/power.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
+
+reuseProcess();
 
 let ws: Workstation;
 let disk: Disk;

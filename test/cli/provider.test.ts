@@ -8,8 +8,11 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { type Cotal, cotalOf, type Running } from '../support/cli.ts';
 import { type InProcess, startInProcess } from '../support/delivery/daemon.ts';
 import { type Mesh, startMesh } from '../support/mesh.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { until as untilIn } from '../support/until.ts';
 import { Linked } from '../worker/support/linked.ts';
+
+reuseProcess();
 
 /** A command is a process, and one takes seconds on a busy machine. */
 const until: typeof untilIn = (condition, diagnostics) => untilIn(condition, diagnostics, 90_000);

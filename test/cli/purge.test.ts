@@ -3,8 +3,11 @@ import { spawnSync } from 'node:child_process';
 import { expect, it } from 'vitest';
 import { untilHandedOff } from '../support/agents.ts';
 import { firstWords } from '../support/flood.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
+
+reuseProcess();
 
 const mesh = new RunningMesh([], { COTAL_DELIVERY_WINDOW_SIZE: '8' });
 const { ws } = mesh;

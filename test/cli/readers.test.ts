@@ -6,8 +6,11 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { type Agent, connectAgent } from '../../src/client/client.ts';
 import { joinDurably, readAll, textOf, untilHandedOff } from '../support/agents.ts';
 import { COTAL } from '../support/cli.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
+
+reuseProcess();
 
 const ws = new Workstation({}, { manager: true, scaled: false });
 let url: string;

@@ -5,8 +5,11 @@ import { expect, it } from 'vitest';
 import type { Agent } from '../../src/client/client.ts';
 import { grantAgent } from '../../src/manager/embed.ts';
 import { joinDurably, textOf, untilHandedOff } from '../support/agents.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
+
+reuseProcess();
 
 const mesh = new RunningMesh();
 const { ws } = mesh;

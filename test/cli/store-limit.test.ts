@@ -6,8 +6,11 @@ import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { withStorage } from '../../src/services/storage/link.ts';
 import { StoreLimit } from '../../src/services/storage/store-limit.ts';
 import { firstWords, flood, upTo } from '../support/flood.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
+
+reuseProcess();
 
 const mesh = new RunningMesh(['--max-store', '16M']);
 const { ws } = mesh;
@@ -100,8 +103,8 @@ it('cotal up --retain expires old posts from the history, but no post that is pe
 
 it('posts are refused while less than --reserve is free on the disk, and accepted once --reserve is turned off', async () => {
   const kate = await mesh.member('kate');
-  const { free, size } = (await measure()).use.disk;
-  await up('--reserve', `${Math.ceil((free + size) / 2 / MIB)}M`);
+  const { size } = (await measure()).use.disk;
+  await up('--reserve', `${Math.floor(size / MIB)}M`);
   await expect(kate.post({ channel: 'team.d', text: 'no' })).rejects.toThrow("the reserve of the broker's disk");
   await up('--reserve', 'off');
   expect(await kate.post({ channel: 'team.d', text: 'yes' })).toMatchObject({ seq: expect.any(Number) });

@@ -4,6 +4,9 @@ import { firedTimer } from '../../src/domain/timers/timers.ts';
 import { cotalOf } from '../support/cli.ts';
 import { startInProcess } from '../support/delivery/daemon.ts';
 import { startMesh } from '../support/mesh.ts';
+import { reuseProcess } from '../support/reused-process.ts';
+
+reuseProcess();
 
 const ARM = ['timer', 'arm', 'pause1', '--endpoint', 'flow', '--instance', 'i1', '--epoch', '1', '--json'];
 

@@ -7,7 +7,10 @@ import { type Cotal, cotalOf } from '../support/cli.ts';
 import { type DaemonProcess, startProcess } from '../support/delivery/daemon.ts';
 import { connectAsAnybody } from '../support/lease-history.ts';
 import { type Mesh, startMesh } from '../support/mesh.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
+
+reuseProcess();
 
 let mesh: Mesh;
 let cotal: Cotal;

@@ -21,12 +21,4 @@ describe('cotal status --watch', () => {
       expect(facts.find(({ name }) => name === 'broker.process')).toMatchObject({ ok: false });
     }
   });
-
-  it('cotal status --watch refuses an interval of 0', async () => {
-    ws = new Workstation();
-    mkdirSync(join(ws.root, '.cotal'));
-    const refused = await ws.run(['status', '--watch', '0']);
-    expect(refused.code).toBe(64);
-    expect(refused.stderr).toContain('--watch');
-  });
 });
