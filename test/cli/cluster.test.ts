@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { type Agent, connectAgent, textOf } from '../../src/client/client.ts';
 import { confirmLoss } from '../../src/launcher/cluster/leaders.ts';
+import { lossesPath } from '../../src/launcher/rebuild/losses.ts';
 import { nodeCertificate } from '../../src/services/local/certificates.ts';
 import { readSettings } from '../../src/services/local/saved-settings.ts';
 import { freeNodePorts } from '../../src/torture/brokers.ts';
@@ -175,7 +176,9 @@ it('cotal up does not mistake an offline cluster node for data loss, and rebuild
   timeout: LONG_MS,
 }, async () => {
   await nodes[0]?.kill();
-  expect((await cotal('up', '-d')).stderr).not.toContain('rebuild');
+  await cotal('up', '-d');
+  // A rebuild writes this file before it changes anything, and leaves it there.
+  expect(existsSync(lossesPath({ root: station.root, space: 'main' }))).toBe(false);
   const { stdout } = await cotal('status');
   expect(stdout).toContain(`offline on ${nodes[0]?.name}`);
   expect(stdout).not.toContain('store.lost');
