@@ -9,9 +9,12 @@ import { MIB } from '../../src/domain/sizes.ts';
 import { addAgent, openWorkstation } from '../../src/manager/embed.ts';
 import { joinDurably } from '../support/agents.ts';
 import { firstWords, flood, upTo } from '../support/flood.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { Runbook } from '../support/runbook.ts';
 import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
+
+reuseProcess();
 
 const ABSENT = 6;
 

@@ -3,7 +3,10 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { reuseProcess } from '../support/reused-process.ts';
 import { type Ran, runs, Workstation } from '../support/workstation.ts';
+
+reuseProcess();
 
 const UP = ['up', '--detach', '--port', '0'];
 let ws: Workstation;

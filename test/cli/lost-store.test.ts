@@ -16,8 +16,11 @@ import { findMesh } from '../../src/services/local/mesh-registry.ts';
 import { answerLiveness } from '../../src/services/nats/rails/liveness.ts';
 import { TestJournal } from '../support/delivery/daemon.ts';
 import { connectAsAnybody } from '../support/lease-history.ts';
+import { reuseProcess } from '../support/reused-process.ts';
 import { until } from '../support/until.ts';
 import { type Ran, Workstation } from '../support/workstation.ts';
+
+reuseProcess();
 
 const CHANNEL = 'team.a';
 const WINDOW = 3;
