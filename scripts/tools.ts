@@ -36,6 +36,7 @@ const TOOLS: Readonly<Record<string, Readonly<Record<string, Tool>>>> = {
     'broker-matrix': { about: 'the integration tests on each nats-server in NATS_SERVERS' },
     'broker-syncs': { about: 'how often nats-server syncs (needs strace)' },
     'power-cut': { about: 'that every acknowledgement follows its sync (needs strace)' },
+    excess: { about: 'that agents which exceed every limit take nothing from quiet ones (--minutes N)' },
     failover: { about: 'how long a standby takes to serve (--times N, --ttl MS)' },
   },
 };
