@@ -45,7 +45,7 @@ export interface ChildrenOptions {
   readonly standby?: boolean;
   readonly progress?: (line: string) => void;
   /** Called before each start: issues credentials that are missing or about to expire. */
-  prepareCredentials(): Promise<unknown>;
+  prepare(what: ChildName): Promise<unknown>;
   /** Asks the broker whether a child is serving. Answers are undefined if the broker cannot be reached. */
   readonly plane: PlaneProbe;
   /** Additional command-line arguments of a child. */
@@ -109,7 +109,8 @@ export function childServices(options: ChildrenOptions): ChildServices {
       adopted.set(pid, { ...survivor, logSize: sizeOf(logPath(nameOf(what))) });
       journal.tell('up.adopted', { what, pid });
       const words = options.wordsFor?.(what) ?? [];
-      if (words.some((word) => argv?.includes(word) === false)) {
+      const had = argv && (optionOf(argv, '--http') === undefined ? [...argv, '--http', 'off'] : argv);
+      if (words.some((word) => had?.includes(word) === false)) {
         journal.tell('up.unheeded', { what, options: words.join(' ') });
       }
       return pid;
@@ -117,7 +118,7 @@ export function childServices(options: ChildrenOptions): ChildServices {
 
     spawn: async (what, signal) => {
       const name = nameOf(what);
-      await options.prepareCredentials();
+      await options.prepare(what);
       if (signal.aborted || isStopped(name)) return { type: 'process.marked' };
       const { pid, kept: started } = start(options, what, awaitsLease);
       let mayRun = false;

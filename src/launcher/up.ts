@@ -8,6 +8,7 @@ import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { AskedSettings } from '../domain/launcher/mesh-settings.ts';
 import type { ChildName } from '../machines/launcher/child.machine.ts';
 import type { ChildStatus, LauncherEnd } from '../machines/launcher/launcher.machine.ts';
+import { type HttpAddresses, whyTaken } from '../services/local/http-addresses.ts';
 import { isStopped, knownProcesses, logPath, readProcess } from '../services/local/process-record.ts';
 import { type Reservation, reserve } from '../services/local/reservation.ts';
 import { brokerUrl, readSettings } from '../services/local/saved-settings.ts';
@@ -34,6 +35,8 @@ export interface UpOptions {
   readonly onUp: (up: UpReport) => void;
   /** Receives every XState inspection event of the launcher's actors. */
   readonly inspect?: (event: InspectionEvent) => void;
+  /** Where the children serve metrics. They are remembered once the mesh is recorded. */
+  readonly http?: HttpAddresses;
   /** Additional command-line arguments of a child. */
   readonly wordsFor?: (what: ChildName) => readonly string[];
 }
@@ -104,6 +107,13 @@ export function createUp(options: UpOptions) {
     });
   };
 
+  /** A child only logs this, and in the background nobody sees its log. */
+  const warnIfTaken = async (what: ChildName): Promise<void> => {
+    const address = isForeground ? undefined : options.http?.[what];
+    const why = address && (await whyTaken(address));
+    if (why) journal.tell('door.refused', { process: what, what: 'metrics', port: address.port, why });
+  };
+
   const actor = createActor(
     bindLauncher({
       journal,
@@ -119,7 +129,7 @@ export function createUp(options: UpOptions) {
         brokerBefore: before && { url: brokerUrl(before), tls: before.tls },
         standby: options.standby === true,
         progress,
-        prepareCredentials: () => mesh.prepareCredentials(),
+        prepare: (what) => Promise.all([mesh.prepareCredentials(), warnIfTaken(what)]),
         ...(options.wordsFor === undefined ? {} : { wordsFor: options.wordsFor }),
       }),
       stop: stopper({ root, space, numbers, journal }),
@@ -155,7 +165,10 @@ export function createUp(options: UpOptions) {
         ),
       provision: () => mesh.provision(),
       prepareCredentials: () => mesh.prepareCredentials(),
-      recordMesh: () => mesh.record(),
+      recordMesh: async () => {
+        await mesh.record();
+        options.http?.remember();
+      },
       tellUp: reportUp,
       logOf: (what) => logPath({ root, what, space }),
     }),

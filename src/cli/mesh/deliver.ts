@@ -1,15 +1,17 @@
 /** `cotal deliver`: runs the delivery daemon in the foreground. It logs to stderr and to the log file of its space. */
 import { Option } from 'commander';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import type { HostPort } from '../../domain/servers.ts';
 import { reportEnd } from '../../launcher/end-report.ts';
 import { createDaemon, type DaemonOptions, type Ended } from '../../main.ts';
+import { type AskedHttp, httpAddresses } from '../../services/local/http-addresses.ts';
 import { clearStopped, isStopped, logPath } from '../../services/local/process-record.ts';
+import { isStandby } from '../../services/local/saved-settings.ts';
 import type { ExitCode } from '../shared/failure.ts';
 import { portOf, urls } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { journalOf } from '../shared/journal.ts';
-import { httpAddress, httpFlag, inspectFlag, inspectPort, recordFlag, watched } from '../shared/watching.ts';
+import { httpFlag, inspectFlag, inspectPort, recordFlag, watched } from '../shared/watching.ts';
+import { httpOrOff } from './http-flags.ts';
 
 interface DeliverOptions {
   readonly server?: string;
@@ -18,7 +20,7 @@ interface DeliverOptions {
   readonly standby?: boolean;
   readonly launched?: string;
   readonly inspect?: number | true;
-  readonly http?: HostPort;
+  readonly http?: AskedHttp;
   readonly record?: string;
 }
 
@@ -40,7 +42,11 @@ export const define: Define = (command, frame) => {
     .option('--shard <n>', 'accepted for compatibility; can only be 0', onlyShard)
     .option('--standby', 'if another daemon is serving, wait and take over when it ends')
     .option(inspectFlag, 'allow "cotal inspect", on this port (default: any free one)', portOf('--inspect'))
-    .option(httpFlag, 'serve /metrics, /healthz and /readyz here; a port alone is for this machine only', httpAddress)
+    .option(
+      httpFlag,
+      'serve /metrics, /healthz and /readyz here; a port alone is for this machine only; the folder of a standby remembers it until "off"',
+      httpOrOff('--http'),
+    )
     .option(
       recordFlag,
       'record every step of the state machines in a new file, for "cotal replay"; without message texts and tokens',
@@ -57,7 +63,11 @@ export const define: Define = (command, frame) => {
       const journal = journalOf('delivery', logPath(name));
       if (launched === undefined) clearStopped(name);
       else if (isStopped(name)) return 0;
-      const watch = await watched({ ...name, journal, inspect, http: options.http, record: options.record });
+      // Elsewhere `cotal up` remembers it.
+      const kept = isStandby(root) ? httpAddresses(name, { delivery: options.http }) : undefined;
+      kept?.remember();
+      const http = options.http === 'off' ? undefined : (options.http ?? kept?.delivery);
+      const watch = await watched({ ...name, journal, inspect, http, record: options.record });
       const end = async (asked: DaemonOptions): Promise<Ended> => {
         const daemon = createDaemon(asked);
         watch?.show(daemon.exhibit);

@@ -1,17 +1,19 @@
 /** `cotal manager`: runs the manager in the foreground. It logs to stderr and to the log file of its space. */
 import { Option } from 'commander';
 import { describeError, Plane3Error } from '../../domain/errors/catalogue.ts';
-import { areAmong, type HostPort } from '../../domain/servers.ts';
+import { areAmong } from '../../domain/servers.ts';
 import { reportEnd } from '../../launcher/end-report.ts';
 import { openManager } from '../../manager/process.ts';
+import type { AskedHttp } from '../../services/local/http-addresses.ts';
 import { clearStopped, isStopped, logPath } from '../../services/local/process-record.ts';
 import type { ExitCode } from '../shared/failure.ts';
 import { portOf, urls } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { journalOf } from '../shared/journal.ts';
 import { isOpen } from '../shared/open-mesh.ts';
-import { httpAddress, httpFlag, inspectFlag, inspectPort, recordFlag, watched } from '../shared/watching.ts';
+import { httpFlag, inspectFlag, inspectPort, recordFlag, watched } from '../shared/watching.ts';
 import { brokerOf } from '../shared/workspace.ts';
+import { httpOrOff } from './http-flags.ts';
 
 interface ManagerFlags {
   readonly server?: string;
@@ -19,7 +21,7 @@ interface ManagerFlags {
   readonly standby?: boolean;
   readonly launched?: string;
   readonly inspect?: number | true;
-  readonly http?: HostPort;
+  readonly http?: AskedHttp;
   readonly record?: string;
 }
 
@@ -33,7 +35,11 @@ export const define: Define = (command, frame) => {
     .option('--tls', 'require TLS (always required if the mesh was started with it)')
     .option('--standby', 'if another manager is serving, wait and take over when it ends')
     .option(inspectFlag, 'allow "cotal inspect", on this port (default: any free one)', portOf('--inspect'))
-    .option(httpFlag, 'serve /metrics, /healthz and /readyz here; a port alone is for this machine only', httpAddress)
+    .option(
+      httpFlag,
+      'serve /metrics, /healthz and /readyz here; a port alone is for this machine only',
+      httpOrOff('--http'),
+    )
     .option(
       recordFlag,
       'record every step of the state machines in a new file, for "cotal replay"; without message texts and tokens',
@@ -49,7 +55,7 @@ export const define: Define = (command, frame) => {
       if (launched === undefined) clearStopped(name);
       else if (isStopped(name)) return 0;
       const stopped = call.stopped();
-      const { http, record } = flags;
+      const [http, record] = [flags.http === 'off' ? undefined : flags.http, flags.record];
       const watch = await watched({ ...name, journal, inspect: inspectPort(flags.inspect), http, record });
       try {
         const address = brokerOf(workspace, server);

@@ -5,8 +5,9 @@
 import { resolve } from 'node:path';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { AskedSettings, MeshSettings } from '../../domain/launcher/mesh-settings.ts';
-import { type HostPort, parseServers } from '../../domain/servers.ts';
+import { parseServers } from '../../domain/servers.ts';
 import { createUp, type UpReport } from '../../launcher/up.ts';
+import { type AskedHttp, httpAddresses } from '../../services/local/http-addresses.ts';
 import { logPath } from '../../services/local/process-record.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { ExitCode } from '../shared/failure.ts';
@@ -14,7 +15,8 @@ import { integerIn, nonEmpty, oneOf, portOf, urls } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { journalOf } from '../shared/journal.ts';
 import { Progress } from '../shared/progress.ts';
-import { httpAddress, httpFlag, httpText, inspectFlag, inspectPort, watched } from '../shared/watching.ts';
+import { httpFlag, httpText, inspectFlag, inspectPort, watched } from '../shared/watching.ts';
+import { httpOrOff } from './http-flags.ts';
 import { addStoreFlags, type StoreFlags, storeLimitsOf } from './store-flags.ts';
 
 interface UpFlags extends StoreFlags {
@@ -34,7 +36,8 @@ interface UpFlags extends StoreFlags {
   readonly history?: number;
   readonly quota?: number;
   readonly inspect?: number | true;
-  readonly http?: HostPort;
+  readonly http?: AskedHttp;
+  readonly managerHttp?: AskedHttp;
 }
 
 export const define: Define = (command, frame) => {
@@ -85,14 +88,17 @@ export const define: Define = (command, frame) => {
     )
     .option(
       httpFlag,
-      'serve metrics and health of the delivery daemon here; a port alone is for this machine only',
-      httpAddress,
-    );
+      'serve metrics and health of the delivery daemon here; a port alone is for this machine only (first start: off)',
+      httpOrOff('--http'),
+    )
+    .option('--manager-http <address>', 'the same for the manager (first start: off)', httpOrOff('--manager-http'));
   addStoreFlags(command).action(
     frame.action(async (call, flags: UpFlags): Promise<ExitCode> => {
       const { root, space } = call.workspaceToCreate();
       const asked = settingsFromFlags(space, flags);
       const port = inspectPort(flags.inspect);
+      const askedHttp = { delivery: flags.http, manager: flags.managerHttp };
+      const http = httpAddresses({ root, space }, askedHttp);
       const progress = new Progress();
       const told = journalOf('up', logPath({ root, what: 'delivery', space }));
       const journal: Journal = {
@@ -114,10 +120,14 @@ export const define: Define = (command, frame) => {
         journal,
         progress: progress.say,
         ...(watch === undefined ? {} : { inspect: watch.inspect }),
-        wordsFor: (what) => [
-          ...(port === undefined ? [] : ['--inspect', String(what === 'delivery' ? port : 0)]),
-          ...(flags.http === undefined || what !== 'delivery' ? [] : ['--http', httpText(flags.http)]),
-        ],
+        http,
+        wordsFor: (what) => {
+          const address = http[what] ? httpText(http[what]) : askedHttp[what] && 'off';
+          return [
+            ...(port === undefined ? [] : ['--inspect', String(what === 'delivery' ? port : 0)]),
+            ...(address === undefined ? [] : ['--http', address]),
+          ];
+        },
         onUp: (report) => {
           progress.stop();
           call.out.answer(report, textOf(report, space, flags.detach !== true));
@@ -147,7 +157,7 @@ export const define: Define = (command, frame) => {
     'cotal up --standby                # after a crash, or while a daemon elsewhere serves',
     'cotal up --tls --host 0.0.0.0',
     'cotal up --server 10.0.0.1:4222,10.0.0.2:4222,10.0.0.3:4222 --replicas 3',
-    'cotal up --detach --http 9464',
+    'cotal up --detach --http 9464 --manager-http 9465',
   );
 };
 

@@ -20,9 +20,10 @@ export const httpFlag = '--http <address>';
 const LOOPBACK = '127.0.0.1';
 
 /** Parses `PORT` or `HOST:PORT`. */
-export function httpAddress(text: string): HostPort {
+export const httpAddress = (text: string): HostPort => httpAddressOf('--http', text);
+export function httpAddressOf(flag: string, text: string): HostPort {
   const [, host = LOOPBACK, port = text] = /^(\[.+\]|[^:]+):([^:]*)$/.exec(text) ?? [];
-  return { host: parseAddress(host).host, port: portOf('--http')(port) };
+  return { host: parseAddress(host).host, port: portOf(flag)(port) };
 }
 export const httpText = (address: HostPort): string =>
   address.host === LOOPBACK ? String(address.port) : addressText(address);

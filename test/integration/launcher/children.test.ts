@@ -27,7 +27,7 @@ const children = (plane: PlaneProbe = noBroker) =>
     journal: new TestJournal(),
     output: 'inherit',
     broker: () => ({ url: 'nats://127.0.0.1:1', tls: false }),
-    prepareCredentials: async () => {},
+    prepare: async () => {},
     plane,
   });
 const spawn = (): Promise<unknown> => children().spawn('delivery', new AbortController().signal);
