@@ -1,9 +1,10 @@
 /** What a folder remembers for later starts, and that the mesh of another folder does not override it. */
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { cpSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { recordMesh } from '../../src/services/local/mesh-registry.ts';
 import { freeNodePorts } from '../../src/torture/brokers.ts';
 import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
@@ -60,4 +61,27 @@ it('the folder of a standby remembers --http', LONG, async () => {
     await daemon.ended;
     await ok(['cluster', 'standby', '--out', standby]);
   }
+});
+
+it('a folder that names its own servers uses them and its CA, whatever the machine has recorded', LONG, async () => {
+  const { servers } = (await ok(['cluster', 'standby', '--out', standby, '--json'])).json();
+  const env = { COTAL_HOME: join(ws.folder, 'used-machine') };
+  const stale = { url: `nats://127.0.0.1:${managerPort}`, durability: 'strict', updatedAt: 1 };
+  const cases = [
+    [{ space: 'main', root: join(ws.folder, 'trial') }, []],
+    [{ space: 'trial', root: standby }, ['--server', servers]],
+    [{ space: 'main', root: standby, url: servers }, []],
+  ];
+  for (const [record, words] of cases) {
+    recordMesh({ home: env.COTAL_HOME, record: { ...stale, ...record } });
+    const daemon = ws.start(['deliver', '--standby', '--root', standby, '--http', 'off', ...words], { env });
+    await Promise.race([ws.said(daemon, 'standing by'), daemon.ended]);
+    daemon.kill('SIGTERM');
+    expect(await daemon.ended, daemon.stderr()).toMatchObject({ code: 0 });
+  }
+
+  // With the keys, it is a workspace of servers that somebody else runs.
+  cpSync(ws.file('auth'), join(standby, '.cotal/auth'), { recursive: true });
+  recordMesh({ home: env.COTAL_HOME, record: { ...stale, ...cases[0][0] } });
+  await ok(['agent', 'list', '--root', standby], { env });
 });

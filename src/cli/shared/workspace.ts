@@ -3,16 +3,18 @@
  *
  *   root    --root, or the nearest directory with a `.cotal`, from the working directory upwards
  *   space   --space, or the only space of the workspace, otherwise `main`
- *   broker  the one that this machine's mesh registry has for the space in that workspace
+ *   broker  the servers that the workspace names, otherwise the one that this machine's mesh registry has for it
  */
+import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { parseSpace } from '../../domain/names.ts';
 import { spacesOf } from '../../services/local/auth-store.ts';
 import { defaultSpace } from '../../services/local/default-space.ts';
-import { findMesh, type MeshRecord } from '../../services/local/mesh-registry.ts';
+import { type MeshRecord, recordFor } from '../../services/local/mesh-registry.ts';
 import { realFolder } from '../../services/local/processes.ts';
-import { authFolder, hideFromGit, nearestRoot, workspaceRoot } from '../../services/local/workspace.ts';
+import { namedServers } from '../../services/local/saved-settings.ts';
+import { authFolder, hideFromGit, nearestRoot, spaceFile, workspaceRoot } from '../../services/local/workspace.ts';
 
 /** The options that all commands share. */
 export interface SharedOptions {
@@ -61,9 +63,12 @@ export interface BrokerAddress {
  *   `place.no-broker` if no address is known, `auth.missing` if the workspace has only other spaces.
  */
 export function brokerOf({ root, space }: Workspace, server?: string): BrokerAddress {
-  const record = findMesh({ space, root });
+  const record = recordFor({ space, root });
   if (record === undefined) {
-    if (server !== undefined) return { url: server, record };
+    // Until `cotal up` has completed a restore, the servers have only a part of the space.
+    const named = existsSync(spaceFile({ root, space }, 'restore.json')) ? undefined : namedServers({ root, space });
+    const url = server ?? named?.url;
+    if (url !== undefined) return { ...named, url, record };
     const spaces = spacesOf(root);
     if (spaces.length === 0 || spaces.includes(space)) throw new Plane3Error('place.no-broker', { space, root });
     throw new Plane3Error('auth.missing', { what: `space ${space}`, path: authFolder(root) });

@@ -3,8 +3,9 @@
  * broker.
  */
 import { describeError } from '../../domain/errors/catalogue.ts';
-import { findMesh } from '../../services/local/mesh-registry.ts';
+import { recordFor } from '../../services/local/mesh-registry.ts';
 import { realFolder } from '../../services/local/processes.ts';
+import { namedServers } from '../../services/local/saved-settings.ts';
 import { type Fact, fact } from './fact.ts';
 
 const NAME = 'mesh.record';
@@ -12,7 +13,9 @@ const NAME = 'mesh.record';
 /** `address` is the recorded URL of the broker, if there is one. */
 export function recordFact(of: { root: string; space: string; isUp: boolean }): { fact: Fact; address?: string } {
   try {
-    const record = findMesh(of);
+    const record = recordFor(of);
+    const named = record === undefined ? namedServers(of)?.url : undefined;
+    if (named !== undefined) return { fact: fact(NAME, true, { url: named }, `this workspace names ${named}`) };
     if (record === undefined) {
       return { fact: fact(NAME, of.isUp ? false : null, null, 'this mesh is not recorded on this machine') };
     }

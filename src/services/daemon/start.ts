@@ -14,7 +14,7 @@ import { areAmong, splitServers } from '../../domain/servers.ts';
 import { bucketStream, buckets } from '../../domain/wire/subjects.ts';
 import { readIfThere } from '../local/files.ts';
 import { fsStore } from '../local/fs-store.ts';
-import { findMesh } from '../local/mesh-registry.ts';
+import { recordFor } from '../local/mesh-registry.ts';
 import { credsPath } from '../local/mint.ts';
 import { realFolder } from '../local/processes.ts';
 import { brokerUrl, readSettings, trustOf } from '../local/saved-settings.ts';
@@ -97,12 +97,12 @@ export class Start {
   }
 
   async findBroker(): Promise<void> {
-    const { space, server, tls, store, numbers } = this.#asked;
-    const record = store === undefined ? findMesh({ space, root: this.#root }) : undefined;
+    const { space, server, tls, numbers } = this.#asked;
+    const root = this.#root;
+    const record = root === undefined ? undefined : recordFor({ space, root });
     if (record !== undefined && server !== undefined && !areAmong(server, record.url)) {
       throw new Plane3Error('start.server', { input: server, space, recorded: record.url });
     }
-    const root = this.#root;
     // A workspace with a broker of its own must not serve a restored backup of its space, which takes the same keys.
     if (
       record !== undefined &&

@@ -14,7 +14,7 @@ import { withFileLock } from './file-lock.ts';
 import { namesIn, readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';
 import { cotalHome } from './nats-binary.ts';
 import { realFolder } from './processes.ts';
-import { readSettings } from './saved-settings.ts';
+import { namedServers, readSettings } from './saved-settings.ts';
 
 const recordSchema = z.object({
   version: z.literal(1),
@@ -105,6 +105,23 @@ export function findMesh(of: { space: string; root?: string | undefined; home?: 
   const last = read(pathOf(home, space), space);
   if (root === undefined || (last !== undefined && hashOf(last.root) === hashOf(root))) return last;
   return read(pathOf(home, space, root), space) ?? last;
+}
+
+/**
+ * The record that says where a folder finds its broker. A folder that names its own servers has none but its own, and that
+ * only while it says the same: an earlier mesh in the same place may have left it.
+ */
+export function recordFor({ root, space }: { root: string; space: string }): MeshRecord | undefined {
+  const named = namedServers({ root, space });
+  if (named === undefined) return findMesh({ root, space });
+  return listMeshes()
+    .flatMap((entry) => (entry.kind === 'mesh' ? entry.record : []))
+    .find(
+      (record) =>
+        record.space === space &&
+        hashOf(record.root) === hashOf(root) &&
+        JSON.stringify([record.url, record.tls]) === JSON.stringify([named.url, named.tls]),
+    );
 }
 
 /** All records, including corrupt ones, in the order of their file names. */

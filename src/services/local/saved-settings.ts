@@ -24,6 +24,23 @@ export function isStandby(root: string): boolean {
   }
 }
 
+export interface NamedServers {
+  readonly url: string;
+  readonly tls?: { readonly caFile?: string };
+}
+
+/** The servers that a folder names for a space; undefined if `cotal up` starts its broker, or its settings are damaged. */
+export function namedServers({ root, space }: { root: string; space: string }): NamedServers | undefined {
+  try {
+    const settings = readSettings(root);
+    if (settings?.servers === undefined || !Object.hasOwn(settings.spaces, space)) return undefined;
+    const tls = trustOf(root, settings);
+    return { url: brokerUrl(settings), ...(tls && { tls }) };
+  } catch {
+    return undefined;
+  }
+}
+
 /** Where clients on this machine reach the broker. */
 export const brokerUrl = ({ servers, host, port }: MeshSettings): string =>
   servers?.join() ?? `nats://${reachableHost(host)}:${port}`;

@@ -5,10 +5,13 @@
 import { readdirSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { spaceKey } from '../../domain/names.ts';
 
 export const cotalFolder = (root: string): string => join(root, '.cotal');
 export const authFolder = (root: string): string => join(cotalFolder(root), 'auth');
 export const brokerFolder = (root: string): string => join(cotalFolder(root), 'broker');
+export const spaceFile = ({ root, space }: { root: string; space: string }, name: string): string =>
+  join(cotalFolder(root), `space.${spaceKey(space)}`, name);
 export const configPath = (root: string): string => join(brokerFolder(root), 'nats-server.conf');
 
 /** Gives `.cotal` a `.gitignore` unless it has one, so that `git add -A` stages no keys. */
