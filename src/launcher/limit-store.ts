@@ -1,5 +1,7 @@
 import { messageOf } from '../domain/errors/catalogue.ts';
+import { NO_LIMIT } from '../domain/storage/node-room.ts';
 import { describeRoom } from '../domain/storage/room-words.ts';
+import { namedServers } from '../services/local/saved-settings.ts';
 import type { Journal } from '../services/ports.ts';
 import { type StorageAccess, withStorage } from '../services/storage/link.ts';
 import { limitOnce } from '../services/storage/store-limit.ts';
@@ -9,6 +11,7 @@ export async function limitStore(access: StorageAccess & { root: string }, journ
   const workspace = { root: access.root, space: access.keys.space.space };
   try {
     const { room } = await withStorage(access, (broker) => limitOnce(workspace, broker));
+    if (room === undefined && namedServers(workspace)) journal.tell('up.no-room', { message: NO_LIMIT });
     if (room !== undefined && room.level !== 'ok') journal.tell('up.no-room', { message: describeRoom(room) });
   } catch (error) {
     journal.tell('up.no-room', { message: `the limit of the store was not set: ${messageOf(error)}` });

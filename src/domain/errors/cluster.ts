@@ -34,6 +34,11 @@ export const clusterErrors = defineErrors({
     template: 'the cluster is not ready: {reason}',
     help: 'Nothing was changed. Check that all nodes run and reach each other on their route ports, then try again.',
   },
+  'cluster.off': {
+    kind: 'refuse',
+    template: 'the cluster cannot store anything, because {reason}',
+    help: 'Nothing was changed. Make room on these nodes and restart them; docs/runbooks/full-node.md has the steps.',
+  },
   'cluster.replace': {
     kind: 'refuse',
     template: 'cannot replace node {node}: {reason}',

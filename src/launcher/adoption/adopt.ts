@@ -6,6 +6,7 @@ import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
 import { parseSpace } from '../../domain/names.ts';
 import { adoptionMachine, type WorkspaceState } from '../../machines/launcher/adoption.machine.ts';
 import { keyring } from '../../services/keys/keyring.ts';
+import type { Servers } from '../../services/keys/system.ts';
 import { spaceKeys } from '../../services/local/auth-store.ts';
 import { SECRET_FOLDER } from '../../services/local/files.ts';
 import { recordMeshLocked } from '../../services/local/mesh-registry.ts';
@@ -14,7 +15,6 @@ import { cotalFolder, hideFromGit } from '../../services/local/workspace.ts';
 import type { Manifest } from '../backup/archive.ts';
 import { abandonRestore, hasOtherKeys, hasSpace, readRestoring, writeFiles } from '../backup/workspace.ts';
 import { brokerOfRoot } from '../broker-of-root.ts';
-import type { Servers } from '../cluster/leaders.ts';
 import { Steps } from '../steps.ts';
 import { dialOf, livingSettings } from './servers.ts';
 

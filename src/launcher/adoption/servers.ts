@@ -3,6 +3,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
 import { quotaIn } from '../../domain/wire/layout.ts';
 import { streams } from '../../domain/wire/subjects.ts';
+import { DIAL_MS, nodesOf, type Servers } from '../../services/keys/system.ts';
 import { meshKeys } from '../../services/local/auth-store.ts';
 import { trustOf } from '../../services/local/saved-settings.ts';
 import { withScratch } from '../../services/local/scratch.ts';
@@ -13,7 +14,6 @@ import { withBackupLink } from '../backup/access.ts';
 import type { Manifest } from '../backup/archive.ts';
 import { writeFiles } from '../backup/workspace.ts';
 import { admitServers } from '../cluster/admit.ts';
-import { DIAL_MS, nodesOf, type Servers } from '../cluster/leaders.ts';
 import type { StoreAccess } from '../rebuild/store.ts';
 
 const STORE_MS = 30_000;

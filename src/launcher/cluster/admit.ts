@@ -1,12 +1,13 @@
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
+import { DIAL_MS, nodesOf, type Servers } from '../../services/keys/system.ts';
 import { spacesOf } from '../../services/local/auth-store.ts';
 import { readSettings } from '../../services/local/saved-settings.ts';
 import { patiently } from '../../services/nats/connection/elections.ts';
-import { fitServer, greetingOf, type ServerInfo } from '../../services/nats/connection/greeting.ts';
+import { fitServer, greetingOf, lacksJetStream, type ServerInfo } from '../../services/nats/connection/greeting.ts';
 import type { Nodes } from '../../services/nats/system/nodes.ts';
 import { readRestoring } from '../backup/workspace.ts';
-import { awaitLeaders, DIAL_MS, describeAnswering, nodesOf, type Servers, STARTING_MS, unready } from './leaders.ts';
+import { awaitLeaders, describeAnswering, STARTING_MS, switchedOff, unready } from './leaders.ts';
 
 const DEFAULT_REPLICAS = 3;
 
@@ -46,8 +47,11 @@ async function greetAll(asked: Servers, known: readonly string[]): Promise<Reach
   const all = await Promise.all(
     (asked.settings.servers ?? []).map(async (url) => ({ url, ...(await greetingOf(url, DIAL_MS)) })),
   );
-  const isAnyUp = all.some((each) => 'line' in each);
+  const off = all.filter((each) => known.includes(each.url) && lacksJetStream(each)).map(({ url }) => url);
+  const isAnyUp = all.some((each) => 'line' in each && !off.includes(each.url));
+  if (!isAnyUp && off.length > 0) throw switchedOff(off);
   return all.flatMap(({ url, ...greeting }) => {
+    if (off.includes(url)) return [];
     if ('line' in greeting) return checkServer(asked, url, greeting.line);
     if (isAnyUp && known.includes(url)) return [];
     throw new Plane3Error('server.unreachable', { url, reason: greeting.why });

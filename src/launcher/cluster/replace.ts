@@ -2,6 +2,7 @@
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { addressText, type HostPort, urlOf } from '../../domain/servers.ts';
 import { type PeerFact, replacementMachine } from '../../machines/launcher/replacement.machine.ts';
+import { DIAL_MS, nodesOf, type Servers, withSystem } from '../../services/keys/system.ts';
 import { spacesOf } from '../../services/local/auth-store.ts';
 import { findMesh, recordMeshLocked } from '../../services/local/mesh-registry.ts';
 import { nodeName } from '../../services/local/node-folders.ts';
@@ -10,7 +11,7 @@ import { ELECTIONS_MS, patiently } from '../../services/nats/connection/election
 import { fitServer, greetingOf } from '../../services/nats/connection/greeting.ts';
 import { peerIdOf, type Replicated, removePeer } from '../../services/nats/system/nodes.ts';
 import { Steps } from '../steps.ts';
-import { DIAL_MS, describeAnswering, nodesOf, type Servers, STARTING_MS, unready, withSystem } from './leaders.ts';
+import { describeAnswering, STARTING_MS, unready } from './leaders.ts';
 
 export interface Replacement {
   readonly root: string;
@@ -95,7 +96,7 @@ async function lookAtPeers(
   const [freshUrl, peer] = [urlOf(fresh), peerIdOf(nodeName(lost))];
   const nodes = await nodesOf(cluster, servers.filter((url) => url !== freshUrl).join() || freshUrl);
   const isPeer = nodes.replicas.some((each) => each.peer === peer);
-  if (nodes.answering.some(({ name }) => name === nodeName(lost)))
+  if ([...nodes.answering, ...nodes.off].some(({ name }) => name === nodeName(lost)))
     throw refusal(lost, 'it still answers; stop it first');
   if (nodes.leader === null) throw unready(`it has no leader, and ${describeAnswering(nodes)}`);
   if (!isPeer && !known.includes(urlOf(lost)) && !known.includes(freshUrl)) {

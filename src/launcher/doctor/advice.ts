@@ -24,6 +24,9 @@ const NODES: Advice = {
   say: 'start the nodes that do not answer: "nats-server -c nats.conf" in their folders; an election takes up to 10 s; for one that is lost for good, see docs/runbooks/lost-node.md',
 };
 
+const NODES_OFF =
+  'make room on the disks of the nodes whose JetStream is off, and restart them: docs/runbooks/full-node.md';
+
 const FOR_STANDBY: readonly Advice[] = [
   { about: /^certificate\.nodes$/, after: /^credential\./, say: RENEW_NODES },
   NODES,
@@ -80,6 +83,17 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
       about: /^agents\.known$/,
       after: /^(broker\.|cluster\.|store\.(layout|content))/,
       say: 'shut each of them out with "cotal agent retire NAME", or with "cotal agent rotate NAME" if "cotal agent list" has that name as active',
+    },
+    { about: /^agents\.rotated$/, after: /^(broker|cluster)\./, say: 'finish the rotation with "cotal doctor --fix"' },
+    {
+      about: /^agents\.accepted$/,
+      after: /^(broker\.|cluster\.|agents\.rotated)/,
+      say: 'if this is an older copy of the workspace, use the current one; otherwise repeat the "cotal agent grant" that was interrupted, or issue a new credential with "cotal agent rotate NAME"',
+    },
+    {
+      about: /^agents\.resigned$/,
+      after: /^(broker|cluster)\./,
+      say: 'restart the agents with their new files, then refuse the earlier ones with "cotal agent resign --drop-old"',
     },
     {
       about: /^store\.writes$/,
@@ -152,9 +166,14 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
 export function adviceFor(facts: readonly Fact[], workspace: FactOptions): string[] {
   const isFalse = facts.some(({ ok }) => ok === false);
   const wrong = facts.filter(({ ok }) => (isFalse ? ok === false : ok === null));
+  const nodes = facts.find(({ name }) => name === 'cluster.nodes')?.value;
+  const { size = 0, online = [], off = [] } = (nodes ?? {}) as { size?: number; online?: string[]; off?: string[] };
+  const first = off.length === 0 ? [] : [NODES_OFF, ...(online.length + off.length < size ? [NODES.say] : [])];
+  // Without a majority, most other checks fail for that reason.
+  if (first.length > 0 && online.length <= size / 2) return first;
   const concerns = (about: RegExp | undefined) => about !== undefined && wrong.some(({ name }) => about.test(name));
-  return (isStandby(workspace.root) ? FOR_STANDBY : adviceAt(workspace, facts))
-    .filter(({ about, after }) => concerns(about) && !concerns(after))
-    .map(({ say, ifUnknown = say }) => (isFalse ? say : ifUnknown))
-    .filter((say, nth, all) => all.indexOf(say) === nth);
+  const others = (isStandby(workspace.root) ? FOR_STANDBY : adviceAt(workspace, facts))
+    .filter((each) => concerns(each.about) && !concerns(each.after) && (each !== NODES || first.length === 0))
+    .map(({ say, ifUnknown = say }) => (isFalse ? say : ifUnknown));
+  return [...new Set([...first, ...others])];
 }

@@ -1,33 +1,58 @@
-/** Checks of servers that `cotal up` does not start: which nodes answer, and how far their replicas are. */
+/** Checks of servers that `cotal up` does not start: which nodes answer, how far their replicas are, and their sizes. */
 import { messageOf } from '../../domain/errors/catalogue.ts';
+import { sizeText } from '../../domain/sizes.ts';
+import { isSized, NO_LIMIT } from '../../domain/storage/node-room.ts';
 import { isPresence } from '../../domain/wire/subjects.ts';
-import type { Nodes } from '../../services/nats/system/nodes.ts';
-import { nodesOf, type Servers } from '../cluster/leaders.ts';
+import { nodesOf, type Servers } from '../../services/keys/system.ts';
+import { describeOff, type Nodes } from '../../services/nats/system/nodes.ts';
 import { type Fact, fact } from './fact.ts';
 
 export const clusterFacts = (servers: Servers): Promise<Fact[]> =>
   nodesOf(servers).then(
-    (nodes) => [nodesFact(nodes), replicasFact(nodes)],
+    (nodes) => [nodesFact(nodes), replicasFact(nodes), disksFact(nodes, servers)],
     (error: unknown) => [
       fact('cluster.nodes', false, null, messageOf(error)),
       fact('cluster.replicas', null, null, 'unknown: no node answers'),
+      fact('cluster.disks', null, null, 'unknown: no node answers'),
     ],
   );
 
-function nodesFact({ size, leader, answering, replicas }: Nodes): Fact {
+export function nodesFact({ size, leader, answering, replicas, ...nodes }: Nodes): Fact {
+  const off = nodes.off.map(({ name }) => name);
   const online = answering.map(({ name }) => name);
-  const offline = replicas.filter(({ state }) => state === 'offline').map(({ node }) => node);
+  const offline = replicas
+    .filter(({ node, state }) => state === 'offline' && !off.includes(node))
+    .map(({ node }) => node);
   const words = [
-    `${online.length} of ${size} answer: ${online.map((name) => (name === leader ? `${name} (leader)` : name)).join(', ')}`,
+    `${online.length} of ${size} ${off.length > 0 ? 'store' : 'answer'}${online.length > 0 ? ':' : ''}${online.map((name) => (name === leader ? ` ${name} (leader)` : ` ${name}`)).join()}`,
+    ...(off.length > 0 ? [describeOff(off)] : []),
     ...(offline.length > 0 ? [`offline: ${offline.join(', ')}`] : []),
     ...(leader === null ? ['no leader'] : []),
   ];
   return fact(
     'cluster.nodes',
     leader !== null && online.length === size,
-    { size, leader, online, offline },
+    { size, leader, online, offline, off },
     words.join('; '),
   );
+}
+
+/** A cluster without a limit works until a disk is full, so that is only a warning. */
+function disksFact({ stores }: Nodes, { space, settings }: Servers): Fact {
+  const name = 'cluster.disks';
+  if (stores.length === 0) return fact(name, null, null, 'unknown: no node reports its store');
+  const nodes = stores.map(({ node, used, size }) => ({
+    node,
+    usedBytes: used,
+    sizeBytes: isSized(size) ? size : null,
+  }));
+  const unsized = nodes.filter(({ sizeBytes }) => sizeBytes === null).map(({ node }) => node);
+  const limited = unsized.length === 0 || Boolean(settings.spaces[space]?.maxStore);
+  const words = nodes.map(
+    ({ node, usedBytes, sizeBytes }) =>
+      `${node} ${sizeText(usedBytes)} of ${sizeBytes === null ? 'an unknown size' : sizeText(sizeBytes)}`,
+  );
+  return fact(name, true, { nodes, limited }, `${words.join(', ')}${limited ? '' : `\n! ${NO_LIMIT}`}`);
 }
 
 /** A replica that catches up is no fault: under load, one is always a little behind. */

@@ -9,8 +9,9 @@ import { knownProcesses } from '../../services/local/process-record.ts';
 import { brokerUrl, trustOf } from '../../services/local/saved-settings.ts';
 import { connectOnce } from '../../services/nats/connection/connect.ts';
 import { whyOf } from '../../services/nats/connection/driver-errors.ts';
-import { greetingOf } from '../../services/nats/connection/greeting.ts';
+import { greetingOf, lacksJetStream } from '../../services/nats/connection/greeting.ts';
 import { probeLease } from '../../services/nats/rails/serving-probe.ts';
+import { describeOff } from '../../services/nats/system/nodes.ts';
 import { findCredential } from '../credentials.ts';
 import { certificateFacts, credentialFact, LEAST_LEFT } from './expiry-facts.ts';
 import { type Fact, type FactOptions, fact } from './fact.ts';
@@ -70,10 +71,20 @@ export async function standbyFacts(
 async function nodesFact(servers: readonly string[]): Promise<Fact> {
   const greetings = await Promise.all(servers.map((url) => greetingOf(url, ASK_MS)));
   const names = servers.map((url) => addressText(parseAddress(url)));
-  const online = names.filter((_, nth) => 'line' in (greetings[nth] ?? {}));
-  const offline = names.filter((name) => !online.includes(name));
-  const words = `${online.length} of ${names.length} answer${offline.length > 0 ? `; offline: ${offline.join(', ')}` : ''}`;
-  return fact('cluster.nodes', offline.length === 0, { size: names.length, online, offline }, words);
+  const states = greetings.map((each) => (lacksJetStream(each) ? 'off' : 'line' in each ? 'online' : 'offline'));
+  const named = (state: (typeof states)[number]): string[] => names.filter((_, nth) => states[nth] === state);
+  const [online, offline, off] = [named('online'), named('offline'), named('off')];
+  const words = [
+    `${online.length} of ${names.length} ${off.length > 0 ? 'store' : 'answer'}`,
+    ...(off.length > 0 ? [describeOff(off)] : []),
+    ...(offline.length > 0 ? [`offline: ${offline.join(', ')}`] : []),
+  ];
+  return fact(
+    'cluster.nodes',
+    online.length === names.length,
+    { size: names.length, online, offline, off },
+    words.join('; '),
+  );
 }
 
 function processFact({ root, space }: FactOptions): Fact {

@@ -1,6 +1,7 @@
 /** Renders the configuration of a mesh's nats-server. It is JSON, which the server accepts as its own format. */
 import { join } from 'node:path';
 import { addressText, type HostPort } from '../../domain/servers.ts';
+import { NO_SIZE } from '../../domain/storage/node-room.ts';
 import { type OperatorKeys, planeOf, type SpaceKeys } from './auth-store.ts';
 import { brokerFolder } from './workspace.ts';
 
@@ -40,6 +41,8 @@ export interface BrokerSettings {
   readonly port: number;
   readonly durability: Durability;
   readonly tls?: BrokerTls;
+  /** For a server whose disk the manager cannot see: it takes 75 % of that as its size, and tells whoever asks. */
+  readonly tellsSize?: boolean;
   /** Set if this server is part of a cluster. */
   readonly cluster?: BrokerCluster;
   /** Keys for JWT authentication. Absent in open mode, where everyone may do everything and nothing is stored. */
@@ -49,8 +52,6 @@ export interface BrokerSettings {
 const LOOPBACK = '127.0.0.1';
 /** Longest protocol line in bytes: a subject with a channel name of 4096 characters, or a CONNECT with its JWT. */
 const MAX_CONTROL_LINE = 16 * 1024;
-/** More than any disk, so that only the disk limits the store. The default is 75 % of what is free at the start. */
-const MAX_FILE_STORE = 2 ** 52;
 
 export function renderConfig(settings: BrokerSettings, folder: string = brokerFolder(settings.root)): string {
   return `${JSON.stringify(
@@ -62,7 +63,7 @@ export function renderConfig(settings: BrokerSettings, folder: string = brokerFo
       max_control_line: MAX_CONTROL_LINE,
       jetstream: {
         store_dir: join(folder, 'store'),
-        max_file_store: MAX_FILE_STORE,
+        ...(settings.tellsSize ? {} : { max_file_store: NO_SIZE }),
         ...(settings.durability === 'strict' ? { sync_interval: 'always' } : {}),
       },
       ...(settings.auth === undefined ? {} : authOf(folder, settings.auth, settings.cluster !== undefined)),

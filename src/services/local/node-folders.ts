@@ -66,7 +66,14 @@ export async function initCluster(plan: ClusterPlan): Promise<{ name: string; ur
       // An unusable address, so that nobody finds a way around the proxies.
       ...(via && { advertise: '127.0.0.1:1' }),
     };
-    const settings = { host, port, durability, auth: { operator, spaces }, ...(plan.tls && { tls: TLS_FILES }) };
+    const settings = {
+      host,
+      port,
+      durability,
+      tellsSize: true,
+      auth: { operator, spaces },
+      ...(plan.tls && { tls: TLS_FILES }),
+    };
     write(node, NODE_CONFIG, renderConfig({ root, ...settings, ...(nodes.length > 1 && { cluster }) }, '.'));
   }
   return nodes.map((node) => ({ name: nodeName(node), url: urlOf(node), folder: join(out, nodeName(node)) }));

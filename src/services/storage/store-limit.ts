@@ -3,6 +3,7 @@ import { statfsSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { isAtLeast, KEEPS_ABOVE_MAX_BYTES } from '../../domain/launcher/versions.ts';
+import { shareOf } from '../../domain/storage/node-room.ts';
 import {
   type ChatLimit,
   type Disk,
@@ -24,6 +25,7 @@ import { brokerFolder } from '../local/workspace.ts';
 import type { GatedBroker } from '../nats/connection/gated-broker.ts';
 import { StreamStore } from '../nats/streams/stream-store.ts';
 import { must } from './must.ts';
+import { NodeDisks } from './node-disks.ts';
 import { removedBytes } from './removed-bytes.ts';
 
 export interface Measurement {
@@ -56,6 +58,7 @@ export class StoreLimit {
   readonly #root: string;
   readonly #space: string;
   readonly #uncopied = new UncopiedBytes();
+  readonly #nodes = new NodeDisks();
   #members = { revision: -1, most: 0, all: 0 };
 
   constructor({ root, space }: { root: string; space: string }) {
@@ -81,17 +84,20 @@ export class StoreLimit {
     const counts = isKept ?? settings?.managers?.[this.#space] !== false;
     const bytes = { history: chat.state.bytes, pending: inbox.state.bytes, copies: dlv.state.bytes };
     const { most, all } = await this.#countMembers(broker);
+    const used = bytes.history + bytes.pending + bytes.copies;
+    const servers = settings?.servers && { root: this.#root, space: this.#space, settings };
     const use: StoreUse = {
-      used: bytes.history + bytes.pending + bytes.copies,
+      used,
       copies: bytes.copies,
       uncopied: this.#uncopied.estimate(chat.state, { floor, posts }),
       members: counts ? Math.min(dlv.state.consumer_count, most) : 0,
       readers: Math.min(dlv.state.consumer_count, all),
-      disk: settings === undefined || settings.servers !== undefined ? undefined : diskOf(this.#root),
+      disk: servers ? await this.#nodes.smallest(servers, used) : settings && diskOf(this.#root),
       maxPayload: broker.maxPayload,
     };
     let room = roomOf(use, limits);
-    if (room?.by === 'disk' && room.level !== 'ok') {
+    if (room && servers && use.disk) room = shareOf(room, Object.keys(servers.settings.spaces).length);
+    else if (room?.by === 'disk' && room.level !== 'ok') {
       const of = (stream: string, { state }: StreamRoom): number => removedBytes(this.#root, stream, state.bytes);
       room = roomOf({ ...use, removed: of(name.chat, chat) + of(name.inbox, inbox) + of(name.dlv, dlv) }, limits);
     }

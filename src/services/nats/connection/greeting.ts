@@ -53,10 +53,19 @@ const infoSchema = z.object({
 });
 export type ServerInfo = z.infer<typeof infoSchema>;
 
+const infoOf = (line: string): ServerInfo | undefined =>
+  shaped(infoSchema, readJson(Buffer.from(line.replace(/^INFO /, ''))));
+
+/** Whether a nats-server greets that has shut JetStream down, or never had it. */
+export function lacksJetStream(greeting: Greeting): boolean {
+  const info = 'line' in greeting ? infoOf(greeting.line) : undefined;
+  return info !== undefined && !info.jetstream;
+}
+
 /** @throws Plane3Error `server.unfit` if no mesh can run on the server that greets with this line. */
 export function fitServer(url: string, line: string): ServerInfo {
   const unfit = (reason: string) => new Plane3Error('server.unfit', { url, reason });
-  const info = shaped(infoSchema, readJson(Buffer.from(line.replace(/^INFO /, ''))));
+  const info = infoOf(line);
   if (info === undefined) throw unfit('is not a nats-server');
   if (!info.jetstream) throw unfit('runs without JetStream');
   if (!isAtLeast(info.version, NATS_SERVER_NEED))

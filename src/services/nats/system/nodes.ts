@@ -11,6 +11,7 @@ const groupSchema = z.object({
 });
 const assetSchema = z.object({ name: z.string(), cluster: groupSchema.optional() });
 const streamSchema = assetSchema.extend({
+  state: z.object({ bytes: z.number() }).optional(),
   consumer_detail: z
     .array(assetSchema.extend({ config: z.object({ durable_name: z.string().optional() }).optional() }))
     .optional(),
@@ -18,7 +19,9 @@ const streamSchema = assetSchema.extend({
 const reportSchema = z.object({
   server: z.object({ name: z.string(), id: z.string() }),
   data: z.object({
-    config: z.object({ sync_always: z.boolean().optional() }),
+    disabled: z.boolean().optional(),
+    config: z.object({ sync_always: z.boolean().optional(), max_storage: z.number().optional() }).default({}),
+    storage: z.number().default(0),
     meta_cluster: groupSchema.extend({ cluster_size: z.number() }).optional(),
     account_details: z.array(z.object({ stream_detail: z.array(streamSchema).default([]) })).default([]),
   }),
@@ -37,10 +40,27 @@ export interface Replicated {
   }[];
 }
 
+type NodeName = { readonly name: string; readonly id: string };
+
+export interface NodeStore {
+  readonly node: string;
+  /** Its `max_file_store`, at which it refuses every write. */
+  readonly size: number | undefined;
+  /** Bytes of all its streams, without their Raft logs. */
+  readonly used: number;
+  /** Bytes of each stream of the account. */
+  readonly streams: Readonly<Record<string, number>>;
+}
+
 /** `leader` and `replicas` are those of the cluster's own metadata. */
 export interface Nodes extends Replicated {
   readonly size: number;
-  readonly answering: readonly { readonly name: string; readonly id: string }[];
+  /** Those that answer and run JetStream. */
+  readonly answering: readonly NodeName[];
+  /** Those that answer, but have shut JetStream down. They store nothing until they are restarted. */
+  readonly off: readonly NodeName[];
+  /** Of the answering nodes. */
+  readonly stores: readonly NodeStore[];
   /** Whether every answering node syncs each write to its disk. */
   readonly isStrict: boolean;
   /** The streams that any answering node has. `durables`: its durable consumers, if they were asked for. */
@@ -72,15 +92,20 @@ export async function askNodes(
     maxWait: ANSWERS_MS,
   })) {
     replies.push(readJson(data));
-    const { answering, size } = readNodes(replies);
-    if (answering.length >= Math.max(size, connection.info?.connect_urls?.length ?? 0)) break;
+    const { answering, off, size } = readNodes(replies);
+    // A node without JetStream does not know how many there are.
+    if (answering.length === 0 && connection.info?.cluster !== undefined) continue;
+    if (answering.length + off.length >= Math.max(size, connection.info?.connect_urls?.length ?? 0)) break;
   }
   return readNodes(replies, names);
 }
 
 export function readNodes(replies: readonly unknown[], names: readonly string[] = []): Nodes {
-  const reports = replies.flatMap((reply) => shaped(reportSchema, reply) ?? []);
-  const answering = reports.map(({ server }) => server).sort((a, b) => a.name.localeCompare(b.name));
+  const all = replies
+    .flatMap((reply) => shaped(reportSchema, reply) ?? [])
+    .sort((a, b) => a.server.name.localeCompare(b.server.name));
+  const reports = all.filter(({ data }) => !data.disabled);
+  const answering = reports.map(({ server }) => server);
   const named = new Map(names.map((name) => [peerIdOf(name), name]));
   const streamsOf = ({ data }: Report) => data.account_details.flatMap(({ stream_detail }) => stream_detail);
   const replicated = (groupOf: (report: Report) => z.infer<typeof groupSchema> | undefined): Replicated => {
@@ -99,21 +124,33 @@ export function readNodes(replies: readonly unknown[], names: readonly string[] 
     };
   };
   const withDurables = (name: string): { durables?: Replicated[] } => {
-    const all = new Map(
+    const held = new Map(
       reports.map((report) => {
         const details = streamsOf(report).find((each) => each.name === name)?.consumer_detail ?? [];
         return [report, new Map(details.flatMap((each) => (each.config?.durable_name ? [[each.name, each]] : [])))];
       }),
     );
-    const durables = [...new Set([...all.values()].flatMap((each) => [...each.keys()]))].map((durable) =>
-      replicated((report) => all.get(report)?.get(durable)?.cluster),
+    const durables = [...new Set([...held.values()].flatMap((each) => [...each.keys()]))].map((durable) =>
+      replicated((report) => held.get(report)?.get(durable)?.cluster),
     );
     return durables.length === 0 ? {} : { durables };
   };
   return {
     ...replicated(({ data }) => data.meta_cluster),
-    size: Math.max(1, reports.length, ...reports.map(({ data }) => data.meta_cluster?.cluster_size ?? 1)),
+    size: Math.max(
+      1,
+      all.length,
+      reports.length > 0 ? 0 : names.length,
+      ...reports.map(({ data }) => data.meta_cluster?.cluster_size ?? 1),
+    ),
     answering,
+    off: all.flatMap(({ server, data }) => (data.disabled ? server : [])),
+    stores: reports.map((report) => ({
+      node: report.server.name,
+      size: report.data.config.max_storage,
+      used: report.data.storage,
+      streams: Object.fromEntries(streamsOf(report).map(({ name, state }) => [name, state?.bytes ?? 0])),
+    })),
     isStrict: reports.every(({ data }) => data.config.sync_always === true),
     streams: [...new Set(reports.flatMap(streamsOf).map(({ name }) => name))].sort().map((name) => ({
       name,
@@ -122,6 +159,10 @@ export function readNodes(replies: readonly unknown[], names: readonly string[] 
     })),
   };
 }
+
+/** nats-server does not say why, except in its log. */
+export const describeOff = (names: readonly string[]): string =>
+  `JetStream is off on ${names.join(', ')}: a node shuts it down when its disk is full`;
 
 const removalSchema = z.object({ error: z.object({ description: z.string() }).optional() });
 const REMOVAL_MS = 5_000;

@@ -1,0 +1,58 @@
+/** Asks the servers that a workspace names, as a user of the system account. */
+import type { NatsConnection } from '@nats-io/nats-core';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
+import { parseAddress } from '../../domain/servers.ts';
+import { accountsOf, operatorKeys, spaceKeys, spacesOf } from '../local/auth-store.ts';
+import { mint } from '../local/mint.ts';
+import { nodeName } from '../local/node-folders.ts';
+import { trustOf } from '../local/saved-settings.ts';
+import { connectOnce } from '../nats/connection/connect.ts';
+import { dialError } from '../nats/connection/dial-error.ts';
+import { parseDriverError } from '../nats/connection/driver-errors.ts';
+import { askNodes, type Nodes } from '../nats/system/nodes.ts';
+
+export interface Servers {
+  readonly root: string;
+  readonly space: string;
+  readonly settings: MeshSettings;
+}
+
+export const DIAL_MS = 3_000;
+const FOREIGN = 'belongs to another operator: it does not accept the keys of this workspace';
+
+/** @param durables Whether to ask for the replicas of durable consumers too. */
+export async function nodesOf(servers: Servers, url?: string, durables = false): Promise<Nodes> {
+  const { root, space, settings } = servers;
+  const keys = spacesOf(root).includes(space) ? await spaceKeys({ root, space, create: false }) : undefined;
+  const names = (settings.servers ?? []).map((each) => nodeName(parseAddress(each)));
+  const asked = { account: keys && accountsOf(keys).plane, names, durables };
+  return withSystem(servers, 'health', (connection) => askNodes(connection, asked), url);
+}
+
+/** Runs `work` on a connection of the system account. */
+export async function withSystem<T>(
+  { root, settings }: Servers,
+  profile: 'health' | 'peers',
+  work: (connection: NatsConnection) => Promise<T>,
+  url = settings.servers?.join() ?? '',
+): Promise<T> {
+  const operator = await operatorKeys({ root, create: false });
+  const credential = await mint({ operator }, { profile: { profile }, name: `local.${profile}` });
+  const tls = trustOf(root, settings);
+  const connection = await connectOnce({
+    url,
+    name: 'nodes',
+    credential,
+    timeoutMs: DIAL_MS,
+    ...(tls && { tls }),
+  }).catch((error: unknown) => {
+    const isRefused = parseDriverError(error).kind === 'unauthorized';
+    throw isRefused ? new Plane3Error('server.unfit', { url, reason: FOREIGN }) : dialError(url, error);
+  });
+  return work(connection)
+    .catch((error: unknown) => {
+      throw dialError(url, error);
+    })
+    .finally(() => connection.close());
+}

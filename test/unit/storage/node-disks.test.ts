@@ -1,0 +1,49 @@
+import { expect, it } from 'vitest';
+import { MIB } from '../../../src/domain/sizes.ts';
+import { NO_SIZE, shareOf } from '../../../src/domain/storage/node-room.ts';
+import { streams } from '../../../src/domain/wire/subjects.ts';
+import { nodesFact } from '../../../src/launcher/doctor/cluster-facts.ts';
+import { readNodes } from '../../../src/services/nats/system/nodes.ts';
+import { NodeDisks } from '../../../src/services/storage/node-disks.ts';
+
+const servers = { root: '', space: 'main' };
+const node = (name, size, { storage = 0, chat = 0, peers = ['b', 'c'] } = {}) => ({
+  server: { name, id: name },
+  data: {
+    config: { max_storage: size },
+    storage,
+    meta_cluster: { leader: 'a', cluster_size: 3, replicas: peers.map((peer) => ({ name: peer, current: true })) },
+    account_details: [{ stream_detail: [{ name: streams('main').chat, state: { bytes: chat } }] }],
+  },
+});
+const off = (name) => ({ server: { name, id: name }, data: { disabled: true, config: { max_storage: 0 } } });
+
+it('a node whose JetStream is off neither leads nor counts, and doctor names it', () => {
+  const one = nodesFact(readNodes([off('c'), node('a', 400), node('b', 400)]));
+  expect(one).toMatchObject({ ok: false, value: { leader: 'a', online: ['a', 'b'], offline: [], off: ['c'] } });
+  const all = nodesFact(readNodes(['a', 'b', 'c'].map(off)));
+  expect(all).toMatchObject({ ok: false, value: { size: 3, leader: null }, words: expect.stringContaining('a, b, c') });
+});
+
+it('the fullest node limits a space, also while it is away, and until it is replaced', async () => {
+  let replies = [node('a', 800), node('b', NO_SIZE), node('c', 400, { storage: 70, chat: 50 })];
+  const disks = new NodeDisks(async () => readNodes(replies));
+  expect(await disks.smallest(servers, 60)).toEqual({ size: 300, free: 220 });
+  replies = [node('a', 800), node('b', NO_SIZE)];
+  await disks.refresh(servers);
+  expect(await disks.smallest(servers, 60)).toEqual({ size: 300, free: 220 });
+  replies = [node('a', 800, { peers: ['b', 'd'] }), node('b', NO_SIZE), node('d', 1200)];
+  await disks.refresh(servers);
+  expect(await disks.smallest(servers, 60)).toEqual({ size: 600, free: 540 });
+});
+
+it('no answer is not taken for no limit', async () => {
+  const of = (replies) => new NodeDisks(async () => readNodes(replies)).smallest(servers, 0);
+  expect(await of([node('a', NO_SIZE)])).toBeUndefined();
+  await expect(of([off('a')])).rejects.toMatchObject({ code: 'cluster.unready' });
+});
+
+it('the spaces of a cluster share what its nodes reserve, but each can take a large post', () => {
+  const share = (allowance) => shareOf({ allowance }, 10).allowance;
+  expect([share(1000 * MIB), share(20 * MIB), share(MIB)]).toEqual([100 * MIB, 16 * MIB, MIB]);
+});
