@@ -1,6 +1,7 @@
 /** The `cotal agent` commands for `plane3/manager`. Credentials are kept in the workspace. */
 import { accessSync, constants, mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
+import type { UserClaims } from '../domain/auth/claims.ts';
 import { newestKey } from '../domain/auth/revocations.ts';
 import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
 import { type ManagerArgs, readManagerRequest } from '../domain/manager/manager-rail.ts';
@@ -13,11 +14,13 @@ import { SECRET_FOLDER } from '../services/local/files.ts';
 import { managerIdentity } from '../services/local/manager-identity.ts';
 import { agentCredsPath, keepCreds, openCreds } from '../services/local/mint.ts';
 import { numberOfKey } from '../services/local/space-keys.ts';
+import { type Rotation, RotationNote } from '../services/local/unfinished.ts';
 import { grantAgent as changeGrant, type Granted, type GrantRequest } from './grant.ts';
 import { type AgentRequest, addAgent as beginLifecycle } from './lifecycle.ts';
-import { keepKeys } from './retire.ts';
+import { type Resigned, type ResignRequest, resignAll } from './resign.ts';
+import { currentLifecycle, keepKeys } from './retire.ts';
 import { type ListedAgent, listAgents as readRoster } from './roster.ts';
-import { dropUnusedKeys, type KeyPorts, type Resigned, resignAgent, resignAll } from './signing-keys.ts';
+import { dropUnusedKeys, type KeyPorts, resignAgent } from './signing-keys.ts';
 import type { Workstation } from './workstation.ts';
 
 type Station = Pick<Workstation, 'root' | 'keys' | 'ports' | 'connection'>;
@@ -133,29 +136,69 @@ export async function rotateAgent(
   asked: Pick<Patterns, 'post'> & { readonly principal: string },
 ): Promise<IssuedAgent & Pick<Granted, 'read' | 'post'>> {
   const { principal, post } = checked('grant', asked);
+  const workspace = { root: station.root, space: station.ports.space };
+  const [credsPath, note] = [agentCredsPath(workspace, principal), new RotationNote(workspace, principal)];
+  return note.alone(async () => {
+    const connected = connectedAs(keyPorts(station).keyring, principal);
+    const current = agentFile(credsPath)?.credential;
+    const wanted = post ?? (await begunRotation(station, principal, note))?.post;
+    const issued = await reissue(station, credsPath, {
+      ...{ principal, current, rotate: true, ...(wanted && { post: wanted }) },
+      begin: ({ uid }, key) => note.write({ lifecycleUid: uid, post: wanted, issued: key }),
+    });
+    await endRotation(station, note, await connected);
+    const { lifecycleUid, creds, read } = issued;
+    return { principal, lifecycleUid, creds, credsPath, read, post: issued.post };
+  });
+}
+
+/** Undefined also if the agent of the note has been retired since. */
+async function begunRotation(
+  { ports }: Omit<Station, 'connection'>,
+  principal: string,
+  note: RotationNote,
+): Promise<Rotation | undefined> {
+  const begun = note.read();
+  const head = begun && (await currentLifecycle(ports, principal));
+  return head?.state === 'active' && head.lifecycleUid === begun?.lifecycleUid ? begun : undefined;
+}
+
+async function endRotation(
+  station: Omit<Workstation, 'connection'>,
+  note: RotationNote,
+  connected: readonly UserClaims[],
+): Promise<void> {
   const ports = keyPorts(station);
-  const credsPath = agentCredsPath({ root: station.root, space: station.ports.space }, principal);
-  const connected = connectedAs(ports.keyring, principal);
-  const current = agentFile(credsPath)?.credential;
-  const issued = await reissue(station, credsPath, { principal, current, rotate: true, ...(post && { post }) });
-  const strays = await straysAmong(station.ports, await connected);
+  const strays = await straysAmong(station.ports, connected);
   await revokeAndDisconnect(
     ports.keyring,
     strays.map(({ sub }) => sub),
   );
+  note.remove();
   await dropUnusedKeys(ports).catch(keepKeys);
-  const { lifecycleUid, creds, read } = issued;
-  return { principal, lifecycleUid, creds, credsPath, read, post: issued.post };
+}
+
+/**
+ * Finishes a rotation that has ended half-way. One that has written the agent's file keeps its key.
+ * @returns False if the agent has been retired since. @throws as `rotateAgent` does.
+ */
+export async function finishRotation(station: Omit<Workstation, 'connection'>, principal: string): Promise<boolean> {
+  const workspace = { root: station.root, space: station.ports.space };
+  const note = new RotationNote(workspace, principal);
+  const begun = await begunRotation(station, principal, note);
+  if (begun === undefined) note.remove();
+  else if (agentFile(agentCredsPath(workspace, principal))?.credential.publicKey === begun.issued) {
+    await endRotation(station, note, await connectedAs(keyPorts(station).keyring, principal));
+  } else await rotateAgent(station, { principal });
+  return begun !== undefined;
 }
 
 /**
  * Signs the agents of this workspace with the newest signing key, then drops the older keys and the revocations of their
  * users. Copies of the earlier credentials are refused afterwards.
  */
-export const resignAgents = (
-  station: Omit<Workstation, 'connection'>,
-  asked: { readonly all?: boolean | undefined } = {},
-): Promise<Resigned> => resignAll(keyPorts(station), asked);
+export const resignAgents = (station: Omit<Workstation, 'connection'>, asked: ResignRequest = {}): Promise<Resigned> =>
+  resignAll(keyPorts(station), asked);
 
 const keyPorts = ({ root, dial, ports }: Omit<Workstation, 'connection'>): KeyPorts => ({
   rows: ports.rows,
@@ -167,6 +210,15 @@ async function reissue(
   credsPath: string,
   request: Omit<GrantRequest, 'ports' | 'keys' | 'hand'>,
 ): Promise<IssuedAgent & Omit<Granted, 'member'>> {
+  const { principal, current, rotate } = request;
+  // Finishing the rotation later would undo this change.
+  if (
+    !rotate &&
+    current &&
+    new RotationNote({ root: station.root, space: station.ports.space }, principal).isAbout(current)
+  ) {
+    throw new Plane3Error('agent.rotating', { principal });
+  }
   writable(credsPath);
   let creds = '';
   const hand = (credential: Credential): void => {
@@ -175,7 +227,7 @@ async function reissue(
   };
   const keys = await currentKeys(station);
   const { member, ...granted } = await changeGrant({ ...request, ports: station.ports, keys, hand });
-  return { principal: request.principal, lifecycleUid: member.uid, ...granted, creds, credsPath };
+  return { principal, lifecycleUid: member.uid, ...granted, creds, credsPath };
 }
 
 /** The agents of the space, ordered by principal. @throws Plane3Error `agent.list`. */

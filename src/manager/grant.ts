@@ -46,6 +46,8 @@ export interface GrantRequest {
   readonly current: Credential | undefined;
   /** Whether the agent gets a new key. All its others are then revoked for good. */
   readonly rotate?: boolean;
+  /** Called before the first write, with the key that the agent is to have. */
+  begin?(member: Member, key: string): void;
   /** Gives the agent its new credential. */
   hand(credential: Credential): void;
 }
@@ -137,6 +139,7 @@ export async function grantAgent(of: GrantRequest): Promise<Granted> {
   const revoked = isNarrower || rotate ? active : [];
   const users = revoked.map(({ credentialId }) => credentialId);
   if (keyring !== undefined) await makeRoomFor({ rows, keyring }, users);
+  of.begin?.(member, pair.publicKey);
 
   const first = {
     ...row,

@@ -8,7 +8,7 @@ import { type LedgerRow, ledgerKey, ledgerSchema } from '../domain/manager/auth-
 import type { Keyring } from '../services/keys/keyring.ts';
 import { roomIn } from '../services/local/account-jwt.ts';
 import { type AgentFile, resignFile, validAgentFiles } from '../services/local/agent-files.ts';
-import { fullError, type SpaceKeys, withNewKey } from '../services/local/auth-store.ts';
+import { fullError, type SpaceKeys } from '../services/local/auth-store.ts';
 import { numberOfKey, signingPair } from '../services/local/space-keys.ts';
 import { eachOf, isTrouble, type ManagerRows } from './auth-rows.ts';
 
@@ -23,7 +23,7 @@ const REVOCATION_BYTES = 130;
 const RESERVE_BYTES = 200;
 
 /** The ledger rows of all living agents. @throws Plane3Error `agent.list` */
-async function activeRows({ rows }: KeyPorts, { revoked }: SpaceKeys): Promise<LedgerRow[]> {
+export async function activeRows({ rows }: KeyPorts, { revoked }: SpaceKeys): Promise<LedgerRow[]> {
   const fail = (why: object): never => {
     throw new Plane3Error('agent.list', { what: 'the ledger', reason: JSON.stringify(why) });
   };
@@ -40,10 +40,11 @@ async function activeRows({ rows }: KeyPorts, { revoked }: SpaceKeys): Promise<L
   return trouble === undefined ? found : fail(trouble);
 }
 
-const olderKeys = ({ signingKeys }: SpaceKeys): number[] => signingKeys.slice(0, -1);
-const unusedBy = (keys: SpaceKeys, numbers: readonly number[], issuers: readonly string[]): number[] =>
+export const olderKeys = ({ signingKeys }: SpaceKeys): number[] => signingKeys.slice(0, -1);
+export const unusedBy = (keys: SpaceKeys, numbers: readonly number[], issuers: readonly string[]): number[] =>
   numbers.filter((number) => !issuers.includes(signingPair(keys, number).publicKey));
-const issuersOf = (files: readonly AgentFile[]): string[] => files.map(({ credential }) => credential.claims.iss);
+export const issuersOf = (files: readonly AgentFile[]): string[] =>
+  files.map(({ credential }) => credential.claims.iss);
 
 /** The files are looked at first, because the ledger has a row for every agent that there ever was. */
 export async function dropUnusedKeys(ports: KeyPorts): Promise<void> {
@@ -107,53 +108,4 @@ export const livingIssuers = (keys: SpaceKeys, issuers: readonly string[]): stri
 export function possibleIssuers(keys: SpaceKeys, { sourceChain }: LedgerRow): string[] {
   const living = livingIssuers(keys, sourceChain);
   return living.length > 0 ? living : [signingPair(keys, keys.signingKeys[0] ?? 0).publicKey];
-}
-
-export interface Resigned {
-  /** Agents whose file was signed again. Copies of it, as `cotal agent export` writes them, are refused from now on. */
-  readonly signed: readonly { readonly principal: string; readonly credsPath: string }[];
-  /** Agents that had an old key and have no valid file in this workspace. They need `rotateAgent`. */
-  readonly withoutFile: readonly string[];
-  readonly droppedKeys: number;
-  readonly revocations: { readonly before: number; readonly after: number };
-}
-
-/**
- * Signs the agents that have an older signing key with the newest one, then drops all older keys. If it is interrupted,
- * nobody is shut out, and the next call continues.
- * @param asked.all Begins with a new key, so that every credential that the ledger lacks is refused afterwards.
- * @throws Plane3Error `keys.one-account`, `keys.unsent`, `keys.unsigned`, `agent.list`
- */
-export async function resignAll(ports: KeyPorts, { all = false }: { all?: boolean | undefined }): Promise<Resigned> {
-  const { keyring } = ports;
-  const count = ({ revoked }: SpaceKeys): number => Object.keys(revoked).length;
-  const keys = await keyring.change((now) => {
-    if (now.plane === undefined) throw new Plane3Error('keys.one-account', { space: now.space });
-    return all || now.signingKeys.length === 1 ? withNewKey(now) : now;
-  });
-  const older = olderKeys(keys);
-  const isOld = (issuers: readonly string[]): boolean => unusedBy(keys, older, issuers).length < older.length;
-  const living = (await activeRows(ports, keys)).filter((row) => isOld(possibleIssuers(keys, row)));
-  const users = new Set(living.map(({ credentialId }) => credentialId));
-  const signed: AgentFile[] = [];
-  const unlisted = new Set<string>();
-  for (const file of validAgentFiles(keyring.root, keys)) {
-    if (!users.has(file.credential.publicKey) && !isOld(issuersOf([file]))) continue;
-    if (await resignAgent(ports, file, keys)) signed.push(file);
-    else unlisted.add(file.path);
-  }
-  const after = await keyring.change((now) => {
-    const late = validAgentFiles(keyring.root, now).find(
-      (file) => !unlisted.has(file.path) && isOld(issuersOf([file])),
-    );
-    if (late === undefined) return { ...now, ...dropKeys(now, older) };
-    throw new Plane3Error('keys.unsigned', { principal: late.principal, reason: 'it was changed meanwhile' });
-  });
-  const served = new Set(validAgentFiles(keyring.root, after).map(({ principal }) => principal));
-  return {
-    signed: signed.map(({ principal, path }) => ({ principal, credsPath: path })),
-    withoutFile: [...new Set(living.map((row) => row.holderPrincipal))].filter((each) => !served.has(each)).sort(),
-    droppedKeys: older.length,
-    revocations: { before: count(keys), after: count(after) },
-  };
 }

@@ -2,9 +2,10 @@
 import { resolve } from 'node:path';
 import { agentFileText, brokerIn } from '../../domain/client/agent-file.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { brokerFromOutside } from '../../launcher/cluster/handout.ts';
+import { brokerFromOutside, checkCredential } from '../../launcher/cluster/handout.ts';
 import { readIfThere, SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../../services/local/files.ts';
 import { gitWarning } from '../../services/local/git.ts';
+import { namedServers } from '../../services/local/saved-settings.ts';
 import { nonEmpty, urls } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { actorNamed, agentCreds, principalNamed } from '../shared/open-mesh.ts';
@@ -19,19 +20,23 @@ export const define: Define = (command, frame) => {
       frame.action(async (call, name: string, flags: { out?: string; server?: string }) => {
         const workspace = call.workspace();
         const broker = brokerFromOutside({ ...flags, ...workspace });
-        const creds = agentCreds(workspace, name, brokerOf(workspace, broker.url));
+        const principal = principalNamed(name, workspace);
+        const address = brokerOf(workspace, namedServers(workspace)?.url ?? broker.url);
+        const creds = agentCreds(workspace, name, address);
         const file = resolve(flags.out ?? `${actorNamed(name)}.creds`);
         const before = readIfThere(file);
         if (before && brokerIn(before) === undefined) throw new Plane3Error('cluster.occupied', { out: file });
+        const unchecked = await checkCredential({ ...workspace, principal, creds, url: address.url });
         writeAtomic(file, agentFileText(creds, broker), SECRET_FILE, SECRET_FOLDER);
+        if (unchecked !== undefined) call.out.remark(`! It is unknown whether the servers accept it: ${unchecked}`);
         const warning = gitWarning(file);
         if (warning !== undefined) call.out.remark(warning);
         if (/\/\/(127\.|localhost:|\[::1\])/.test(broker.url)) {
           call.out.remark('! Only this machine reaches that address. For others: "cotal up --tls --host ADDRESS".');
         }
         call.out.answer(
-          { name, principal: principalNamed(name, workspace), file, servers: broker.url },
-          `✓ wrote ${file} for ${broker.url}\n  Keep it private. Use it anywhere:  cotal inbox --as ${file}`,
+          { name, principal, file, servers: broker.url, checked: unchecked === undefined },
+          `${unchecked === undefined ? '✓' : '?'} wrote ${file} for ${broker.url}\n  Keep it private. Use it anywhere:  cotal inbox --as ${file}`,
         );
         return 0;
       }),

@@ -11,7 +11,7 @@ import { factOptionsOf, printFacts } from './status.ts';
 export const define: Define = (command, frame) => {
   command.option(
     '--fix',
-    'repair what can be repaired automatically: stale process records, missing or expiring credentials, an expiring certificate authority, and revocations that the broker lacks',
+    'repair what can be repaired automatically: stale process records, missing or expiring credentials, an expiring certificate authority, revocations that the broker lacks, and interrupted rotations',
   );
   command.action(
     frame.action(async (call, { fix }: { fix?: boolean }) => {

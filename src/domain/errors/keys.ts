@@ -27,6 +27,21 @@ export const keyErrors = defineErrors({
     template: 'agent {principal} could not be signed again: {reason}',
     help: 'No signing key was dropped, and all credentials stay valid. Run "cotal agent resign" to continue.',
   },
+  'keys.in-use': {
+    kind: 'refuse',
+    template: 'an old signing key may still be in use: {reason}',
+    help: 'No key was dropped. After "cotal agent resign --keep-old", export the agents and restart them. "cotal agent resign" without options cuts them off.',
+  },
+  'agent.rotating': {
+    kind: 'refuse',
+    template: 'the rotation of agent {principal} is not finished',
+    help: 'Nothing was changed. "cotal doctor --fix" finishes it; then run this command again.',
+  },
+  'agent.refused': {
+    kind: 'refuse',
+    template: 'the servers refuse the credential that this workspace has for agent {principal}',
+    help: 'Nothing was written. If this is an older copy of the workspace, use the current one. Otherwise "cotal agent rotate {principal}" issues a new credential, unless the agent is retired.',
+  },
   'agent.replaced': {
     kind: 'refuse',
     template: 'the credential that this workspace has for agent {principal} was replaced or revoked',

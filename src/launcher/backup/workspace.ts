@@ -17,6 +17,7 @@ import {
   writeAtomic,
 } from '../../services/local/files.ts';
 import { readSettings, saveSettings } from '../../services/local/saved-settings.ts';
+import { RESIGNING } from '../../services/local/unfinished.ts';
 import { cotalFolder, hideFromGit } from '../../services/local/workspace.ts';
 import type { Manifest } from './archive.ts';
 
@@ -36,6 +37,7 @@ const namesOf = (space: string, agentFiles: readonly string[]): string[] => [
   'broker/tls/ca.pem',
   `auth/manager.${spaceKey(space)}.json`,
   ...['delivery', 'observer', 'evictor'].map((name) => `${folderOf(space)}/${name}.creds`),
+  `${folderOf(space)}/${RESIGNING}`,
   ...agentFiles.filter((name) => AGENT_FILE.test(name)).map((name) => `${folderOf(space)}/agents/${name}`),
   keysOf(space),
 ];

@@ -3,15 +3,20 @@ import { existsSync, readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { standingProfiles } from '../../domain/auth/credential-plan.ts';
 import { type AgentBroker, certificatesIn } from '../../domain/client/agent-file.ts';
-import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
 import { parseServers, splitServers } from '../../domain/servers.ts';
-import { accountsOf, meshKeys } from '../../services/local/auth-store.ts';
+import { readCreds } from '../../services/credential.ts';
+import { DIAL_MS } from '../../services/keys/system.ts';
+import { accountsOf, admits, meshKeys } from '../../services/local/auth-store.ts';
 import { authorityPath } from '../../services/local/certificates.ts';
 import { SECRET_FILE, SECRET_FOLDER, writeAtomic } from '../../services/local/files.ts';
 import { credsPath, keepCreds, mint, openCreds } from '../../services/local/mint.ts';
 import { brokerUrl, readSettings, saveSettings, trustOf } from '../../services/local/saved-settings.ts';
+import { RotationNote } from '../../services/local/unfinished.ts';
 import { authFolder, hideFromGit } from '../../services/local/workspace.ts';
+import { connectOnce } from '../../services/nats/connection/connect.ts';
+import { dialError } from '../../services/nats/connection/dial-error.ts';
 
 interface HandoutOptions {
   readonly root: string;
@@ -35,6 +40,32 @@ export function brokerFromOutside(of: HandoutOptions): AgentBroker {
   const trust = trustOf(of.root, settings);
   if (trust === undefined) return { url };
   return { url, tls: trust.caFile === undefined ? {} : { ca: certificatesIn(readFileSync(trust.caFile, 'utf8')) } };
+}
+
+/**
+ * Logs in with the credential of an agent, before it is handed out.
+ * @returns Why that could not be tried; undefined if the servers accept it.
+ * @throws Plane3Error `agent.rotating`, `agent.refused`
+ */
+export async function checkCredential(
+  of: HandoutOptions & { principal: string; creds: string; url: string },
+): Promise<string | undefined> {
+  const { root, space, principal, url } = of;
+  const credential = readCreds(of.creds, principal);
+  if (new RotationNote(of, principal).isAbout(credential)) throw new Plane3Error('agent.rotating', { principal });
+  const refused = new Plane3Error('agent.refused', { principal });
+  // The servers may not have been sent a revocation yet.
+  const { space: keys } = await meshKeys({ root, space, create: false });
+  if (!admits(keys, credential.claims)) throw refused;
+  const tls = trustOf(root, settingsOf(of));
+  try {
+    await (await connectOnce({ url, name: 'export', credential, timeoutMs: DIAL_MS, ...(tls && { tls }) })).close();
+    return undefined;
+  } catch (error) {
+    const named = dialError(url, error);
+    if (named.is('credential.refused')) throw refused;
+    return messageOf(named);
+  }
 }
 
 /**

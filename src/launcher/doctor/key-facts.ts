@@ -1,18 +1,38 @@
-/** Checks that only current agents get in: the servers have every revocation, and the ledger has every connection. */
+/**
+ * Checks that the current agents get in, and only they: the servers have every revocation and accept the files of the
+ * workspace, and the ledger has every connection.
+ */
 import type { NatsConnection } from '@nats-io/nats-core';
 import { listFor, merge } from '../../domain/auth/revocations.ts';
 import { messageOf } from '../../domain/errors/catalogue.ts';
+import { headKey, headSchema } from '../../domain/manager/auth-rows.ts';
+import { readJson, shaped } from '../../domain/wire/message.ts';
+import { buckets } from '../../domain/wire/subjects.ts';
 import { type Keyring, type KeyringOptions, keyring } from '../../services/keys/keyring.ts';
 import { type Ledger, straysAmong } from '../../services/keys/strays.ts';
 import { ACCOUNT_JWT_LIMIT, roomIn } from '../../services/local/account-jwt.ts';
+import { agentFiles } from '../../services/local/agent-files.ts';
+import { admits, signedBy } from '../../services/local/space-keys.ts';
+import { interruptedRotations, RotationNote, resigning } from '../../services/local/unfinished.ts';
+import { describeFailure } from '../../services/nats/connection/driver-errors.ts';
+import { readGuardedRow } from '../../services/nats/rows/rows.ts';
 import { type Fact, fact } from './fact.ts';
 
 /** Beyond this share of the limit, it is time to make room. */
 const WARN_SHARE = 0.8;
+/** After this time, the second step of `agent resign` counts as forgotten. */
+const ROLLOUT_MS = 24 * 3_600_000;
 
 /** @param asked.connection With the permissions of a manager. */
 export function keyFacts(asked: (KeyringOptions & { connection: NatsConnection }) | undefined): Promise<Fact[]> {
-  const checks = { 'revocations.room': roomFact, 'revocations.sent': sentFact, 'agents.known': knownFact };
+  const checks = {
+    'revocations.room': roomFact,
+    'revocations.sent': sentFact,
+    'agents.known': knownFact,
+    'agents.rotated': rotatedFact,
+    'agents.accepted': acceptedFact,
+    'agents.resigned': resignedFact,
+  };
   return Promise.all(
     Object.entries(checks).map(async ([name, check]) => {
       if (asked === undefined) return fact(name, null, null, 'unknown: the broker does not answer');
@@ -62,4 +82,52 @@ async function knownFact(name: string, ring: Keyring, ledger: Ledger): Promise<F
   }
   if (scan.kind === 'incomplete') return fact(name, null, null, `unknown: ${scan.why}`);
   return fact(name, true, { strays }, 'the ledger has every agent that is connected');
+}
+
+async function rotatedFact(name: string, { root }: Keyring, { space }: Ledger): Promise<Fact> {
+  const interrupted = interruptedRotations({ root, space });
+  const words = interrupted.length > 0 ? `interrupted: ${interrupted.join(', ')}` : 'no rotation is unfinished';
+  return fact(name, interrupted.length === 0, { interrupted }, words);
+}
+
+/** The files of retired agents, which an older copy of the workspace still has, are rightly refused. */
+async function acceptedFact(name: string, ring: Keyring, { space, connection }: Ledger): Promise<Fact> {
+  const workspace = { root: ring.root, space };
+  const { space: keys } = await ring.keys();
+  const held = (await ring.held()).filter(({ account }) => account === keys.account.publicKey);
+  if (held.length === 0) return fact(name, null, null, 'unknown: the broker does not say whom it accepts');
+  // The JWTs of earlier versions do not number their only signing key.
+  const servers = held.map(({ revocations: theirs }) => ({
+    ...{ ...keys, ...theirs },
+    signingKeys: theirs.signingKeys.length > 0 ? theirs.signingKeys : [0],
+  }));
+  const refused: string[] = [];
+  for (const { principal, credential } of agentFiles(workspace)) {
+    if (servers.every((each) => admits(each, credential.claims))) continue;
+    if (new RotationNote(workspace, principal).isRunning) continue;
+    const head = await readGuardedRow({
+      connection: connection(),
+      bucket: buckets(space).auth,
+      key: headKey(principal),
+    });
+    if (head.kind === 'failed') return fact(name, null, null, `unknown: ${describeFailure(head.failure)}`);
+    if (head.kind === 'found' && shaped(headSchema, readJson(head.data))?.state === 'active') refused.push(principal);
+  }
+  if (refused.length === 0) return fact(name, true, { refused }, 'the servers accept the files of this workspace');
+  return fact(name, false, { refused }, `the servers refuse this workspace's file of ${refused.join(', ')}`);
+}
+
+async function resignedFact(name: string, ring: Keyring): Promise<Fact> {
+  const { space: keys } = await ring.keys();
+  const dropped = resigning(ring.root, keys) && (await ring.held()).map(({ revocations }) => revocations);
+  const begun = dropped && resigning(ring.root, { ...keys, ...dropped.reduce(merge, keys) });
+  if (begun === undefined) return fact(name, true, null, 'no replaced signing key is left');
+  const connected = signedBy(keys, begun.keys, (await ring.connected()).connections);
+  const words = [
+    `replaced signing keys are accepted since ${begun.since}`,
+    ...(connected.length > 0 ? [`; connected with one: ${connected.join(', ')}`] : []),
+    '\n! once every agent runs with its new file, run "cotal agent resign --drop-old"',
+  ];
+  const isRecent = Date.now() - Date.parse(begun.since) < ROLLOUT_MS;
+  return fact(name, isRecent, { since: begun.since, connected }, words.join(''));
 }

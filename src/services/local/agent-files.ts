@@ -28,15 +28,17 @@ export function agentFile(path: string): AgentFile | undefined {
   }
 }
 
-/** Those that the broker accepts. */
-export function validAgentFiles(root: string, keys: SpaceKeys): AgentFile[] {
-  const folder = dirname(agentCredsPath({ root, space: keys.space }, 'any'));
+export function agentFiles(workspace: { root: string; space: string }): AgentFile[] {
+  const folder = dirname(agentCredsPath(workspace, 'any'));
   return namesIn(folder)
     .filter((name) => name.endsWith('.creds'))
     .sort()
-    .flatMap((name) => agentFile(join(folder, name)) ?? [])
-    .filter(({ credential }) => admits(keys, credential.claims));
+    .flatMap((name) => agentFile(join(folder, name)) ?? []);
 }
+
+/** Those that the broker accepts. */
+export const validAgentFiles = (root: string, keys: SpaceKeys): AgentFile[] =>
+  agentFiles({ root, space: keys.space }).filter(({ credential }) => admits(keys, credential.claims));
 
 /**
  * Signs a file with the newest signing key, unless it has been replaced since it was read. The time of issue stays, so a

@@ -38,6 +38,12 @@ export const admits = (keys: SpaceKeys, claims: UserClaims): boolean =>
   claims.iat > (keys.revoked[claims.sub] ?? 0) &&
   numberOfKey(keys, claims.iss) !== undefined;
 
+/** The names in those credentials that one of these signing keys has signed. */
+export function signedBy(keys: SpaceKeys, numbers: readonly number[], credentials: readonly UserClaims[]): string[] {
+  const issuers = numbers.map((number) => signingPair(keys, number).publicKey);
+  return [...new Set(credentials.filter(({ iss }) => issuers.includes(iss)).map(({ name }) => name))].sort();
+}
+
 /** What to remember about users who were signed by these public keys. */
 export function signerOf(keys: SpaceKeys, issuers: readonly string[] = []): Signer {
   const unknown = `..${newestKey(keys)}`;
