@@ -5,6 +5,7 @@
 import { adviceFor } from '../../launcher/doctor/advice.ts';
 import { factsOf } from '../../launcher/doctor/facts.ts';
 import { repair } from '../../launcher/doctor/repair.ts';
+import { finishRotations } from '../agents/finish-rotations.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { factOptionsOf, printFacts } from './status.ts';
 
@@ -16,7 +17,9 @@ export const define: Define = (command, frame) => {
   command.action(
     frame.action(async (call, { fix }: { fix?: boolean }) => {
       const workspace = call.workspace();
-      if (fix === true) for (const done of await repair(workspace)) call.out.remark(`• ${done}`);
+      for (const mend of fix === true ? [repair, finishRotations] : []) {
+        for (const done of await mend(workspace)) call.out.remark(`• ${done}`);
+      }
       const asked = factOptionsOf(workspace);
       const facts = await factsOf(asked);
       printFacts(call.out, facts);

@@ -1,13 +1,10 @@
 /**
  * The repairs of `cotal doctor --fix`: corrects process records, issues missing or expiring credentials and the
- * certificate authority, renews the limit of the store, sends revocations that the broker lacks, and finishes
- * interrupted rotations. Starts and stops nothing.
+ * certificate authority, renews the limit of the store, and sends revocations that the broker lacks. Starts and stops
+ * nothing.
  */
 
 import { existsSync } from 'node:fs';
-import { messageOf } from '../../domain/errors/catalogue.ts';
-import { finishRotation } from '../../manager/agents.ts';
-import { openWorkstation } from '../../manager/workstation.ts';
 import type { Credential } from '../../services/credential.ts';
 import { keyring } from '../../services/keys/keyring.ts';
 import { meshKeys } from '../../services/local/auth-store.ts';
@@ -15,7 +12,6 @@ import { renewAuthority } from '../../services/local/certificates.ts';
 import { credsPath, keepCreds, mint } from '../../services/local/mint.ts';
 import { clearStale, knownProcesses, restoreRecord } from '../../services/local/process-record.ts';
 import { brokerUrl, isStandby, readSettings, trustOf } from '../../services/local/saved-settings.ts';
-import { interruptedRotations } from '../../services/local/unfinished.ts';
 import { connectOnce } from '../../services/nats/connection/connect.ts';
 import type { Journal } from '../../services/ports.ts';
 import { keepCredentials } from '../credentials.ts';
@@ -58,16 +54,5 @@ export async function repair({ root, space }: { root: string; space: string }): 
   // If the broker does not answer, the checks say so.
   const missing = await missingRevocations(ring).catch(() => undefined);
   if (missing) await ring.sync().then(() => done.push(`sent the broker the revocations that it lacked: ${missing}`));
-  for (const principal of interruptedRotations({ root, space })) {
-    const finish = async (): Promise<string> => {
-      const station = await openWorkstation({ root, space, url: brokerUrl(settings), ...(tls && { tls }) });
-      return (await finishRotation(station, principal).finally(() => station.close()))
-        ? `finished the rotation of ${principal}; start it again, and if it runs elsewhere: cotal agent export ${principal}`
-        : `forgot the rotation of ${principal}, which is retired`;
-    };
-    done.push(
-      await finish().catch((error: unknown) => `could not finish the rotation of ${principal}: ${messageOf(error)}`),
-    );
-  }
   return done;
 }

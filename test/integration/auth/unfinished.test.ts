@@ -2,11 +2,11 @@
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
+import { finishRotations } from '../../../src/cli/agents/finish-rotations.ts';
 import { connectAgent } from '../../../src/client/client.ts';
 import { readGrant } from '../../../src/domain/client/agent-identity.ts';
 import { filesOf } from '../../../src/launcher/backup/workspace.ts';
 import { keyFacts } from '../../../src/launcher/doctor/key-facts.ts';
-import { repair } from '../../../src/launcher/doctor/repair.ts';
 import {
   addAgent,
   grantAgent,
@@ -38,7 +38,7 @@ const getIn = (...agents) => letIn(suite.mesh.url, ...agents.map(({ creds }) => 
 const fileOf = ({ credsPath }) => ({ creds: readFileSync(credsPath, 'utf8') });
 const factsOf = ({ root, dial, connection }) => keyFacts({ root, space: 'main', dial, connection });
 const failing = async (station) => (await factsOf(station)).filter(({ ok }) => !ok).map(({ name }) => name);
-const fix = ({ root }) => repair({ root, space: 'main' });
+const fix = ({ root }) => finishRotations({ root, space: 'main' });
 
 /** The station of a process that dies at its nth write to the broker, just before it or just after. */
 function dying(station, nth) {
@@ -94,7 +94,7 @@ it('neither a refused rotation nor that of a retired agent is finished later', a
   await expect(rotateAgent(dying(station, 2), { principal, post: ['>'] })).rejects.toThrow('killed');
   await retire(station.ports, { principal });
   const next = await add(station, 'bob');
-  await fix(station);
+  expect((await cotalOf(suite.mesh).run('doctor', '--fix')).stderr).toContain('forgot the rotation of local.bob');
   expect([await failing(station), fileOf(next).creds]).toEqual([[], next.creds]);
 });
 
