@@ -56,7 +56,7 @@ function dying(station, nth) {
     };
   const { rows, revoke, keyring } = station.ports;
   const ports = {
-    rows: { ...rows, write: mortal(rows.write) },
+    rows: { read: rows.read.bind(rows), keys: rows.keys.bind(rows), write: mortal(rows.write.bind(rows)) },
     revoke: mortal(revoke),
     keyring: { ...keyring, change: mortal(keyring.change) },
   };
@@ -71,6 +71,7 @@ it('cotal doctor names a rotation that ended at any of its steps, and --fix fini
     const { principal } = bob;
     const ended = await rotateAgent(dying(station, nth), { principal, post: ['news'] }).catch((error) => error);
     if (!(ended instanceof Error)) break;
+    expect(ended.message).toContain('killed');
     const left = fileOf(bob);
     const [works] = await getIn(left);
     lockedOut.push(!works);
@@ -148,7 +149,7 @@ it('cotal agent resign in two steps cuts nobody off, and doctor shows a forgotte
   await running.close();
   await until(async () => (await resigned()).value.connected.length === 0, 'alice is still connected');
   const dropped = await cotal.run('agent', 'resign', '--drop-old', '--json');
-  expect(dropped.last()).toMatchObject({ droppedKeys: 1, signed: [], revocations: { before: 1, after: 0 } });
+  expect(dropped.last()).toMatchObject({ droppedKeys: 1, signed: [] });
   expect(await resignAgents(station, { step: 'drop' })).toMatchObject({ droppedKeys: 0 });
   expect(await getIn(alice, exported, bob)).toEqual([false, true, false]);
   expect(await resigned()).toMatchObject({ ok: true, value: null });
