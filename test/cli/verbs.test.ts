@@ -1,5 +1,7 @@
 /** The commands of an agent's day. Longer than 300 lines: all of them use one mesh. */
+import { jetstreamManager } from '@nats-io/jetstream';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { connectAsAccount } from '../support/agents.ts';
 import { type Cotal, cotalOf, type Ran } from '../support/cli.ts';
 import { type InProcess, startInProcess } from '../support/delivery/daemon.ts';
 import { type Mesh, startMesh } from '../support/mesh.ts';
@@ -45,6 +47,11 @@ async function ran(code: number, ...args: string[]): Promise<Ran> {
 const errorOf = (done: Ran) => done.last<{ error: { code: string; message: string } }>().error;
 const read = async (...args: string[]) => (await ran(0, 'inbox', ...args)).json<Record<string, unknown>>();
 const textsOf = (posts: Record<string, unknown>[]) => posts.map(({ parts }) => (parts as { text: string }[])[0]?.text);
+
+async function bobListens(channel: string): Promise<void> {
+  const away = async () => (await ran(0, 'members', channel)).last<{ away: string[] }>().away;
+  await until(async () => !(await away()).includes('local.bob'), away);
+}
 
 describe('commands without a daemon', () => {
   it('without a daemon, cotal join reports a non-durable join, cotal post a queued post, and cotal pending an unknown count', async () => {
@@ -241,6 +248,7 @@ describe('commands with a daemon', () => {
     await ran(0, 'join', 'team.follow', '--as', 'bob');
     await ran(0, 'channel', 'set', 'team.loud', '--class', 'live');
     const following = cotal.start('inbox', '--as', 'bob', '--follow', '--json');
+    await bobListens('team.follow');
     // Joined by another command: the one that stays follows.
     await ran(0, 'join', 'team.loud', '--as', 'bob');
     const posts = () => following.lines.map((line) => JSON.parse(line) as Record<string, unknown>);
@@ -260,8 +268,7 @@ describe('commands with a daemon', () => {
     await serve();
     await ran(0, 'join', 'team.pipe', '--as', 'bob');
     const following = cotal.start('inbox', '--as', 'bob', '--follow', '--json');
-    const members = async () => (await ran(0, 'members', 'team.pipe')).last<{ away: string[] }>().away;
-    await until(async () => !(await members()).includes('local.bob'), members);
+    await bobListens('team.pipe');
     following.child.stdout?.destroy();
     await ran(0, 'post', 'team.pipe', 'unread', '--as', 'alice');
     expect((await following.ended).code).toBe(0);
@@ -272,6 +279,9 @@ describe('commands with a daemon', () => {
     await serve();
     await ran(0, 'join', 'team.wait', '--as', 'bob');
     const waiting = cotal.start('inbox', '--as', 'bob', '--wait', '60000', '--json');
+    const { consumers } = await jetstreamManager(await connectAsAccount(mesh));
+    const isPulling = ({ name, num_waiting }) => name.startsWith('dlv_local-bob-') && num_waiting > 0;
+    await until(async () => (await consumers.list('DLV_main').next()).some(isPulling), 'bob does not pull');
     await ran(0, 'post', 'team.wait', 'at last', '--as', 'alice');
     const done = await waiting.ended;
     expect([done.code, textsOf(done.json())]).toEqual([0, ['at last']]);
