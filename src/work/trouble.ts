@@ -4,6 +4,8 @@ import { type Agent, Plane3Error } from '../client/client.ts';
 
 const LOOK_MS = 2_000;
 export const NO_BROKER = 'the broker does not answer';
+const DEADLOCK =
+  'The reply waits for room, and the post frees its own only once it is answered: raise --max-store ("cotal up --detach --max-store SIZE"), or free some of the disk';
 
 /** Why a request is repeated. */
 export function troubleOf(error: Plane3Error): string {
@@ -11,6 +13,8 @@ export function troubleOf(error: Plane3Error): string {
     return error.facts.reason === 'the connection is down' ? NO_BROKER : 'no delivery daemon answers';
   }
   if (error.is('post.unanswered') || error.is('park.unanswered')) return NO_BROKER;
+  const [, full] = (error.is('post.refused') && /^(the store is full[^;]*)/.exec(String(error.facts.reason))) || [];
+  if (full !== undefined) return `${full}. ${DEADLOCK}`;
   return error.is('rail.refused') ? String(error.facts.reason) : error.message;
 }
 
@@ -18,10 +22,10 @@ export function troubleOf(error: Plane3Error): string {
 export async function watchMesh(agent: Agent, say: (line: string) => void, signal: AbortSignal): Promise<void> {
   for (let isAway = false; !signal.aborted; await pause(LOOK_MS, undefined, { signal }).catch(() => {})) {
     const why = await agent.memberships().then(
-      () => undefined,
+      () => '',
       (error: unknown) => (error instanceof Plane3Error && error.is('rail.silent') ? troubleOf(error) : undefined),
     );
-    if (signal.aborted || isAway === (why !== undefined)) continue;
+    if (signal.aborted || why === undefined || isAway === (why !== '')) continue;
     isAway = !isAway;
     say(isAway ? `! ${why}; new posts wait until it is back ("cotal doctor" says more)` : '✓ the mesh is back');
   }

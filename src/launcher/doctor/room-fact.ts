@@ -31,6 +31,12 @@ export function roomAdvice(facts: readonly Fact[]): string {
   const raise = 'raise --max-store, or free some space on the disk of .cotal/broker/store';
   if (cause === 'members')
     return `${raise}: each member of the largest channel needs room for two posts of the largest size`;
+  const { entries = 0 } = (facts.find(({ name }) => name === 'delivery.owed')?.value ?? {}) as { entries?: number };
+  if (entries > 0) {
+    const waiting =
+      'pending posts free their room once they are confirmed, but a worker cannot confirm one while its reply has no room';
+    return `${raise}: ${waiting}; "cotal usage" shows what else takes it, and "cotal purge" would remove pending posts too`;
+  }
   return `find what takes the room with "cotal usage" and remove it with "cotal purge"; or ${raise}`;
 }
 
