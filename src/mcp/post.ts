@@ -4,6 +4,7 @@ import { type Agent, Plane3Error } from '../client/client.ts';
 import { postWarnings } from '../client/post-warnings.ts';
 import { directChannel } from '../domain/client/direct.ts';
 import { mentionsIn } from '../domain/client/mentions.ts';
+import { hopsInRun } from '../domain/client/reply.ts';
 import { isNamed, nameOf } from '../domain/client/thread.ts';
 import { messageOf } from '../domain/errors/catalogue.ts';
 import { typedChannel } from '../domain/names.ts';
@@ -75,7 +76,7 @@ export async function post(
   };
   const posted = await (question
     ? agent.reply(question.head, request)
-    : agent.post({ ...where, ...request, ...(replyTo && { replyTo }) }));
+    : agent.post({ ...where, ...request, ...(replyTo && { replyTo, ...hopsInRun(process.env) }) }));
   const warnings = await postWarnings(agent, channel, posted, asker);
   const mayConfirm = inbox.explicit !== undefined && Boolean(replyTo);
   // A duplicate may be another text under an id that was used before, and then the question has no reply.

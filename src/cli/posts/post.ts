@@ -4,6 +4,7 @@ import type { Command } from 'commander';
 import type { DeliveryTier, DirectRequest, PostRequest } from '../../client/client.ts';
 import { postWarnings } from '../../client/post-warnings.ts';
 import { mentionsIn } from '../../domain/client/mentions.ts';
+import { hopsInRun } from '../../domain/client/reply.ts';
 import { agentNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { typedChannel } from '../../domain/names.ts';
@@ -60,7 +61,7 @@ export async function requestOf(
     text,
     mentions,
     ...(id !== undefined && { id }),
-    ...(replyTo && { replyTo }),
+    ...(replyTo && { replyTo, ...hopsInRun(process.env) }),
     ...(contextId && { contextId }),
   };
 }

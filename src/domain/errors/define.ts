@@ -13,10 +13,10 @@ export interface ErrorEntry {
   /** What was left unchanged, and what to do next. */
   readonly help: string;
   /**
-   * Exit code of a command that fails with it. Default 1; 64 for wrong usage, 2 for a refused repair, 69 for a question that
-   * will get no reply, 124 for a wait in vain.
+   * Exit code of a command that fails with it. Default 1; 64 for wrong usage, 2 for a refused repair, 65 for a reply in a
+   * loop, 69 for a question that will get no reply, 124 for a wait in vain.
    */
-  readonly exit?: 1 | 2 | 64 | 69 | 124;
+  readonly exit?: 1 | 2 | 64 | 65 | 69 | 124;
 }
 
 /** The names in braces in a template, as a union of string literals. */

@@ -7,6 +7,12 @@ export const workErrors = defineErrors({
     template: 'cannot run "{name}": {reason}',
     help: 'No post was used up. Give the program and each argument as a word of its own; for a line of shell, use sh -c.',
   },
+  'work.hops': {
+    kind: 'refuse',
+    template: 'this reply would be hop {hops} of at most {most}',
+    help: 'Nothing was posted. Workers may be answering each other in a loop; "cotal work --max-hops" sets the limit.',
+    exit: 65,
+  },
   'park.no-copy': {
     kind: 'refuse',
     template: 'the post {id} of {channel} arrived without a durable copy, so it cannot be parked',
