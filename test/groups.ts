@@ -63,6 +63,7 @@ export const groups: readonly Group[] = [
       'integration/timers/timers',
       'integration/writer/{ids,watch-lost}',
       'cli/remembered',
+      'cli/work-alone',
       'model/found',
       'cli/hosted-posts',
       'released/{mesh,unfinished,upgrade}',
