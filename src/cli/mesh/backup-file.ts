@@ -3,6 +3,7 @@ import { createWriteStream } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { sizeText } from '../../domain/sizes.ts';
 import { type Manifest, readArchive } from '../../launcher/backup/archive.ts';
 import { SECRET_FILE } from '../../services/local/files.ts';
 import { withScratch } from '../../services/local/scratch.ts';
@@ -29,7 +30,10 @@ export function withBackup<T>(
   if (process.stdin.isTTY) throw new Plane3Error('restore.file', { path: 'stdin', reason: 'it is a terminal' });
   return withScratch(async (folder) => {
     const path = join(folder, 'backup');
-    await pipeline(process.stdin, createWriteStream(path, { mode: SECRET_FILE }));
+    const copy = createWriteStream(path, { mode: SECRET_FILE });
+    // Not before the first bytes: the program that sends them may be asking for a passphrase.
+    copy.on('drain', () => bar.say(`${sizeText(copy.bytesWritten)} read from stdin`));
+    await pipeline(process.stdin, copy);
     return open(path, 'stdin');
   }).finally(bar.stop);
 }

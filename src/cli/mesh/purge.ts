@@ -11,6 +11,7 @@ import { askAdmin, gatedBroker, whyNot } from '../shared/admin-rail.ts';
 import { integerIn, nonEmpty } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { type Opened, principalNamed, withConnection } from '../shared/open-mesh.ts';
+import type { Progress } from '../shared/progress.ts';
 import type { Workspace } from '../shared/workspace.ts';
 import { usageText } from './usage-text.ts';
 
@@ -40,8 +41,9 @@ export const define: Define = (command, frame) => {
           ...(channel === undefined ? {} : { channel }),
           ...(post === undefined ? {} : { post }),
         };
-        const work = yes ? remove(workspace, selection) : preview(workspace, selection);
-        const { total, rows } = await out.waiting(yes ? 'removing posts' : 'reading the store', work);
+        const { total, rows } = await out.waiting('reading the store', (progress) =>
+          (yes ? remove : preview)(workspace, selection, progress),
+        );
         const isErased = yes && post !== undefined;
         const record = { removed: yes, ...total, rows, ...(isErased && { mayStillHold: MAY_HOLD_IT }) };
         if (rows.length === 0) {
@@ -76,14 +78,14 @@ const withLongCredential = <T>(
   work: (opened: Opened) => Promise<T>,
 ): Promise<T> => withConnection(workspace, profile, work, LIFE_S.storage);
 
-async function preview(workspace: Workspace, selection: Selection): Promise<UsageTable> {
+async function preview(workspace: Workspace, selection: Selection, progress: Progress['say']): Promise<UsageTable> {
   const plan = await withLongCredential(workspace, 'storage', (opened) =>
-    planPurge({ ...workspace, broker: gatedBroker(opened) }, selection),
+    planPurge({ ...workspace, broker: gatedBroker(opened), progress }, selection),
   );
   return plan.usage;
 }
 
-const remove = (workspace: Workspace, selection: Selection): Promise<UsageTable> =>
+const remove = (workspace: Workspace, selection: Selection, progress: Progress['say']): Promise<UsageTable> =>
   withLongCredential(workspace, 'storage', (storage) =>
     withLongCredential(workspace, 'manager', async (manager) => {
       const broker = gatedBroker(storage);
@@ -91,7 +93,7 @@ const remove = (workspace: Workspace, selection: Selection): Promise<UsageTable>
         const answer = await askAdmin({ ...manager, ...workspace }, 'dropEntries', args);
         return answer.kind === 'answered' ? undefined : whyNot(answer);
       };
-      const removed = await purge({ ...workspace, broker, ask }, selection);
+      const removed = await purge({ ...workspace, broker, ask, progress }, selection);
       await limitOnce(workspace, broker);
       return removed;
     }),

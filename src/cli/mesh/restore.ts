@@ -16,7 +16,8 @@ export const define: Define = (command, frame) => {
   command.argument('<file>', 'file that "cotal backup" wrote, or - for stdin', nonEmpty('the file')).action(
     frame.action(async (call, file: string): Promise<ExitCode> => {
       const { root } = call.workspaceToCreate();
-      const { space, startedAt } = await withBackup(call, file, async ({ path, manifest }) => {
+      const { space, startedAt } = await withBackup(call, file, async ({ path, manifest, progress }) => {
+        progress('copying the backup into the workspace');
         await unpack(root, path, manifest);
         return manifest;
       });

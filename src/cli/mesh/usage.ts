@@ -26,8 +26,9 @@ export const define: Define = (command, frame) => {
         const table = new UsageTable(by);
         const read = async (opened: Opened) => {
           const broker = gatedBroker(opened);
-          const scan = scanStore({ broker, space: workspace.space }, (holding) => table.add(holding));
-          await out.waiting('reading the store', scan);
+          await out.waiting('reading the store', (progress) =>
+            scanStore({ broker, space: workspace.space, progress }, (holding) => table.add(holding)),
+          );
           return new StoreLimit(workspace).measure(broker);
         };
         const measured = await withConnection(workspace, 'storage', read, LIFE_S.storage);

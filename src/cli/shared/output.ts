@@ -77,11 +77,11 @@ export class Output {
     this.#closed.push(tell);
   }
 
-  /** Shows a spinner until `work` is done, if stderr is a terminal. */
-  waiting<T>(text: string, work: Promise<T>): Promise<T> {
+  /** Shows a spinner until `work` is done, if stderr is a terminal. A function can tell how far it is. */
+  waiting<T>(text: string, work: Promise<T> | ((say: Progress['say']) => Promise<T>)): Promise<T> {
     const progress = new Progress();
     progress.say(text);
-    return work.finally(progress.stop);
+    return (typeof work === 'function' ? work(progress.say) : work).finally(progress.stop);
   }
 
   /** Resolves when the system has accepted all output. */

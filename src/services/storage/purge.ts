@@ -8,16 +8,13 @@ import type { UsageTable } from '../../domain/storage/holding.ts';
 import { type Frontier, type MemberDrop, PurgePlan, type Selection } from '../../domain/storage/purge-plan.ts';
 import { type ArgsOf, DROP_MAX } from '../../domain/wire/rail.ts';
 import { streams } from '../../domain/wire/subjects.ts';
-import type { GatedBroker } from '../nats/connection/gated-broker.ts';
 import { StreamStore } from '../nats/streams/stream-store.ts';
 import { must } from './must.ts';
-import { frontierOf, scanStore } from './scan.ts';
+import { frontierOf, type ScanPorts, scanStore } from './scan.ts';
 import { writerBacklog } from './store-limit.ts';
 
-export interface PurgePorts {
-  /** With the permissions of the profile `storage`. */
-  readonly broker: GatedBroker;
-  readonly space: string;
+/** `broker` has the permissions of the profile `storage`. */
+export interface PurgePorts extends ScanPorts {
   /** Sends `dropEntries` to the daemon. Resolves with the reason if that was not done. */
   ask(args: ArgsOf<'dropEntries'>): Promise<string | undefined>;
 }
@@ -31,11 +28,7 @@ const ATTEMPTS = 3;
 const RETRY_MS = 100;
 
 /** What a purge would remove now. */
-export async function planPurge(
-  ports: Pick<PurgePorts, 'broker' | 'space'>,
-  selection: Selection,
-  frontier?: Frontier,
-): Promise<PurgePlan> {
+export async function planPurge(ports: ScanPorts, selection: Selection, frontier?: Frontier): Promise<PurgePlan> {
   const plan = new PurgePlan(selection, frontier ?? (await frontierOf(ports.broker, ports.space)));
   await scanStore(ports, (holding) => plan.add(holding), selection);
   const found = plan.usage.rows.map(({ sender, channel }) => `${sender} on ${channel}`);
@@ -74,15 +67,22 @@ async function untilCopied({ broker, space }: PurgePorts, seq: number): Promise<
 }
 
 async function remove(ports: PurgePorts, plan: PurgePlan, erase: boolean): Promise<void> {
-  const { broker, space } = ports;
+  const { broker, space, progress } = ports;
+  progress?.('removing the history');
   const [chat, inbox] = [new StreamStore(broker, streams(space).chat), new StreamStore(broker, streams(space).inbox)];
   must(await chat.remove(plan.posts, { erase }), 'removed');
   for (const [filter, upTo] of plan.subjects) must(await chat.purge({ filter, upTo }), 'removed');
   // The daemon would remove a body together with its last entry, but not erase it.
   must(await inbox.remove([...plan.parked, ...(erase ? plan.bodies : [])], { erase }), 'removed');
   const { drops } = plan;
+  const total = drops.reduce((sum, { entries }) => sum + entries.length + 1, 0);
+  let done = 0;
+  const dropped = (count: number): void => {
+    done += count;
+    progress?.('removing the pending posts', done / total);
+  };
   const dropAll = async (): Promise<void> => {
-    for (let next = drops.pop(); next !== undefined; next = drops.pop()) await dropOne(ports, next, erase);
+    for (let next = drops.pop(); next !== undefined; next = drops.pop()) await dropOne(ports, next, erase, dropped);
   };
   await Promise.all(Array.from({ length: CONCURRENCY }, dropAll));
   must(await inbox.remove(plan.bodies.flatMap((seq) => [seq, seq + 1])), 'removed');
@@ -92,11 +92,18 @@ async function remove(ports: PurgePorts, plan: PurgePlan, erase: boolean): Promi
  * The lane fills the member's window again after each request. So the newest entries go first, and the oldest, which
  * have the copies, last.
  */
-async function dropOne(ports: PurgePorts, { entries, upTo, copies, ...target }: MemberDrop, erase: boolean) {
+async function dropOne(
+  ports: PurgePorts,
+  { entries, upTo, copies, ...target }: MemberDrop,
+  erase: boolean,
+  dropped: (count: number) => void,
+) {
   while (entries.length > DROP_MAX) {
     await drop(ports, { ...target, entries: entries.splice(-DROP_MAX), upTo: 0, copies: [], erase });
+    dropped(DROP_MAX);
   }
   await drop(ports, { ...target, entries, upTo, copies: copies.slice(0, DROP_MAX), erase });
+  dropped(entries.length + 1);
 }
 
 async function drop(ports: PurgePorts, args: ArgsOf<'dropEntries'>): Promise<void> {

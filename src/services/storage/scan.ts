@@ -9,6 +9,13 @@ import { must } from './must.ts';
 
 const PAGE = 1_000;
 
+export interface ScanPorts {
+  readonly broker: GatedBroker;
+  readonly space: string;
+  /** Is told each step, and which fraction of it is done. */
+  readonly progress?: (step: string, done?: number) => void;
+}
+
 export async function frontierOf(broker: GatedBroker, space: string): Promise<Frontier> {
   const last = async (stream: string) =>
     must(await new StreamStore(broker, stream).info(), 'reply').value.state.last_seq;
@@ -18,17 +25,19 @@ export async function frontierOf(broker: GatedBroker, space: string): Promise<Fr
 
 /** @param only Saves reading the history of other posts. */
 export async function scanStore(
-  { broker, space }: { broker: GatedBroker; space: string },
+  { broker, space, progress }: ScanPorts,
   take: (holding: Holding) => void,
   only: Selection = {},
 ): Promise<void> {
   const now = await frontierOf(broker, space);
   const scan = async (
+    what: string,
     stream: string,
     range: { filter: string; after: number; upTo: number },
     read: (message: StoredMessage) => Holding | undefined,
   ) => {
     const store = new StreamStore(broker, stream);
+    let count = 0;
     for (let { after } = range; after < range.upTo; ) {
       const limit = Math.min(PAGE, range.upTo - after);
       const page = await store.page({ filter: range.filter, after, limit });
@@ -36,13 +45,17 @@ export async function scanStore(
       if (page.kind === 'silent' && page.damaged) return;
       const { messages, pending } = must(page, 'read');
       for (const holding of messages.map(read)) if (holding !== undefined) take(holding);
+      count += messages.length;
+      if (count > 0) progress?.(`reading the ${what}`, count / (count + pending));
       after = (pending > 0 ? messages.at(-1)?.seq : undefined) ?? range.upTo;
     }
   };
   const name = streams(space);
   const { sender = '*.*', channel = '>', post } = only;
   const filter = chatSubject(space, sender, channel);
-  await scan(name.chat, { filter, after: (post ?? 1) - 1, upTo: post ?? now.chat }, inHistory);
-  await scan(name.inbox, { filter: '>', after: 0, upTo: now.inbox }, (each) => inDelivery(space, 'dinbox', each));
-  await scan(name.dlv, { filter: '>', after: 0, upTo: now.dlv }, (each) => inDelivery(space, 'dlv', each));
+  await scan('history', name.chat, { filter, after: (post ?? 1) - 1, upTo: post ?? now.chat }, inHistory);
+  await scan('pending posts', name.inbox, { filter: '>', after: 0, upTo: now.inbox }, (each) =>
+    inDelivery(space, 'dinbox', each),
+  );
+  await scan('copies', name.dlv, { filter: '>', after: 0, upTo: now.dlv }, (each) => inDelivery(space, 'dlv', each));
 }
