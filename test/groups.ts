@@ -36,6 +36,12 @@ export const groups: readonly Group[] = [
     needs: [programs('git')],
     files: ['**/cluster', 'cli/{adoption,backup}', 'integration/daemon/late-commit', 'integration/nats/replicas'],
   },
+  {
+    name: 'deploy',
+    long: true,
+    needs: [programs('prometheus', 'promtool', 'systemd-analyze', 'rsync')],
+    files: ['deploy/**/*'],
+  },
   { name: 'torture', long: true, needs: [disks], files: ['torture/{plants,scripts}'] },
   { name: 'browser', long: true, needs: [chromium], files: ['browser/**/*'] },
   { name: 'relay', long: true, needs: [relayBrokers], files: ['worker/relay/**/*'] },
@@ -53,7 +59,7 @@ export const groups: readonly Group[] = [
     needs: [programs('git', 'openssl', 'prlimit')],
     files: [
       'cli/{deliver,down,elsewhere,heal,instants,life,lost-files,lost-store,manager,provider,readers,repair,unknown,up}',
-      'cli/{kept-posts,keys,mcp-confirm,purge,secrets,store-limit,test-run,timer,usual-bounds,verbs,work}',
+      'cli/{kept-posts,keys,mcp-confirm,purge,secrets,store-limit,store-progress,test-run,timer,usual-bounds,verbs,work}',
       'cli/{crew,direct-outages,recipes}',
       'integration/auth/{current-agents,unfinished}',
       'integration/client/slow',

@@ -1,7 +1,8 @@
 /** What a daemon reports to the metrics, the health checks and the overview. */
-import { expiriesOf } from '../services/daemon/expiries.ts';
+import { asObserver, expiriesOf } from '../services/daemon/expiries.ts';
 import type { DaemonParts } from '../services/daemon/system-services.ts';
 import { readOwed } from '../services/nats/streams/entries.ts';
+import { countNodes } from '../services/nats/system/expiry.ts';
 import { readStoreSize } from '../services/storage/store-size.ts';
 import type { Exhibit } from './metrics.ts';
 
@@ -17,6 +18,7 @@ export function daemonExhibit(parts: DaemonParts, alive: () => boolean): Exhibit
     store: () => periods.current && readStoreSize(periods.broker(), space),
     ranking: (search) => periods.current?.ranking(search),
     expiries: () => expiriesOf(start),
+    nodes: () => asObserver(start, countNodes),
     credentialExpiresAt: () => {
       const exp = periods.current && start.keeper.current.claims.exp;
       return exp && exp * 1_000;

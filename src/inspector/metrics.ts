@@ -1,7 +1,14 @@
 /** The metrics of a process, collected on request from its counters, its state machines and the store. */
 
 import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
-import { type Expiry, type MetricEntry, type MetricName, metricOf, metrics } from '../domain/inspector/metrics.ts';
+import {
+  type Expiry,
+  type MetricEntry,
+  type MetricName,
+  metricOf,
+  metrics,
+  type NodeCounts,
+} from '../domain/inspector/metrics.ts';
 import type { RankingAnswer } from '../domain/inspector/overview.ts';
 import type { StoreSize } from '../services/storage/store-size.ts';
 import { leavesOf } from './ring.ts';
@@ -27,21 +34,26 @@ export interface Exhibit {
   /** Milliseconds since the epoch. */
   credentialExpiresAt?(): number | undefined;
   expiries?(): Promise<readonly Expiry[]>;
+  nodes?(): Promise<NodeCounts>;
+  gauges?(): Readonly<Partial<Record<MetricName, number>>>;
 }
 
 /** The shortest interval between two reads of the store, however often metrics are requested. */
 const OWED_MS = 2_000;
-/** The same for what expires. */
+/** The same for the nodes, and for what expires. */
+const NODES_MS = 10_000;
 const EXPIRIES_MS = 30_000;
 
 export class Metrics {
   readonly #registry = new Registry();
   readonly #tap: Tap;
   readonly #transitions = new Map<string, number>();
+  readonly #added = new Set<string>();
   #exhibit: Exhibit | undefined;
-  #owed: { readonly at: number; readonly answer: ReturnType<Exhibit['owed']> } | undefined;
-  #expiries: { readonly at: number; readonly answer: Promise<readonly Expiry[]> } | undefined;
-  #store: Promise<StoreSize | undefined> | undefined;
+  readonly #owed = shared(OWED_MS, () => this.#exhibit?.owed());
+  readonly #store = shared(OWED_MS, () => this.#exhibit?.store?.());
+  readonly #nodes = shared(NODES_MS, () => this.#exhibit?.nodes?.());
+  readonly #expiries = shared(EXPIRIES_MS, () => this.#exhibit?.expiries?.());
   readonly #metrics: ReadonlyMap<string, Counter | Gauge>;
 
   constructor(tap: Tap) {
@@ -71,41 +83,57 @@ export class Metrics {
 
   /** The metrics in the text format of Prometheus. */
   async text(): Promise<string> {
-    const [owed, expiries] = await Promise.all([this.#askOwed(), this.#askExpiries()]);
-    const store = await this.#store;
-    for (const metric of this.#metrics.values()) metric.reset();
+    const [owed, store, nodes = {}, expiries = []] = await Promise.all([
+      this.#owed(),
+      this.#store(),
+      this.#nodes(),
+      this.#expiries(),
+    ]);
+    for (const [name, metric] of this.#metrics) {
+      metric.reset();
+      // That leaves a gauge without labels at 0, but one that is not set below is unknown.
+      if (metric instanceof Gauge && !('labels' in metrics[name as MetricName])) metric.remove();
+    }
+    for (const [name, value] of Object.entries(this.#exhibit?.gauges?.() ?? {}))
+      this.#add(name as MetricName, {}, value);
     for (const [count, value] of Object.entries(this.#exhibit?.counts() ?? {})) {
       const { name, labels } = metricOf(count);
       this.#add(name, labels, value);
     }
     this.#add('plane3_ready', {}, this.#exhibit?.ready() === true ? 1 : 0);
     this.#add('plane3_stall_seconds_total', {}, (this.#exhibit?.stalledMs() ?? 0) / 1000);
-    if (owed === undefined) {
-      this.#metrics.get('plane3_owed_entries')?.remove();
-      this.#metrics.get('plane3_owed_oldest_age_seconds')?.remove();
-      this.#metrics.get('plane3_parked_posts')?.remove();
-    } else {
+    if (owed !== undefined) {
       this.#add('plane3_parked_posts', {}, owed.parked);
       this.#add('plane3_owed_entries', {}, owed.entries);
       this.#add('plane3_owed_oldest_age_seconds', {}, owed.oldestAgeMs / 1000);
     }
-    for (const { kind, at, ...labels } of expiries) {
-      this.#add(`plane3_${kind}_expiry_seconds`, labels, Math.round((at - Date.now()) / 1000));
-    }
-    this.#addStore(store);
+    for (const expiry of expiries) this.#addExpiry(expiry);
+    for (const [state, count] of Object.entries<number>(nodes)) this.#add('plane3_nodes', { state }, count);
+    if (store !== undefined) this.#addStore(store);
     this.#addMachines();
+    // Without a sample of 0 before it, Prometheus would not see the first increase.
+    for (const [name, metric] of this.#metrics) if (metric instanceof Counter && !this.#added.has(name)) metric.inc(0);
     return this.#registry.metrics();
   }
 
-  #addStore(store: StoreSize | undefined): void {
-    for (const [part, bytes] of Object.entries(store?.bytes ?? {})) this.#add('plane3_store_bytes', { part }, bytes);
-    if (store?.notice === undefined) {
-      this.#metrics.get('plane3_store_capacity_bytes')?.remove();
-      this.#metrics.get('plane3_store_level')?.remove();
+  #addExpiry(expiry: Expiry): void {
+    const { name, at } = expiry;
+    const leftS = Math.round((at - Date.now()) / 1000);
+    if (expiry.kind === 'certificate') {
+      this.#add('plane3_certificate_expiry_seconds', { name, node: expiry.node }, leftS);
     } else {
-      this.#add('plane3_store_capacity_bytes', {}, store.notice.capacity);
-      this.#add('plane3_store_level', {}, ['ok', 'low', 'full'].indexOf(store.notice.level));
+      this.#add('plane3_credential_expiry_seconds', { name }, leftS);
+      this.#add('plane3_credential_lifetime_seconds', { name }, expiry.lifeS);
     }
+  }
+
+  #addStore({ bytes, notice }: StoreSize): void {
+    for (const [part, size] of Object.entries(bytes)) this.#add('plane3_store_bytes', { part }, size);
+    if (notice === undefined) return;
+    // The notice is older than the sizes.
+    const used = bytes.history + bytes.pending + bytes.copies;
+    this.#add('plane3_store_capacity_bytes', {}, Math.max(1, used, notice.limit ?? notice.capacity));
+    this.#add('plane3_store_level', {}, ['ok', 'low', 'full'].indexOf(notice.level));
   }
 
   #addMachines(): void {
@@ -127,30 +155,22 @@ export class Metrics {
   }
 
   #add(name: MetricName, labels: Record<string, string>, value: number): void {
+    this.#added.add(name);
     this.#metrics.get(name)?.inc(labels, value);
   }
+}
 
-  #askExpiries(): Promise<readonly Expiry[]> {
-    const now = performance.now();
-    if (this.#expiries !== undefined && now - this.#expiries.at <= EXPIRIES_MS) return this.#expiries.answer;
-    const answer = this.#exhibit?.expiries?.().catch(() => {
-      // The process is still starting.
-      this.#expiries = undefined;
-      return [];
+/** Callers share the answer of a read until it is too old. A read that fails answers undefined, and is not kept. */
+function shared<T>(ms: number, read: () => Promise<T> | undefined): () => Promise<T | undefined> | undefined {
+  let last: { readonly at: number; readonly answer: Promise<T | undefined> } | undefined;
+  return () => {
+    const at = performance.now();
+    if (last !== undefined && at - last.at <= ms) return last.answer;
+    const answer = read()?.catch(() => {
+      last = undefined;
+      return undefined;
     });
-    this.#expiries = answer && { at: now, answer };
-    return answer ?? Promise.resolve([]);
-  }
-
-  /** Requests share the answer of the last read until it is too old. */
-  async #askOwed(): ReturnType<Exhibit['owed']> {
-    const exhibit = this.#exhibit;
-    if (exhibit === undefined) return undefined;
-    const now = performance.now();
-    if (this.#owed === undefined || now - this.#owed.at > OWED_MS) {
-      this.#owed = { at: now, answer: exhibit.owed().catch(() => undefined) };
-      this.#store = exhibit.store?.()?.catch(() => undefined);
-    }
-    return this.#owed.answer;
-  }
+    last = answer && { at, answer };
+    return answer;
+  };
 }

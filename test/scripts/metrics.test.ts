@@ -73,7 +73,7 @@ describe('the files generated from the catalogue of metrics', () => {
     const targets = readBoard().panels.flatMap((panel) => panel.targets);
     const asked = targets.map(({ expr, legendFormat }) => {
       const [, labels = '', rate, counted, gauge] =
-        /^sum(?: by \(([\w, ]+)\))? \((?:(rate)\((\w+)\[\$__rate_interval\]\)|(\w+))\)$/.exec(expr) ?? [];
+        /^(?:sum|min|max)(?: by \(([\w, ]+)\))? \((?:(rate)\((\w+)\[\$__rate_interval\]\)|(\w+))\)$/.exec(expr) ?? [];
       const name = counted ?? gauge ?? '';
       const entry = Object.entries<MetricEntry>(metrics).find(([known]) => known === name)?.[1];
       expect(entry, `${expr}: "${name}" is no metric of the catalogue`).toBeDefined();

@@ -9,6 +9,7 @@ import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { type Member, parsePrincipal, readMember } from '../../domain/names.ts';
 import { bridgedChannels, coverBridged, parseMap } from '../../domain/provider/bridge.ts';
 import { readLinkNumbers } from '../../domain/provider/link-numbers.ts';
+import type { HostPort } from '../../domain/servers.ts';
 import { listAgents } from '../../manager/roster.ts';
 import { Bridge } from '../../provider/link/bridge.ts';
 import type { LinkHealth } from '../../provider/link/health.ts';
@@ -32,8 +33,9 @@ import { type Call, type Define, examples } from '../shared/frame.ts';
 import { journalOf } from '../shared/journal.ts';
 import { type Opened, withConnection } from '../shared/open-mesh.ts';
 import { version } from '../shared/version.ts';
-import { inspectFlag, inspectPort, watched } from '../shared/watching.ts';
+import { httpAddress, httpFlag, inspectFlag, inspectPort, watched } from '../shared/watching.ts';
 import { brokerOf, type Workspace } from '../shared/workspace.ts';
+import { linkExhibit } from './link-exhibit.ts';
 
 interface Flags {
   readonly url: string;
@@ -47,6 +49,7 @@ interface Flags {
   readonly healthFile?: string;
   readonly poll: number;
   readonly inspect?: number | true;
+  readonly http?: HostPort;
 }
 
 const HALF_A_DAY_MS = 12 * 3_600_000;
@@ -74,6 +77,7 @@ export const define: Define = (command, frame) => {
       'allow "cotal inspect", on this port (default: any free one); needs a workspace',
       portOf('--inspect'),
     )
+    .option(httpFlag, 'serve /metrics, /healthz and /readyz here; a port alone is for this machine only', httpAddress)
     .action(frame.action(async (call, flags: Flags): Promise<ExitCode> => runProvider(call, flags)));
   examples(
     command,
@@ -101,8 +105,11 @@ async function runProvider(call: Call, flags: Flags): Promise<ExitCode> {
     take: (delivery) => (map.has(delivery.agent) ? bridge?.bridge.take(delivery) : print.take(delivery)),
   };
   const inspect = inspectPort(flags.inspect);
+  const { http } = flags;
+  // Only the inspector leaves its address in a workspace.
+  const place = inspect === undefined ? { root: '', space: '' } : call.workspace();
   const watch =
-    inspect === undefined ? undefined : await watched({ ...call.workspace(), what: 'provider', journal, inspect });
+    (inspect ?? http) === undefined ? undefined : await watched({ ...place, what: 'provider', journal, inspect, http });
   const link = startHostedLink({
     base,
     tokens,
@@ -120,6 +127,7 @@ async function runProvider(call: Call, flags: Flags): Promise<ExitCode> {
     onHealth: healthTo(call, journal, flags.healthFile),
     ...(watch === undefined ? {} : { inspect: watch.inspect }),
   });
+  watch?.show(linkExhibit(link.health));
   stopped.addEventListener('abort', () => link.stop());
   if (stopped.aborted) link.stop();
   const ended = await link.ended;

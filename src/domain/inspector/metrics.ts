@@ -11,19 +11,24 @@ export interface MetricEntry {
   /** Dashboard panel that shows the metric. */
   readonly panel: string;
   readonly unit?: 's' | 'short' | 'bytes';
+  /** How the dashboard joins the values of several processes. Default: `sum`. */
+  readonly over?: 'min' | 'max';
 }
 
 /** `at`: milliseconds since the epoch. */
 export type Expiry =
-  | { readonly kind: 'credential'; readonly name: string; readonly at: number }
+  | { readonly kind: 'credential'; readonly name: string; readonly at: number; readonly lifeS: number }
   | { readonly kind: 'certificate'; readonly name: string; readonly node: string; readonly at: number };
+
+/** How many nodes of the broker are in each state. */
+export type NodeCounts = Readonly<Record<'up' | 'jetstream_off' | 'down', number>>;
 
 const defineMetrics = <const T extends Record<string, MetricEntry>>(entries: T): T => entries;
 
 export const metrics = defineMetrics({
   plane3_ready: {
     kind: 'gauge',
-    help: '1 while the process is serving, certain of its lease, and able to fan out posts.',
+    help: '1 while the process is serving, certain of its lease, and able to fan out posts. For a provider link: while it is registered.',
     panel: 'Serving',
   },
   plane3_lease_held: { kind: 'gauge', help: '1 while this process holds the lease of the space.', panel: 'Serving' },
@@ -45,6 +50,15 @@ export const metrics = defineMetrics({
     labels: ['name'],
     panel: 'Credentials expire in',
     unit: 's',
+    over: 'min',
+  },
+  plane3_credential_lifetime_seconds: {
+    kind: 'gauge',
+    help: 'Time for which that credential was issued.',
+    labels: ['name'],
+    panel: 'Credentials expire in',
+    unit: 's',
+    over: 'min',
   },
   plane3_certificate_expiry_seconds: {
     kind: 'gauge',
@@ -52,6 +66,14 @@ export const metrics = defineMetrics({
     labels: ['name', 'node'],
     panel: 'Certificates expire in',
     unit: 's',
+    over: 'min',
+  },
+  plane3_nodes: {
+    kind: 'gauge',
+    help: 'Nodes of the broker that are `up`, `down`, or answer with `jetstream_off`. Absent while none answers.',
+    labels: ['state'],
+    panel: 'Nodes',
+    over: 'max',
   },
   plane3_owed_entries: {
     kind: 'gauge',
@@ -78,7 +100,7 @@ export const metrics = defineMetrics({
   },
   plane3_store_capacity_bytes: {
     kind: 'gauge',
-    help: 'Size of the store from which posts are refused, to within a tenth. Absent without a limit.',
+    help: 'The limit of the store, to within a tenth: `--max-store`, or what the disk allows. Never 0 or below the use. Large posts are refused earlier. Absent without a limit.',
     panel: 'Store',
     unit: 'bytes',
   },
@@ -86,6 +108,18 @@ export const metrics = defineMetrics({
     kind: 'gauge',
     help: '0: the store has room. 1: it is close to its limit. 2: posts are refused. Absent without a limit.',
     panel: 'Store level',
+  },
+  plane3_link_stuck_seconds: {
+    kind: 'gauge',
+    help: 'Of a provider link: the longest time for which an agent has been seen not to acknowledge its next delivery.',
+    panel: 'Hosted link stuck for',
+    unit: 's',
+    over: 'max',
+  },
+  plane3_link_refused_agents: {
+    kind: 'gauge',
+    help: 'Of a provider link: agents that the hosted server refuses from it.',
+    panel: 'Hosted agents refused',
   },
   plane3_posts_total: {
     kind: 'counter',

@@ -51,6 +51,8 @@ const noticeSchema = z.object({
   by: z.enum(['disk', 'max-store']),
   /** The store takes posts of any size until it has this many bytes. */
   capacity: z.number(),
+  /** Bytes at which it takes none. A manager of an earlier version does not say. */
+  limit: z.number().optional(),
   /** Bytes of the largest post that fits once every earlier one is copied. */
   largest: z.number(),
   /** Bytes of copies that each member can have at the same time. */
@@ -109,6 +111,7 @@ function roomNow(use: StoreUse, { maxStore = 0, reserve }: StoreLimits): Room | 
     level: largest < maxPayload ? 'full' : isLow ? 'low' : 'ok',
     by: room === onDisk ? 'disk' : 'max-store',
     capacity,
+    limit: Math.max(0, used + room),
     largest,
     copiesEach: Math.max(0, Math.floor((copies + room) / Math.max(1, readers))),
     allowance: Math.max(0, Math.floor((room - uncopied * (growth - 1)) / growth)),
@@ -152,7 +155,7 @@ export function isCloseEnough(have: ChatLimit, wanted: ChatLimit, bytes: number)
     is?.level === should?.level &&
     is?.by === should?.by &&
     JSON.stringify(is?.cause) === JSON.stringify(should?.cause) &&
-    (['capacity', 'largest', 'copiesEach'] as const).every((field) => near(is?.[field], should?.[field]))
+    (['capacity', 'limit', 'largest', 'copiesEach'] as const).every((field) => near(is?.[field], should?.[field]))
   );
 }
 

@@ -1,4 +1,5 @@
 /** When the credentials and certificates expire on which a daemon depends, for its metrics. */
+import type { NatsConnection } from '@nats-io/nats-core';
 import type { Expiry } from '../../domain/inspector/metrics.ts';
 import { type Credential, readCreds } from '../credential.ts';
 import { lifeOf } from '../local/certificates.ts';
@@ -6,32 +7,38 @@ import { connectOnce } from '../nats/connection/connect.ts';
 import { askCertificates } from '../nats/system/expiry.ts';
 import type { Start } from './start.ts';
 
+async function stored({ store }: Start, name: 'observer' | 'evictor'): Promise<Credential | undefined> {
+  const text = await store.read(name);
+  return text === undefined ? undefined : readCreds(text, `${name}.creds`);
+}
+
+/** @throws without the credential, or while the broker does not answer. */
+export async function asObserver<T>(start: Start, ask: (connection: NatsConnection) => Promise<T>): Promise<T> {
+  const credential = await stored(start, 'observer');
+  if (credential === undefined) throw new Error('observer.creds is missing');
+  const connection = await connectOnce({ ...start.broker, name: 'metrics', credential });
+  return ask(connection).finally(() => connection.close());
+}
+
 /** Leaves out what cannot be read now. @throws before the daemon has found its broker. */
 export async function expiriesOf(start: Start): Promise<Expiry[]> {
-  const { store, broker } = start;
-  const stored = async (name: 'observer' | 'evictor'): Promise<Credential | undefined> => {
-    const text = await store.read(name);
-    return text === undefined ? undefined : readCreds(text, `${name}.creds`);
-  };
-  const [observer, evictor] = await Promise.all([stored('observer'), stored('evictor')].map(orNothing));
-  const served = async () => {
-    if (observer === undefined) return [];
-    const connection = await connectOnce({ ...broker, name: 'certificates', credential: observer });
-    return askCertificates(connection).finally(() => connection.close());
-  };
+  const { broker } = start;
+  const [observer, evictor] = await Promise.all([stored(start, 'observer'), stored(start, 'evictor')].map(orNothing));
   const authority = broker.tls?.caFile === undefined ? undefined : lifeOf(broker.tls.caFile);
   return [
     ...Object.entries({ delivery: start.keeper.freshest(), observer, evictor }).flatMap(([name, credential]) =>
       credentialExpiry(name, credential),
     ),
     ...(authority ? [{ kind: 'certificate', name: 'authority', node: '', at: authority.to } as const] : []),
-    ...((await orNothing(served())) ?? []).flatMap(({ node, to, expiresAt }) =>
+    ...((await orNothing(asObserver(start, askCertificates))) ?? []).flatMap(({ node, to, expiresAt }) =>
       expiresAt === undefined ? [] : ({ kind: 'certificate', name: to, node, at: expiresAt } as const),
     ),
   ];
 }
 
-export const credentialExpiry = (name: string, credential: Credential | undefined): Expiry[] =>
-  credential?.claims.exp === undefined ? [] : [{ kind: 'credential', name, at: credential.claims.exp * 1000 }];
+export function credentialExpiry(name: string, credential: Credential | undefined): Expiry[] {
+  const { exp, iat = 0 } = credential?.claims ?? {};
+  return exp === undefined ? [] : [{ kind: 'credential', name, at: exp * 1000, lifeS: exp - iat }];
+}
 
 const orNothing = <T>(work: Promise<T>): Promise<T | undefined> => work.catch(() => undefined);
