@@ -205,5 +205,10 @@ function textOf({ healthy, mode, broker, delivery, manager, log }: UpReport, spa
       : []),
     `  log       ${log}`,
     stays ? '  Press Ctrl-C to stop it.' : '  Check it with "cotal status", stop it with "cotal down".',
+    ...(stays
+      ? []
+      : [
+          '  Nothing restarts a part that dies; "cotal up" in the foreground does, as do the systemd units in deploy/.',
+        ]),
   ].join('\n');
 }
