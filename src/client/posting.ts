@@ -30,6 +30,9 @@ import type { DeliveryTier, Tiers } from './tiers.ts';
 /** The broker keeps every message id in memory for two hours. */
 export const MSG_ID_BYTES = 12;
 
+/** Where a provider link puts the direct messages of all hosted agents of a node. */
+const HOSTED_DIRECT = /^hosted\.[^.]+\.dm$/;
+
 export interface PostRequest {
   /** The full name of a channel, without wildcards. */
   readonly channel: string;
@@ -173,6 +176,7 @@ function messageOf({ space, principal, name }: PostingSetting, request: PostRequ
     return invalid === undefined ? part : refuse(`parts.${at}: ${firstIssue(invalid)}`);
   });
   const { text = '', id = randomUUID(), replyTo, contextId, hops } = request;
+  if (replyTo && HOSTED_DIRECT.test(channel)) throw new Plane3Error('post.one-way', { channel });
   const parts = [...(text === '' ? [] : [{ kind: 'text' as const, text }]), ...given];
   const mentions = [...new Set((request.mentions ?? []).map(mentioned).filter((each) => each !== ''))];
   if (parts.length === 0) refuse('it is empty');

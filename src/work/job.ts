@@ -213,10 +213,14 @@ export class Job {
         this.#result = { replySeq: (await agent.reply(this.#post.message, reply)).seq };
         this.#chain.replies++;
       } catch (error) {
-        if (!(error instanceof Plane3Error && ['post.denied', 'direct.unknown'].includes(error.code))) throw error;
+        const reasons: Record<string, string> = {
+          'post.denied': `${agent.principal} may not post to ${channel}`,
+          'direct.unknown': 'its asker is gone',
+          'post.one-way': 'the link is one-way',
+        };
+        const why = error instanceof Plane3Error ? reasons[error.code] : undefined;
+        if (why === undefined) throw error;
         print(`${reply.text}\n`);
-        const why =
-          error.code === 'post.denied' ? `${agent.principal} may not post to ${channel}` : 'its asker is gone';
         this.#result = { reason: `done, but not answered: ${why}` };
       }
       return { type: 'reply.settled' };

@@ -6,6 +6,7 @@ import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
 import { addHostedWorkspace } from '../../src/provider/server/serve.ts';
 import { joinDurably } from '../support/agents.ts';
+import { applicationsOf } from '../support/mcp.ts';
 import { Runbook } from '../support/runbook.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
@@ -103,6 +104,31 @@ it('cotal parked refuses a number that a local and a hosted post have, and takes
   const [chosen] = refused.stderr.match(/key:\d+(?= is hosted\.bob\.dm #\d+ of hosted\.workspace: hosted)/);
   expect((await ws.run(['parked', '--as', 'bob', '--drop', chosen])).stdout).toContain('was dropped');
   expect(await parked()).toEqual(['local']);
+});
+
+it('no way of replying stores a reply to a hosted direct message, and each says so', async () => {
+  const cy = await mesh.connect(await mesh.add('cy', ['hosted.>']));
+  const [channel, said] = ['hosted.cy.dm', 'the link is one-way'];
+  await api('agents', { name: 'cy' });
+  const { id } = (await api('dm', { to: 'cy', text: 'first' })).data;
+  await api('channels/general/messages', { text: 'to all' });
+  link('cy');
+  const worked = await ws.shell('cotal work --as cy --reply --limit 2 -- tr a-z A-Z');
+  expect(worked.stderr).toMatch(/hosted\.cy\.general .*answered by #\d+, for local readers only/);
+  expect(worked).toMatchObject({
+    code: 0,
+    stdout: 'FIRST\n',
+    stderr: expect.stringContaining(`not answered: ${said}`),
+  });
+  await expect(cy.post({ channel, text: 'secret', replyTo: id })).rejects.toMatchObject({ code: 'post.one-way' });
+  const posted = await ws.run(['post', channel, 'secret', '--as', 'cy', '--reply-to', id]);
+  expect(posted).toMatchObject({ code: 1, stderr: expect.stringContaining(said) });
+
+  await api('dm', { to: 'cy', text: 'second' });
+  const { call } = await applicationsOf(mesh).application('cy', { confirm: 'explicit' });
+  const shown = await soon(async () => (await call('inbox')).posts.at(0), 'it is shown');
+  await expect(call('post', { channel, text: 'secret', reply_to: shown.id })).rejects.toThrow(said);
+  expect([shown.text, (await cy.history(channel)).items, (await cy.parked()).items]).toEqual(['second', [], []]);
 });
 
 it('the manual’s commands back up a database that is served, and restore it with all its messages', async () => {

@@ -162,9 +162,10 @@ function workAs({ out }: Call, agent: Agent, command: string[], options: Options
 function lineOf({ outcome, channel, seq, from, attempt, reason, replySeq, waitMs = 0 }: Outcome): string {
   const post = `${channel} #${seq} of ${from}`;
   const again = `next run in ${waitMs / 1_000} s`;
+  const reach = from.startsWith('hosted.') ? ', for local readers only: the link is one-way' : '';
   switch (outcome) {
     case 'confirmed':
-      return `✓ ${post}: ${reason ?? (replySeq === undefined ? 'done' : `answered by #${replySeq}`)}`;
+      return `✓ ${post}: ${reason ?? (replySeq === undefined ? 'done' : `answered by #${replySeq}${reach}`)}`;
     case 'failed':
       return `! ${post}: attempt ${attempt} failed (${reason}); ${again}`;
     case 'deferred':

@@ -2,6 +2,11 @@ import { defineErrors } from './define.ts';
 
 /** Errors of the provider link, which runs on the side of the node's owner. */
 export const linkErrors = defineErrors({
+  'post.one-way': {
+    kind: 'refuse',
+    template: 'a reply on {channel} would not reach the hosted sender: the link is one-way',
+    help: 'Nothing was stored, because other agents could read it there. Answer over the HTTP API of the provider plane.',
+  },
   'link.number': {
     kind: 'refuse',
     exit: 64,
