@@ -177,7 +177,7 @@ it.each(RELEASES)(
     const { url } = up.json<{ broker: { url: string } }>().broker;
     const ran = spawnSync(node, [file, ws.root, url, vault], {
       encoding: 'utf8',
-      env: { ...process.env, ...SCALED },
+      env: { ...process.env, ...SCALED, COTAL_HOME: ws.home },
       timeout: 120_000,
     });
     expect(ran.status, ran.stderr).toBe(0);
