@@ -60,7 +60,7 @@ export function linkOver(name: string, open: () => Promise<Stage>): void {
       await link.certified('Ann');
       await site.post('the only one');
       await link.surfaced('Ann', [1]);
-      await stage.trouble(site.at, { match: "SET status = 'acked'", kind: 'before', times: 1 });
+      await stage.trouble(site.at, { match: 'SET acked_at = ?', kind: 'before', times: 1 });
       link.deliveries[0]?.confirm();
       await cursorIs('Ann', 1);
       expect(link.health).toMatchObject({ state: 'Ready', attempt: 1 });

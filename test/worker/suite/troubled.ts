@@ -302,7 +302,7 @@ export function troubledOver(name: string, open: () => Promise<Stage>): void {
       const ann = await site.agent(peer, 'Ann');
       await site.post('one');
       await peer.delivered('Ann', [1]);
-      await stage.trouble(site.at, { match: "SET status = 'acked'", kind: 'before', times: 1 });
+      await stage.trouble(site.at, { match: 'SET acked_at = ?', kind: 'before', times: 1 });
       expect(await peer.ask({ type: 'delivery.ack', agent: 'Ann', up_to_seq: 1 })).toMatchObject({
         code: 'storage_failed',
       });
