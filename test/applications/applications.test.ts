@@ -19,9 +19,9 @@ let model: ReturnType<typeof serveModel>;
 
 /** Runs lines of shell in the namespace, as a user with a fresh home. */
 function shell(lines: string): Promise<{ code: unknown; stdout: string; stderr: string }> {
-  const PATH = [dirname(COTAL), join(installed, 'node_modules/.bin'), dirname(process.execPath), process.env.PATH].join(
-    ':',
-  );
+  const folders = [...applications.flatMap(({ folder }) => folder ?? []), '.bin'];
+  const programs = folders.map((folder) => join(installed, 'node_modules', folder));
+  const PATH = [dirname(COTAL), ...programs, dirname(process.execPath), process.env.PATH].join(':');
   const own = { PATH, HOME: home, COTAL_NATS_SERVER: process.env.COTAL_NATS_SERVER, ...SCALED_LEASE };
   const env = Object.assign(own, ...applications.map((application) => application.env(model.url)));
   const [program, ...words] = [...island.enter, 'sh', '-ec', `exec </dev/null; ${lines}`];

@@ -1,9 +1,11 @@
-/** Codex and Gemini CLI: their packages, the settings that point them at a scripted model, and their wire formats. */
+/** Codex, Gemini CLI and Claude Code: their packages, the settings that point them at a scripted model, and their wire formats. */
 import type { Wire } from './model.ts';
 
 export interface Application extends Wire {
   readonly name: string;
   readonly package: string;
+  /** Where its program is below `node_modules`, if not in `.bin`. */
+  readonly folder?: string;
   /** The language of its entry in docs/mcp.md. */
   readonly language: string;
   /** Its file of settings, below the home. */
@@ -101,4 +103,55 @@ const gemini: Application = {
   },
 };
 
-export const applications = [codex, gemini];
+const claude: Application = {
+  name: 'claude',
+  package: '@anthropic-ai/claude-code@2.1.358',
+  // Only its install script would link the program.
+  folder: `@anthropic-ai/claude-code-${process.platform}-${process.arch}`,
+  language: 'json',
+  file: '.claude.json',
+  settings: ({ entry = '{}' }) => entry.replace('"trust"', '"alwaysLoad"'),
+  env: (url) => ({
+    ANTHROPIC_BASE_URL: url,
+    ANTHROPIC_API_KEY: 'none',
+    CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC: '1',
+    CLAUDE_CODE_MAX_RETRIES: '0',
+    DISABLE_AUTOUPDATER: '1',
+    MCP_CONNECT_TIMEOUT_MS: '60000',
+  }),
+  turn: 'claude -p "Do your posts." --allowedTools mcp__plane3',
+  read: ({ tools = [], messages }) => {
+    const blocksOf = (content) => (typeof content === 'string' ? [{ text: content }] : content);
+    const blocks = messages.flatMap(({ role, content }) => (role === 'user' ? blocksOf(content) : []));
+    const ours = tools.filter(({ name }) => name.startsWith('mcp__plane3__'));
+    return {
+      tools: Object.fromEntries(ours.map(({ name, input_schema }) => [name.split('__')[2], input_schema])),
+      results: blocks.flatMap(({ type, content }) => (type === 'tool_result' ? blocksOf(content)[0].text : [])),
+      prompt: blocks.flatMap(({ text }) => text ?? []).join('\n'),
+    };
+  },
+  write: (step, nth) => {
+    const usage = { input_tokens: 1, output_tokens: 1 };
+    const [content_block, delta, stop_reason] =
+      'tool' in step
+        ? [
+            { type: 'tool_use', id: `toolu_${nth}`, name: `mcp__plane3__${step.tool}`, input: {} },
+            { type: 'input_json_delta', partial_json: JSON.stringify(step.input) },
+            'tool_use',
+          ]
+        : [{ type: 'text', text: '' }, { type: 'text_delta', text: step.text }, 'end_turn'];
+    return [
+      {
+        type: 'message_start',
+        message: { id: `m${nth}`, type: 'message', role: 'assistant', model: 'scripted', content: [], usage },
+      },
+      { type: 'content_block_start', index: 0, content_block },
+      { type: 'content_block_delta', index: 0, delta },
+      { type: 'content_block_stop', index: 0 },
+      { type: 'message_delta', delta: { stop_reason }, usage },
+      { type: 'message_stop' },
+    ];
+  },
+};
+
+export const applications = [codex, gemini, claude];

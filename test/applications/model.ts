@@ -27,7 +27,8 @@ export function serveModel(listener: Server) {
   let playing: { wire: Wire; script: Script; seen: Seen[] } | undefined;
   const { port } = listener.address() as AddressInfo;
   const server = createServer(async (request, response) => {
-    if (request.method !== 'POST' || playing === undefined) return void response.writeHead(404).end();
+    const isTurn = request.method === 'POST' && !request.url?.includes('count_tokens');
+    if (!isTurn || playing === undefined) return void response.writeHead(404).end();
     const { wire, script, seen } = playing;
     const now = wire.read(await json(request));
     const next = script[Math.min(seen.push(now), script.length) - 1];
@@ -40,7 +41,9 @@ export function serveModel(listener: Server) {
       return void response.end(JSON.stringify({ error: { code: step.status, message: 'scripted failure' } }));
     }
     response.writeHead(200, { 'content-type': 'text/event-stream' });
-    for (const event of wire.write(step, seen.length)) response.write(`data: ${JSON.stringify(event)}\n\n`);
+    for (const event of wire.write(step, seen.length)) {
+      response.write(`${'type' in event ? `event: ${event.type}\n` : ''}data: ${JSON.stringify(event)}\n\n`);
+    }
     response.end();
   }).listen(listener);
   return {
