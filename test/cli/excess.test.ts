@@ -23,10 +23,11 @@ const cotal = async (line: string, code = 0) => {
 it('when an old post ages out after a purge, the younger ones stay, and the log says what went', async () => {
   const [old, big] = [await mesh.member('old'), await mesh.member('big')];
   await old.post({ channel: 'team.h', text: 'old' });
-  for (let n = 0; n < 24; n++) await big.post({ channel: 'team.h', text: 'x'.repeat(500_000) });
-  await cotal('purge --sender big --yes');
+  await pause(20);
   const youngAt = Date.now();
   await pause(5);
+  for (let n = 0; n < 24; n++) await big.post({ channel: 'team.h', text: 'x'.repeat(500_000) });
+  await cotal('purge --sender big --yes');
   for (const text of ['new 1', 'new 2']) await old.post({ channel: 'team.h', text });
   await cotal('up --detach --retain 1s');
   // The manager's clock stands at the moment when only the first post is too old.
