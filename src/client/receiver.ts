@@ -259,7 +259,10 @@ export class Receiver {
     return this.#confirmCopies(receipt);
   }
 
-  /** Acknowledges the copies of a parked post. It does not count as confirmed, so the copy of a retry surfaces. */
+  /**
+   * Acknowledges the copies of a parked post: the daemon removes one, and an older daemon none. The post does not count as
+   * confirmed, so the copy of a retry surfaces.
+   */
   async #forget(receipt: Receipt, copies: readonly PulledCopy[]): Promise<void> {
     for (const copy of copies) {
       const outcome = await this.#track(copy.confirm());

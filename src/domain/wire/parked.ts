@@ -24,6 +24,9 @@ export const noteSchema = z.object({
 });
 export type Note = z.infer<typeof noteSchema>;
 
+/** Whether the store has room for a park or retry. `refusal`: why not. */
+export type Fit = { kind: 'measured'; refusal?: string } | { kind: 'silent' };
+
 /** The parked posts of one membership, which share a subject. */
 export interface ParkedGroup {
   readonly member: Member;

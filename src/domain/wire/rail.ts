@@ -179,7 +179,7 @@ export const deliveryOps = {
     args: z.strictObject({ copySeq: z.int().min(1), seq: sequenceSchema }),
     data: z.object({ pending: z.boolean() }),
   },
-  /** Keeps the post of the caller's copy, which it then acknowledges. `parked` is false if there is no such copy. */
+  /** Keeps the post of the caller's copy, and removes the copy. `parked` is false if there is no such copy. */
   parkPost: {
     args: z.strictObject({ copySeq: z.int().min(1), seq: sequenceSchema, ...noteSchema.shape }),
     data: z.object({ parked: z.boolean() }),

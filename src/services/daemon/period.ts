@@ -17,6 +17,7 @@ import { Inventory } from '../reader/inventory.ts';
 import { LaneStates } from '../reader/lane-states.ts';
 import { LaneWork } from '../reader/lane-work.ts';
 import { rankMembers } from '../reader/owed-answers.ts';
+import { ParkedCopies } from '../reader/parked-copies.ts';
 import { PurgedEntries } from '../reader/purged-entries.ts';
 import { ReaderDemand } from '../reader/reader-demand.ts';
 import { type ReviewScope, Reviews } from '../reader/reviews.ts';
@@ -24,6 +25,8 @@ import { SharedWork } from '../reader/shared-work.ts';
 import { Survey } from '../reader/survey.ts';
 import { Withdrawals } from '../reader/withdrawals.ts';
 import { MembershipWork } from '../registry/membership-work.ts';
+import { ParkingRoom } from '../storage/parking-room.ts';
+import type { StoreSize } from '../storage/store-size.ts';
 import type { Tally } from '../tally.ts';
 import { EntryWriter } from '../writer/entry-writer.ts';
 import { FanoutWork, type Unsettled } from '../writer/fanout-work.ts';
@@ -43,6 +46,8 @@ export interface PeriodSetting {
   readonly window: number;
   /** Bytes of copies that a member may have while it reads. Default: any number. */
   readonly readerBytes?: () => number;
+  /** Default: the store has no limit. */
+  readonly storeSize?: () => Promise<StoreSize>;
   readonly batchSize: number;
   /** In place of the stored one. */
   readonly quota: number | undefined;
@@ -88,6 +93,7 @@ export class ServingPeriod {
   readonly #reviews = new Reviews();
   readonly #revisions = new RevisionWaiters((channel) => this.index.classRevision(channel));
   readonly #invalid: InvalidPosts;
+  readonly #parkedCopies: ParkedCopies;
   #watch: FollowedRows | undefined;
   #isOver = false;
 
@@ -99,7 +105,8 @@ export class ServingPeriod {
   }) {
     const { setting } = of;
     const bodies = new BodyCollector({ entries: of.ports.entries, journal: setting.journal });
-    const ports = { ...of.ports, entries: bodies.entries };
+    this.#parkedCopies = new ParkedCopies(of.ports.copies);
+    const ports = { ...of.ports, entries: bodies.entries, copies: this.#parkedCopies.copies };
     // Work that outlives the period must not ask anything of the next one.
     const tell = (news: PeriodEvent) => {
       if (!this.#isOver) of.tell(news);
@@ -227,8 +234,10 @@ export class ServingPeriod {
         },
         review: (member) => this.#review(member, {}),
         format: this.#setting.format,
+        parkedCopies: this.#parkedCopies,
+        parkingRoom: new ParkingRoom(this.#setting.storeSize),
         enter: async (entry) => {
-          const stored = await this.entryWriter.storeEach([entry]);
+          const stored = await this.entryWriter.storeAll([entry]);
           this.#tell({ type: 'members.owed', members: [entry.key] });
           return stored;
         },

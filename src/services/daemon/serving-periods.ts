@@ -55,13 +55,15 @@ export class ServingPeriods {
     const resident = start.connections.current;
     const gate = new PeriodGate({ fence, isConnected: () => resident.isUp() });
     const timeoutMs = numbers.effectTimeoutMs;
+    const storeSize = () => readStoreSize(this.broker(gate.why), space);
     const serving = new ServingPeriod({
       ports: natsDeliveryPorts({ resident, gate: gate.why, space, incarnation, timeoutMs, journal, tally }),
       setting: {
         space,
         writerIdentity: `${HOLDER}/${incarnation}`,
         window: numbers.windowSize,
-        readerBytes: readerShare(() => readStoreSize(this.broker(gate.why), space), clock),
+        readerBytes: readerShare(storeSize, clock),
+        storeSize,
         batchSize: numbers.batchSize,
         inventoryFrom: numbers.inventoryFrom,
         quota,
