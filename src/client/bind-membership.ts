@@ -20,6 +20,7 @@ import type { PlaneRows } from '../services/nats/rows/plane-rows.ts';
 import type { Journal, Stoppable } from '../services/ports.ts';
 import type { Tally } from '../services/tally.ts';
 import type { Link } from './link.ts';
+import { listMemberships } from './list-memberships.ts';
 import { LIVE_CHANNEL, type PlaneWatch } from './plane-watch.ts';
 
 export interface MembershipServices {
@@ -49,7 +50,7 @@ export function bindMembership(services: MembershipServices) {
   const rowOf = async (
     channel: string,
   ): Promise<{ kind: 'row'; row: Row | undefined } | { kind: 'no'; why: string }> => {
-    const listed = await askRail({ ...question, op: 'listMemberships', args: { lifecycleUid: member.uid } });
+    const listed = await listMemberships({ ...question, args: { lifecycleUid: member.uid } });
     if (listed.kind !== 'answered') return { kind: 'no', why: whyNot(listed) };
     if (listed.data.unreadable?.includes(channel) === true) {
       return { kind: 'no', why: 'the row of this membership cannot be read' };

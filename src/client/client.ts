@@ -39,6 +39,7 @@ import { OwnCopies } from './copies.ts';
 import { Direct, type DirectRequest, type ReplyRequest } from './direct.ts';
 import { type Batch, Inbox, type OpenRead, type ReadOptions, type TakeOptions } from './inbox.ts';
 import { Link } from './link.ts';
+import { listMemberships } from './list-memberships.ts';
 import { LiveQueue } from './live-queue.ts';
 import { type Left, Memberships, type Standing } from './memberships.ts';
 import { type AgentOptions, whoIs } from './options.ts';
@@ -290,7 +291,7 @@ export class Agent {
    * @throws Plane3Error `rail.silent`, `rail.refused`, `rail.unreadable`, `client.closed`.
    */
   async memberships(): Promise<DataOf<'listMemberships'>['memberships']> {
-    return (await this.#ask('listMemberships', { lifecycleUid: this.member.uid })).memberships;
+    return (await this.#ask('listMemberships', { lifecycleUid: this.member.uid }, listMemberships)).memberships;
   }
 
   /**
@@ -464,10 +465,10 @@ export class Agent {
     this.#presence.say(status);
   }
 
-  async #ask<O extends DeliveryOp>(op: O, args: ArgsOf<O>): Promise<DataOf<O>> {
+  async #ask<O extends DeliveryOp>(op: O, args: ArgsOf<O>, ask = askRail<O>): Promise<DataOf<O>> {
     this.#mustBeOpen();
     const { broker } = this.#link;
-    const answer = await askRail({ broker, space: this.space, principal: this.principal, op, args });
+    const answer = await ask({ broker, space: this.space, principal: this.principal, op, args });
     const rail = 'ctl.delivery';
     switch (answer.kind) {
       case 'answered':

@@ -58,8 +58,8 @@ it('a park or retry that does not fit below --max-store is refused with the reas
   const worker = ws.start(['work', '--as', 'm0', '--limit', '1', '--', 'sh', '-c', 'exit 65'], { cwd: ws.root });
   await until(() => NO_ROOM.test(worker.stderr()), worker.stderr);
   await limit('200M');
-  const { code, stdout, stderr } = await worker.ended;
-  expect([code, stdout + stderr]).toEqual([0, expect.stringContaining('is parked')]);
+  const { code } = await worker.ended;
+  expect([code, worker.stdout() + worker.stderr()]).toEqual([0, expect.stringContaining('is parked')]);
   expect((await ws.run(['parked', '--as', 'm0', '--retry', 'all'])).code).toBe(0);
   expect(new Set(await firstWords(members[0], POSTS))).toEqual(new Set(upTo(POSTS)));
 });

@@ -136,6 +136,7 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   joinCursor: 'name',
   leaveCursor: 'name',
   covered: 'name',
+  isOverBudget: 'name',
   class: 'name',
   channel: 'name',
   durable: 'name',

@@ -2,7 +2,9 @@
  * Rules of the membership registry: what to do about a request for one row (one lifecycle, one channel). A leave is
  * final: a closed generation is never opened again.
  */
+import { sizeText } from '../sizes.ts';
 import type { MemberRow } from '../wire/rows.ts';
+import { ROW_BYTES_MAX } from './row-budget.ts';
 
 /** What was read before deciding on a request. `class`: the channel's effective class. */
 export interface RowReading {
@@ -10,6 +12,8 @@ export interface RowReading {
   /** Whether the member's effective read ACL covers the channel; `unknown` if there is no row that says so. */
   readonly covered: 'yes' | 'no' | 'unknown' | 'retired';
   readonly class: 'durable' | 'live';
+  /** There is no row, and the member's other rows leave no room for one. */
+  readonly isOverBudget?: true;
 }
 
 export type Ask =
@@ -29,7 +33,12 @@ export type MembershipPlan =
   /** Already closed. Withdraw again, in case something is left. */
   | { kind: 'withdraw' };
 
-export function planMembership(ask: Ask, { row, covered, class: deliveryClass }: RowReading): MembershipPlan {
+const OVER_BUDGET =
+  `the agent's memberships, including those it has left, have reached their limit of ${sizeText(ROW_BYTES_MAX)}; ` +
+  'it can join only channels that it has joined before, until it is retired and added anew';
+
+export function planMembership(ask: Ask, reading: RowReading): MembershipPlan {
+  const { row, covered, class: deliveryClass } = reading;
   // An unreadable row is never overwritten, so the request cannot be carried out.
   if (row === 'unreadable') return { kind: 'refuse', reason: 'the row of this membership cannot be read' };
   if (ask.kind === 'leave') return planLeave(ask.generation, row);
@@ -40,6 +49,7 @@ export function planMembership(ask: Ask, { row, covered, class: deliveryClass }:
   if (deliveryClass === 'live') return { kind: 'refuse', reason: 'the channel is live: it has no durable backstop' };
   if (row?.state === 'active') return { kind: 'stands' };
   if (row?.state === 'pending') return { kind: 'catch-up' };
+  if (reading.isOverBudget === true) return { kind: 'refuse', reason: OVER_BUDGET };
   return { kind: 'open', generation: (row?.generation ?? 0) + 1 };
 }
 

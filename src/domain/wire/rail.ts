@@ -80,8 +80,9 @@ export const deliveryOps = {
     args: z.strictObject({ channel: channelSchema, generation: z.int().min(1), lifecycleUid: uidSchema }),
     data: z.object({ left: z.boolean(), dropped: z.int().min(0), reason: z.string().optional() }),
   },
+  /** With `after`, a page: the memberships whose channel sorts after it, as many as fit into a reply. */
   listMemberships: {
-    args: z.strictObject({ lifecycleUid: uidSchema }),
+    args: z.strictObject({ lifecycleUid: uidSchema, after: z.string().optional() }),
     /**
      * `unreadable`: channels of which it is not known whether the agent is a member. `ageMs`: time since `updatedAt`, by
      * the daemon's clock; a daemon of an earlier version does not say.
@@ -89,6 +90,7 @@ export const deliveryOps = {
     data: z.object({
       memberships: z.array(memberRowSchema.extend({ ageMs: z.number().optional() })),
       unreadable: z.array(channelSchema).optional(),
+      more: z.boolean().optional(),
     }),
   },
   readHistory: {

@@ -14,6 +14,7 @@ import {
   type DeliveryOp,
   HISTORY_DEFAULT,
   OWED_MAX,
+  REPLY_FRAME,
   readRequest,
 } from '../../domain/wire/rail.ts';
 import { type AclState, type InvalidPost, mayRead } from '../../domain/wire/rows.ts';
@@ -150,13 +151,24 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
         return 'left' in answer ? answer : 'silent';
       }),
 
-    listMemberships: async ({ principal, args: { lifecycleUid } }) => {
+    listMemberships: async ({ principal, args: { lifecycleUid, after } }) => {
       await changes.settled(principal);
       const key = memberKey(memberOf(principal, lifecycleUid));
       const memberships = [...index.memberships()]
         .filter(({ member }) => memberKey(member) === key)
         .map(({ row }) => ({ ...row, ageMs: ports.clock.now().wallMs - row.updatedAt }));
-      return { memberships, unreadable: index.unreadableOf(key) };
+      const unreadable = index.unreadableOf(key);
+      if (after === undefined) return { memberships, unreadable };
+      const rest = memberships
+        .filter(({ channel }) => channel > after)
+        .sort((a, b) => (a.channel < b.channel ? -1 : 1));
+      const room = ports.maxPayload() - REPLY_FRAME - JSON.stringify(unreadable).length;
+      let bytes = 0;
+      const page = rest.filter((row, at) => {
+        bytes += Buffer.byteLength(JSON.stringify(row)) + 1;
+        return at === 0 || bytes <= room;
+      });
+      return { memberships: page, unreadable, more: page.length < rest.length };
     },
 
     readHistory: async ({ principal, args: { channel, limit = HISTORY_DEFAULT } }) => {

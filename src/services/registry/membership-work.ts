@@ -5,6 +5,7 @@
 
 import { type Member, memberKey, principalOf } from '../../domain/names.ts';
 import type { RowReading } from '../../domain/registry/membership.ts';
+import { RowBudget } from '../../domain/registry/row-budget.ts';
 import { type AclState, type MemberRow, mayRead } from '../../domain/wire/rows.ts';
 import { readMemberRowKey } from '../../domain/wire/subjects.ts';
 import type { RoutingIndex } from '../../domain/writer/routing.ts';
@@ -37,6 +38,7 @@ const CONFLICTED = { type: 'write.conflicted' } as const;
 
 export class MembershipWork {
   readonly #ports: MembershipPorts;
+  readonly #budget = new RowBudget(() => this.#ports.index.memberships());
 
   constructor(ports: MembershipPorts) {
     this.#ports = ports;
@@ -64,6 +66,7 @@ export class MembershipWork {
       row: row.kind === 'row' ? row.row : row.kind === 'absent' ? null : row.kind,
       covered: coverage(acl.acl, channel),
       class: this.#ports.index.classOf(channel),
+      ...(row.kind === 'absent' && !this.#budget.fits({ channel, member }) && { isOverBudget: true }),
     };
     return { type: 'row.read', ...reading } as const;
   }
@@ -74,6 +77,8 @@ export class MembershipWork {
     return this.#write(key, (before) => {
       if (before !== undefined && before.generation >= generation) return undefined;
       const { channel, member } = parseKey(key);
+      // Joins of other channels may have taken the room since the row was read.
+      if (before === undefined && !this.#budget.admit({ channel, member })) return undefined;
       return {
         ...withoutEnd(before),
         channel,

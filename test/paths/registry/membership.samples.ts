@@ -21,6 +21,7 @@ export const samples = samplesOf(membershipMachine, {
       read('no row', { row: null, ...durable }),
       read('no row, a live channel', { row: null, covered: 'yes', class: 'live' }),
       read('no row, not covered', { row: null, covered: 'no', class: 'durable' }),
+      read('no row, and no room for one', { row: null, ...durable, isOverBudget: true }),
       read('unreadable', { row: 'unreadable', ...durable }),
       read('pending', { row: row('pending'), ...durable }),
       read('active', { row: row('active'), ...durable }),
