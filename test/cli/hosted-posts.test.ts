@@ -4,6 +4,10 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
+import { bridgedPost } from '../../src/domain/provider/bridge.ts';
+import { MIB } from '../../src/domain/sizes.ts';
+import { carriedSize } from '../../src/domain/wire/entry.ts';
+import { randomId } from '../../src/provider/engine/engine.ts';
 import { addHostedWorkspace } from '../../src/provider/server/serve.ts';
 import { joinDurably } from '../support/agents.ts';
 import { applicationsOf } from '../support/mcp.ts';
@@ -51,15 +55,23 @@ function link(name: string): Running {
 it('the largest hosted message reaches its member, and what the link cannot pass on is skipped on the record', async () => {
   const ann = await mesh.connect(await mesh.add('ann', ['hosted.ann.dm']));
   const { id } = (await api('agents', { name: 'ann' })).data;
-  const largest = `${'\u0001'.repeat(174_079)}abcd`;
-  expect(await api('dm', { to: 'ann', text: `${largest}e` })).toMatchObject({
+  /** The text that just fits a post of 1 MiB beside these names. */
+  const fitting = (space: string, node: string, data: object) => {
+    const arrived = { msgId: randomId('msg'), payload: { type: 'message', data: { ...data, text: '' } } };
+    const { post, channel } = bridgedPost({ arrived, space, node, at: Date.now() });
+    const room = MIB - carriedSize(post, channel);
+    return '\u0001'.repeat(room / 6) + 'x'.repeat(room % 6);
+  };
+  const [largest, withShortest] = [
+    fitting('main', 'ann', { from: 'workspace' }),
+    fitting('s', 'n', { from: 'f', channel: 'c' }),
+  ];
+  expect(await api('dm', { to: 'ann', text: `${withShortest}x` })).toMatchObject({
     status: 413,
-    error: { code: 'too_large', message: 'text: is more than 1044480 bytes as JSON' },
+    error: { code: 'too_large', message: 'text: is more than 1046869 bytes as JSON' },
   });
-  expect((await api('dm', { to: 'ann', text: largest, from: '"'.repeat(128) })).status).toBe(201);
-  // Release 0.3.0 accepted this one.
-  const old = (await api('dm', { to: 'ann', text: 'too large' })).data.id;
-  rows(`UPDATE messages SET data = json_set(data, '$.text', '${'x'.repeat(1_048_200)}') WHERE id = '${old}'`);
+  expect((await api('dm', { to: 'ann', text: largest })).status).toBe(201);
+  const tooLarge = (await api('dm', { to: 'ann', text: withShortest })).data.id;
   await api('channels/general/messages', { text: 'not for her' });
   await api('dm', { to: 'ann', text: 'last' });
 
@@ -68,7 +80,7 @@ it('the largest hosted message reaches its member, and what the link cannot pass
     rows(`SELECT detail FROM workspace_events WHERE type = 'delivery.skipped' AND subject = '${id}' ORDER BY rowid`);
   await soon(() => skips().length === 2, linked.stderr);
   expect(skips().map(({ detail }) => JSON.parse(detail))).toMatchObject([
-    { seq: 2, actor: 'ann', message_id: old, reason: expect.stringContaining('max_payload is 1048576') },
+    { seq: 2, actor: 'ann', message_id: tooLarge, reason: expect.stringContaining('max_payload is 1048576') },
     { seq: 3, actor: 'ann', reason: 'local.ann may not read hosted.ann.general' },
   ]);
   const texts = [];

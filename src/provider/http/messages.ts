@@ -13,8 +13,8 @@ import { noChannel } from './channels.ts';
 import type { Exchange } from './exchange.ts';
 
 const TEXT_CHARACTERS = 256 * 1024;
-/** As JSON. The rest of 1 MiB is for the envelopes of a frame, and of a post in the space that a link passes it to. */
-const TEXT_BYTES = 1020 * 1024;
+/** As JSON. With the shortest names, a link needs the rest of 1 MiB for envelopes. What longer ones push over, it skips. */
+const TEXT_BYTES = 1024 * 1024 - 1_707;
 
 const message = z.strictObject({
   text: z.string().max(TEXT_CHARACTERS),
