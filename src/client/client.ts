@@ -178,7 +178,7 @@ export class Agent {
       isLeaving: (copy) => this.#memberships.isLeaving(copy),
       isPending: async ({ copySeq, seq }) => (await this.#ask('checkCopy', { copySeq, seq })).pending,
       park: async ({ copySeq, seq }, note) => (await this.#ask('parkPost', { copySeq, seq, ...note })).parked,
-      parked: (post, { exitCode }) => this.#direct.tell(post, 'parked', { exitCode }),
+      beforePark: (post, { exitCode }) => this.#direct.tell(post, 'parked', { exitCode }),
     });
     this.#memberships = new Memberships({
       ...shared,

@@ -157,7 +157,7 @@ export class Direct {
 
   /** Tells the sender of a direct post that no reply will come, unless it has one, or cannot be reached any more. */
   async tell(
-    { message, seq }: { message: Message; seq: number | null },
+    { message, seq, isPending }: { message: Message; seq: number | null; isPending?: () => Promise<boolean> },
     outcome: DirectOutcome,
     { exitCode, id }: { exitCode?: number | undefined; id?: string | undefined },
   ): Promise<void> {
@@ -169,10 +169,10 @@ export class Direct {
     const text = `${this.#principal} ${what}${exitCode ? ` (exit code ${exitCode})` : ''}`;
     try {
       if (outcome === 'no-reply' && (await this.#hasReplied(message, seq))) return;
+      if (outcome === 'parked' && (await isPending?.()) === false) return;
       await this.reply(message, { id, text }, { outcome, ...(exitCode !== undefined && { exitCode }) });
     } catch (error) {
-      const codes = error instanceof Plane3Error ? [error.code, Object(error.facts).code] : [];
-      if (!codes.some((code) => UNREACHABLE.includes(code))) throw error;
+      if (!(error instanceof Plane3Error && isUnreachable(error))) throw error;
     }
   }
 
@@ -192,5 +192,10 @@ export class Direct {
   }
 }
 
-/** Trying again does not help after these. */
 const UNREACHABLE = ['direct.unknown', 'direct.off', 'post.denied', 'rail.not-readable'];
+
+/** Trying again does not help. A notice repeats the ids of its post, which may leave it no room. */
+function isUnreachable(error: Plane3Error): boolean {
+  if (error.is('post.refused')) return String(error.facts.reason).includes('max_payload');
+  return [error.code, Object(error.facts).code].some((code) => UNREACHABLE.includes(code));
+}

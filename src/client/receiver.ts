@@ -44,7 +44,7 @@ export interface Surfaced {
   retryLater(options?: { readonly delayMs?: number }): Promise<void>;
   /**
    * Sets a durable post aside, with the reason: it blocks nothing and does not surface again until it is retried, as by
-   * `cotal parked`. The sender of a direct post is told that, with the exit code but not the reason. False if it was no
+   * `cotal parked`. The sender of a direct post is told that first, with the exit code but not the reason. False if it was no
    * longer pending. After an error it may be called again.
    * @throws Plane3Error `rail.silent` without a daemon, `rail.refused`, `park.no-copy`, `park.unanswered`, `park.note`.
    */
@@ -75,8 +75,8 @@ export interface ReceiverSetting {
   isPending(copy: PulledCopy): Promise<boolean>;
   /** Has the daemon keep the post of this copy. False if the copy is gone. */
   park(copy: PulledCopy, note: Note): Promise<boolean>;
-  /** Called when the post is kept, and before its copy is acknowledged. */
-  parked?(post: Pick<Surfaced, 'message' | 'seq'>, note: Note): Promise<void>;
+  /** Called first: a park removes the copy, so nothing would repeat what a crash leaves undone after it. */
+  beforePark?(post: Pick<Surfaced, 'message' | 'seq' | 'isPending'>, note: Note): Promise<void>;
 }
 
 const LONGEST_DELAY_MS = 30 * 24 * 3_600_000;
@@ -194,6 +194,8 @@ export class Receiver {
   ): Surfaced {
     const { key, attempt } = receipt;
     let isParked = false;
+    const isPending = async (): Promise<boolean> =>
+      (await Promise.all([...receipt.copies.values()].map(this.#setting.isPending))).includes(true);
     receipt.state = 'current';
     this.#current = receipt;
     this.#open.add(receipt);
@@ -218,13 +220,12 @@ export class Receiver {
           throw new Plane3Error('park.no-copy', { id: post.message.id, channel: post.channel });
         }
         if (copy === undefined || receipt.state === 'confirmed') return isParked;
+        if (!isParked) await this.#setting.beforePark?.({ ...post, isPending }, note);
         if (!isParked && (await this.#track(this.#setting.park(copy, note)))) isParked = true;
-        if (isParked) await this.#setting.parked?.(post, note);
         await this.#forget(receipt, isParked ? copies : []);
         return isParked;
       },
-      isPending: async () =>
-        (await Promise.all([...receipt.copies.values()].map(this.#setting.isPending))).includes(true),
+      isPending,
       hold: () => {
         if (this.#open.has(receipt)) receipt.state = 'held';
       },

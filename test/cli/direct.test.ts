@@ -71,6 +71,19 @@ it('the asker learns that its question was parked or has no reply, without the r
   expect([(await gus.history('to.gus')).items.length, (await hal.history('to.hal')).items.length]).toEqual([3, 2]);
 });
 
+it('a post whose ids leave no room for a notice is still parked, and one that is gone gets no notice', async () => {
+  const [abe, bea] = await all('abe', 'bea');
+  const fits = (length: number) => abe.post({ to: 'bea', text: 'x', contextId: 'c'.repeat(length) }).catch(() => {});
+  for (let length = abe.maxPayload - 200; !(await fits(length)); ) length -= 50;
+  await handle(bea, async (post) => expect(await post.park('too long')).toBe(true));
+  await abe.post({ to: 'bea', text: 'purged' });
+  await handle(bea, async (post) => {
+    expect(await mesh.shell('cotal purge to.bea --yes')).toMatchObject({ code: 0 });
+    expect(await post.park('too late')).toBe(false);
+  });
+  expect(texts(await abe.history('to.abe'))).toEqual([]);
+});
+
 it('a new agent of the same name gets nothing of the old one, not even a late reply', async () => {
   const [old, jon] = await all('ivy', 'jon');
   await old.post({ to: 'jon', text: 'old question', id: 'q' });

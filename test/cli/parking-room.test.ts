@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
 import { MIB } from '../../src/domain/sizes.ts';
+import { addAgent } from '../../src/manager/embed.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { withStorage } from '../../src/services/storage/link.ts';
 import { readStoreSize } from '../../src/services/storage/store-size.ts';
@@ -62,4 +63,19 @@ it('a park or retry that does not fit below --max-store is refused with the reas
   expect([code, worker.stdout() + worker.stderr()]).toEqual([0, expect.stringContaining('is parked')]);
   expect((await ws.run(['parked', '--as', 'm0', '--retry', 'all'])).code).toBe(0);
   expect(new Set(await firstWords(members[0], POSTS))).toEqual(new Set(upTo(POSTS)));
+});
+
+it('a direct post stays pending until its asker can be told that it is parked', async () => {
+  const direct = async (name: string) => mesh.connect(await addAgent(mesh.station, { name, direct: true }));
+  const [ann, ben] = [await direct('ann'), await direct('ben')];
+  await limit('200M');
+  for (const _ of upTo(10)) await ann.post({ to: 'ben', text: 'x'.repeat(500_000) });
+  await limit('8M');
+  for await (const post of ben.read({ limit: 1, follow: true })) {
+    await expect(post.park('no luck')).rejects.toThrow('the store is full');
+    expect(await post.isPending()).toBe(true);
+    await limit('200M');
+    expect(await post.park('no luck')).toBe(true);
+  }
+  expect((await ann.history('to.ann')).items.map(({ msg }) => msg.direct.outcome)).toEqual(['parked']);
 });
