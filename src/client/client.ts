@@ -169,6 +169,7 @@ export class Agent {
       publish: (request, mark) => this.#publish(request, mark),
       lookUp: (name) => this.#ask('directAddress', { name }),
       thread: (...page) => this.thread(...page),
+      confirm: (seq) => this.#ask('confirmPost', { seq }),
     });
     this.#receiver = new Receiver({
       remembered: of.remembered ?? REMEMBERED,
@@ -342,7 +343,8 @@ export class Agent {
   /**
    * Posts a question and returns the first post of another agent on that channel whose `replyTo` is its id. It needs no
    * membership and pulls nothing, so it works inside a handler, and a member still gets the reply in its inbox. With the
-   * same `id` it waits again without asking twice. With `to` it is a direct post, and only that agent's reply counts.
+   * same `id` it waits again without asking twice. With `to` it is a direct post, and only that agent's reply counts;
+   * that reply or outcome is confirmed, unless `keepPending` is set.
    * @throws Plane3Error `ask.timeout`, whose `facts.id` is that id; `ask.denied` if the agent may not read the channel;
    *   `ask.unanswered` if a direct post gets no reply, with `facts.outcome` (`parked`, `no-reply` or `gone`) and
    *   `facts.exitCode`; `ask.deaf`, `ask.wait`, and as `post`.

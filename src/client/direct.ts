@@ -1,5 +1,6 @@
 /** Direct posts, and where replies and outcomes go. */
 import { createHash } from 'node:crypto';
+import { setTimeout as pause } from 'node:timers/promises';
 import {
   type DirectMark,
   type DirectOutcome,
@@ -31,7 +32,11 @@ export interface DirectSetting {
   publish(request: PostRequest, mark?: DirectMark): Promise<Posted>;
   lookUp(name: string): Promise<DataOf<'directAddress'>>;
   thread(channel: string, id: string, page: { after: number }): Promise<DataOf<'readThread'>>;
+  confirm(seq: number): Promise<DataOf<'confirmPost'>>;
 }
+
+/** A reply is heard before it is stored and handed off. These are the waits for that. */
+const COPY_WAITS_MS = [0, 10, 30, 100, 300, 1_000];
 
 /** @throws Plane3Error `post.malformed` if it has a channel too. */
 export function isDirectRequest(request: PostRequest | DirectRequest): request is DirectRequest {
@@ -108,7 +113,7 @@ export class Direct {
   /** On the agent's own channel a reply would reach nobody, so it goes to the sender of that post. */
   async #replyById(replyTo: string, request: PostRequest): Promise<Posted> {
     const bySender = new Map<string, Message>();
-    for await (const each of this.#thread(this.#own, replyTo, 0)) {
+    for await (const { msg: each } of this.#thread(this.#own, replyTo, 0)) {
       if (each.id === replyTo && markOf(each) !== undefined) bySender.set(each.from.id, each);
     }
     const all = [...bySender.values()];
@@ -177,16 +182,38 @@ export class Direct {
   }
 
   async #hasReplied({ id, from }: Message, seq: number | null): Promise<boolean> {
-    for await (const each of this.#thread(directChannel(from.id), id, seq ?? 0)) {
+    for await (const { msg: each } of this.#thread(directChannel(from.id), id, seq ?? 0)) {
       if (each.from.id === this.#principal && each.replyTo === id && !markOf(each)?.outcome) return true;
     }
     return false;
   }
 
-  async *#thread(channel: string, id: string, after: number): AsyncGenerator<Message> {
+  /**
+   * Confirms what has ended a question, and the outcomes before it. A further question in reply is left to a reader, and
+   * so is everything while the daemon cannot do this.
+   * @param after The sequence of the question.
+   */
+  async confirmReply(last: Message, after: number): Promise<void> {
+    if (!markOf(last)?.reply) return;
+    try {
+      for (const waitMs of COPY_WAITS_MS) {
+        await pause(waitMs);
+        for await (const { msg, seq } of this.#thread(this.#own, last.replyTo ?? '', after)) {
+          const isLast = msg.id === last.id && msg.ts === last.ts;
+          if (msg.from.id !== last.from.id || !(isLast || markOf(msg)?.outcome)) continue;
+          const { again } = await this.#setting.confirm(seq);
+          if (isLast && !again) return;
+        }
+      }
+    } catch (error) {
+      if (!(error instanceof Plane3Error)) throw error;
+    }
+  }
+
+  async *#thread(channel: string, id: string, after: number): AsyncGenerator<{ seq: number; msg: Message }> {
     for (let page = { after, more: true }; page.more; ) {
       const next = await this.#setting.thread(channel, id, { after: page.after });
-      yield* next.items.map(({ msg }) => msg);
+      yield* next.items;
       page = next;
     }
   }

@@ -1,4 +1,4 @@
-/** Asks a question and waits for its reply: the work of the machine `question`. It never pulls, so it uses up no post. */
+/** Asks a question and waits for its reply: the work of the machine `question`. It never pulls, so it uses up no other post. */
 import { randomUUID } from 'node:crypto';
 import { createActor, waitFor } from 'xstate';
 import { directChannel, markOf } from '../domain/client/direct.ts';
@@ -26,6 +26,8 @@ export interface AskOptions {
   readonly onAsked?: (question: Posted) => void;
   /** Only a reply of this agent counts: a name or a principal. */
   readonly from?: string;
+  /** The reply to a direct question also stays in the agent's inbox. */
+  readonly keepPending?: boolean;
   /** Called during the wait when the broker or the daemon stops answering, and with undefined when both are back. */
   readonly onAway?: (what: 'broker' | 'daemon' | undefined) => void;
 }
@@ -135,7 +137,11 @@ export class Question {
     const actor = createActor(machine, { input: { named, waitMs } }).start();
     const ended = waitFor(actor, ({ status }) => status === 'done', signal && { signal });
     const { value } = await ended.finally(() => actor.stop());
-    if (value === 'Answered') return this.#answer ?? this.#unanswered();
+    if (value === 'Answered') {
+      const [answer, last] = [this.#answer, this.#answer ?? this.#replies.at(-1)];
+      if (address && last && !this.#options.keepPending) await this.#direct.confirmReply(last, thread.seq ?? 0);
+      return answer ?? this.#unanswered();
+    }
     if (value !== 'TimedOut') throw this.#failure;
     const why = this.#unread ?? (this.#isOmitted ? 'is too large to be read from there' : undefined);
     const doubt = why === undefined ? '' : `; one may be in the history, but ${why}`;

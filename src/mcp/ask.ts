@@ -46,7 +46,8 @@ export async function ask(
     if (!posted.duplicate) warnings = postWarnings(agent, 'channel' in where ? where.channel : '', posted);
   };
   try {
-    const options = { waitMs: input.wait_seconds * 1_000, signal, onAsked, ...(from && { from }) };
+    // The application may miss this result, and a long reply is cut.
+    const options = { waitMs: input.wait_seconds * 1_000, signal, onAsked, keepPending: true, ...(from && { from }) };
     const reply = await agent.ask({ ...request, ...(id && { id }) }, options);
     return { id, outcome: 'answered', reply: pageOf(shownTo(agent, reply, null), 0, 3 / 4) };
   } catch (error) {

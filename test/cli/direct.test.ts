@@ -41,6 +41,28 @@ it('a direct question is answered by its recipient alone, and nobody reads the c
   await expect(ann.thread('team.plan', 'q')).rejects.toThrow('may not read');
 });
 
+it('ask confirms its reply or outcome, and leaves every other post as it is', async () => {
+  const [cy, di] = await all('cy', 'di');
+  await di.post({ to: 'cy', text: 'a job' });
+  const parked = failure(cy.ask({ to: 'di', text: 'well?' }));
+  await handle(di, (post) => post.park('no'));
+  await parked;
+  const asked = Promise.all(['a', 'b', 'c'].map((text) => cy.ask({ to: 'di', text })));
+  for (const text of ['x', 'y']) await answer(di, text);
+  await handle(di, ({ message }) =>
+    di.ask({ to: 'cy', text: 'why?', replyTo: message.id }, { waitMs: 0 }).catch(() => {}),
+  );
+  await asked;
+  await di.post({ to: 'cy', text: 'last' });
+  const left = [];
+  for await (const { message, attempt } of cy.read({ follow: true, limit: 3 })) left.push([textOf(message), attempt]);
+  expect(left).toEqual([
+    ['a job', 1],
+    ['why?', 1],
+    ['last', 1],
+  ]);
+});
+
 it('a program that knows only channels sends and answers direct posts', async () => {
   const [dan, eve, fay] = await all('dan', 'eve', 'fay');
   await dan.post({ channel: 'to.eve', text: 'well?', id: 'q' });
@@ -56,7 +78,7 @@ it('a program that knows only channels sends and answers direct posts', async ()
 it('the asker learns that its question was parked or has no reply, without the reason, and a retry still answers', async () => {
   const [gus, hal] = await all('gus', 'hal');
   const question = { to: 'hal', text: 'well?', id: 'q' };
-  const parked = failure(gus.ask(question));
+  const parked = failure(gus.ask(question, { keepPending: true }));
   await handle(hal, (post) => post.park('secret reason', { exitCode: 3, stderr: 'secret output' }));
   expect(await parked).toMatchObject({ code: 'ask.unanswered', facts: { outcome: 'parked', exitCode: 3 } });
   const told = await handle(gus, (post) => post.park('an outcome has no outcome'));
@@ -78,7 +100,7 @@ it('a post whose ids leave no room for a notice is still parked, and one that is
   await handle(bea, async (post) => expect(await post.park('too long')).toBe(true));
   await abe.post({ to: 'bea', text: 'purged' });
   await handle(bea, async (post) => {
-    expect(await mesh.shell('cotal purge to.bea --yes')).toMatchObject({ code: 0 });
+    expect(await mesh.shell('cotal purge --channel to.bea --yes')).toMatchObject({ code: 0 });
     expect(await post.park('too late')).toBe(false);
   });
   expect(texts(await abe.history('to.abe'))).toEqual([]);
@@ -170,7 +192,7 @@ it('MCP asks a channel that it has not joined, and answers a direct post to its 
     confirmed: true,
   });
   expect(textOf(await reply)).toBe('fine');
-  await Promise.all([untilConfirmed(quin), next(ray)]);
+  await untilConfirmed(quin);
   const parked = call('ask', { to: 'ray', text: 'more?' });
   await handle(ray, (each) => each.park('no'));
   expect(await parked).toMatchObject({ outcome: 'parked' });

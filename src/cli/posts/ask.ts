@@ -20,7 +20,8 @@ const REPLIES = `
 A reply is a post of another agent whose replyTo is the id of the question. Its
 text goes to stdout. The exit code is 124 if none comes in time; the same --id
 then waits again without asking twice. With --to it is 69 if none will come: the
-question was parked, or its run had no output. No pending post is used up.`;
+question was parked, or its run had no output. Such a reply or outcome is
+confirmed; no other pending post is used up.`;
 
 const AWAY = {
   broker: '! the mesh does not answer; still waiting',

@@ -181,6 +181,11 @@ export const deliveryOps = {
     args: z.strictObject({ copySeq: z.int().min(1), seq: sequenceSchema }),
     data: z.object({ pending: z.boolean() }),
   },
+  /** Removes the caller's copy of this post, as an acknowledgement would. `again`: it may get one in a moment. */
+  confirmPost: {
+    args: z.strictObject({ seq: sequenceSchema }),
+    data: z.object({ again: z.boolean() }),
+  },
   /** Keeps the post of the caller's copy, and removes the copy. `parked` is false if there is no such copy. */
   parkPost: {
     args: z.strictObject({ copySeq: z.int().min(1), seq: sequenceSchema, ...noteSchema.shape }),
@@ -312,6 +317,7 @@ const STORE_READS: readonly DeliveryOp[] = [
   'pendingCount',
   'peekPending',
   'checkCopy',
+  'confirmPost',
   'parkPost',
   'listParked',
   'unparkPost',

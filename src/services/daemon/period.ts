@@ -224,6 +224,7 @@ export class ServingPeriod {
         uncopied: () => this.fanout.uncopied,
         overQuota: (seq, members) =>
           this.fanout.overQuota(seq, members, () => pause(ROUTED_MS, undefined, { ref: false })),
+        isRouted: (seq) => this.fanout.isSettled(seq),
         invalid: () => this.#invalid.records,
         grantsIndexed: async () => (await this.#watch?.caughtUp()) ?? NOT_FOLLOWED,
         ask: (key, ask) => this.#ask(key, ask),

@@ -21,7 +21,8 @@ import { type AclState, type InvalidPost, mayRead } from '../../domain/wire/rows
 import { memberRowKey } from '../../domain/wire/subjects.ts';
 import type { Posts, RailRequest, StoredPost } from '../ports.ts';
 import { checkCopy } from '../reader/check-copy.ts';
-import { type OwedPorts, owedTo, owedToAll } from '../reader/owed-answers.ts';
+import { type ConfirmPorts, confirmPost } from '../reader/confirm-post.ts';
+import { owedTo, owedToAll } from '../reader/owed-answers.ts';
 import { listParked, type ParkingPorts, parkPost, unparkPost } from '../reader/parking.ts';
 import { peekPending } from '../reader/peek.ts';
 import { channelMembers } from './channel-members.ts';
@@ -65,7 +66,7 @@ type Handler<O extends DeliveryOp | AdminOp> = (asked: {
 }) => Promise<DataOf<O> | Silence>;
 export type Handlers = { [O in DeliveryOp | AdminOp]?: Handler<O> };
 
-export interface RailPorts extends OwedPorts, ParkingPorts, Pick<DirectPorts, 'grantsIndexed'> {
+export interface RailPorts extends ConfirmPorts, ParkingPorts, Pick<DirectPorts, 'grantsIndexed'> {
   readonly space: string;
   readonly posts: Posts;
   maxPayload(): number;
@@ -237,6 +238,7 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     },
 
     checkCopy: forMember(checkCopy),
+    confirmPost: forMember(confirmPost),
     parkPost: forMember(parkPost),
     listParked: forMember(listParked),
     unparkPost: forMember(unparkPost),

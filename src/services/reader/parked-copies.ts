@@ -1,4 +1,4 @@
-/** Removes the copies of parked posts. To the reader, each is a copy that its member has confirmed. */
+/** Removes the copies of posts that are parked, or confirmed without a pull. To the reader, each is a copy that its member has confirmed. */
 import { type Member, memberKey } from '../../domain/names.ts';
 import type { Copies } from '../ports.ts';
 
@@ -10,8 +10,8 @@ const keyOf = ({ member, seq }: Copy): string => `${memberKey(member)} ${seq}`;
 export class ParkedCopies {
   /** The port, which also reports what is removed here. */
   readonly copies: Copies;
-  /** The sequence of the post, for each of the latest copies. */
-  readonly #posts = new Map<string, number>();
+  /** For each of the latest copies, the sequence of its post if that was parked. */
+  readonly #posts = new Map<string, number | undefined>();
   #listener: Parameters<Copies['hearSettled']>[0] | undefined;
 
   constructor(copies: Copies) {
@@ -33,7 +33,7 @@ export class ParkedCopies {
     return this.#posts.get(keyOf(copy)) === post;
   }
 
-  async remove(copy: Copy, post: number): ReturnType<Copies['remove']> {
+  async remove(copy: Copy, post?: number): ReturnType<Copies['remove']> {
     const [oldest = ''] = this.#posts.set(keyOf(copy), post).keys();
     if (this.#posts.size > REMEMBERED) this.#posts.delete(oldest);
     const outcome = await this.copies.remove({ seqs: [copy.seq] });

@@ -385,11 +385,14 @@ export class FanoutWork {
     });
   }
 
+  isSettled(seq: number): boolean {
+    return this.#position >= seq && this.#buffer.every((post) => post.seq > seq);
+  }
+
   #wakeWaiters(): void {
     const isFailing = this.uncopied !== 0;
     for (const waiter of this.#settleWaiters.splice(0)) {
-      const isSettled = this.#position >= waiter.seq && this.#buffer.every((post) => post.seq > waiter.seq);
-      if (isFailing || isSettled) waiter.wake();
+      if (isFailing || this.isSettled(waiter.seq)) waiter.wake();
       else this.#settleWaiters.push(waiter);
     }
   }
