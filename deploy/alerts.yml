@@ -10,7 +10,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: 'No delivery daemon of space {{ $labels.space }} is ready'
+          summary: "No delivery daemon of space {{ $labels.space }} is ready"
           runbook_url: file:///opt/plane3/docs/runbooks/killed-part.md
 
       - alert: Plane3NoManagerReady
@@ -20,7 +20,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'No manager of space {{ $labels.space }} is ready'
+          summary: "No manager of space {{ $labels.space }} is ready"
           runbook_url: file:///opt/plane3/docs/runbooks/killed-part.md
 
       - alert: Plane3DaemonDown
@@ -30,7 +30,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'The daemon at {{ $labels.instance }} is down; space {{ $labels.space }} depends on another one'
+          summary: "The daemon at {{ $labels.instance }} is down; space {{ $labels.space }} depends on another one"
           runbook_url: file:///opt/plane3/docs/runbooks/standby.md
 
       - alert: Plane3StandbyServing
@@ -38,7 +38,7 @@ groups:
         for: 5m
         labels: { severity: info }
         annotations:
-          summary: 'A standby serves space {{ $labels.space }}'
+          summary: "A standby serves space {{ $labels.space }}"
           runbook_url: file:///opt/plane3/docs/runbooks/standby.md
 
       - alert: Plane3NodeDown
@@ -46,7 +46,7 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: 'Nodes of space {{ $labels.space }} that do not answer: {{ $value }}'
+          summary: "Nodes of space {{ $labels.space }} that do not answer: {{ $value }}"
           runbook_url: file:///opt/plane3/docs/runbooks/lost-node.md
 
       - alert: Plane3JetStreamOff
@@ -54,7 +54,7 @@ groups:
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: 'Nodes of space {{ $labels.space }} that have shut JetStream down: {{ $value }}'
+          summary: "Nodes of space {{ $labels.space }} that have shut JetStream down: {{ $value }}"
           runbook_url: file:///opt/plane3/docs/runbooks/full-node.md
 
       - alert: Plane3StoreLow
@@ -62,7 +62,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'The store of space {{ $labels.space }} is close to its limit'
+          summary: "The store of space {{ $labels.space }} is close to its limit"
           runbook_url: file:///opt/plane3/docs/disk.md#find-what-fills-it
 
       - alert: Plane3StoreFull
@@ -70,7 +70,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: 'The store of space {{ $labels.space }} is full, and posts are refused'
+          summary: "The store of space {{ $labels.space }} is full, and posts are refused"
           runbook_url: file:///opt/plane3/docs/disk.md#free-the-space
 
       - alert: Plane3PostsParked
@@ -78,7 +78,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'Parked posts in space {{ $labels.space }}: {{ $value }}'
+          summary: "Parked posts in space {{ $labels.space }}: {{ $value }}"
           runbook_url: file:///opt/plane3/docs/runbooks/undelivered.md
 
       - alert: Plane3PostPendingLong
@@ -86,7 +86,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'A post in space {{ $labels.space }} has been pending for {{ $value | humanizeDuration }}'
+          summary: "A post in space {{ $labels.space }} has been pending for {{ $value | humanizeDuration }}"
           runbook_url: file:///opt/plane3/docs/runbooks/undelivered.md
 
       # increase() misses what a daemon counts before its first scrape; the second line of these three rules sees it.
@@ -96,7 +96,7 @@ groups:
           or plane3_copies_over_quota_total > 0 and time() - process_start_time_seconds < 3600
         labels: { severity: critical }
         annotations:
-          summary: 'A member of space {{ $labels.space }} is at its quota, and has missed posts'
+          summary: "A member of space {{ $labels.space }} is at its quota, and has missed posts"
           runbook_url: file:///opt/plane3/docs/runbooks/undelivered.md
 
       - alert: Plane3PostsDiscarded
@@ -105,7 +105,7 @@ groups:
           or plane3_posts_lost_total > 0 and time() - process_start_time_seconds < 3600
         labels: { severity: critical }
         annotations:
-          summary: 'Posts of space {{ $labels.space }} were discarded before they were fanned out'
+          summary: "Posts of space {{ $labels.space }} were discarded before they were fanned out"
           runbook_url: file:///opt/plane3/docs/runbooks/undelivered.md
 
       - alert: Plane3InvalidPosts
@@ -114,7 +114,7 @@ groups:
           or sum without (why) (plane3_posts_poison_total) > 0 and time() - process_start_time_seconds < 3600
         labels: { severity: warning }
         annotations:
-          summary: 'Invalid posts in space {{ $labels.space }} have reached nobody'
+          summary: "Invalid posts in space {{ $labels.space }} have reached nobody"
           runbook_url: file:///opt/plane3/docs/runbooks/undelivered.md
 
       - alert: Plane3CredentialExpiring
@@ -122,7 +122,7 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: 'The credential {{ $labels.name }} at {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
+          summary: "The credential {{ $labels.name }} at {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           runbook_url: file:///opt/plane3/docs/runbooks/expiry.md
 
       - alert: Plane3CertificateExpiring
@@ -130,7 +130,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'A certificate ({{ $labels.name }} {{ $labels.node }}) expires in {{ $value | humanizeDuration }}'
+          summary: "A certificate ({{ $labels.name }} {{ $labels.node }}) expires in {{ $value | humanizeDuration }}"
           runbook_url: file:///opt/plane3/docs/runbooks/expiry.md
 
       - alert: Plane3LinkDown
@@ -138,7 +138,7 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: 'The hosted link at {{ $labels.instance }} is not connected'
+          summary: "The hosted link at {{ $labels.instance }} is not connected"
           runbook_url: file:///opt/plane3/docs/runbooks/hosted-link.md
 
       - alert: Plane3LinkStuck
@@ -146,5 +146,5 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: 'An agent of the hosted link at {{ $labels.instance }} is stuck or refused'
+          summary: "An agent of the hosted link at {{ $labels.instance }} is stuck or refused"
           runbook_url: file:///opt/plane3/docs/runbooks/hosted-link.md

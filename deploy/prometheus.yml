@@ -9,12 +9,12 @@ rule_files: [alerts.yml]
 scrape_configs:
   - job_name: plane3-delivery
     static_configs:
-      - { targets: ['127.0.0.1:9464'], labels: { space: main } }
+      - { targets: ["127.0.0.1:9464"], labels: { space: main } }
       # - { targets: ['standby:9464'], labels: { space: main, role: standby } }
 
   - job_name: plane3-manager
     static_configs:
-      - { targets: ['127.0.0.1:9465'], labels: { space: main } }
+      - { targets: ["127.0.0.1:9465"], labels: { space: main } }
 
   # For "cotal provider --http 9466":
   - job_name: plane3-provider
