@@ -177,7 +177,7 @@ it('a mailbox that was made by hand below "to" stays an ordinary channel', async
 it('MCP asks a channel that it has not joined, and answers a direct post to its sender', async () => {
   const [quin, ray] = [await direct('quin', { read: ['team.>'], post: ['team.>'] }), await direct('ray')];
   const [sam, tom] = [await mesh.member('sam', 'team.mcp'), await mesh.member('tom', 'team.mcp')];
-  const { call } = await application('quin', { confirm: 'explicit' });
+  const { call } = await application('quin', { confirm: 'explicit', env: { COTAL_HOPS: '2', COTAL_MAX_HOPS: '2' } });
   const question = { channel: 'team.mcp', to: '', text: 'well?', from: 'tom' };
   const { id, outcome } = await call('ask', { ...question, wait_seconds: 0 });
   expect(outcome).toBe('waiting');
@@ -197,6 +197,7 @@ it('MCP asks a channel that it has not joined, and answers a direct post to its 
   await handle(ray, (each) => each.park('no'));
   expect(await parked).toMatchObject({ outcome: 'parked' });
   await expect(call('post', { to: 'nobody', text: 'x' })).rejects.toThrow(/cannot post to nobody.*ask your user/s);
+  await expect(call('post', { to: 'ray', text: 'x', reply_to: 'q' })).rejects.toThrow(/hop 3.*do not reply/s);
   await expect(call('post', { text: 'x' })).rejects.toThrow('either channel or to');
 });
 

@@ -19,6 +19,7 @@ export const untilConfirmed = (agent: Agent, left = 0) =>
 export const texts = ({ posts }: { posts: Shown[] }) => posts.map(({ text }) => text);
 
 interface Options {
+  readonly env?: Record<string, string>;
   readonly root?: string;
   readonly home?: string;
   readonly confirm?: string;
@@ -26,10 +27,10 @@ interface Options {
 }
 
 export function applicationsOf(mesh: RunningMesh) {
-  const serverOf = (name: string, { root = mesh.ws.root, home = mesh.ws.home, confirm }: Options) => ({
+  const serverOf = (name: string, { root = mesh.ws.root, home = mesh.ws.home, confirm, env }: Options) => ({
     command: COTAL,
     args: ['mcp', '--as', name, '--root', root, ...(confirm ? ['--confirm', confirm] : [])],
-    env: { PATH: process.env.PATH ?? '', COTAL_HOME: home },
+    env: { PATH: process.env.PATH ?? '', COTAL_HOME: home, ...env },
   });
 
   async function application(name: string, options: Options = {}) {
