@@ -67,6 +67,8 @@ it('a cluster whose disks are full says so and recovers, and one that tells its 
     const config = JSON.parse(readFileSync(path, 'utf8'));
     writeFileSync(path, JSON.stringify({ ...config, jetstream: { ...config.jetstream, max_file_store: 2 ** 52 } }));
   }
+  // Renewing the certificates gives them no size.
+  await cotal('cluster', 'init', '--node', addresses, '--out', 'nodes');
   await Promise.all(nodes.map((node) => node.start()));
   const unlimited = 'posts can fill the disks of the nodes';
   expect((await cotal('up', '--detach', '--server', addresses)).stderr).toContain(unlimited);

@@ -2,7 +2,7 @@ import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { isPresence } from '../../domain/wire/subjects.ts';
 import { nodesOf, type Servers } from '../../services/keys/system.ts';
 import { ELECTIONS_MS, patiently, repeated } from '../../services/nats/connection/elections.ts';
-import { describeOff, type Nodes } from '../../services/nats/system/nodes.ts';
+import { describeOff, describeOver, type Nodes, overSize } from '../../services/nats/system/nodes.ts';
 
 /** How long nodes that were just started may take to listen and to find each other. */
 export const STARTING_MS = 3_000;
@@ -11,6 +11,8 @@ export const STARTING_MS = 3_000;
 export async function awaitLeaders(servers: Servers, isCreating = false): Promise<void> {
   const withMajority = async (): Promise<Nodes> => {
     const nodes = await nodesOf(servers);
+    const over = overSize(nodes);
+    if (over.length > nodes.size / 2) throw new Plane3Error('cluster.off', { reason: describeOver(over) });
     if (nodes.answering.length > nodes.size / 2) return nodes;
     if (nodes.off.length > 0) throw switchedOff(nodes.off.map(({ name }) => name));
     throw unready(`${describeAnswering(nodes)}, which is no majority`);

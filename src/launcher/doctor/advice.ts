@@ -27,6 +27,9 @@ const NODES: Advice = {
 const NODES_OFF =
   'make room on the disks of the nodes whose JetStream is off, and restart them: docs/runbooks/full-node.md';
 
+const NODES_OVER =
+  'restart no further node; give those that cannot write more room, and restart them: docs/runbooks/full-node.md';
+
 const FOR_STANDBY: readonly Advice[] = [
   { about: /^certificate\.nodes$/, after: /^credential\./, say: RENEW_NODES },
   NODES,
@@ -166,6 +169,7 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
 export function adviceFor(facts: readonly Fact[], workspace: FactOptions): string[] {
   const isFalse = facts.some(({ ok }) => ok === false);
   const wrong = facts.filter(({ ok }) => (isFalse ? ok === false : ok === null));
+  if (facts.some(({ name, ok }) => name === 'cluster.disks' && ok === false)) return [NODES_OVER];
   const nodes = facts.find(({ name }) => name === 'cluster.nodes')?.value;
   const { size = 0, online = [], off = [] } = (nodes ?? {}) as { size?: number; online?: string[]; off?: string[] };
   const first = off.length === 0 ? [] : [NODES_OFF, ...(online.length + off.length < size ? [NODES.say] : [])];

@@ -4,7 +4,7 @@ import { sizeText } from '../../domain/sizes.ts';
 import { isSized, NO_LIMIT } from '../../domain/storage/node-room.ts';
 import { isPresence } from '../../domain/wire/subjects.ts';
 import { nodesOf, type Servers } from '../../services/keys/system.ts';
-import { describeOff, type Nodes } from '../../services/nats/system/nodes.ts';
+import { describeOff, describeOver, type Nodes, overSize } from '../../services/nats/system/nodes.ts';
 import { type Fact, fact } from './fact.ts';
 
 export const clusterFacts = (servers: Servers): Promise<Fact[]> =>
@@ -38,7 +38,7 @@ export function nodesFact({ size, leader, answering, replicas, ...nodes }: Nodes
 }
 
 /** A cluster without a limit works until a disk is full, so that is only a warning. */
-function disksFact({ stores }: Nodes, { space, settings }: Servers): Fact {
+export function disksFact({ stores }: Nodes, { space, settings }: Servers): Fact {
   const name = 'cluster.disks';
   if (stores.length === 0) return fact(name, null, null, 'unknown: no node reports its store');
   const nodes = stores.map(({ node, used, size }) => ({
@@ -52,7 +52,9 @@ function disksFact({ stores }: Nodes, { space, settings }: Servers): Fact {
     ({ node, usedBytes, sizeBytes }) =>
       `${node} ${sizeText(usedBytes)} of ${sizeBytes === null ? 'an unknown size' : sizeText(sizeBytes)}`,
   );
-  return fact(name, true, { nodes, limited }, `${words.join(', ')}${limited ? '' : `\n! ${NO_LIMIT}`}`);
+  const over = overSize({ stores });
+  const trouble = over.length > 0 ? `; ${describeOver(over)}` : limited ? '' : `\n! ${NO_LIMIT}`;
+  return fact(name, over.length === 0, { nodes, limited }, words.join(', ') + trouble);
 }
 
 /** A replica that catches up is no fault: under load, one is always a little behind. */

@@ -70,7 +70,8 @@ export async function initCluster(plan: ClusterPlan): Promise<{ name: string; ur
       host,
       port,
       durability,
-      tellsSize: true,
+      // A node that has run without a size may hold more than the size that it would take, and then writes nothing.
+      tellsSize: !readIfThere(join(out, nodeName(node), NODE_CONFIG))?.includes('max_file_store'),
       auth: { operator, spaces },
       ...(plan.tls && { tls: TLS_FILES }),
     };

@@ -2,7 +2,8 @@ import { expect, it } from 'vitest';
 import { MIB } from '../../../src/domain/sizes.ts';
 import { NO_SIZE, shareOf } from '../../../src/domain/storage/node-room.ts';
 import { streams } from '../../../src/domain/wire/subjects.ts';
-import { nodesFact } from '../../../src/launcher/doctor/cluster-facts.ts';
+import { adviceFor } from '../../../src/launcher/doctor/advice.ts';
+import { disksFact, nodesFact } from '../../../src/launcher/doctor/cluster-facts.ts';
 import { readNodes } from '../../../src/services/nats/system/nodes.ts';
 import { NodeDisks } from '../../../src/services/storage/node-disks.ts';
 
@@ -23,6 +24,18 @@ it('a node whose JetStream is off neither leads nor counts, and doctor names it'
   expect(one).toMatchObject({ ok: false, value: { leader: 'a', online: ['a', 'b'], offline: [], off: ['c'] } });
   const all = nodesFact(readNodes(['a', 'b', 'c'].map(off)));
   expect(all).toMatchObject({ ok: false, value: { size: 3, leader: null }, words: expect.stringContaining('a, b, c') });
+});
+
+it('doctor fails on a node that holds more than its size, and advises nothing else', () => {
+  const of = (storage) =>
+    disksFact(readNodes([node('a', 400, { storage }), node('b', NO_SIZE, { storage })]), {
+      ...servers,
+      settings: { spaces: {} },
+    });
+  expect(of(399).ok).toBe(true);
+  expect(of(401)).toMatchObject({ ok: false, words: expect.stringContaining('nothing can be written on a:') });
+  const advice = adviceFor([of(401), { name: 'delivery.rail', ok: false }], servers);
+  expect(advice).toEqual([expect.stringContaining('full-node.md')]);
 });
 
 it('the fullest node limits a space, also while it is away, and until it is replaced', async () => {

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { z } from 'zod';
+import { isSized } from '../../../domain/storage/node-room.ts';
 import { readJson, shaped } from '../../../domain/wire/message.ts';
 import { whyOf } from '../connection/driver-errors.ts';
 
@@ -163,6 +164,12 @@ export function readNodes(replies: readonly unknown[], names: readonly string[] 
 /** nats-server does not say why, except in its log. */
 export const describeOff = (names: readonly string[]): string =>
   `JetStream is off on ${names.join(', ')}: a node shuts it down when its disk is full`;
+
+/** Such a node refuses every write, also leases and purges, and cannot lead a stream. */
+export const overSize = ({ stores }: Pick<Nodes, 'stores'>): string[] =>
+  stores.filter(({ used, size }) => isSized(size) && used >= size).map(({ node }) => node);
+export const describeOver = (names: readonly string[]): string =>
+  `nothing can be written on ${names.join(', ')}: the store is larger than the size that the node took at its start`;
 
 const removalSchema = z.object({ error: z.object({ description: z.string() }).optional() });
 const REMOVAL_MS = 5_000;
