@@ -5,6 +5,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { linkFacts } from '../../src/launcher/doctor/link-fact.ts';
 import { type Cotal, cotalOf, type Running } from '../support/cli.ts';
 import { type InProcess, startInProcess } from '../support/delivery/daemon.ts';
 import { type Mesh, startMesh } from '../support/mesh.ts';
@@ -117,9 +118,13 @@ describe('cotal provider', () => {
     await entries(1);
     expect(plane.agent('Ann')).toMatchObject({ delivery_ack_seq: 0, provider_name: 'broker' });
 
+    const later = () => linkFacts({ root: mesh.root, space: mesh.space }, Date.now() + 360_000);
+    await until(() => later()[0]?.words === `${NODE}: Ann has acknowledged nothing for 6 min`, later);
+
     // It dies without a word, and the next one finds the entry that lies there.
     first.child.kill('SIGKILL');
     await first.ended;
+    expect((await cotal.run('doctor')).stdout).toMatch(/^✗ hosted\.links +node one: its link has ended/m);
     const second = withKey.start(...link, '--poll', '100', '--health-file', health, '--json');
     await ready(second);
     await until(
@@ -139,8 +144,12 @@ describe('cotal provider', () => {
       () => plane.agent('Ann')?.delivery_ack_seq === 1,
       () => ({ agent: plane.agent('Ann'), health: readFileSync(health, 'utf8') }),
     );
+    await until(() => later()[0]?.ok, later);
+    plane.server.child.kill('SIGKILL');
+    await until(() => later()[0]?.words.startsWith(`${NODE}: not connected (`), later);
     second.child.kill('SIGTERM');
     expect((await second.ended).code).toBe(0);
+    expect(later()).toEqual([]);
     await withKey.dispose();
   });
 

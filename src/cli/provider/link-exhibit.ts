@@ -3,16 +3,23 @@
 import type { Exhibit } from '../../inspector/metrics.ts';
 import type { LinkHealth } from '../../provider/link/health.ts';
 
-export function linkExhibit(health: () => LinkHealth, nowMs: () => number = () => performance.now()): Exhibit {
+/** Tells which agents have a delivery to acknowledge, and when it first saw their cursor where it is. */
+export function waitingAgents(health: () => LinkHealth, nowMs: () => number): () => { agent: string; since: number }[] {
   /** By agent. It outlasts a connection, after which the same delivery comes again. */
-  const waiting = new Map<string, { readonly acked: number; readonly since: number }>();
-  const stuckMs = (): number =>
-    health().cursors.reduce((longest, { agentId, received, acked }) => {
-      const now = nowMs();
-      if (received <= acked) return longest;
-      if (waiting.get(agentId)?.acked !== acked) waiting.set(agentId, { acked, since: now });
-      return Math.max(longest, now - (waiting.get(agentId)?.since ?? now));
-    }, 0);
+  const seen = new Map<string, { readonly acked: number; readonly since: number }>();
+  return () =>
+    health().cursors.flatMap(({ agentId, agent, received, acked }) => {
+      if (received <= acked) return [];
+      const before = seen.get(agentId);
+      const since = before?.acked === acked ? before.since : nowMs();
+      seen.set(agentId, { acked, since });
+      return { agent, since };
+    });
+}
+
+export function linkExhibit(health: () => LinkHealth, nowMs: () => number = () => performance.now()): Exhibit {
+  const waiting = waitingAgents(health, nowMs);
+  const stuckMs = (): number => Math.max(0, ...waiting().map(({ since }) => nowMs() - since));
   return {
     counts: () => ({}),
     ready: () => health().connected,

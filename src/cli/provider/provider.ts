@@ -36,6 +36,7 @@ import { version } from '../shared/version.ts';
 import { httpAddress, httpFlag, inspectFlag, inspectPort, watched } from '../shared/watching.ts';
 import { brokerOf, type Workspace } from '../shared/workspace.ts';
 import { linkExhibit } from './link-exhibit.ts';
+import { keepNoted } from './link-note.ts';
 
 interface Flags {
   readonly url: string;
@@ -130,6 +131,7 @@ async function runProvider(call: Call, flags: Flags): Promise<ExitCode> {
   watch?.show(linkExhibit(link.health));
   stopped.addEventListener('abort', () => link.stop());
   if (stopped.aborted) link.stop();
+  if (bridge !== undefined) await keepNoted(link, call.workspace(), journal);
   const ended = await link.ended;
   await bridge?.close();
   await watch?.close();

@@ -152,6 +152,10 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
       say: 'the work on these posts has failed: "cotal parked" shows why, and retries or drops them',
     },
     {
+      about: /^hosted\.links$/,
+      say: 'the hosted server keeps the messages; docs/runbooks/hosted-link.md says what to do. If a link has ended for good, delete its note',
+    },
+    {
       about: /^delivery\.invalid$/,
       say: 'correct these fields in the senders (docs/protocol.md has their types), and post again; this check fails for an hour after the last invalid post',
     },

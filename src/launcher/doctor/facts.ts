@@ -36,6 +36,7 @@ import { certificateFacts, credentialFact, LEAST_LEFT } from './expiry-facts.ts'
 import { type Fact, type FactOptions, fact, type Opened } from './fact.ts';
 import { keyFacts } from './key-facts.ts';
 import { leaseFact } from './lease-fact.ts';
+import { linkFacts } from './link-fact.ts';
 import { parkedFact } from './parked-fact.ts';
 import { recordFact } from './record-fact.ts';
 import { roomFact } from './room-fact.ts';
@@ -108,7 +109,7 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
       }),
     );
     facts.push(...(await lossFacts(options, canAsk && keys ? { root, keys, dial, timeoutMs: ASK_MS } : undefined)));
-    facts.push(accountsFact(keys), ...(await ofKeys), ...credentialFacts(options, keys));
+    facts.push(accountsFact(keys), ...(await ofKeys), ...credentialFacts(options, keys), ...linkFacts(options));
     if (settings && keys && address) {
       const observer = {
         profile: { profile: 'observer', accounts: accountsOf(keys.space) },

@@ -1,0 +1,53 @@
+/** What each provider link of a workspace notes of its state for `cotal doctor`: a file in `links/` of the space's folder. */
+import { rmSync } from 'node:fs';
+import { z } from 'zod';
+import { isSame } from '../../domain/launcher/process-record.ts';
+import { namesIn, readJsonFile, SECRET_FILE, SECRET_FOLDER, writeAtomic } from './files.ts';
+import { inspectProcess, startOf } from './processes.ts';
+import { spaceFile } from './workspace.ts';
+
+type Workspace = { readonly root: string; readonly space: string };
+
+const stateSchema = z.object({
+  node: z.string(),
+  provider: z.string(),
+  connected: z.boolean(),
+  /** The last failure. */
+  why: z.string().optional(),
+  refused: z.array(z.object({ agent: z.string(), code: z.string() })).readonly(),
+  /** Agents with a delivery to acknowledge, and since when their cursor has not moved. */
+  waiting: z.array(z.object({ agent: z.string(), since: z.number() })).readonly(),
+});
+const noteSchema = stateSchema.extend({ version: z.literal(1), pid: z.int(), start: z.string() });
+export type NotedState = z.infer<typeof stateSchema>;
+export type LinkNote = NotedState & { readonly path: string; readonly isRunning: boolean };
+
+/** @throws Plane3Error `file.unreadable` */
+export const linkNotes = (workspace: Workspace): LinkNote[] =>
+  namesIn(spaceFile(workspace, 'links'))
+    .filter((name) => name.endsWith('.json'))
+    .flatMap((name) => {
+      const path = spaceFile(workspace, `links/${name}`);
+      const note = readJsonFile(path, noteSchema);
+      return note === undefined ? [] : { ...note, path, isRunning: isSame(note, inspectProcess(note.pid)) };
+    });
+
+/** The note of this process. It takes the place of those that dead links of the same node and provider have left. */
+export function ownLinkNote(workspace: Workspace): { write(state: NotedState): void; remove(): void } {
+  const { pid } = process;
+  const path = spaceFile(workspace, `links/${pid}-${Date.now()}.json`);
+  let written: string | undefined;
+  return {
+    write(state) {
+      const text = JSON.stringify({ version: 1, pid, start: startOf(pid), ...state });
+      if (text === written) return;
+      writeAtomic(path, text, SECRET_FILE, SECRET_FOLDER);
+      const earlier = written === undefined ? linkNotes(workspace) : [];
+      written = text;
+      for (const { node, provider, isRunning, path: theirs } of earlier) {
+        if (!isRunning && node === state.node && provider === state.provider) rmSync(theirs, { force: true });
+      }
+    },
+    remove: () => rmSync(path, { force: true }),
+  };
+}
