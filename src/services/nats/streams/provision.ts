@@ -82,7 +82,10 @@ export async function updateStore(
       }
       await streams.update(name, { metadata: metadata as Record<string, string>, ...changes });
     } catch (error) {
-      return { kind: 'failed', what: of, failure: parseDriverError(error), created: [] };
+      const failure = parseDriverError(error);
+      // While a node is away, presence may have no leader. It then takes the update, but does not answer.
+      if (failure.kind === 'timeout' && isPresence(name)) continue;
+      return { kind: 'failed', what: of, failure, created: [] };
     }
   }
   return { kind: 'ready', created: [] };
