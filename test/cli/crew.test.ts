@@ -60,7 +60,7 @@ it('every job ends with its answer or a prompt failure, only killed and failed r
     if (fault === 'drain') await until(() => /drain|finish/.test(worker.stderr()), worker.stderr);
     rmSync(file(`hold ${name} ${job}`));
     if (fault === 'drain') expect((await worker.ended).code, worker.stderr()).toBe(0);
-    if (fault === 'kill the daemon') expect(await ws.run(['up', '--detach'])).toMatchObject({ code: 0 });
+    if (fault === 'kill the daemon') expect(await ws.run(['up', '--detach', '--standby'])).toMatchObject({ code: 0 });
     else workers[name] = start(name);
   }
   await Promise.all(planning);
