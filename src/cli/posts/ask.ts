@@ -4,8 +4,7 @@ import { type Agent, type Posted, textOf } from '../../client/client.ts';
 import { postWarnings } from '../../client/post-warnings.ts';
 import { agentNamed } from '../../domain/client/thread.ts';
 import { terminalText } from '../../domain/terminal-text.ts';
-import type { Journal } from '../../services/ports.ts';
-import { asAgent, warningsOf } from '../shared/as-agent.ts';
+import { asAgent, warningsBesidesDaemon } from '../shared/as-agent.ts';
 import { duration } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import type { Output } from '../shared/output.ts';
@@ -50,7 +49,7 @@ export const define: Define = (command, frame) => {
             onAsked: (posted) => void printQuestionId(out, agent, 'to' in request ? '' : request.channel, posted),
             onAway: (what) => out.remark(what === undefined ? '• the mesh is back' : AWAY[what]),
           });
-        const reply = await asAgent(call, options.as, ask, { journal: otherWarnings(out) });
+        const reply = await asAgent(call, options.as, ask, { journal: warningsBesidesDaemon(out) });
         out.remark(`• ${reply.from.id} answered`);
         const isText = reply.parts.every(({ kind }) => kind === 'text');
         if (!out.json && !isText) out.remark('! the reply has parts that are not text; --json shows them');
@@ -65,13 +64,6 @@ export const define: Define = (command, frame) => {
     'cotal ask team.review --file change.diff --as alice --from bob --id review-17 --json',
   );
 };
-
-/** The command has a line of its own for a missing daemon. */
-const otherWarnings = (out: Output): Journal => ({
-  tell: (event, ...facts) => {
-    if (event !== 'client.plane-not-ready') warningsOf(out).tell(event, ...facts);
-  },
-});
 
 /** Names the id, with which an interrupted wait can go on, and warns if nobody gets the question. */
 async function printQuestionId(out: Output, agent: Agent, channel: string, posted: Posted): Promise<void> {

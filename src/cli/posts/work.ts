@@ -1,5 +1,5 @@
 /** `cotal work`: runs a command for each post of an agent. */
-import type { Agent, Journal } from '../../client/client.ts';
+import type { Agent } from '../../client/client.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { coveredByAny } from '../../domain/names.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
@@ -7,7 +7,7 @@ import { INPUTS } from '../../work/command-input.ts';
 import { EXIT_LATER, EXIT_PARK, type Outcome } from '../../work/job.ts';
 import { mustExist } from '../../work/run.ts';
 import { work } from '../../work/worker.ts';
-import { asAgent, warningsOf } from '../shared/as-agent.ts';
+import { asAgent, warningsBesidesDaemon } from '../shared/as-agent.ts';
 import { duration, integerIn, oneOf } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';
 import type { Output } from '../shared/output.ts';
@@ -83,7 +83,7 @@ export const define: Define = (command, frame) => {
         }
         mustExist(words[0] ?? '');
         const stops = stopsOf(call, options.drain);
-        const journal = journalOf(call.out);
+        const journal = warningsBesidesDaemon(call.out);
         // This completes joins that were made without a daemon. A connection that has joined also gets posts live,
         // which nothing keeps if their run fails.
         await asAgent(
@@ -111,12 +111,6 @@ export const define: Define = (command, frame) => {
     'cotal work --as bob --input json --limit 1 -- jq .from',
   );
 };
-
-/** The worker has its own words for an absent daemon. */
-function journalOf(out: Output): Journal {
-  const { tell } = warningsOf(out);
-  return { tell: (event, ...facts) => void (event !== 'client.plane-not-ready' && tell(event, ...facts)) };
-}
 
 async function checkRights(out: Output, agent: Agent, { reply }: Options): Promise<void> {
   const member = agent.principal;

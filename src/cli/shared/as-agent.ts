@@ -76,3 +76,9 @@ export function warningsOf(out: Output, all = false): Journal {
     },
   };
 }
+
+/** For a command that has its own words for an absent daemon. */
+export function warningsBesidesDaemon(out: Output): Journal {
+  const { tell } = warningsOf(out);
+  return { tell: (event, ...facts) => void (event !== 'client.plane-not-ready' && tell(event, ...facts)) };
+}
