@@ -1,4 +1,4 @@
-/** Writes docs/commands.md from the help of every command. */
+/** Writes docs/reference/commands.md from the help of every command. */
 import { writeFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import { commands } from '../src/cli/commands.ts';
@@ -37,4 +37,4 @@ export async function commandsPage(): Promise<string> {
   return `${page.join('\n\n')}\n`;
 }
 
-if (import.meta.main) writeFileSync(new URL('../docs/commands.md', import.meta.url), await commandsPage());
+if (import.meta.main) writeFileSync(new URL('../docs/reference/commands.md', import.meta.url), await commandsPage());

@@ -1,4 +1,4 @@
-/** Generates docs/log-events.md from the catalogue of log events: `npm run generate -- log-events [--check]`. */
+/** Generates docs/reference/log-events.md from the catalogue of log events: `npm run generate -- log-events [--check]`. */
 import { clientEvents } from '../src/domain/log-events/client.ts';
 import type { LogEntry } from '../src/domain/log-events/define.ts';
 import { deliveryEvents } from '../src/domain/log-events/delivery.ts';
@@ -27,7 +27,7 @@ const sectionOf = ([title, events]: [string, Record<string, LogEntry>]): string 
 
 const logEventsPage = (): string => `# Log events
 
-Each event with its level, its line in the [log](operations.md#log-files) if it has one, and its meaning. A line begins with
+Each event with its level, its line in the [log](../operations.md#log-files) if it has one, and its meaning. A line begins with
 \`✗\` for a failure, \`!\` for a warning, \`•\` for a note and \`✓\` for good news.
 
 With \`COTAL_LOG_LEVEL\` set to a level, events from that level on also go to stderr as JSON records (formatted on a terminal),
@@ -35,6 +35,6 @@ with \`event\`, \`level\`, \`time\`, \`process\`, \`pid\` and the event's facts.
 
 ${Object.entries(sections).map(sectionOf).join('\n')}`;
 
-export const madeOfLogEvents: Generated = [['docs/log-events.md', logEventsPage]];
+export const madeOfLogEvents: Generated = [['docs/reference/log-events.md', logEventsPage]];
 
 if (import.meta.main) generate(madeOfLogEvents);

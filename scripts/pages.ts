@@ -8,12 +8,8 @@ export type Generated = readonly (readonly [file: string, make: () => string])[]
 export const asText = (text: string): string => text.replace(/[\\`*_<[]/g, '\\$&').replace(/\s+/g, ' ');
 
 /** The first row is the head. */
-export function markdownTable(table: readonly (readonly string[])[]): string {
-  const widths = (table[0] ?? []).map((_, column) => Math.max(...table.map((row) => row[column]?.length ?? 0)));
-  const line = (cells: readonly string[]): string =>
-    `| ${cells.map((cell, n) => cell.padEnd(widths[n] ?? 0)).join(' | ')} |`;
-  const [head, ...rows] = table.map(line);
-  return [head, line(widths.map((width) => '-'.repeat(width))), ...rows].join('\n');
+export function markdownTable([head = [], ...rows]: readonly (readonly string[])[]): string {
+  return [head, head.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n');
 }
 
 /** Writes the files that are out of date. With `--check` it only lists them, and fails if there are any. */

@@ -16,10 +16,10 @@ interface Tool {
 const TOOLS: Readonly<Record<string, Readonly<Record<string, Tool>>>> = {
   generate: {
     diagrams: { about: 'diagrams/, from the machines (--machine NAME)', always: true },
-    commands: { about: 'docs/commands.md, from the help', always: true },
-    errors: { about: 'docs/errors.md', always: true },
-    'log-events': { about: 'docs/log-events.md', always: true },
-    metrics: { about: 'docs/metrics.md and deploy/grafana.json', always: true },
+    commands: { about: 'docs/reference/commands.md, from the help', always: true },
+    errors: { about: 'docs/reference/errors.md', always: true },
+    'log-events': { about: 'docs/reference/log-events.md', always: true },
+    metrics: { about: 'docs/reference/metrics.md and deploy/grafana.json', always: true },
     plots: { about: 'docs/plots/, from bench/results/', always: true },
     golden: { about: 'test/golden/, after an intended change of a machine; only by name' },
   },

@@ -44,7 +44,7 @@ it('the commands of concepts.md succeed, and print what the page shows', async (
 it.each([
   { name: 'readme', page: 'README.md', module: 'plane3/client', says: undefined },
   { name: 'library', page: 'docs/libraries.md', module: 'plane3/client', says: 'noted' },
-  { name: 'stock', page: 'docs/protocol.md', module: '@nats-io/transport-node', says: 'hello' },
+  { name: 'stock', page: 'docs/reference/protocol.md', module: '@nats-io/transport-node', says: 'hello' },
 ])('the example agent in $page joins, reads and confirms', async ({ name, page, module, says }) => {
   const added = await mesh.add(name);
   const [peer, same] = [await mesh.member(`${name}_peer`, 'team.plan'), await mesh.connect(added)];

@@ -99,7 +99,7 @@ export class Mesh {
     return work(agent).finally(() => agent.close());
   }
 
-  /** Posts as docs/protocol.md describes, without a message id: as if every earlier post was hours ago. */
+  /** Posts as docs/reference/protocol.md describes, without a message id: as if every earlier post was hours ago. */
   async postStock(post: { channel: string; [field: string]: unknown }): Promise<void> {
     const authenticator = credsAuthenticator(readFileSync(this.#creds.get('sender') ?? ''));
     const { nkey } = authenticator() as { nkey: string };

@@ -29,9 +29,9 @@ describe('the reference pages', () => {
   it.each([
     ['COTAL_DELIVERY_', numbers],
     ['COTAL_MANAGER_', managerNumbers],
-  ])('docs/settings.md lists each setting %s… with its default', (prefix, defaults) => {
+  ])('docs/reference/settings.md lists each setting %s… with its default', (prefix, defaults) => {
     const variable = (name: string) => prefix + name.replace(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase();
-    const listed = rows(page('settings.md'), 2).filter((row) => row.startsWith(prefix));
+    const listed = rows(page('reference/settings.md'), 2).filter((row) => row.startsWith(prefix));
     expect(listed.sort()).toEqual(
       Object.entries(defaults)
         .map(([name, value]) => `${variable(name)} ${value}`)
@@ -43,9 +43,9 @@ describe('the reference pages', () => {
     ['HOSTED_', limitVariables, parseLimits({})],
     ['COTAL_PROVIDER_', linkVariables, readLinkNumbers({})],
   ])(
-    'docs/settings.md lists each setting %s… of the provider plane with its default',
+    'docs/reference/settings.md lists each setting %s… of the provider plane with its default',
     (prefix, variables, defaults) => {
-      const listed = rows(page('settings.md'), 2).filter((row) => row.startsWith(prefix));
+      const listed = rows(page('reference/settings.md'), 2).filter((row) => row.startsWith(prefix));
       expect(listed).toEqual(Object.values(defaults).map((value, n) => `${variables[n]} ${value || ''}`));
     },
   );
@@ -60,8 +60,8 @@ describe('the reference pages', () => {
     expect(readFileSync(file, 'utf8')).toBe(make());
   });
 
-  it('docs/protocol.md lists each operation of the rails with its arguments', () => {
-    const listed = rows(page('protocol.md'), 3).filter((row) => row.startsWith('ctl.'));
+  it('docs/reference/protocol.md lists each operation of the rails with its arguments', () => {
+    const listed = rows(page('reference/protocol.md'), 3).filter((row) => row.startsWith('ctl.'));
     const served = [
       ...Object.entries(deliveryOps).map(([op, { args }]) => ['ctl.delivery', op, args] as const),
       ...Object.entries(adminOps).map(([op, { args }]) => ['ctl.delivery-admin', op, args] as const),
@@ -70,8 +70,8 @@ describe('the reference pages', () => {
     expect(listed).toEqual(served);
   });
 
-  it('docs/protocol.md lists the fields of each answer of the daemon', () => {
-    const listed = rows(page('protocol.md'), 4).filter((row) => row.startsWith('ctl.delivery'));
+  it('docs/reference/protocol.md lists the fields of each answer of the daemon', () => {
+    const listed = rows(page('reference/protocol.md'), 4).filter((row) => row.startsWith('ctl.delivery'));
     expect(listed.map((row) => row.replace(/^\S+ /, ''))).toEqual(
       Object.entries({ ...deliveryOps, ...adminOps }).map(
         ([op, { args, data }]) => `${op} ${keysOf(args)} ${keysOf(data)}`,

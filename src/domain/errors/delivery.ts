@@ -5,7 +5,7 @@ export const deliveryErrors = defineErrors({
   'rail.unknown-op': {
     kind: 'refuse',
     template: '{rail} has no operation "{op}"',
-    help: 'Nothing was changed. docs/protocol.md lists the operations of each rail.',
+    help: 'Nothing was changed. docs/reference/protocol.md lists the operations of each rail.',
   },
   'rail.bad-args': {
     kind: 'refuse',
@@ -56,7 +56,7 @@ export const deliveryErrors = defineErrors({
     kind: 'refuse',
     exit: 64,
     template: '{variable} is not a setting of plane3',
-    help: 'Nothing was started. Correct the name, or remove the variable. docs/settings.md lists all settings.',
+    help: 'Nothing was started. Correct the name, or remove the variable. docs/reference/settings.md lists all settings.',
   },
   'config.value': {
     kind: 'refuse',

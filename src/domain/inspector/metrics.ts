@@ -1,5 +1,5 @@
 /**
- * All metrics of plane3 as data; `/metrics`, `docs/metrics.md` and the Grafana dashboard are generated from it.
+ * All metrics of plane3 as data; `/metrics`, `docs/reference/metrics.md` and the Grafana dashboard are generated from it.
  * Members, channels and posts are never labels, because the number of their values grows with use.
  */
 export interface MetricEntry {

@@ -157,7 +157,7 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
     },
     {
       about: /^delivery\.invalid$/,
-      say: 'correct these fields in the senders (docs/protocol.md has their types), and post again; this check fails for an hour after the last invalid post',
+      say: 'correct these fields in the senders (docs/reference/protocol.md has their types), and post again; this check fails for an hour after the last invalid post',
     },
     {
       about: /^delivery\.discarded$/,
