@@ -2,7 +2,8 @@
 //
 // Most of its time would go into finding and compiling modules. So it runs from one bundle of our code, and keeps what V8
 // compiled during its first run, of the libraries too. Node's own compile cache has no function bodies, and Node.js 20
-// has none at all. Where nothing can be written, the command only takes longer.
+// has none at all. Where nothing can be written, the command only takes longer. Daemon, manager and workers do not run
+// from a bundle, so that their stack traces name the source files.
 const fs = require('node:fs');
 const { createRequire, isBuiltin } = require('node:module');
 const { dirname, join } = require('node:path');

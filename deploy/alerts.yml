@@ -1,4 +1,4 @@
-# Alerting rules for the jobs of prometheus.yml (docs/alerts.md).
+# Alerting rules for the jobs of prometheus.yml (docs/running.md#alerts).
 groups:
   - name: plane3
     rules:
@@ -11,7 +11,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "No delivery daemon of space {{ $labels.space }} is ready"
-          runbook_url: file:///opt/plane3/docs/runbooks/killed-part.md
+          runbook_url: file:///opt/plane3/docs/repairing.md#a-part-is-not-running
 
       - alert: Plane3NoManagerReady
         expr: |
@@ -21,7 +21,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "No manager of space {{ $labels.space }} is ready"
-          runbook_url: file:///opt/plane3/docs/runbooks/killed-part.md
+          runbook_url: file:///opt/plane3/docs/repairing.md#a-part-is-not-running
 
       - alert: Plane3DaemonDown
         expr: |
@@ -31,7 +31,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The daemon at {{ $labels.instance }} is down; space {{ $labels.space }} depends on another one"
-          runbook_url: file:///opt/plane3/docs/runbooks/standby.md
+          runbook_url: file:///opt/plane3/docs/repairing.md#a-standby-has-taken-over
 
       - alert: Plane3StandbyServing
         expr: plane3_lease_held{job="plane3-delivery", role="standby"} == 1
@@ -39,7 +39,7 @@ groups:
         labels: { severity: info }
         annotations:
           summary: "A standby serves space {{ $labels.space }}"
-          runbook_url: file:///opt/plane3/docs/runbooks/standby.md
+          runbook_url: file:///opt/plane3/docs/repairing.md#a-standby-has-taken-over
 
       - alert: Plane3NodeDown
         expr: max by (space) (plane3_nodes{state="down"}) > 0
@@ -47,7 +47,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Nodes of space {{ $labels.space }} that do not answer: {{ $value }}"
-          runbook_url: file:///opt/plane3/docs/runbooks/lost-node.md
+          runbook_url: file:///opt/plane3/docs/repairing.md#a-node-is-down
 
       - alert: Plane3JetStreamOff
         expr: max by (space) (plane3_nodes{state="jetstream_off"}) > 0
@@ -55,7 +55,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Nodes of space {{ $labels.space }} that have shut JetStream down: {{ $value }}"
-          runbook_url: file:///opt/plane3/docs/runbooks/full-node.md
+          runbook_url: file:///opt/plane3/docs/repairing.md#a-nodes-disk-is-full
 
       - alert: Plane3StoreLow
         expr: max by (space) (plane3_store_level) == 1
@@ -63,7 +63,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The store of space {{ $labels.space }} is close to its limit"
-          runbook_url: file:///opt/plane3/docs/disk.md#find-what-fills-it
+          runbook_url: file:///opt/plane3/docs/repairing.md#the-disk-is-full
 
       - alert: Plane3StoreFull
         expr: max by (space) (plane3_store_level) == 2
@@ -71,7 +71,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The store of space {{ $labels.space }} is full, and posts are refused"
-          runbook_url: file:///opt/plane3/docs/disk.md#free-the-space
+          runbook_url: file:///opt/plane3/docs/repairing.md#the-disk-is-full
 
       - alert: Plane3PostsParked
         expr: max by (space) (plane3_parked_posts) > 0
@@ -79,7 +79,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Parked posts in space {{ $labels.space }}: {{ $value }}"
-          runbook_url: file:///opt/plane3/docs/runbooks/undelivered.md
+          runbook_url: file:///opt/plane3/docs/repairing.md#a-member-is-behind
 
       - alert: Plane3PostPendingLong
         expr: max by (space) (plane3_owed_oldest_age_seconds) > 3600
@@ -87,7 +87,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A post in space {{ $labels.space }} has been pending for {{ $value | humanizeDuration }}"
-          runbook_url: file:///opt/plane3/docs/runbooks/undelivered.md
+          runbook_url: file:///opt/plane3/docs/repairing.md#a-member-is-behind
 
       # increase() misses what a daemon counts before its first scrape; the second line of these three rules sees it.
       - alert: Plane3PostsMissedAtQuota
@@ -97,7 +97,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "A member of space {{ $labels.space }} is at its quota, and has missed posts"
-          runbook_url: file:///opt/plane3/docs/runbooks/undelivered.md
+          runbook_url: file:///opt/plane3/docs/repairing.md#a-member-is-behind
 
       - alert: Plane3PostsDiscarded
         expr: |
@@ -106,7 +106,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Posts of space {{ $labels.space }} were discarded before they were fanned out"
-          runbook_url: file:///opt/plane3/docs/runbooks/undelivered.md
+          runbook_url: file:///opt/plane3/docs/repairing.md#a-member-is-behind
 
       - alert: Plane3InvalidPosts
         expr: |
@@ -115,7 +115,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Invalid posts in space {{ $labels.space }} have reached nobody"
-          runbook_url: file:///opt/plane3/docs/runbooks/undelivered.md
+          runbook_url: file:///opt/plane3/docs/repairing.md#a-member-is-behind
 
       - alert: Plane3CredentialExpiring
         expr: plane3_credential_expiry_seconds < plane3_credential_lifetime_seconds / 4
@@ -123,7 +123,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The credential {{ $labels.name }} at {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          runbook_url: file:///opt/plane3/docs/runbooks/expiry.md
+          runbook_url: file:///opt/plane3/docs/repairing.md#something-expires
 
       - alert: Plane3CertificateExpiring
         expr: min by (space, name, node) (plane3_certificate_expiry_seconds) < 30 * 86400
@@ -131,7 +131,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A certificate ({{ $labels.name }} {{ $labels.node }}) expires in {{ $value | humanizeDuration }}"
-          runbook_url: file:///opt/plane3/docs/runbooks/expiry.md
+          runbook_url: file:///opt/plane3/docs/repairing.md#something-expires
 
       - alert: Plane3LinkDown
         expr: up{job="plane3-provider"} unless plane3_ready == 1

@@ -1,4 +1,4 @@
-# Scrapes a mesh that was started with "cotal up --http 9464 --manager-http 9465" (docs/alerts.md).
+# Scrapes a mesh that was started with "cotal up --http 9464 --manager-http 9465" (docs/running.md#alerts).
 # The rules rely on the names of the jobs, and on the labels "space" and "role".
 global:
   scrape_interval: 15s

@@ -1,6 +1,6 @@
 /**
  * `npm run -s generate -- plots [--check]` draws the results in `bench/results/` as SVG files in `docs/plots/` and embeds them
- * in `docs/performance.md`. With `--check` it writes nothing, and exits 1 if a file is outdated.
+ * in `docs/reference/charts.md`. With `--check` it writes nothing, and exits 1 if a file is outdated.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { svgOf } from './plots/chart.ts';
@@ -18,14 +18,14 @@ for (const name of plotted) {
   shown.push('', `\`${result.command}\`${result.at === undefined ? '' : `, ${result.at}`}:`);
   for (const [chart, drawn] of Object.entries(chartsOf(name, result.figures))) {
     wanted.set(`docs/plots/${chart}.svg`, svgOf(drawn));
-    shown.push('', `![${drawn.title}](plots/${chart}.svg)`);
+    shown.push('', `![${drawn.title}](../plots/${chart}.svg)`);
   }
 }
-const page = readFileSync(at('docs/performance.md'), 'utf8');
+const page = readFileSync(at('docs/reference/charts.md'), 'utf8');
 const [before, after] = [page.indexOf(BEGIN), page.indexOf(END)];
-if (before < 0 || after < before) throw new Error(`docs/performance.md has no "${BEGIN}" and "${END}"`);
+if (before < 0 || after < before) throw new Error(`docs/reference/charts.md has no "${BEGIN}" and "${END}"`);
 wanted.set(
-  'docs/performance.md',
+  'docs/reference/charts.md',
   `${page.slice(0, before + BEGIN.length)}\n${shown.join('\n')}\n\n${page.slice(after)}`,
 );
 

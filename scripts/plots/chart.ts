@@ -1,4 +1,7 @@
-/** Draws a line chart as SVG. The same points give the same bytes on every machine. */
+/**
+ * Draws a line chart as SVG. The same points give the same bytes on every machine.
+ * That is why it uses no library: vega measures text differently by an optional dependency, and Plot needs a DOM.
+ */
 export interface Line {
   readonly name: string;
   readonly points: readonly (readonly [x: number, y: number])[];

@@ -1,4 +1,7 @@
-/** The root command `cotal`, with the options that all commands share. */
+/**
+ * The root command `cotal`, with the options that all commands share.
+ * It uses commander, because citty has no options that may stand anywhere, and no control over exit codes and errors.
+ */
 import { Command, Help, Option } from 'commander';
 import { checkValues } from './shared/ambiguous-arguments.ts';
 import { nonEmpty } from './shared/flags.ts';

@@ -78,6 +78,7 @@ export function childServices(options: ChildrenOptions): ChildServices {
   let awaitsLease = options.standby === true;
   let hasLooked = false;
 
+  /** Lease and liveness must report this very process, by the id of its `--launched`: another machine's daemon is not it. */
   const serves = async (what: ChildName, argv: readonly string[] = []): Promise<boolean> => {
     const incarnation = optionOf(argv, '--launched');
     if (what === 'manager') {

@@ -1,4 +1,7 @@
-/** A launched process reports why it ended to its launcher: one line of JSON on file descriptor 3. */
+/**
+ * A launched process reports why it ended to its launcher: one line of JSON on file descriptor 3.
+ * The log would not do, because several processes share it.
+ */
 import { writeSync } from 'node:fs';
 import { z } from 'zod';
 

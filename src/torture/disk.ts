@@ -2,6 +2,10 @@
  * A separate disk for a server: a file system in a file. It can be filled without affecting others, and its power can
  * be cut: writes that were not synced are lost, as after the kernel's normal journal recovery. Requires the right to
  * mount, and ext4.
+ *
+ * Killing processes is no power cut, since the kernel still writes what they left. A FUSE file system would only imitate
+ * this, a trace of system calls does not test recovery, and a virtual machine is slow. The disk's own volatile cache is
+ * not dropped; nats-server flushes that with the same sync.
  */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';

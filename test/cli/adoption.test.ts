@@ -27,6 +27,7 @@ const [lost, fresh, other] = [1, 2, 3].map(() => new Workstation(LEASE, { scaled
 const creds: Record<string, string> = {};
 const agents: Agent[] = [];
 let nodes: TestNode[];
+const LOST = "The workspace's machine is lost";
 let book: Runbook;
 let standby: Running;
 let supplying: NodeJS.Timeout;
@@ -56,7 +57,7 @@ const expectRefused = (name: string) =>
 
 beforeAll(async () => {
   nodes = await startNodes(other, ['--tls', '--durability', 'relaxed', '--root', lost.root]);
-  book = new Runbook('lost-workspace.md', {
+  book = new Runbook('repairing.md#the-workspaces-machine-is-lost', {
     '10.0.0.1:4222,10.0.0.2:4222,10.0.0.3:4222': servers(),
     'rsync -a standby/ other:standby/': `cp -R standby/. ${other.root}`,
   });
@@ -69,7 +70,7 @@ beforeAll(async () => {
     return added;
   };
   for (const name of ['alice', 'gone', 'narrowed', 'widened']) await add(name);
-  await book.run('Before the loss', lost);
+  await new Runbook('running.md#backup').run('Backup', lost);
   copyFileSync(join(lost.root, 'main.backup'), join(fresh.root, 'main.backup'));
 
   await Promise.all([add('late'), cotal(lost, 'agent retire gone')]);
@@ -131,7 +132,7 @@ it(
     await until(() => fresh.read('space.KEY/restore.json') === undefined, killed.stderr, 60_000);
     killed.kill('SIGKILL');
     await killed.ended;
-    const { stdout, stderr } = await book.run('Adopt the space', fresh);
+    const { stdout, stderr } = await book.run(LOST, fresh);
     expect(stdout).toMatch(/gone.*retired[\s\S]*late.*active/);
     expect(stderr).toContain('no credential for them: local.old.');
     expect(readSettings(fresh.root)?.spaces.main).toMatchObject({ replicas: 3, quota: 777 });
@@ -140,7 +141,7 @@ it(
 
     clearInterval(supplying);
     const expiresAt = Date.now() + STANDBY_LIFE_S * 1000;
-    await book.run('Supply the standby again', fresh);
+    await book.run(LOST, fresh);
     await Promise.all([
       cotal(fresh, 'post team.b no --as narrowed', 1),
       cotal(fresh, 'post team.b yes --as late'),
@@ -148,7 +149,7 @@ it(
       // The credential of the backup would show nothing that this takes away.
       cotal(fresh, 'agent grant widened --post team.>').then(() => expectRefused('widened')),
     ]);
-    await book.run('Check', fresh);
+    await book.run(LOST, fresh);
     await cotal(fresh, 'down');
     await until(() => Date.now() > expiresAt + 1_000, 'the old credentials of the standby have not expired');
     await expectDelivery('with the new credentials');

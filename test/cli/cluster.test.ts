@@ -156,14 +156,14 @@ it('a standby without signing keys keeps serving after its first credentials hav
   await cotal('post', 'team', 'by the standby', '--as', 'alice');
   expect(await receive(await connect('bob'), 1)).toEqual(['by the standby']);
 
-  const book = new Runbook('standby.md');
-  const there = await book.run('Check the standby', elsewhere);
+  const book = new Runbook('repairing.md#a-standby-has-taken-over');
+  const there = await book.run('A standby has taken over', elsewhere);
   expect(there.stdout).toMatch(new RegExp(`3 of 3 answer[^]*serving \\(pid ${standby.pid}\\)[^]*✓ certificate.nodes`));
   const bare = await station.run(['up', '-d']);
   expect([bare.code, bare.stderr]).toEqual([1, expect.stringContaining('another delivery daemon holds the lease')]);
-  const beside = await book.run('Start the main machine', station);
+  const beside = await book.run('A standby has taken over', station);
   expect(beside.stdout).toMatch(/another daemon serves; standing by.*✓ delivery.process +standing by/s);
-  await book.run('Hand back', elsewhere);
+  await book.run('A standby has taken over', elsewhere);
   expect([(await standby.ended).code, elsewhere.hasCredential(), book.left]).toEqual([0, true, []]);
   await until(
     () => station.recorded('delivery'),
@@ -202,8 +202,8 @@ it('a cluster with a lost node works with its majority, also after the remaining
   writeFileSync(join(one.folder, 'node.key'), old.key);
   await Promise.all([one.start(), other.start()]);
   const addresses = { '10.0.0.1:4222': addressOf(one), '10.0.0.2:4222': addressOf(other) };
-  lostNode = new Runbook('lost-node.md', { ...addresses, '10.0.0.3:4222': addressOf(lost) });
-  const { stdout } = await lostNode.run('Work with a majority', station);
+  lostNode = new Runbook('repairing.md#a-node-is-down', { ...addresses, '10.0.0.3:4222': addressOf(lost) });
+  const { stdout } = await lostNode.run('A node is down', station);
   expect(stdout).toContain(`offline: ${lost.name}`);
   expect(stdout).toMatch(new RegExp(`✗ certificate.nodes +expires at \\S+; to renew: ${one.name}\n`));
 });
@@ -225,7 +225,7 @@ it('a cluster survives the loss of another node after a lost one was replaced an
   expect(stdout).toContain(`${addressOf(fresh)} has replaced ${addressOf(lost)}`);
   expect(stdout.match(/^[✗?] \S+/gm), stdout).toEqual(['✗ certificate.nodes']);
 
-  const expiry = new Runbook('expiry.md', { '--out nodes': '--out ../nodes' });
+  const expiry = new Runbook('repairing.md#something-expires', { '--out nodes': '--out ../nodes' });
   await expiry.run('Certificates of the nodes', station);
   await one.kill();
   // The exported files have the old addresses, of which one answers.

@@ -1,4 +1,4 @@
-/** One agent floods a mesh on a small disk. The operator does what docs/disk.md says. */
+/** One agent floods a mesh on a small disk. The operator does what docs/repairing.md says. */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, statfsSync } from 'node:fs';
@@ -78,13 +78,13 @@ it('a flood of posts is refused before the disk is full, and purging the flood l
     expect(words.slice(-posted - 2)).toEqual([...upTo(posted), 'hunter2', `${said - 1}`]);
   }
 
-  const page = new Runbook('../disk.md', { 1207: `${seq}` });
+  const page = new Runbook('repairing.md#the-disk-is-full');
   const usage = await page.run('Find what fills it', ws);
   expect(usage.stdout.split('\n')[1]).toMatch(/^team\.logs +local\.builder /);
   await page.run('Stop the sender', ws);
   await page.run('Free the space', ws, { code: 1 });
   await page.run('Free the space', ws);
-  await page.run('Erase a leaked secret', ws);
+  await new Runbook('repairing.md#a-secret-was-posted', { 1207: `${seq}` }).run('A secret was posted', ws);
   expect(page.left).toEqual([]);
 
   await alice.post({ channel: 'team.logs', text: `${said++} `.padEnd(1_000_000, 'x') });

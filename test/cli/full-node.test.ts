@@ -85,14 +85,14 @@ it('a cluster whose disks are full says so and recovers, and one that tells its 
   await flood(until(() => nodes.filter(isOff).length > 1, 'JetStream stays on', 120_000));
   const named = ({ stdout }) => /^✗ cluster\.nodes .*JetStream is off on (.*): .*disk is full/m.exec(stdout)?.[1];
   const off = await doctorUntil((ran) => named(ran)?.includes(','));
-  expect(off.stderr.match(/^→ .*/gm)).toEqual([expect.stringContaining('full-node.md')]);
+  expect(off.stderr.match(/^→ .*/gm)).toEqual([expect.stringContaining('#a-nodes-disk-is-full')]);
   expect((await ws.run(['up', '--detach'])).stderr).toContain('because JetStream is off on');
 
-  const runbook = new Runbook('full-node.md');
+  const runbook = new Runbook('repairing.md#a-nodes-disk-is-full');
   resize('200m');
   await restart();
   await runbook.run('Make room and restart', ws);
-  await runbook.run('Remove what filled it', ws);
+  await runbook.run('Make room and restart', ws);
   await runbook.run('Set a limit', ws);
   resize('150m');
   await restart();

@@ -83,8 +83,8 @@ it('cotal up --port 0 replaces daemon and manager when the port of the killed br
 
 it('cotal up --standby succeeds at the first try after daemon and broker were killed', async () => {
   await kill('delivery', 'broker');
-  const book = new Runbook('killed-part.md');
-  await book.run('Start what is missing', station);
+  const book = new Runbook('repairing.md#a-part-is-not-running');
+  await book.run('A part is not running', station);
   expect(book.left).toEqual([]);
   expect(children()).toEqual([station.recorded('delivery'), station.recorded('manager')]);
 });

@@ -144,7 +144,7 @@ it('no way of replying stores a reply to a hosted direct message, and each says 
 });
 
 it('the manual’s commands back up a database that is served, and restore it with all its messages', async () => {
-  const manual = new Runbook('../provider-plane.md');
+  const manual = new Runbook('provider-plane.md');
   const backup = join(ws.root, 'hosted.backup');
   await api('agents', { name: 'dan' });
   const send = (text: string) => api('dm', { to: 'dan', text });

@@ -7,6 +7,7 @@ import { type Agent, connectAgent } from '../../src/client/client.ts';
 import { joinDurably, readAll, textOf, untilHandedOff } from '../support/agents.ts';
 import { COTAL } from '../support/cli.ts';
 import { reuseProcess } from '../support/reused-process.ts';
+import { Runbook } from '../support/runbook.ts';
 import { until } from '../support/until.ts';
 import { Workstation } from '../support/workstation.ts';
 
@@ -60,7 +61,9 @@ it('cotal doctor and pending name a member that has read a full window of posts 
   const dave = await member('dave', 260);
   expect(await dave.pendingCount()).not.toHaveProperty('blocked');
   for await (const post of dave.read({ follow: true, limit: 256 })) expect(post.attempt).toBe(1);
-  expect((await ws.run(['pending'])).stdout).toMatch(/local\.dave.*blocked/);
+  const manual = new Runbook('repairing.md#a-member-is-behind', { bob: 'dave', 'team.plan': 'dave' });
+  const { stdout } = await manual.run('A member is behind', ws);
+  expect(stdout).toMatch(/local\.dave.*blocked: it has read.*members +local\.dave.*local\.alice: 1\n/s);
   const doctor = await until(
     async () => {
       const ran = await ws.run(['doctor']);

@@ -154,6 +154,5 @@ it('the rules use only metrics that exist, and each links to a page that names i
     const [name] = rule.split('\n');
     const [, page] = /runbook_url: file:\/\/\/opt\/plane3\/([^#\s]+)/.exec(rule) ?? [];
     expect(readFileSync(page, 'utf8'), page).toContain(name);
-    expect(readFileSync('docs/alerts.md', 'utf8')).toContain(name);
   }
 });

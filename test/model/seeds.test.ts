@@ -1,4 +1,4 @@
-/** Random scenarios against the model. docs/testing.md says how to repeat one, and how to search. */
+/** Random scenarios against the model. docs/reference/tests.md says how to repeat one, and how to search. */
 import { expect, it } from 'vitest';
 import { runSeed, runSteps } from './scenario.ts';
 

@@ -29,8 +29,8 @@ it.each([
   expect(users.filter((file) => !(groupOf.get(file)?.long && groupOf.get(file)?.needs?.includes(need)))).toEqual([]);
 });
 
-it('docs/testing.md lists every test group', () => {
-  const page = readFileSync('docs/testing.md', 'utf8');
+it('docs/reference/tests.md lists every test group', () => {
+  const page = readFileSync('docs/reference/tests.md', 'utf8');
   expect(groups.map(({ name }) => name).filter((name) => !page.includes(`| \`${name}\``))).toEqual([]);
 });
 

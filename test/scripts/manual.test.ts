@@ -1,11 +1,12 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
+import { anchorsOf } from '../support/anchors.ts';
 import { filesMatching } from '../support/scan.ts';
 
 const pages = filesMatching('*.md', 'docs/**/*.md');
 const FOR_CONTRIBUTORS =
-  /^(CONTRIBUTING\.md|docs\/(architecture|testing|path-tests|performance)\.md|docs\/decisions\/)/;
+  /^(CONTRIBUTING\.md|docs\/(architecture|performance|reference\/(tests|specification))\.md|docs\/decisions\/)/;
 const textOf = (page: string) => readFileSync(page, 'utf8');
 const linksOf = (page: string) =>
   [...textOf(page).matchAll(/\]\(([\w./-]*)(?:#([^)]+))?\)/g)].map(([, path, anchor]) => ({
@@ -28,22 +29,25 @@ it('the documentation for users mentions no file that is left out of the npm pac
   expect(lacking).toEqual([]);
 });
 
-it('every link to a section of the manual names a heading of that page', () => {
-  const anchorsOf = (page: string) =>
-    textOf(page)
-      .match(/(?<=^#+ ).*/gm)
-      ?.map((heading) =>
-        heading
-          .toLowerCase()
-          .replace(/[^\w -]/g, '')
-          .replaceAll(' ', '-'),
-      );
-  const broken = pages.flatMap((page) =>
-    linksOf(page)
-      .filter(({ file, anchor }) => anchor !== undefined && !anchorsOf(file)?.includes(anchor))
-      .map(({ file, anchor }) => `${page}: ${file}#${anchor}`),
+const isBroken = ({ file, anchor }) =>
+  !existsSync(file) || (anchor !== undefined && !anchorsOf(textOf(file)).includes(anchor));
+const shown = (from: string, { file, anchor }) => `${from}: ${file}${anchor === undefined ? '' : `#${anchor}`}`;
+
+it('every link of the manual leads to a file, and to a heading of it', () => {
+  const links = [...pages, 'diagrams/README.md'].flatMap((page) => linksOf(page).map((link) => ({ page, ...link })));
+  expect(links.filter(isBroken).map((link) => shown(link.page, link))).toEqual([]);
+});
+
+it('every page and heading that a message, an alert, a unit or a comment names exists', () => {
+  const links = filesMatching('{src,scripts,bench,examples,test}/**/*.ts', 'deploy/*').flatMap((from) =>
+    [...textOf(from).matchAll(/\b(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)].map(([, file, anchor]) => ({
+      from,
+      file,
+      anchor,
+    })),
   );
-  expect(broken).toEqual([]);
+  expect(links.filter(({ from }) => from === 'deploy/alerts.yml').length).toBeGreaterThan(10);
+  expect(links.filter(isBroken).map((link) => shown(link.from, link))).toEqual([]);
 });
 
 it('every page of the manual can be reached from the README', () => {

@@ -1,6 +1,7 @@
-/** Runs the `sh` blocks of a page in docs/runbooks as they are printed, with the test's values in place of the examples. */
+/** Runs the `sh` blocks of the manual as they are printed, with the test's values in place of the examples. */
 import { readFileSync } from 'node:fs';
 import { expect } from 'vitest';
+import { anchorsOf } from './anchors.ts';
 import type { Ran, Workstation } from './workstation.ts';
 
 /** An IPv4 address that is not of this machine. */
@@ -10,10 +11,16 @@ export class Runbook {
   readonly #left: { heading: string; script: string }[] = [];
   readonly #values: Readonly<Record<string, string>>;
 
-  /** @param values Text of the page → what to run in its place, such as `{ '10.0.0.1:4222': '127.0.0.1:40001' }`. */
-  constructor(page: string, values: Readonly<Record<string, string>> = {}) {
+  /**
+   * @param link A page of docs/, or one of its main sections: `running.md#backup`.
+   * @param values Text of the page → what to run in its place, such as `{ '10.0.0.1:4222': '127.0.0.1:40001' }`.
+   */
+  constructor(link: string, values: Readonly<Record<string, string>> = {}) {
     this.#values = values;
-    const text = readFileSync(new URL(`../../docs/runbooks/${page}`, import.meta.url), 'utf8');
+    const [page, anchor] = link.split('#');
+    const whole = readFileSync(new URL(`../../docs/${page}`, import.meta.url), 'utf8');
+    const text = anchor === undefined ? whole : whole.split(/^(?=## )/m).find((part) => anchorsOf(part)[0] === anchor);
+    if (text === undefined) throw new Error(`the manual has no section ${link}`);
     let heading = '';
     for (const [, title, language, script = ''] of text.matchAll(/^#+ ([^\n]+)|^ *```(\w*)\n(.*?)^ *```/gms)) {
       heading = title ?? heading;

@@ -1,6 +1,6 @@
 /**
  * Short scripts that are lived through for good: what a longer run once found (`found` says what), and drills. Each goes in
- * `scripts/`, as `cotal torture --shrink` writes it; how one is found is in docs/torture.md.
+ * `scripts/`, as `cotal torture --shrink` writes it; how one is found is in docs/reference/tests.md.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

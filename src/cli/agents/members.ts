@@ -1,6 +1,6 @@
 /**
  * `cotal members`: lists the durable members of a channel, and separately the agents that are only subscribed to it
- * now.
+ * now. It asks the broker for subscriptions, because presence is only what an agent claims.
  */
 
 import { inboxPrefix } from '../../domain/auth/permissions.ts';

@@ -117,6 +117,7 @@ async function runProvider(call: Call, flags: Flags): Promise<ExitCode> {
     node: {
       nodeId,
       nodeName,
+      // With a fixed instance id, two processes could replace each other for ever.
       provider: { name: provider, instance: randomUUID() },
       version: version(),
       maxAgents: agents.length,

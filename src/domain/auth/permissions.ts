@@ -1,9 +1,8 @@
 /**
  * The permissions of each credential profile: everything it may publish and subscribe to. Anything else is denied.
  *
- * Subject permissions have no wildcards within a token, so some permissions are wider than intended;
- * `docs/decisions/permissions.md` explains these choices. A test checks every line against a real server, allowed and
- * denied.
+ * No list may be empty: the broker takes that for "everything". Nobody has `$JS.API.INFO`, so call `jetstreamManager`
+ * with `checkAPI: false`. `test/support/permission-table` states every line again, for a test against a real server.
  */
 
 import type { Member } from '../names.ts';
@@ -71,6 +70,7 @@ function rightsOf(profile: Profile): Permissions {
     case 'storage':
       return storage(profile.space);
     case 'observer':
+      // Only VARZ tells when the certificates expire that the nodes have loaded.
       return {
         publish: [...eachAccount(profile.accounts).map(connectionsSubject), '$SYS.REQ.SERVER.PING.VARZ'],
         subscribe: [],
@@ -82,6 +82,7 @@ function rightsOf(profile: Profile): Permissions {
     case 'peers':
       return { publish: ['$JS.API.SERVER.REMOVE'], subscribe: [] };
     case 'health':
+      // Only the server's health tells that a stream has stopped accepting writes.
       return { publish: ['$SYS.REQ.SERVER.PING.HEALTHZ', '$SYS.REQ.SERVER.PING.JSZ'], subscribe: [] };
   }
 }
@@ -108,7 +109,10 @@ const pull = (stream: string, name: string) => [
   `$JS.ACK.${stream}.${name}.>`,
   `$JS.ACK.*.*.${stream}.${name}.*.*.*.*.>`,
 ];
-/** Watch a bucket and list its keys: an ordered consumer with flow control. */
+/**
+ * Watch a bucket and list its keys: an ordered consumer with flow control. Watch one pattern at a time: with several,
+ * the filters are in the request's body, and it is denied.
+ */
 const watch = (bucket: string) => {
   const stream = bucketStream(bucket);
   return [
@@ -119,6 +123,10 @@ const watch = (bucket: string) => {
   ];
 };
 
+/**
+ * On CHAT it has only the consumer `fanout`: a join catches up by direct get, which leaves no consumer behind. It reads
+ * timers because arming one is a compare-and-set, and watches marks because direct get cannot list them.
+ */
 function delivery(space: string): Permissions {
   const stream = streams(space);
   const bucket = buckets(space);
@@ -156,6 +164,10 @@ function delivery(space: string): Permissions {
   };
 }
 
+/**
+ * It reads rows only by requests that name the row in the subject, because the other form can read any message. It has
+ * no info of CHAT, which with a subject filter lists all channels and senders.
+ */
 function agent(space: string, member: Member, read: readonly string[], post: readonly string[]): Permissions {
   const stream = streams(space);
   const bucket = buckets(space);
@@ -176,6 +188,10 @@ function agent(space: string, member: Member, read: readonly string[], post: rea
   };
 }
 
+/**
+ * A retirement removes the member's mark, and records how far the streams went. There are no wildcards within a token,
+ * so its consumers on DLV may have any name, but must be filtered to `dlv.…`. The bucket `auth` has no direct get.
+ */
 function manager(space: string, principal: string): Permissions {
   const stream = streams(space);
   const bucket = buckets(space);
@@ -227,7 +243,7 @@ function provisioner(space: string): Permissions {
   };
 }
 
-/** Requests timers and reads their state. */
+/** Requests timers and reads their state, for `cotal timer`. Workflows have credentials of their own mesh for that. */
 function scheduler(space: string): Permissions {
   const stream = streams(space);
   return {

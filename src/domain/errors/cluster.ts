@@ -37,12 +37,12 @@ export const clusterErrors = defineErrors({
   'cluster.off': {
     kind: 'refuse',
     template: 'the cluster cannot store anything, because {reason}',
-    help: 'Nothing was changed. Make room on these nodes and restart them; docs/runbooks/full-node.md has the steps.',
+    help: 'Nothing was changed. Make room on these nodes and restart them; docs/repairing.md#a-nodes-disk-is-full has the steps.',
   },
   'cluster.replace': {
     kind: 'refuse',
     template: 'cannot replace node {node}: {reason}',
-    help: 'Nothing was changed. "cotal status" names the nodes; docs/runbooks/lost-node.md has the steps.',
+    help: 'Nothing was changed. "cotal status" names the nodes; docs/repairing.md#a-node-is-down has the steps.',
   },
   'cluster.behind': {
     kind: 'retry',

@@ -7,7 +7,7 @@ export const NO_SIZE = 2 ** 52;
 export const isSized = (size: number | undefined): size is number => size !== undefined && size > 0 && size < NO_SIZE;
 
 export const NO_LIMIT =
-  'posts can fill the disks of the nodes, which stops the cluster: set --max-store, or let the nodes tell their size (docs/scaling.md)';
+  'posts can fill the disks of the nodes, which stops the cluster: set --max-store, or let the nodes tell their size (docs/repairing.md#set-a-limit)';
 
 /**
  * The part of a node's size that may be used. At its size a node refuses leases too, and it works that size out again at

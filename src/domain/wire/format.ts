@@ -1,11 +1,13 @@
 /**
- * The format of a space's store, and the fence that keeps older daemons out of it (docs/decisions/formats.md).
+ * The format of a space's store, and the fence that keeps older daemons out of it. A daemon removes messages that
+ * it does not know, and a waiting standby checks nothing before it takes over.
  *
  *   1  every entry carries its post
  *   2  large posts are stored once (`body.ts`), and INBOX has subjects that name no member
  *
  * From format 2 on, the lease bucket listens only to the key `lease.<format>`, and stores what is written there as
  * `lease.0`. Everybody reads the lease as before, and a daemon that does not know the key cannot write it.
+ * `cotal up` raises the format, unless an older daemon holds the lease. Until then a new daemon writes only the old one.
  */
 import { keySubject, LEASE_KEY } from './subjects.ts';
 

@@ -130,7 +130,10 @@ export function streamLayouts(options: LayoutOptions): StreamLayout[] {
     deny_delete: true,
     ...more,
   });
-  /** A bucket whose keys expire. If `marked`, the broker stores a marker for an expired key, so watches notice it. */
+  /**
+   * A bucket whose keys expire. If `marked`, the broker stores a marker for an expired key, so watches notice it. A new
+   * claim of a lease names the marker's revision, so exactly one of several succeeds.
+   */
   const ageing = (of: string, ttl: number, marked: boolean, more: Partial<StreamLayout> = {}) =>
     kept(of, {
       max_age: ttl,
@@ -218,6 +221,7 @@ export function describeForOperator(difference: Difference): string {
   return limit === undefined ? describeDifference(difference) : is(`--${limit}`);
 }
 
+/** No back-off list: the broker would take its first step as the deadline of the acknowledgement. */
 const durable = (name: string, more: Partial<ConsumerLayout> = {}): ConsumerLayout => ({
   durable_name: name,
   ack_policy: 'explicit',

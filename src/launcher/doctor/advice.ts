@@ -18,17 +18,17 @@ interface Advice {
 const FIX = 'issue the credentials again with "cotal doctor --fix"';
 
 const RENEW_NODES =
-  'renew the certificates in the workspace with "cotal cluster init --out nodes", copy the files, and restart one node at a time (docs/runbooks/expiry.md)';
+  'renew the certificates in the workspace with "cotal cluster init --out nodes", copy the files, and restart one node at a time (docs/repairing.md#something-expires)';
 const NODES: Advice = {
   about: /^cluster\./,
-  say: 'start the nodes that do not answer: "nats-server -c nats.conf" in their folders; an election takes up to 10 s; for one that is lost for good, see docs/runbooks/lost-node.md',
+  say: 'start the nodes that do not answer: "nats-server -c nats.conf" in their folders; an election takes up to 10 s; for one that is lost for good, see docs/repairing.md#a-node-is-down',
 };
 
 const NODES_OFF =
-  'make room on the disks of the nodes whose JetStream is off, and restart them: docs/runbooks/full-node.md';
+  'make room on the disks of the nodes whose JetStream is off, and restart them: docs/repairing.md#a-nodes-disk-is-full';
 
 const NODES_OVER =
-  'restart no further node; give those that cannot write more room, and restart them: docs/runbooks/full-node.md';
+  'restart no further node; give those that cannot write more room, and restart them: docs/repairing.md#a-nodes-disk-is-full';
 
 const FOR_STANDBY: readonly Advice[] = [
   { about: /^certificate\.nodes$/, after: /^credential\./, say: RENEW_NODES },
@@ -46,7 +46,7 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
     { about: /^broker\.process$/, say: 'start the mesh with "cotal up"' },
     {
       about: /^certificate\.authority$/,
-      say: 'renew the authority: that of the workspace with "cotal doctor --fix", your own in the file of --tls-ca (docs/runbooks/expiry.md)',
+      say: 'renew the authority: that of the workspace with "cotal doctor --fix", your own in the file of --tls-ca (docs/repairing.md#something-expires)',
     },
     {
       about: /^certificate\.server$/,
@@ -69,7 +69,7 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
     },
     {
       about: /^space\.accounts$/,
-      say: 'move the space to two accounts: stop its broker, daemon and manager ("cotal down", for every space of this workspace), then "cotal up"; for a broker that "cotal up" does not start, see docs/upgrading.md',
+      say: 'move the space to two accounts: stop its broker, daemon and manager ("cotal down", for every space of this workspace), then "cotal up"; for a broker that "cotal up" does not start, see docs/reference/upgrades.md#to-020',
     },
     {
       about: /^store\.space$/,

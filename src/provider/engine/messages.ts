@@ -119,7 +119,11 @@ async function audienceOf(engine: Engine, post: Post): Promise<Audience | undefi
   return { channelId, recipients: sql(members, channelId, post.sender.id ?? null) };
 }
 
-/** The query must use the same expressions as the indexes `messages_by_key` and `direct_messages_by_key`. */
+/**
+ * A key counts for one sender and channel: two senders may choose the same one, and the same text on two channels is two
+ * posts. The text is not compared, because a repeat with another one is most likely a mistake.
+ * The query must use the same expressions as the indexes `messages_by_key` and `direct_messages_by_key`.
+ */
 async function repeated(engine: Engine, post: Post, { channelId }: Audience): Promise<Posted | undefined> {
   if (post.idempotencyKey === undefined) return undefined;
   const address =

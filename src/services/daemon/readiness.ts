@@ -7,7 +7,11 @@ import type { ServingPeriods } from './serving-periods.ts';
 
 export interface Readiness {
   responder(): ResponderState;
-  /** The lease row and the liveness answer do not cover copying; this does. See docs/decisions/readiness.md. */
+  /**
+   * Also false while posts cannot be fanned out, as when INBOX has stopped on a full disk. The lease row and the liveness
+   * answer stay ready then, because joins, leaves and existing entries still work, and the lease is kept, because another
+   * daemon would find the same store. A stream that stops while nobody posts, or a stopped DLV, shows only in `doctor`.
+   */
   isReady(): boolean;
   why(): string | undefined;
 }

@@ -2,6 +2,7 @@
  * The certificates of a mesh with TLS, under `<root>/.cotal/broker/tls`: an authority, and a server certificate signed
  * by it. The authority's key never leaves that folder (0700); clients get its certificate. The server's certificate is
  * replaced when it is about to expire or does not name the requested host.
+ * Only `cotal doctor --fix` renews the authority, because every exported file contains it.
  */
 import { createPrivateKey, X509Certificate as NodeCertificate, randomBytes, webcrypto } from 'node:crypto';
 import { isIP } from 'node:net';
@@ -179,7 +180,10 @@ function isGood({ certificate, key }: Authority, authority: Authority, names: Na
   }
 }
 
-/** Loaded only when a certificate is created, because loading takes a tenth of a second. */
+/**
+ * Loaded only when a certificate is created, because loading takes a tenth of a second. `node:crypto` can only read
+ * certificates, `openssl` may be missing, `node-forge` has only RSA, and `selfsigned` makes no authority.
+ */
 async function library(): Promise<typeof import('@peculiar/x509')> {
   // The library needs this polyfill; nothing else of ours does.
   await import('reflect-metadata');

@@ -1,6 +1,7 @@
 /**
  * Decides which entries of one round fit. A member takes any entry until it is at its quota. From then on it takes only
  * those of senders that have less than an allowance pending for it, so whoever filled the quota is the one who loses.
+ * The broker cannot enforce the quota: a limit that refuses one message would refuse its whole batch.
  */
 import type { EntryToStore } from '../ports.ts';
 import type { OwedCounts } from './owed.ts';

@@ -1,5 +1,5 @@
 /**
- * What becomes of a daemon when something is wrong with its broker: the table of docs/outages.md, row by row. What is wrong
+ * What becomes of a daemon when something is wrong with its broker: the table in docs/reference/failures.md. What is wrong
  * with the broker's store is in broker-store.test.ts.
  */
 import { describe, it } from 'vitest';

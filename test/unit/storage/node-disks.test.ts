@@ -35,7 +35,7 @@ it('doctor fails on a node that holds more than its size, and advises nothing el
   expect(of(399).ok).toBe(true);
   expect(of(401)).toMatchObject({ ok: false, words: expect.stringContaining('nothing can be written on a:') });
   const advice = adviceFor([of(401), { name: 'delivery.rail', ok: false }], servers);
-  expect(advice).toEqual([expect.stringContaining('full-node.md')]);
+  expect(advice).toEqual([expect.stringContaining('#a-nodes-disk-is-full')]);
 });
 
 it('the fullest node limits a space, also while it is away, and until it is replaced', async () => {

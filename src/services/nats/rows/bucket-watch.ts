@@ -1,6 +1,9 @@
 /**
  * Watches a bucket with an ordered push consumer. The listener first gets the last value of every key, then every
  * write. A gap, missed heartbeats or a refusal end the watch as `lost`; the caller then starts a new one.
+ *
+ * Rows are neither watched nor read through `@nats-io/kv`: the daemon checks its lease right before each request, reads
+ * many rows in one, and has to tell a row that the broker cannot read from a missing one.
  */
 import { createInbox, type Msg, nuid } from '@nats-io/nats-core';
 import { z } from 'zod';
