@@ -139,7 +139,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The hosted link at {{ $labels.instance }} is not connected"
-          runbook_url: file:///opt/plane3/docs/runbooks/hosted-link.md
+          runbook_url: file:///opt/plane3/docs/provider-plane.md#a-link-is-down-or-stuck
 
       - alert: Plane3LinkStuck
         expr: plane3_link_stuck_seconds > 300 or plane3_link_refused_agents > 0
@@ -147,4 +147,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "An agent of the hosted link at {{ $labels.instance }} is stuck or refused"
-          runbook_url: file:///opt/plane3/docs/runbooks/hosted-link.md
+          runbook_url: file:///opt/plane3/docs/provider-plane.md#a-link-is-down-or-stuck

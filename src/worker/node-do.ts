@@ -1,7 +1,7 @@
 /**
  * NodeDO is the Durable Object of one node. Its sockets hibernate and keep their machines' snapshots as attachments.
- * Its own SQLite stores the bindings, unfinished departures and ready sets (docs/provider-plane.md, rules 8 to 10). The
- * rules are those of the shared registry.
+ * Its own SQLite stores the bindings, unfinished departures and ready sets (docs/reference/provider-protocol.md,
+ * rules 8 to 10). The rules are those of the shared registry.
  *
  * Only this worker can reach its paths, and it refuses requests that name another workspace or node.
  */

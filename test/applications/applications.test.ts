@@ -1,4 +1,4 @@
-/** Real AI applications, with the entries and commands of docs/mcp.md. Their exit codes prove nothing: what the model saw does. */
+/** Real AI applications, with the entries and commands of docs/workers.md. Their exit codes prove nothing: what the model saw does. */
 import { execFile } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -11,7 +11,7 @@ import { type Application, applications } from './applications.ts';
 import { startIsland } from './island.ts';
 import { type Seen, serveModel } from './model.ts';
 
-const page = readFileSync(new URL('../../docs/mcp.md', import.meta.url), 'utf8');
+const page = readFileSync(new URL('../../docs/workers.md', import.meta.url), 'utf8');
 const ws = new Workstation();
 const [installed, home] = [join(ws.folder, 'installed'), join(ws.folder, 'user')];
 let island: Awaited<ReturnType<typeof startIsland>>;

@@ -6,7 +6,7 @@ export interface Application extends Wire {
   readonly package: string;
   /** Where its program is below `node_modules`, if not in `.bin`. */
   readonly folder?: string;
-  /** The language of its entry in docs/mcp.md. */
+  /** The language of its entry in docs/workers.md. */
   readonly language: string;
   /** Its file of settings, below the home. */
   readonly file: string;

@@ -43,7 +43,7 @@ it('the commands of concepts.md succeed, and print what the page shows', async (
 
 it.each([
   { name: 'readme', page: 'README.md', module: 'plane3/client', says: undefined },
-  { name: 'library', page: 'docs/libraries.md', module: 'plane3/client', says: 'noted' },
+  { name: 'library', page: 'docs/agents.md', module: 'plane3/client', says: 'noted' },
   { name: 'stock', page: 'docs/reference/protocol.md', module: '@nats-io/transport-node', says: 'hello' },
 ])('the example agent in $page joins, reads and confirms', async ({ name, page, module, says }) => {
   const added = await mesh.add(name);
@@ -58,18 +58,27 @@ it.each([
   expect((await readAll(peer, { limit: 1, idleMs: 30_000 })).map(textOf)).toEqual([says]);
 });
 
-it('the example manager in libraries.md adds, grants, lists and retires an agent', async () => {
-  const { ended } = start('docs/libraries.md', 'plane3/manager', mesh.ws.root);
+it('the first example of workers.md has a script answer a private question', async () => {
+  const station = new Workstation();
+  onTestFinished(async () => void (await station.dispose()));
+  const [block = ''] = blocksOf('docs/workers.md', 'sh');
+  const ran = await station.shell(`cotal up --detach --port 0\n${block}kill $!\nwait\ncotal down`);
+  expect(ran).toMatchObject({ code: 0, stdout: expect.stringContaining(`\n${block.split('# prints: ')[1]}`) });
+});
+
+it('the example manager in manager.md adds, grants, lists and retires an agent', async () => {
+  const { ended } = start('docs/manager.md', 'plane3/manager', mesh.ws.root);
   expect(await ended).toEqual([0, expect.stringMatching(/local\.scout may read team\.>\n.*retired\n$/s)]);
 });
 
-it('the example daemon in libraries.md runs from an injected secret store and delivers to a waiting agent', async () => {
+it('the example daemon in manager.md runs from an injected secret store and delivers to a waiting agent', async () => {
   const [sender, added] = [await mesh.member('sender'), await mesh.add('early')];
-  await mesh.shell('cotal join team.plan --as early && cp -r .cotal/space.* secrets && cotal down delivery');
+  const prepare = blocksOf('docs/manager.md', 'sh').join('');
+  expect(await mesh.shell(`cotal join team.plan --as early\n${prepare}`)).toMatchObject({ code: 0 });
   await sender.post({ channel: 'team.plan', text: 'kept' });
-  const agent = start('docs/libraries.md', 'plane3/client', added.credsPath);
+  const agent = start('docs/agents.md', 'plane3/client', added.credsPath);
   await until(() => agent.output().includes('no delivery daemon is ready in space main'), agent.output);
-  const daemon = start('docs/libraries.md', 'plane3', `${mesh.ws.root}/secrets`);
+  const daemon = start('docs/manager.md', 'plane3', `${mesh.ws.root}/secrets`);
   expect(await agent.ended).toEqual([0, expect.stringContaining('local.sender: kept')]);
   daemon.child.kill('SIGTERM');
   expect(await daemon.ended).toEqual([0, expect.any(String)]);

@@ -1,4 +1,4 @@
-/** An agent as docs/reading.md tells people to write one. It reports to its model whatever surfaces. */
+/** An agent as docs/agents.md tells people to write one. It reports to its model whatever surfaces. */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Agent, Surfaced } from '../../src/client/client.ts';
 import type { AgentModel, Name } from './model.ts';

@@ -3,12 +3,20 @@ import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { filesMatching } from '../support/scan.ts';
 
-it('every guarantee of docs/contract.md names tests that exist', () => {
-  const guarantees = readFileSync('docs/contract.md', 'utf8').replace(/^## How a post can be lost.*?^## /ms, '');
-  const rows = guarantees.match(/^\| (?!guarantee|-).*/gm) ?? [];
+it('every row of docs/reference/specification.md names code, and tests that exist', () => {
+  const page = readFileSync('docs/reference/specification.md', 'utf8');
+  const rows = page.match(/^\| (?!it says|guarantee|-).*/gm) ?? [];
   expect(rows.length).toBeGreaterThan(30);
-  const testsOf = (row: string) => row.split('|').at(-2)?.replace(/[` ]/g, '').split(',') ?? [''];
-  expect(rows.flatMap(testsOf).filter((name) => !existsSync(`test/${name}.test.ts`))).toEqual([]);
+  const cell = (row: string, at: number) => row.split('|').at(at)?.replace(/[` ]/g, '').split(',') ?? [''];
+  const files = rows.flatMap((row) => [...cell(row, -3), ...cell(row, -2).map((name) => `test/${name}.test.ts`)]);
+  expect(files.filter((file) => !existsSync(file))).toEqual([]);
+});
+
+it('the README’s picture shows the commands of its first example, and no path of a machine', () => {
+  const picture = readFileSync('docs/terminal.svg', 'utf8').replaceAll('&#160;', ' ').replaceAll('&amp;', '&');
+  const example = /^bin\/cotal up .*\n([^`]*)/m.exec(readFileSync('README.md', 'utf8'))?.[1] ?? '';
+  expect(picture.match(/(?<=>\$ ).*(?=<)/g)).toEqual(example.match(/cotal .*?(?= *(#|$))/gm));
+  expect(picture).not.toMatch(/ \/\w/);
 });
 
 it.each(filesMatching('*.md', 'docs/**/*.md', 'diagrams/README.md'))(

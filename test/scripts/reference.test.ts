@@ -50,9 +50,9 @@ describe('the reference pages', () => {
     },
   );
 
-  it('docs/provider-plane.md lists the keys of each frame that a provider sends', () => {
+  it('docs/reference/provider-protocol.md lists the keys of each frame that a provider sends', () => {
     const frames = Object.entries(clientFrames).map(([type, frame]) => `${type} ${keysOf(frame)}`);
-    const listed = rows(page('provider-plane.md'), 2);
+    const listed = rows(page('reference/provider-protocol.md'), 2);
     expect(frames.filter((frame) => !listed.includes(frame.replace('v, id?, type, ', '')))).toEqual([]);
   });
 

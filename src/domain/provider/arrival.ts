@@ -1,6 +1,6 @@
 /**
- * Arrival (docs/provider-plane.md, rule 1): the checks that a frame must pass synchronously, before any await. A
- * refused frame changes nothing and does not count as a sign of life.
+ * Arrival (docs/reference/provider-protocol.md, rule 1): the checks that a frame must pass synchronously, before
+ * any await. A refused frame changes nothing and does not count as a sign of life.
  *
  * The order of the checks is part of the contract: first whether the frame is a message at all, then whether the socket
  * is bound, then the schema.

@@ -153,7 +153,7 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
     },
     {
       about: /^hosted\.links$/,
-      say: 'the hosted server keeps the messages; docs/runbooks/hosted-link.md says what to do. If a link has ended for good, delete its note',
+      say: 'the hosted server keeps the messages; docs/provider-plane.md#a-link-is-down-or-stuck says what to do. If a link has ended for good, delete its note',
     },
     {
       about: /^delivery\.invalid$/,

@@ -1,6 +1,6 @@
 /**
- * The engine implements the provider plane's rules (docs/provider-plane.md) on a storage port, without any transport.
- * Its operations return tagged outcomes or rows, and reject only if the storage fails.
+ * The engine implements the provider plane's rules (docs/reference/provider-protocol.md) on a storage port, without
+ * any transport. Its operations return tagged outcomes or rows, and reject only if the storage fails.
  */
 import type { ProviderLimits } from '../../domain/provider/limits.ts';
 import type { Storage } from '../storage/port.ts';

@@ -1,7 +1,7 @@
 /**
  * The registry of one node: all its sockets, and the queue that runs everything that concerns them. The in-process
  * server and the Durable Object use the same code. `ports.ts` lists what it needs, and `policy.ts` what it decides. The
- * rules that comments cite by number are in docs/provider-plane.md.
+ * rules that comments cite by number are in docs/reference/provider-protocol.md.
  */
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import { closeCodes, type SendResult } from '../../domain/provider/codes.ts';

@@ -5,7 +5,7 @@
  */
 import { type Statement, sql, type Value } from '../storage/port.ts';
 
-/** A heartbeat up to this many seconds old is fresh (docs/provider-plane.md, rule 8). */
+/** A heartbeat up to this many seconds old is fresh (docs/reference/provider-protocol.md, rule 8). */
 const FRESH_S = 45;
 
 /**
