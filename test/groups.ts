@@ -34,7 +34,12 @@ export const groups: readonly Group[] = [
     name: 'clusters',
     long: true,
     needs: [programs('git')],
-    files: ['**/cluster', 'cli/{adoption,backup}', 'integration/daemon/late-commit', 'integration/nats/replicas'],
+    files: [
+      '**/cluster',
+      'cli/{adoption,backup,elections}',
+      'integration/daemon/late-commit',
+      'integration/nats/replicas',
+    ],
   },
   {
     name: 'deploy',

@@ -41,14 +41,15 @@ import { readSettings, saveSettings, trustOf } from '../services/local/saved-set
 import { connectOnce } from '../services/nats/connection/connect.ts';
 import { dialError } from '../services/nats/connection/dial-error.ts';
 import { describeFailure } from '../services/nats/connection/driver-errors.ts';
-import { ELECTIONS_MS, patiently, repeated } from '../services/nats/connection/elections.ts';
+import { repeated } from '../services/nats/connection/elections.ts';
 import { compareStore, type ProvisionOutcome, provision } from '../services/nats/streams/provision.ts';
 import { askStoreHealth } from '../services/nats/system/store-health.ts';
 import type { Journal } from '../services/ports.ts';
 import { loadBackup, refuseOccupied } from './backup/load.ts';
 import { brokerOfRoot } from './broker-of-root.ts';
 import { admitServers } from './cluster/admit.ts';
-import { confirmLoss } from './cluster/leaders.ts';
+import { forCommand } from './cluster/command-connection.ts';
+import { confirmLoss, unready } from './cluster/leaders.ts';
 import { keepCredentials } from './credentials.ts';
 import { describeStopped } from './doctor/store-facts.ts';
 import { checkClock, keysForBroker, shareKeys } from './keys.ts';
@@ -255,11 +256,8 @@ export class Mesh {
           replicas: layout.replicas ?? 1,
           save: () => saveSettings(root, settings),
         });
-        const seen = await patiently(ELECTIONS_MS, async () => {
-          const read = await compareStore(layout);
-          if (read.kind !== 'failed' || settings.servers === undefined) return read;
-          throw new Plane3Error('cluster.unready', { reason: `${read.what}: ${describeFailure(read)}` });
-        });
+        const seen = await compareStore(layout);
+        if (seen.kind === 'failed' && settings.servers) throw unready(`${seen.what}: ${describeFailure(seen)}`);
         if (seen.kind === 'failed') return this.#mustBeReady({ ...seen, created: [] });
         // Only an option of this command changes a limit: a lower history removes posts.
         const differences = seen.differences.filter(
@@ -280,7 +278,7 @@ export class Mesh {
   }
 
   #access(keys: MeshKeys): StoreAccess {
-    return { root: this.#options.root, keys, timeoutMs: STORE_MS, dial: (each) => this.#dial(this.#url, each) };
+    return { root: this.#options.root, keys, timeoutMs: STORE_MS, dial: (each) => this.#open(each) };
   }
 
   #mustBeReady(outcome: ProvisionOutcome): void {
@@ -344,7 +342,7 @@ export class Mesh {
 
   /** Runs `work` on a temporary connection. */
   async #over<T>(credential: Credential | undefined, work: (connection: NatsConnection) => Promise<T>): Promise<T> {
-    const connection = await this.#dial(this.#url, credential);
+    const connection = await this.#open(credential);
     try {
       return await work(connection);
     } finally {
@@ -388,6 +386,10 @@ export class Mesh {
     const keys = this.#keys;
     if (keys === undefined) return undefined;
     return mint(keys, { profile: { profile: 'provisioner', space: this.#space }, name: 'local.up' });
+  }
+
+  async #open(credential: Credential | undefined): Promise<NatsConnection> {
+    return forCommand({ root: this.#options.root, space: this.#space }, await this.#dial(this.#url, credential));
   }
 
   #dial(url: string, credential: Credential | undefined): Promise<NatsConnection> {

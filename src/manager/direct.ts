@@ -8,9 +8,8 @@ import { readJson, shaped } from '../domain/wire/message.ts';
 import { type MemberRow, memberRowSchema, readAcl } from '../domain/wire/rows.ts';
 import { buckets, memberRowKey, streams } from '../domain/wire/subjects.ts';
 import { describeFailure, parseDriverError } from '../services/nats/connection/driver-errors.ts';
-import { patiently, repeated } from '../services/nats/connection/elections.ts';
-import { readRow } from '../services/nats/rows/rows.ts';
-import { patientRows } from './patient-rows.ts';
+import { patient } from '../services/nats/connection/patient.ts';
+import { listKeys, readRow, writeRow } from '../services/nats/rows/rows.ts';
 
 export class OwnChannel {
   readonly #connection: NatsConnection;
@@ -19,7 +18,7 @@ export class OwnChannel {
   readonly #channel: string;
 
   constructor(connection: NatsConnection, space: string, member: Member) {
-    this.#connection = connection;
+    this.#connection = patient(connection);
     this.#space = space;
     this.#member = member;
     this.#channel = directChannel(member.actor);
@@ -28,7 +27,7 @@ export class OwnChannel {
   /** @throws Plane3Error `direct.taken` if an agent of another owner takes direct posts under this name. */
   async mustBeFree(): Promise<void> {
     const [connection, channel, bucket] = [this.#connection, this.#channel, buckets(this.#space).acl];
-    const listed = await patientRows(connection).list({ connection, bucket, filter: '>' });
+    const listed = await listKeys({ connection, bucket, filter: '>' });
     if (listed.kind === 'failed') return this.#fail(listed.failure);
     for (const key of listed.keys) {
       const other = readMember(key);
@@ -47,16 +46,14 @@ export class OwnChannel {
   async join(): Promise<void> {
     await this.mustBeFree();
     const [connection, channel, member] = [this.#connection, this.#channel, this.#member];
-    const [rows, bucket, key] = [patientRows(connection), buckets(this.#space).members, memberRowKey(channel, member)];
+    const [bucket, key] = [buckets(this.#space).members, memberRowKey(channel, member)];
     const { data, revision } = await this.#read(bucket, key);
     const before = data && shaped(memberRowSchema, readJson(data));
     if (data !== undefined && before?.state !== 'left') return;
     const api = await jetstreamManager(connection, { checkAPI: false });
-    const chat = await patiently(
-      rows.limitMs,
-      () => api.streams.info(streams(this.#space).chat),
-      () => !connection.isClosed(),
-    ).catch((error: unknown) => this.#fail(parseDriverError(error)));
+    const chat = await api.streams
+      .info(streams(this.#space).chat)
+      .catch((error: unknown) => this.#fail(parseDriverError(error)));
     const value: MemberRow = {
       channel,
       owner: principalOf(member),
@@ -67,17 +64,12 @@ export class OwnChannel {
       writerIdentity: 'manager',
       updatedAt: Date.now(),
     };
-    const written = await rows.write({ connection, bucket, key, value, expect: revision }, readRow);
+    const written = await writeRow({ connection, bucket, key, value, expect: revision });
     if (written.kind !== 'stored') this.#fail(written);
   }
 
   async #read(bucket: string, key: string): Promise<{ data?: Uint8Array; revision: number }> {
-    const connection = this.#connection;
-    const row = await repeated(
-      patientRows(connection).limitMs,
-      () => readRow({ connection, bucket, key }),
-      ({ kind }) => kind === 'failed' && !connection.isClosed(),
-    );
+    const row = await readRow({ connection: this.#connection, bucket, key });
     return row.kind === 'failed' ? this.#fail(row.failure) : row;
   }
 

@@ -26,11 +26,10 @@ import { type Credential, newPair } from '../services/credential.ts';
 import type { MeshKeys } from '../services/local/auth-store.ts';
 import { mint } from '../services/local/mint.ts';
 import { CONSUMER_NOT_FOUND, describeFailure, parseDriverError } from '../services/nats/connection/driver-errors.ts';
-import { patiently } from '../services/nats/connection/elections.ts';
-import { type RowWrite, readGuardedRow, readRow } from '../services/nats/rows/rows.ts';
+import { patient } from '../services/nats/connection/patient.ts';
+import { listKeys, type RowWrite, readGuardedRow, writeRow } from '../services/nats/rows/rows.ts';
 import { activeRow } from './bind-family.ts';
 import { OwnChannel } from './direct.ts';
-import { type PatientRows, patientRows } from './patient-rows.ts';
 
 export interface AgentRequest {
   /** A connection with the permissions of a manager. */
@@ -75,7 +74,8 @@ export const newUid = (): string =>
  *   another agent that is not retired has the name, `agent.step` with the step that failed.
  */
 export async function addAgent(asked: AgentRequest): Promise<AddedAgent> {
-  const { connection, keys, by } = asked;
+  const { keys, by } = asked;
+  const connection = patient(asked.connection);
   const space = keys.space.space;
   const bucket = buckets(space);
   const owner = parseToken(asked.owner ?? 'local');
@@ -92,20 +92,13 @@ export async function addAgent(asked: AgentRequest): Promise<AddedAgent> {
   const profile = { profile: 'agent', space, member, read, post, direct } as const;
   const credential = await mint(keys, { profile, name: principal, pair, lifeS: null });
 
-  const rows = patientRows(connection);
-  const before = await nameIsFree({ rows, connection, bucket: bucket.auth, principal });
+  const before = await nameIsFree({ connection, bucket: bucket.auth, principal });
   const own = direct ? new OwnChannel(connection, space, member) : undefined;
   await own?.mustBeFree();
   const api = await jetstreamManager(connection, { checkAPI: false });
-  const chat = await steps.done('reading the last sequence of the posts', () =>
-    patiently(
-      rows.limitMs,
-      () => api.streams.info(streams(space).chat),
-      () => !connection.isClosed(),
-    ),
-  );
+  const chat = await steps.done('reading the last sequence of the posts', () => api.streams.info(streams(space).chat));
   const write = (key: string, value: object, expect: number) =>
-    rows.write({ connection, bucket: bucket.auth, key, value, expect });
+    writeRow({ connection, bucket: bucket.auth, key, value, expect });
 
   steps.stored('reserving the uid', await write(uidKey(member.uid), { principal, reservedAt: at }, 0));
   const head: LifecycleHead = { owner, actor, lifecycleUid: member.uid, ...by, state: 'active' };
@@ -113,7 +106,7 @@ export async function addAgent(asked: AgentRequest): Promise<AddedAgent> {
   if (written.kind === 'conflict') throw new Plane3Error('agent.exists', { principal, state: 'added meanwhile' });
   const headRevision = steps.stored('writing the head', written);
   try {
-    await nameIsFree({ rows, connection, bucket: bucket.auth, principal, mine: member.uid });
+    await nameIsFree({ connection, bucket: bucket.auth, principal, mine: member.uid });
   } catch (error) {
     await write(headKey(principal), { ...head, state: 'retired' }, headRevision);
     throw error;
@@ -133,18 +126,12 @@ export async function addAgent(asked: AgentRequest): Promise<AddedAgent> {
     updatedAt: at,
   };
   const aclRow = { connection, bucket: bucket.acl, key: memberKey(member), value: acl, expect: 0 };
-  const readGate = () => rows.read({ connection, bucket: bucket.auth, key: gateKey(member.uid) });
+  const readGate = () => readGuardedRow({ connection, bucket: bucket.auth, key: gateKey(member.uid) });
   try {
     steps.stored('writing the ledger row', await write(ledgerRow, ledger, 0));
-    steps.stored('writing the ACL row', await rows.write(aclRow, readRow));
+    steps.stored('writing the ACL row', await writeRow(aclRow));
     await own?.join();
-    await steps.done('making the delivery durable', () =>
-      patiently(
-        rows.limitMs,
-        () => makeDeliveryDurable({ connection, space, member }),
-        () => !connection.isClosed(),
-      ),
-    );
+    await steps.done('making the delivery durable', () => makeDeliveryDurable({ connection, space, member }));
     const still = await readGate();
     if (still.kind === 'failed') steps.fail('reading the gate again', still.failure);
     else if (still.revision !== gateRevision)
@@ -202,20 +189,19 @@ async function removeDeliveryDurable(asked: { connection: NatsConnection; space:
  * revision that the new head row must replace. `mine` is a uid to ignore.
  */
 async function nameIsFree(asked: {
-  rows: PatientRows;
   connection: NatsConnection;
   bucket: string;
   principal: string;
   mine?: string;
 }): Promise<{ revision: number }> {
-  const { rows, connection, bucket, principal, mine } = asked;
+  const { connection, bucket, principal, mine } = asked;
   const steps = stepsOf(principal);
-  const listed = await rows.list({ connection, bucket, filter: headKey('*.*') });
+  const listed = await listKeys({ connection, bucket, filter: headKey('*.*') });
   if (listed.kind === 'failed') return steps.fail('listing the agents', listed.failure);
   const wanted = headKey(principal);
   let revision = 0;
   for (const key of listed.keys.filter((each) => each.toLowerCase() === wanted.toLowerCase())) {
-    const row = await rows.read({ connection, bucket, key });
+    const row = await readGuardedRow({ connection, bucket, key });
     if (row.kind === 'failed') return steps.fail(`reading ${key}`, row.failure);
     if (key === wanted) revision = row.revision;
     if (row.kind === 'absent') continue;

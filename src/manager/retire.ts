@@ -13,8 +13,6 @@ import { connectedAs, type Ledger, revokeAndDisconnect, straysAmong } from '../s
 import { agentFile } from '../services/local/agent-files.ts';
 import { admits } from '../services/local/auth-store.ts';
 import { agentCredsPath } from '../services/local/mint.ts';
-import { electionsOn, repeated } from '../services/nats/connection/elections.ts';
-import { isTrouble } from './auth-rows.ts';
 import { familyRows } from './bind-family.ts';
 import type { EmbeddedPorts } from './ports.ts';
 import type { Cancellable } from './run.ts';
@@ -30,11 +28,7 @@ export interface Retired extends RetirementOutcome {
  * @throws Plane3Error `agent.not-retired` if that cannot be found out.
  */
 export async function currentLifecycle(ports: EmbeddedPorts, principal: string): Promise<LifecycleHead | undefined> {
-  const head = await repeated(
-    electionsOn(ports.connection()),
-    () => ports.rows.read({ key: headKey(principal), schema: headSchema }),
-    isTrouble,
-  );
+  const head = await ports.rows.read({ key: headKey(principal), schema: headSchema });
   if (head.type === 'found') return head.row;
   if (head.type === 'absent') return undefined;
   throw new Plane3Error('agent.not-retired', { principal, reason: `${headKey(principal)} cannot be read` });

@@ -31,6 +31,8 @@ export interface WorkstationOptions {
   readonly clock?: Clock;
   /** The store of the standing credentials. Default: the workspace's files. */
   readonly store?: WritableStore;
+  /** Wraps the connection. */
+  readonly through?: (connection: NatsConnection) => NatsConnection;
 }
 
 export interface Workstation {
@@ -68,7 +70,7 @@ export async function openWorkstation(of: WorkstationOptions): Promise<Workstati
     timeoutMs: numbers.effectTimeoutMs,
     ...(tls === undefined ? {} : { tls }),
   };
-  const connection = await connectLasting(
+  const dialled = await connectLasting(
     { ...dial, name: 'manager', credential },
     {
       authenticator: authenticatorOf(() => credential),
@@ -82,6 +84,7 @@ export async function openWorkstation(of: WorkstationOptions): Promise<Workstati
     if (kind !== 'unauthorized' && kind !== 'expired') throw error;
     throw new Plane3Error('manager.unauthorized', { url, root, space, reason: whyOf(error) }, { cause: error });
   });
+  const connection = of.through?.(dialled) ?? dialled;
   const ports = managerPorts({
     space,
     principal,

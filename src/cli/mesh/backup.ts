@@ -6,6 +6,7 @@ import { pipeline } from 'node:stream/promises';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Manifest } from '../../launcher/backup/archive.ts';
 import { backUp } from '../../launcher/backup/backup.ts';
+import { forCommand } from '../../launcher/cluster/command-connection.ts';
 import { meshKeys } from '../../services/local/auth-store.ts';
 import { gitWarning } from '../../services/local/git.ts';
 import { withScratch } from '../../services/local/scratch.ts';
@@ -75,9 +76,12 @@ async function save(call: Call, path: string): Promise<Manifest> {
     keys: await meshKeys({ ...workspace, create: false }),
     timeoutMs: 30_000,
     dial: (credential) =>
-      connectOnce({ ...address, name: 'backup', credential }).catch((error: unknown) => {
-        throw dialError(address.url, error);
-      }),
+      connectOnce({ ...address, name: 'backup', credential }).then(
+        (connection) => forCommand(workspace, connection),
+        (error: unknown) => {
+          throw dialError(address.url, error);
+        },
+      ),
     progress: (step, done) => {
       if (stopped.aborted) throw new Error(`received ${stopped.reason}`);
       bar.say(step, done);

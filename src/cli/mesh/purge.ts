@@ -5,6 +5,7 @@ import { typedChannel } from '../../domain/names.ts';
 import { sizeText } from '../../domain/sizes.ts';
 import type { UsageTable } from '../../domain/storage/holding.ts';
 import type { Selection } from '../../domain/storage/purge-plan.ts';
+import { untilAnswered } from '../../services/nats/connection/patient.ts';
 import { type PurgePorts, planPurge, purge } from '../../services/storage/purge.ts';
 import { limitOnce } from '../../services/storage/store-limit.ts';
 import { askAdmin, gatedBroker, whyNot } from '../shared/admin-rail.ts';
@@ -90,7 +91,13 @@ const remove = (workspace: Workspace, selection: Selection, progress: Progress['
     withLongCredential(workspace, 'manager', async (manager) => {
       const broker = gatedBroker(storage);
       const ask: PurgePorts['ask'] = async (args) => {
-        const answer = await askAdmin({ ...manager, ...workspace }, 'dropEntries', args);
+        // An election also interrupts the daemon's service.
+        const answer = await untilAnswered(
+          manager.connection,
+          broker.timeoutMs,
+          () => askAdmin({ ...manager, ...workspace }, 'dropEntries', args),
+          ({ kind }) => kind === 'silent' || kind === 'refused',
+        );
         return answer.kind === 'answered' ? undefined : whyNot(answer);
       };
       const removed = await purge({ ...workspace, broker, ask, progress }, selection);

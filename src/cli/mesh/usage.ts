@@ -2,7 +2,6 @@
 import { LIFE_S } from '../../domain/auth/profiles.ts';
 import { UsageTable } from '../../domain/storage/holding.ts';
 import { judgeRoom } from '../../launcher/doctor/room-fact.ts';
-import { electionsOn, patiently } from '../../services/nats/connection/elections.ts';
 import { scanStore } from '../../services/storage/scan.ts';
 import { StoreLimit } from '../../services/storage/store-limit.ts';
 import { gatedBroker } from '../shared/admin-rail.ts';
@@ -30,7 +29,7 @@ export const define: Define = (command, frame) => {
           await out.waiting('reading the store', (progress) =>
             scanStore({ broker, space: workspace.space, progress }, (holding) => table.add(holding)),
           );
-          return patiently(electionsOn(opened.connection), () => new StoreLimit(workspace).measure(broker));
+          return new StoreLimit(workspace).measure(broker);
         };
         const measured = await withConnection(workspace, 'storage', read, LIFE_S.storage);
         const { rows } = table;

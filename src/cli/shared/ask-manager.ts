@@ -6,6 +6,7 @@ import { isCluster } from '../../domain/servers.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
 import { replySchema } from '../../domain/wire/rail.ts';
 import { buckets, LEASE_KEY, managerSubject } from '../../domain/wire/subjects.ts';
+import { forCommand } from '../../launcher/cluster/command-connection.ts';
 import { awaitLeaders } from '../../launcher/cluster/leaders.ts';
 import { managerHandlers } from '../../manager/manager-work.ts';
 import { MANAGER_ENDPOINT } from '../../manager/process.ts';
@@ -101,11 +102,16 @@ async function atWorkstation<T>(workspace: Workspace, work: (station: Workstatio
   if (isOpen(address)) throw new Plane3Error('mesh.open', { space });
   const { url, tls } = address;
   const numbers = readManagerNumbers(process.env);
-  const station = await openWorkstation({ root, space, url, numbers, ...(tls === undefined ? {} : { tls }) }).catch(
-    (error: unknown) => {
-      throw error instanceof Plane3Error ? error : dialError(url, error);
-    },
-  );
+  const station = await openWorkstation({
+    root,
+    space,
+    url,
+    numbers,
+    through: (connection) => forCommand(workspace, connection),
+    ...(tls === undefined ? {} : { tls }),
+  }).catch((error: unknown) => {
+    throw error instanceof Plane3Error ? error : dialError(url, error);
+  });
   return work(station).finally(() => station.close());
 }
 

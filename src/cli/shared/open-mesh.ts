@@ -11,6 +11,7 @@ import { accountOf } from '../../domain/auth/claims.ts';
 import type { Profile } from '../../domain/auth/profiles.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { parsePrincipal, parseToken } from '../../domain/names.ts';
+import { forCommand } from '../../launcher/cluster/command-connection.ts';
 import { type Credential, readCreds } from '../../services/credential.ts';
 import { accountsOf, type MeshKeys, meshKeys } from '../../services/local/auth-store.ts';
 import { namesIn, readIfThere } from '../../services/local/files.ts';
@@ -52,7 +53,7 @@ export async function withConnection<T>(
     name: CLI_PRINCIPAL,
     lifeS,
   });
-  const connection = await dial(address, credential);
+  const connection = forCommand(workspace, await dial(address, credential));
   try {
     return await work({ connection, keys, credential });
   } finally {

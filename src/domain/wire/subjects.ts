@@ -107,6 +107,7 @@ export const bucketStream = (bucket: string): string => `KV_${bucket}`;
  * no leader for it until all of them are back.
  */
 export const isPresence = (stream: string): boolean => stream.startsWith('KV_cotal_presence_');
+export const isAuthBucket = (bucket: string): boolean => bucket.startsWith('cotal_auth_');
 export const keySubject = (bucket: string, key: string): string => `$KV.${bucket}.${key}`;
 
 export const FANOUT_CONSUMER = 'fanout';

@@ -7,7 +7,6 @@ import { restoreMachine } from '../../machines/launcher/restore.machine.ts';
 import { accountsOf } from '../../services/local/auth-store.ts';
 import { mint } from '../../services/local/mint.ts';
 import { parseDriverError, STREAM_NOT_FOUND } from '../../services/nats/connection/driver-errors.ts';
-import { electionsOn, patiently } from '../../services/nats/connection/elections.ts';
 import { unless } from '../../services/nats/streams/provision.ts';
 import { loadSnapshot } from '../../services/nats/streams/snapshots.ts';
 import { streamOwners } from '../../services/nats/system/stream-owners.ts';
@@ -79,7 +78,7 @@ function restore(options: LoadOptions, link: BackupLink, manifest: Manifest, res
             })),
           };
         }),
-        deleteStream: onStream((name) => link.api.streams.delete(name)),
+        deleteStream: onStream((name) => unless([STREAM_NOT_FOUND], () => link.api.streams.delete(name))),
         loadStream: onStream(async (name) => {
           const { config, state, from, to, later } = manifest.streams.find(
             (each) => each.config.name === name,
@@ -140,10 +139,6 @@ async function refuseOtherAccounts({ keys, dial }: StoreAccess): Promise<void> {
   if (found) throw new Plane3Error('restore.occupied', { space, place: server, what: `stream ${found.stream}` });
 }
 
-/** A node that has just started may not answer, or say that the account has no JetStream. */
-const isStarting = (error: unknown): boolean =>
-  ['refused', 'timeout', 'no-responders'].includes(parseDriverError(error).kind);
-
 /** @throws Plane3Error `restore.occupied` for a stream that is not of this restore. */
 export async function begunStreams(
   { api, connection }: BackupLink,
@@ -152,11 +147,7 @@ export async function begunStreams(
 ): Promise<string[]> {
   const begun: string[] = [];
   for (const name of savedStreams(space).all) {
-    const info = await patiently(
-      electionsOn(connection),
-      () => unless([STREAM_NOT_FOUND], () => api.streams.info(name)),
-      isStarting,
-    );
+    const info = await unless([STREAM_NOT_FOUND], () => api.streams.info(name));
     if (info?.config.metadata?.[RESTORE_METADATA] === id) begun.push(name);
     else if (info)
       throw new Plane3Error('restore.occupied', { space, place: connection.getServer(), what: `stream ${name}` });

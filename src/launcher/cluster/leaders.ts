@@ -5,19 +5,22 @@ import { ELECTIONS_MS, patiently, repeated } from '../../services/nats/connectio
 import { describeOff, describeOver, type Nodes, overSize } from '../../services/nats/system/nodes.ts';
 
 /** How long nodes that were just started may take to listen and to find each other. */
-export const STARTING_MS = 3_000;
+export const STARTING_MS = 5_000;
 
-/** Waits until the cluster and the streams of the space have leaders. @throws Plane3Error `cluster.unready` */
-export async function awaitLeaders(servers: Servers, isCreating = false): Promise<void> {
-  const withMajority = async (): Promise<Nodes> => {
+/** @throws Plane3Error `cluster.unready` or `cluster.off` if too few nodes work for any election. */
+export const withMajority = (servers: Servers): Promise<Nodes> =>
+  patiently(STARTING_MS, async () => {
     const nodes = await nodesOf(servers);
     const over = overSize(nodes);
     if (over.length > nodes.size / 2) throw new Plane3Error('cluster.off', { reason: describeOver(over) });
     if (nodes.answering.length > nodes.size / 2) return nodes;
     if (nodes.off.length > 0) throw switchedOff(nodes.off.map(({ name }) => name));
     throw unready(`${describeAnswering(nodes)}, which is no majority`);
-  };
-  const look = async () => whyNoLeader(await patiently(STARTING_MS, withMajority), isCreating);
+  });
+
+/** Waits until the cluster and the streams of the space have leaders. @throws Plane3Error `cluster.unready` */
+export async function awaitLeaders(servers: Servers, isCreating = false): Promise<void> {
+  const look = async () => whyNoLeader(await withMajority(servers), isCreating);
   const why = await repeated(ELECTIONS_MS, look, (reason) => reason !== undefined);
   if (why !== undefined) throw unready(why);
 }
@@ -28,7 +31,8 @@ export async function awaitLeaders(servers: Servers, isCreating = false): Promis
  * @throws Plane3Error `cluster.unready` unless all nodes agree.
  */
 export async function confirmLoss(servers: Servers, missing: readonly string[]): Promise<void> {
-  const nodes = await nodesOf(servers);
+  const isElecting = (nodes: Nodes) => nodes.answering.length >= nodes.size && whyNoLeader(nodes, true) !== undefined;
+  const nodes = await repeated(ELECTIONS_MS, () => nodesOf(servers), isElecting);
   if (nodes.answering.length < nodes.size)
     throw unready(`parts of the store seem lost, and ${describeAnswering(nodes)}`);
   const why = whyNoLeader(nodes, true);

@@ -8,7 +8,6 @@ import type { UsageTable } from '../../domain/storage/holding.ts';
 import { type Frontier, type MemberDrop, PurgePlan, type Selection } from '../../domain/storage/purge-plan.ts';
 import { type ArgsOf, DROP_MAX } from '../../domain/wire/rail.ts';
 import { streams } from '../../domain/wire/subjects.ts';
-import { electionsOn, patiently } from '../nats/connection/elections.ts';
 import { StreamStore } from '../nats/streams/stream-store.ts';
 import { must } from './must.ts';
 import { frontierOf, type ScanPorts, scanStore } from './scan.ts';
@@ -58,7 +57,7 @@ export async function purge(ports: PurgePorts, selection: Selection): Promise<Us
 /** The writer may have a post in memory, and reports one that CHAT loses before it as discarded. */
 async function untilCopied({ broker, space }: PurgePorts, seq: number): Promise<void> {
   for (let last = { floor: -1, at: 0 }; ; await pause(RETRY_MS)) {
-    const { floor, posts } = await patiently(electionsOn(broker.connection), () => writerBacklog(broker, space));
+    const { floor, posts } = await writerBacklog(broker, space);
     if (floor >= seq || posts === 0) return;
     if (floor > last.floor) last = { floor, at: performance.now() };
     if (performance.now() - last.at > 3 * broker.timeoutMs) {

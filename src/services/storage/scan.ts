@@ -3,7 +3,6 @@ import { type Holding, inDelivery, inHistory } from '../../domain/storage/holdin
 import type { Frontier, Selection } from '../../domain/storage/purge-plan.ts';
 import type { StoredMessage } from '../../domain/wire/stored.ts';
 import { chatSubject, streams } from '../../domain/wire/subjects.ts';
-import { electionsOn, repeated } from '../nats/connection/elections.ts';
 import type { GatedBroker } from '../nats/connection/gated-broker.ts';
 import { StreamStore } from '../nats/streams/stream-store.ts';
 import { must } from './must.ts';
@@ -17,17 +16,9 @@ export interface ScanPorts {
   readonly progress?: (step: string, done?: number) => void;
 }
 
-/** A read that outlasts an election. */
-const answered = <T extends { kind: string }>({ connection }: GatedBroker, read: () => Promise<T>): Promise<T> =>
-  repeated(
-    electionsOn(connection),
-    read,
-    (outcome) => outcome.kind !== 'reply' && outcome.kind !== 'read' && !('damaged' in outcome),
-  );
-
 export async function frontierOf(broker: GatedBroker, space: string): Promise<Frontier> {
   const last = async (stream: string) =>
-    must(await answered(broker, () => new StreamStore(broker, stream).info()), 'reply').value.state.last_seq;
+    must(await new StreamStore(broker, stream).info(), 'reply').value.state.last_seq;
   const name = streams(space);
   return { dlv: await last(name.dlv), inbox: await last(name.inbox), chat: await last(name.chat) };
 }
@@ -49,7 +40,7 @@ export async function scanStore(
     let count = 0;
     for (let { after } = range; after < range.upTo; ) {
       const limit = Math.min(PAGE, range.upTo - after);
-      const page = await answered(broker, () => store.page({ filter: range.filter, after, limit }));
+      const page = await store.page({ filter: range.filter, after, limit });
       // Nobody can be given what the broker cannot read.
       if (page.kind === 'silent' && page.damaged) return;
       const { messages, pending } = must(page, 'read');

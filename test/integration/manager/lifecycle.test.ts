@@ -7,7 +7,7 @@ import { readJson } from '../../../src/domain/wire/message.ts';
 import { readAcl } from '../../../src/domain/wire/rows.ts';
 import { buckets, chatSubject, deliveryConsumer, memberRowKey, streams } from '../../../src/domain/wire/subjects.ts';
 import { newUid } from '../../../src/manager/lifecycle.ts';
-import { patientRows } from '../../../src/manager/patient-rows.ts';
+import { patient } from '../../../src/services/nats/connection/patient.ts';
 import { listKeys, type RowRead, readGuardedRow, readRow, writeRow } from '../../../src/services/nats/rows/rows.ts';
 import { type Mesh, startMesh } from '../../support/mesh.ts';
 
@@ -30,7 +30,7 @@ const authRow = async (key: string) => {
 describe('adding an agent', () => {
   it('on a cluster, a timed-out row write is reported as stored or as a conflict, according to what the row then holds', async () => {
     const connection = await mesh.connect('manager');
-    const rows = patientRows({ info: { cluster: 'c' }, isClosed: () => false } as typeof connection);
+    const onCluster = patient(Object.create(connection, { info: { value: { ...connection.info, cluster: 'c' } } }));
     const request = connection.request.bind(connection);
     const key = `uid.${newUid()}`;
     const unansweredOnce = (principal: string) => {
@@ -38,7 +38,7 @@ describe('adding an agent', () => {
         await request(...asked);
         throw new TimeoutError();
       });
-      return rows.write({ connection, bucket: bucket.auth, key, value: { principal }, expect: 0 });
+      return writeRow({ connection: onCluster, bucket: bucket.auth, key, value: { principal }, expect: 0 });
     };
     expect((await unansweredOnce('local.first')).kind).toBe('stored');
     expect((await unansweredOnce('local.second')).kind).toBe('conflict');

@@ -5,6 +5,7 @@
  */
 import { type Msg, type MsgHdrs, type NatsConnection, nuid, type Payload, TimeoutError } from '@nats-io/nats-core';
 import type { NatsConnectionImpl } from '@nats-io/nats-core/internal';
+import { isPatient } from './patient.ts';
 
 export function request(
   connection: NatsConnection,
@@ -13,6 +14,7 @@ export function request(
   { timeout, headers }: { timeout: number; headers?: MsgHdrs },
 ): Promise<Msg> {
   if (connection.isClosed() || connection.isDraining()) return connection.request(subject);
+  if (isPatient(connection)) return connection.request(subject, data, { timeout, ...(headers && { headers }) });
   const { protocol } = connection as NatsConnectionImpl;
   return new Promise((resolve, reject) => {
     const resolver = (error: unknown, reply?: Msg): void => {

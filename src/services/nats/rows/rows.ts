@@ -4,13 +4,14 @@
 import { jetstreamManager, type StreamAPI } from '@nats-io/jetstream';
 import type { NatsConnection } from '@nats-io/nats-core';
 import { isMarker } from '../../../domain/wire/rows.ts';
-import { bucketStream, keySubject, LEASE_KEY } from '../../../domain/wire/subjects.ts';
+import { bucketStream, isAuthBucket, keySubject, LEASE_KEY } from '../../../domain/wire/subjects.ts';
 import {
   type DriverFailure,
   MESSAGE_NOT_FOUND,
   parseDriverError,
   STREAM_NOT_FOUND,
 } from '../connection/driver-errors.ts';
+import { untilAnswered } from '../connection/patient.ts';
 import { type NotStored, publishOne } from '../streams/batch.ts';
 import { damaged, READ_ATTEMPTS } from '../streams/last-messages.ts';
 import { isLeaderless } from '../streams/leaderless.ts';
@@ -100,8 +101,22 @@ function rowOf(data: Uint8Array, revision: number, header: (name: string) => str
  * Writes a row as JSON.
  * @param asked `expect`: the revision that the row must have (0: neither a row nor a marker); if absent, any will do.
  */
-export const writeRow = (asked: RowAddress & { value: object; expect?: number }): Promise<RowWrite> =>
-  store(asked, new TextEncoder().encode(JSON.stringify(asked.value)), {}, asked.expect);
+export function writeRow(asked: RowAddress & { value: object; expect?: number }): Promise<RowWrite> {
+  const { connection, bucket, expect, timeoutMs = TIMEOUT_MS } = asked;
+  const data = new TextEncoder().encode(JSON.stringify(asked.value));
+  if (expect === undefined) return store(asked, data, {}, expect);
+  let attempts = 0;
+  const attempt = async (timeoutMs: number): Promise<RowWrite> => {
+    const written = await store({ ...asked, timeoutMs }, data, {}, expect);
+    if (attempts++ === 0 || written.kind !== 'conflict') return written;
+    // The write that came first may be our own, whose answer was lost.
+    const row = await (isAuthBucket(bucket) ? readGuardedRow : readRow)(asked);
+    if (row.kind === 'failed' || row.revision <= expect) return { kind: 'unanswered', why: 'timeout' };
+    const isOurs = row.kind === 'found' && Buffer.from(row.data).equals(data);
+    return isOurs ? { kind: 'stored', revision: row.revision } : written;
+  };
+  return untilAnswered(connection, timeoutMs, attempt, ({ kind }) => kind === 'unanswered');
+}
 
 /** Replaces the row with a delete marker. */
 export const deleteRow = (asked: RowAddress & { expect?: number }): Promise<RowWrite> =>

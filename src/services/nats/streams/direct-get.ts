@@ -6,6 +6,7 @@ import type { Denied, Refused, Silent } from '../../ports.ts';
 import { watchOf } from '../connection/connection-watch.ts';
 import type { GatedBroker } from '../connection/gated-broker.ts';
 import { listen } from '../connection/listening.ts';
+import { untilAnswered } from '../connection/patient.ts';
 import { headOf } from './headers.ts';
 
 const NOT_FOUND = 404;
@@ -35,15 +36,17 @@ type BatchQuery = { readonly max_bytes: number; readonly batch?: number } & Read
 /** Collects the replies to a batched direct get, which is sent once the connection has room for them. */
 export function collect(broker: GatedBroker, stream: string, query: BatchQuery): Promise<Collected> {
   const { max_bytes, batch = Number.POSITIVE_INFINITY } = query;
-  return broker.inTurn(
-    async () => broker.shut() ?? replies(broker, `$JS.API.DIRECT.GET.${stream}`, query),
-    Math.min(max_bytes + broker.maxPayload, batch * broker.maxPayload),
-  );
+  const ask = (timeoutMs: number): Promise<Collected> =>
+    broker.inTurn(
+      async () => broker.shut() ?? replies(broker, `$JS.API.DIRECT.GET.${stream}`, query, timeoutMs),
+      Math.min(max_bytes + broker.maxPayload, batch * broker.maxPayload),
+    );
+  return untilAnswered(broker.connection, broker.timeoutMs, ask, ({ kind }) => kind === 'silent');
 }
 
 /** The last reply has a status and no message. */
-function replies(broker: GatedBroker, subject: string, query: BatchQuery): Promise<Collected> {
-  const { connection, timeoutMs, inboxPrefix } = broker;
+function replies(broker: GatedBroker, subject: string, query: BatchQuery, timeoutMs: number): Promise<Collected> {
+  const { connection, inboxPrefix } = broker;
   const inbox = createInbox(inboxPrefix);
   watchOf(connection);
   return new Promise((resolve) => {

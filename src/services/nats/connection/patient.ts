@@ -1,0 +1,92 @@
+/**
+ * A connection for commands, whose requests to JetStream outlast a cluster's elections. Each is sent again for
+ * `ELECTIONS_MS` while nobody takes it, and after a lost answer if it may be done twice.
+ */
+import type { Msg, NatsConnection, Payload, RequestOptions } from '@nats-io/nats-core';
+import { z } from 'zod';
+import { readJson, shaped } from '../../../domain/wire/message.ts';
+import { isPresence } from '../../../domain/wire/subjects.ts';
+import { isLeaderless } from '../streams/leaderless.ts';
+import { parseDriverError } from './driver-errors.ts';
+import { ELECTIONS_MS, electionsOn, repeated } from './elections.ts';
+
+/** Throws if no election can succeed. */
+export type QuorumCheck = () => Promise<void>;
+
+/** A request that an election swallows is never answered. Each silence adds this much, for an answer that is only slow. */
+const ATTEMPT_MS = 3_000;
+const NO_LEADER = 10008;
+/** JetStream is not enabled yet for the account, or on the node; the stream or consumer is offline. */
+const NOT_READY: readonly number[] = [10039, 10076, 10118, 10119];
+const TO_JETSTREAM = /^\$(JS\.API|KV)\./;
+/** Those who delete take "not found" for success. */
+const IDEMPOTENT =
+  /^\$JS\.API\.(DIRECT\.GET|STREAM\.(INFO|CREATE|UPDATE|DELETE|PURGE|MSG)|CONSUMER\.(INFO|CREATE|DELETE))\./;
+const INFO = /^\$JS\.API\.(STREAM|CONSUMER)\.INFO\./;
+
+const refusalSchema = z.object({ error: z.object({ err_code: z.number() }) });
+const checks = new WeakMap<NatsConnection, QuorumCheck>();
+
+export const isPatient = (connection: NatsConnection): boolean => checks.has(connection);
+
+/** A view of the connection, which itself stays as it is. On a single server, nothing is repeated. */
+export function patient(connection: NatsConnection, check: QuorumCheck = async () => {}): NatsConnection {
+  if (electionsOn(connection) === 0 || isPatient(connection)) return connection;
+  const view: NatsConnection = Object.create(connection);
+  let checking: Promise<void> | undefined;
+  checks.set(view, () => {
+    checking ??= check().finally(() => {
+      checking = undefined;
+    });
+    return checking;
+  });
+  view.request = async (subject: string, data?: Payload, options?: RequestOptions): Promise<Msg> => {
+    if (!TO_JETSTREAM.test(subject)) return connection.request(subject, data, options);
+    const ask = (timeout: number) =>
+      Promise.allSettled([
+        connection.request(subject, data, IDEMPOTENT.test(subject) ? { ...options, timeout } : options),
+      ]);
+    const [last] = await untilAnswered(view, options?.timeout ?? ATTEMPT_MS, ask, ([each]) => mayPass(subject, each));
+    if (last.status === 'rejected') throw last.reason;
+    return last.value;
+  };
+  return view;
+}
+
+function mayPass(subject: string, outcome: PromiseSettledResult<Msg>): boolean {
+  // Presence is kept in memory, and may have no leader for as long as a node is away.
+  const getsLeader = subject.includes('.CREATE.') || !subject.split('.').some(isPresence);
+  if (outcome.status === 'rejected') {
+    const { kind } = parseDriverError(outcome.reason);
+    return getsLeader && (kind === 'no-responders' || (kind === 'timeout' && IDEMPOTENT.test(subject)));
+  }
+  // The answer to a direct get is a stored message, which may look like anything.
+  if (subject.startsWith('$JS.API.DIRECT.')) return false;
+  const reply = readJson(outcome.value.data);
+  const code = shaped(refusalSchema, reply)?.error.err_code;
+  if (code !== undefined) return code === NO_LEADER || (getsLeader && NOT_READY.includes(code));
+  return getsLeader && INFO.test(subject) && isLeaderless(reply);
+}
+
+/**
+ * On a patient connection, repeats `attempt`, which must be safe to repeat, while `isUnanswered` holds of its outcome.
+ * On any other, it is made once, with `timeoutMs`. Returns the last outcome.
+ */
+export function untilAnswered<T>(
+  connection: NatsConnection,
+  timeoutMs: number,
+  attempt: (timeoutMs: number) => Promise<T>,
+  isUnanswered: (outcome: T) => boolean,
+): Promise<T> {
+  const check = checks.get(connection);
+  if (check === undefined) return attempt(timeoutMs);
+  let [attempts, limitMs] = [0, ATTEMPT_MS];
+  const next = async (): Promise<T> => {
+    if (attempts++ === 1) await check();
+    const start = performance.now();
+    const outcome = await attempt(limitMs);
+    if (performance.now() - start > limitMs / 2) limitMs += ATTEMPT_MS;
+    return outcome;
+  };
+  return repeated(ELECTIONS_MS, next, (outcome) => isUnanswered(outcome) && !connection.isClosed());
+}
