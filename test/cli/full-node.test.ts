@@ -89,7 +89,8 @@ it('a cluster whose disks are full says so and recovers, and one that tells its 
   expect((await ws.run(['up', '--detach'])).stderr).toContain('because JetStream is off on');
 
   const runbook = new Runbook('repairing.md#a-nodes-disk-is-full');
-  resize('200m');
+  // The daemon may have copied few of the posts yet, and its copies take as much room again.
+  resize('400m');
   await restart();
   await runbook.run('Make room and restart', ws);
   await runbook.run('Make room and restart', ws);
