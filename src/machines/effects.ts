@@ -1,12 +1,12 @@
-import { type EventObject, fromCallback, fromPromise } from 'xstate';
+import { type EventObject, fromCallback, fromPromise, type MachineContext, raise } from 'xstate';
 
 /**
  * How a machine requests effects. A machine file declares the names and types of its effects; `services/bind-*.ts`
  * provide the implementations. An effect that was not bound fails when it is invoked.
  *
- * An effect answers with a *fact*: an event of the machine that invoked it. The action `told` raises that event, so the
+ * An effect answers with a *fact*: an event of the machine that invoked it. `effect()` raises that event, so the
  * chart only has to say what follows from each fact. Expected failures are facts too. A rejection is always unexpected;
- * the action `faulted` turns it into the fact `effect.failed`, so every effect has a defined outcome.
+ * it becomes the fact `effect.failed`, so every effect has a defined outcome.
  */
 
 /** An effect that runs once and answers with one fact. */
@@ -42,6 +42,33 @@ export const toEffectFailed = ({ event }: { event: EventObject }): EffectFailed 
   return { type: 'effect.failed', effect: actorId, message, ...(stack === undefined ? {} : { stack }) };
 };
 
+/** A transition that raises a fact. It fits every machine, so its type names no events. */
+type Raising = { readonly actions: () => void };
+const raising = (toFact: (args: { event: EventObject }) => EventObject): Raising => ({
+  actions: raise(toFact) as () => void,
+});
+const onDone = raising(answerOf());
+const onError = raising(toEffectFailed);
+
+type InputOf<Context, Event, Input> = (args: { context: Context; event: Event }) => Input;
+
+/** Makes the `invoke` of one of the machine's actors, whose name is also its id. */
+interface Invoking<Ends> {
+  <const Name extends string>(name: Name): { id: Name; src: Name } & Ends;
+  <const Name extends string, Context extends MachineContext, Event, const Input>(
+    name: Name,
+    input: InputOf<Context, Event, Input>,
+  ): { id: Name; src: Name; input: InputOf<Context, Event, NoInfer<Input>> } & Ends;
+}
+const invoking = <Ends>(ends: Ends) =>
+  ((name: string, input?: unknown) => ({ id: name, src: name, input, ...ends })) as Invoking<Ends>;
+
+/** Invokes an effect or a child machine that answers once: `invoke: effect('name', input)`. Raises either outcome. */
+export const effect = invoking({ onDone, onError });
+
+/** Invokes one that runs as long as the state, and has no answer. Raises its failure. */
+export const ongoing = invoking({ onError });
+
 /** Handles both outcomes of an invoked effect; spread it into the `invoke`. */
 export const raiseOutcome = { onDone: { actions: 'told' }, onError: { actions: 'faulted' } } as const;
 
@@ -62,5 +89,5 @@ export const ignoreLateErrors: Readonly<Record<never, never>> = { 'xstate.error.
  * it into the `on` of the state in which these children run.
  */
 export const failuresOf = (kind: string): Readonly<Record<never, never>> => ({
-  [`xstate.error.actor.${kind}.*`]: { actions: 'faulted' },
+  [`xstate.error.actor.${kind}.*`]: onError,
 });

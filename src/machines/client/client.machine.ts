@@ -6,15 +6,15 @@
  *   C3  it closes in order: the reading returns its copies, then the memberships stop, then the connection ends
  *   C4  if the connection is closed for good or a child fails, it closes in the same way, and keeps the reason
  */
-import { assign, type EventObject, enqueueActions, raise, sendTo, setup } from 'xstate';
+import { assign, type EventObject, enqueueActions, sendTo, setup } from 'xstate';
 import {
   callbackEffect,
   type EffectFailed,
   fact,
   failuresOf,
   ignoreLateErrors,
+  ongoing,
   promiseEffect,
-  toEffectFailed,
 } from '../effects.ts';
 import { type ConnectionReport, connectionMachine } from './connection.machine.ts';
 import { durableMembershipMachine } from './durable-membership.machine.ts';
@@ -43,7 +43,6 @@ const client = setup({
     disconnect: promiseEffect<{ type: 'socket.closed' }, undefined>('disconnect'),
   },
   actions: {
-    faulted: raise(toEffectFailed),
     ask: enqueueActions(({ context: { channels }, enqueue }, { type, channel }: MembershipRequest) => {
       if (!channels.includes(channel)) {
         enqueue.spawnChild('membership', { id: membershipId(channel), input: { channel } });
@@ -74,7 +73,6 @@ const brokenByFailure = [
   { type: 'keepBroken', params: failure },
   { type: 'tellClosed', params: failure },
 ] as const;
-const onError = { actions: 'faulted' } as const;
 
 export const clientMachine = client.createMachine({
   id: 'client',
@@ -83,18 +81,12 @@ export const clientMachine = client.createMachine({
   on: { ...ignoreLateErrors },
   states: {
     Running: {
-      invoke: [
-        { id: 'connection', src: 'connection', onError },
-        { id: 'reading', src: 'reading', onDone: 'Disconnecting', onError },
-      ],
+      invoke: [ongoing('connection'), { ...ongoing('reading'), onDone: 'Disconnecting' }],
       initial: 'Open',
       states: {
         Open: {
           tags: 'serving',
-          invoke: [
-            { id: 'announcePresence', src: 'announcePresence', onError },
-            { id: 'watchRoutes', src: 'watchRoutes', onError },
-          ],
+          invoke: [ongoing('announcePresence'), ongoing('watchRoutes')],
           on: {
             'join.requested': { actions: { type: 'ask', params: fact } },
             'leave.requested': { actions: { type: 'ask', params: fact } },

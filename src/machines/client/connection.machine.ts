@@ -7,16 +7,7 @@
  *   N3  a connection that is closed for good is reported once, with the reason
  */
 import { raise, sendParent, setup } from 'xstate';
-import {
-  answerOf,
-  callbackEffect,
-  type EffectFailed,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  reasonOf,
-  toEffectFailed,
-} from '../effects.ts';
+import { callbackEffect, type EffectFailed, effect, ignoreLateErrors, promiseEffect, reasonOf } from '../effects.ts';
 
 export type SocketFact =
   | { type: 'socket.lost' }
@@ -42,8 +33,6 @@ const connection = setup({
     dropSocket: promiseEffect<DropFact, undefined>('dropSocket'),
   },
   actions: {
-    told: raise(answerOf<ConnectionEvent>()),
-    faulted: raise(toEffectFailed),
     broken: raise(({ event }): ConnectionEvent => ({ type: 'socket.closed', reason: reasonOf({ event }) })),
     report: sendParent((_, report: ConnectionReport) => report),
     /** Bound by the client: lets the calls go on that wait for a newer credential. */
@@ -77,7 +66,7 @@ export const connectionMachine = connection.createMachine({
         },
         Proving: {
           description: 'The broker refuses a subscription before it answers a later ping.',
-          invoke: { id: 'ping', src: 'ping', ...raiseOutcome },
+          invoke: effect('ping'),
           on: {
             'ping.answered': {
               target: 'Up',
@@ -91,7 +80,7 @@ export const connectionMachine = connection.createMachine({
         Unproved: { after: { pingAgain: 'Proving' }, on: { 'socket.lost': 'Down' } },
         Renewing: {
           description: 'Copies and confirmations that are on their way arrive first.',
-          invoke: { id: 'dropSocket', src: 'dropSocket', ...raiseOutcome },
+          invoke: effect('dropSocket'),
           on: { 'socket.dropped': 'Down', 'socket.lost': 'Down', 'effect.failed': 'Unproved' },
         },
       },

@@ -18,7 +18,7 @@
  *
  * The state is read through tags: `live` (subscribed), `durable`, `left`, and `settled` if an outcome is known.
  */
-import { assign, type EventObject, raise, setup } from 'xstate';
+import { assign, type EventObject, setup } from 'xstate';
 import {
   type Backstop,
   closedAt,
@@ -32,15 +32,13 @@ import {
 } from '../../domain/client/backstop.ts';
 import { backOff } from '../../domain/pacing.ts';
 import {
-  answerOf,
   callbackEffect,
   type EffectFailed,
+  effect,
   fact,
   ignoreLateErrors,
   promiseEffect,
-  raiseOutcome,
   reasonOf,
-  toEffectFailed,
 } from '../effects.ts';
 
 /** `at`: wall clock, milliseconds. */
@@ -117,8 +115,6 @@ const membership = setup({
     followPlane: callbackEffect<PlaneFact, Channel & { urgent: boolean }>('followPlane'),
   },
   actions: {
-    told: raise(answerOf<DurableMembershipEvent>()),
-    faulted: raise(toEffectFailed),
     begin: assign({ failures: 0, why: '', dropped: 0 }),
     keepAsked: assign({ asked: true }),
     keepGrant: assign(({ context }, grant: Grant) => ({
@@ -226,7 +222,7 @@ export const durableMembershipMachine = membership.createMachine({
           initial: 'Asking',
           states: {
             Asking: {
-              invoke: { id: 'askDurable', src: 'askDurable', input: open, ...raiseOutcome },
+              invoke: effect('askDurable', open),
               initial: 'Once',
               states: {
                 Once: {
@@ -302,7 +298,7 @@ export const durableMembershipMachine = membership.createMachine({
             Verifying: {
               description:
                 'Stays durable while it is verified: the registry’s row is stored, and silence does not change it.',
-              invoke: { id: 'askDurable', src: 'askDurable', input: open, ...raiseOutcome },
+              invoke: effect('askDurable', open),
               on: {
                 'durable.granted': { target: 'Standing', actions: { type: 'keepGrant', params: fact } },
                 'durable.withheld': {
@@ -352,7 +348,7 @@ export const durableMembershipMachine = membership.createMachine({
       states: {
         Resting: { after: { renewAgain: 'Renewing' }, on: { 'connection.restored': 'Renewing' } },
         Renewing: {
-          invoke: { id: 'renewAccess', src: 'renewAccess', input: channelOf, ...raiseOutcome },
+          invoke: effect('renewAccess', channelOf),
           on: {
             'access.allowed': { target: '#durable-membership.Subscribed', actions: 'begin' },
             'access.denied': { target: 'Resting', actions: 'countFailure' },
@@ -388,7 +384,7 @@ export const durableMembershipMachine = membership.createMachine({
       initial: 'Asking',
       states: {
         Asking: {
-          invoke: { id: 'closeDurable', src: 'closeDurable', input: known, ...raiseOutcome },
+          invoke: effect('closeDurable', known),
           on: {
             'leave.closed': {
               target: '#durable-membership.Left',

@@ -7,16 +7,8 @@
  *   K4  it times out only after a last look at the history
  *   K5  it ends as answered only with a reply or the outcome of a direct post, and fails if it can no longer listen
  */
-import { raise, setup } from 'xstate';
-import {
-  answerOf,
-  callbackEffect,
-  type EffectFailed,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { setup } from 'xstate';
+import { callbackEffect, type EffectFailed, effect, ignoreLateErrors, ongoing, promiseEffect } from '../effects.ts';
 
 export type HeardFact = { type: 'live.bound' } | { type: 'live.lost' } | { type: 'reply.found' };
 export type AskedFact = { type: 'question.stored' };
@@ -39,7 +31,6 @@ const question = setup({
     postQuestion: promiseEffect<AskedFact, undefined>('postQuestion'),
     findReply: promiseEffect<LookFact, undefined>('findReply'),
   },
-  actions: { told: raise(answerOf<QuestionEvent>()), faulted: raise(toEffectFailed) },
   guards: { isNamed: ({ context }) => context.named },
   delays: { deadline: ({ context }) => context.waitMs, lookAgain: 3_000 },
 });
@@ -51,24 +42,24 @@ export const questionMachine = question.createMachine({
   on: { ...ignoreLateErrors },
   states: {
     Open: {
-      invoke: { id: 'hearReplies', src: 'hearReplies', onError: { actions: 'faulted' } },
+      invoke: ongoing('hearReplies'),
       initial: 'Subscribing',
       states: {
         Subscribing: { on: { 'live.bound': [{ guard: 'isNamed', target: 'Recalling' }, { target: 'Posting' }] } },
         Recalling: {
           description: 'The broker recognizes an id for two hours only.',
-          invoke: { id: 'recallQuestion', src: 'recallQuestion', ...raiseOutcome },
+          invoke: effect('recallQuestion'),
           on: { 'question.stored': 'Waiting', 'question.missing': 'Posting' },
         },
         Posting: {
-          invoke: { id: 'postQuestion', src: 'postQuestion', ...raiseOutcome },
+          invoke: effect('postQuestion'),
           on: { 'question.stored': 'Waiting' },
         },
         Waiting: {
           initial: 'Looking',
           states: {
             Looking: {
-              invoke: { id: 'findReply', src: 'findReply', ...raiseOutcome },
+              invoke: effect('findReply'),
               on: { 'reply.missing': 'Resting' },
             },
             Resting: { after: { lookAgain: 'Looking' } },
@@ -77,7 +68,7 @@ export const questionMachine = question.createMachine({
           on: { 'reply.found': '#question.Answered' },
         },
         Overdue: {
-          invoke: { id: 'lastLook', src: 'findReply', ...raiseOutcome },
+          invoke: { ...effect('findReply'), id: 'lastLook' },
           on: { 'reply.found': '#question.Answered', 'reply.missing': '#question.TimedOut' },
         },
       },

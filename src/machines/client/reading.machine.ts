@@ -9,17 +9,15 @@
  *   I5  after a lost pull the consumer is checked. A following loop tries for ever, any other three times
  *   I6  only its loop or a close ends a read. A failure waits for the loop to ask, so a post that is being handled is kept
  */
-import { assign, type EventObject, not, raise, setup } from 'xstate';
+import { assign, type EventObject, not, setup } from 'xstate';
 import {
-  answerOf,
   callbackEffect,
   type EffectFailed,
+  effect,
   fact,
   ignoreLateErrors,
   promiseEffect,
-  raiseOutcome,
   reasonOf,
-  toEffectFailed,
 } from '../effects.ts';
 
 /** The copies are where they belong: at the broker, or in order in the client. */
@@ -66,8 +64,6 @@ const reading = setup({
     settleCopies: promiseEffect<CopiesFact, undefined>('settleCopies'),
   },
   actions: {
-    told: raise(answerOf<ReadingEvent>()),
-    faulted: raise(toEffectFailed),
     begin: assign((_, { follow }: { follow: boolean }) => ({ follow, failures: 0, why: '' })),
     keepConnected: assign({ connected: true }),
     keepDisconnected: assign({ connected: false }),
@@ -131,20 +127,15 @@ export const readingMachine = reading.createMachine({
               },
             },
             Returning: {
-              invoke: { id: 'returnAhead', src: 'returnAhead', ...raiseOutcome },
+              invoke: effect('returnAhead'),
               on: { 'copies.settled': 'Pulling', 'effect.failed': lostPull },
             },
             Sorting: {
-              invoke: { id: 'sortCopies', src: 'sortCopies', ...raiseOutcome },
+              invoke: effect('sortCopies'),
               on: { 'copies.settled': 'Pulling', 'effect.failed': lostPull },
             },
             Checking: {
-              invoke: {
-                id: 'checkConsumer',
-                src: 'checkConsumer',
-                input: ({ context }) => ({ follow: context.follow }),
-                ...raiseOutcome,
-              },
+              invoke: effect('checkConsumer', ({ context }) => ({ follow: context.follow })),
               on: {
                 'consumer.checked': checked,
                 'effect.failed': checked,
@@ -170,13 +161,13 @@ export const readingMachine = reading.createMachine({
     },
 
     Ending: {
-      invoke: { id: 'returnAll', src: 'returnAll', ...raiseOutcome },
+      invoke: effect('returnAll'),
       on: { 'copies.settled': 'Idle', 'effect.failed': 'Idle', 'close.requested': 'Closing' },
     },
 
     Closing: {
       description: 'Unconfirmed copies go back, and late copies of confirmed posts are confirmed.',
-      invoke: { id: 'settleCopies', src: 'settleCopies', ...raiseOutcome },
+      invoke: effect('settleCopies'),
       on: { 'copies.settled': 'Closed', 'effect.failed': 'Closed' },
     },
     Closed: { type: 'final' },

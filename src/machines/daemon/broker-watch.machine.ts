@@ -8,17 +8,9 @@
  *   B6  events of a replaced connection change nothing
  *   B8  a client that closed for good counts as a disconnect
  */
-import { assign, raise, sendParent, setup } from 'xstate';
+import { assign, sendParent, setup } from 'xstate';
 import { backstopLeft, type Outage, windowLeft } from '../../domain/daemon/outage.ts';
-import {
-  answerOf,
-  type EffectFailed,
-  fact,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
 
 /** `connection` numbers the resident connections of this process, so that events of a replaced one are recognized. */
 export type ConnectionFact =
@@ -63,8 +55,6 @@ const brokerWatch = setup({
     measureForBackstop: promiseEffect<BackstopFact, { since: number }>('measureForBackstop'),
   },
   actions: {
-    told: raise(answerOf<BrokerWatchEvent>()),
-    faulted: raise(toEffectFailed),
     startClock: assign(({ context }, { at }: { at: number }) => ({
       since: at,
       windowWaitMs: context.windowMs,
@@ -132,7 +122,7 @@ export const brokerWatchMachine = brokerWatch.createMachine({
           states: {
             Waiting: { after: { window: 'Measuring' } },
             Measuring: {
-              invoke: { id: 'measureForWindow', src: 'measureForWindow', input: since, ...raiseOutcome },
+              invoke: effect('measureForWindow', since),
               on: {
                 'window.measured': [
                   {
@@ -153,7 +143,7 @@ export const brokerWatchMachine = brokerWatch.createMachine({
           states: {
             Waiting: { after: { backstop: 'Measuring' } },
             Measuring: {
-              invoke: { id: 'measureForBackstop', src: 'measureForBackstop', input: since, ...raiseOutcome },
+              invoke: effect('measureForBackstop', since),
               on: {
                 'backstop.measured': [
                   {

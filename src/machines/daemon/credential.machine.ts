@@ -26,15 +26,7 @@ import {
   unwanted,
 } from '../../domain/daemon/reload.ts';
 import { backOff } from '../../domain/pacing.ts';
-import {
-  answerOf,
-  type EffectFailed,
-  fact,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
 
 export type LifeFact = { type: 'life.measured'; isDue: boolean; waitMs: number };
 export type LookFact =
@@ -99,8 +91,6 @@ const credential = setup({
     measureExpiry: promiseEffect<ExpiryFact, { since: number }>('measureExpiry'),
   },
   actions: {
-    told: raise(answerOf<CredentialEvent>()),
-    faulted: raise(toEffectFailed),
     admit: raise((_, reload: Reload): CredentialEvent => ({ ...reload, type: 'reload.admitted' })),
     queue: assign(({ context }, { ticket, expected }: Reload) => ({ later: [...context.later, { ticket, expected }] })),
     board: assign(({ context }) => ({ asked: [...context.asked, ...context.later], later: [] })),
@@ -202,9 +192,9 @@ const notDialled = ['countFailure', { type: 'tellNotDialled', params: fact }] as
 const queued = { 'reload.admitted': { actions: { type: 'queue', params: fact } } } as const;
 const flies = { 'reload.admitted': { target: 'Flying', actions: { type: 'queue', params: fact } } } as const;
 
-const read = { invoke: { id: 'readCredential', src: 'readCredential', ...raiseOutcome } } as const;
-const prove = { invoke: { id: 'proveCredential', src: 'proveCredential', ...raiseOutcome } } as const;
-const dial = { invoke: { id: 'openResident', src: 'openResident', ...raiseOutcome } } as const;
+const read = { invoke: effect('readCredential') } as const;
+const prove = { invoke: effect('proveCredential') } as const;
+const dial = { invoke: effect('openResident') } as const;
 
 export const credentialMachine = credential.createMachine({
   id: 'credential',
@@ -250,7 +240,7 @@ export const credentialMachine = credential.createMachine({
               initial: 'Measuring',
               states: {
                 Measuring: {
-                  invoke: { id: 'measureLife', src: 'measureLife', ...raiseOutcome },
+                  invoke: effect('measureLife'),
                   on: {
                     ...flies,
                     'life.measured': [
@@ -353,7 +343,7 @@ export const credentialMachine = credential.createMachine({
                   states: {
                     Waiting: { after: { backstop: 'Measuring' } },
                     Measuring: {
-                      invoke: { id: 'measureExpiry', src: 'measureExpiry', input: since, ...raiseOutcome },
+                      invoke: effect('measureExpiry', since),
                       on: {
                         'expiry.measured': [
                           {

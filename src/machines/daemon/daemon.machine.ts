@@ -19,17 +19,9 @@
  *
  * The children of `Serving` live as long as that state. After a doubt they start again from the store.
  */
-import { assign, raise, sendParent, sendTo, setup } from 'xstate';
+import { assign, sendParent, sendTo, setup } from 'xstate';
 import type { Ask } from '../../domain/registry/membership.ts';
-import {
-  answerOf,
-  type EffectFailed,
-  fact,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { type EffectFailed, effect, fact, ignoreLateErrors, ongoing, promiseEffect } from '../effects.ts';
 import { type ReaderInput, type ReaderReport, readerMachine } from '../reader/reader.machine.ts';
 import { sharedLaneMachine } from '../reader/shared-lane.machine.ts';
 import { registryMachine } from '../registry/registry.machine.ts';
@@ -128,8 +120,6 @@ const daemon = setup({
     rails: railsMachine,
   },
   actions: {
-    told: raise(answerOf<DaemonEvent>()),
-    faulted: raise(toEffectFailed),
     keepEnd: assign((_, { end, message }: { end: DaemonEnd; message: string }) => ({ end, message })),
     keepNameless: assign(({ context }, { at }: NameFact) => ({
       nameless: context.nameless + 1,
@@ -178,11 +168,9 @@ const daemon = setup({
 
 const begins = (phase: Phase) => ({ id: phase, tags: phase });
 const ended = (end: DaemonEnd, message: string) => ({ type: 'keepEnd', params: { end, message } }) as const;
-/** A child that fails is a fault of the daemon (D3); it must not end the machine. */
-const fails = { onError: { actions: 'faulted' } } as const;
 /** One step of the start: an effect, and the state that follows it. */
 const step = <const S extends string>(id: S, target: string) =>
-  ({ invoke: { id, src: id, ...raiseOutcome }, on: { 'step.done': target } }) as const;
+  ({ invoke: effect(id), on: { 'step.done': target } }) as const;
 const refusedBy = {
   type: 'keepEnd',
   params: ({ event }: { event: { message: string } }) => ({ end: 'refused' as const, message: event.message }),
@@ -246,7 +234,7 @@ export const daemonMachine = daemon.createMachine({
 
     Leased: {
       description: 'The lease machine runs: it claims, renews and releases the lease.',
-      invoke: { id: 'lease', src: 'lease', input: ({ context }) => context.lease, ...fails },
+      invoke: ongoing('lease', ({ context }) => context.lease),
       initial: 'Claiming',
       states: {
         Claiming: {
@@ -286,11 +274,7 @@ export const daemonMachine = daemon.createMachine({
           ...begins('Serving'),
           description: 'Copies posts and hands them off.',
           exit: 'closeStores',
-          invoke: [
-            { id: 'fanout', src: 'fanout', ...fails },
-            { id: 'reader', src: 'reader', input: ({ context }) => context.reader, ...fails },
-            { id: 'shared-lane', src: 'shared-lane', ...fails },
-          ],
+          invoke: [ongoing('fanout'), ongoing('reader', ({ context }) => context.reader), ongoing('shared-lane')],
           initial: 'Looping',
           states: {
             Looping: {
@@ -319,10 +303,7 @@ export const daemonMachine = daemon.createMachine({
             Railed: {
               description: 'Writer and reader run, so requests are taken on the rails.',
               entry: 'forgetWhy',
-              invoke: [
-                { id: 'rails', src: 'rails', ...fails },
-                { id: 'registry', src: 'registry', ...fails },
-              ],
+              invoke: [ongoing('rails'), ongoing('registry')],
               on: {
                 'confirmations.lost': losing,
                 'fanout.opened': { actions: 'forgetWhy' },
@@ -439,7 +420,7 @@ export const daemonMachine = daemon.createMachine({
     },
 
     Closing: {
-      invoke: { id: 'closeAll', src: 'closeAll', ...raiseOutcome },
+      invoke: effect('closeAll'),
       after: { drainLimit: 'Closed' },
       on: { 'all.closed': 'Closed', 'effect.failed': 'Closed' },
     },

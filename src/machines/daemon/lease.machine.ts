@@ -11,18 +11,17 @@
  * L4 is the fence that stops a paused process when it wakes up. It is checked before every effect (`domain/daemon/lease.ts`).
  */
 
-import { assign, raise, sendParent, setup } from 'xstate';
+import { assign, sendParent, setup } from 'xstate';
 import type { Claimant } from '../../domain/daemon/lease.ts';
 import { backOff } from '../../domain/pacing.ts';
 import {
-  answerOf,
   callbackEffect,
   type EffectFailed,
+  effect,
   fact,
   ignoreLateErrors,
+  ongoing,
   promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
 } from '../effects.ts';
 
 type Denial = { subject: string; operation: string };
@@ -103,8 +102,6 @@ const lease = setup({
     watchLease: callbackEffect<WatchFact, Claimant & { revision: number }>('watchLease'),
   },
   actions: {
-    told: raise(answerOf<LeaseEvent>()),
-    faulted: raise(toEffectFailed),
     keepRevision: assign((_, row: { revision: number }) => ({ revision: row.revision })),
     keepRival: assign((_, rival: Rival) => ({ waitsFor: nameOf(rival) })),
     countMiss: assign(({ context }) => ({ misses: context.misses + 1 })),
@@ -163,7 +160,7 @@ export const leaseMachine = lease.createMachine({
   on: { ...ignoreLateErrors },
   states: {
     Claiming: {
-      invoke: { id: 'claimLease', src: 'claimLease', input: ({ context }) => context, ...raiseOutcome },
+      invoke: effect('claimLease', ({ context }) => context),
       initial: 'Wanted',
       states: {
         Wanted: {
@@ -205,7 +202,7 @@ export const leaseMachine = lease.createMachine({
             Renewing: {
               description:
                 'service.ready waits for a renewal in progress: a second write would conflict with its revision.',
-              invoke: { id: 'renewLease', src: 'renewLease', input: asNotReady, ...raiseOutcome },
+              invoke: effect('renewLease', asNotReady),
               initial: 'ServiceStarting',
               states: {
                 ServiceStarting: {
@@ -224,7 +221,7 @@ export const leaseMachine = lease.createMachine({
           states: {
             Declaring: {
               description: 'Marks the row as ready.',
-              invoke: { id: 'renewLease', src: 'renewLease', input: asReady, ...raiseOutcome },
+              invoke: effect('renewLease', asReady),
               on: {
                 'row.stored': {
                   target: 'Serving',
@@ -237,17 +234,12 @@ export const leaseMachine = lease.createMachine({
             },
             Serving: {
               tags: 'serving',
-              invoke: {
-                id: 'watchLease',
-                src: 'watchLease',
-                input: ({ context }) => context,
-                onError: { actions: 'faulted' },
-              },
+              invoke: ongoing('watchLease', ({ context }) => context),
               initial: 'Resting',
               states: {
                 Resting: { after: { renewEvery: 'Renewing' } },
                 Renewing: {
-                  invoke: { id: 'renewLease', src: 'renewLease', input: asReady, ...raiseOutcome },
+                  invoke: effect('renewLease', asReady),
                   on: { 'row.stored': keeping('Resting') },
                 },
               },
@@ -290,7 +282,7 @@ export const leaseMachine = lease.createMachine({
       initial: 'Asking',
       states: {
         Asking: {
-          invoke: { id: 'inquireLease', src: 'inquireLease', input: ({ context }) => context, ...raiseOutcome },
+          invoke: effect('inquireLease', ({ context }) => context),
           on: {
             /** The row is ours, but may be about to expire: renew it before anything else. */
             'row.ours': keeping('#lease.Held.NotReady.Renewing'),
@@ -321,12 +313,12 @@ export const leaseMachine = lease.createMachine({
       initial: 'Giving',
       states: {
         Giving: {
-          invoke: { id: 'releaseLease', src: 'releaseLease', input: ({ context }) => context, ...raiseOutcome },
+          invoke: effect('releaseLease', ({ context }) => context),
           on: { 'write.conflicted': 'Looking' },
         },
         Looking: {
           description: 'Reads whether the row is still ours.',
-          invoke: { id: 'inquireLease', src: 'inquireLease', input: ({ context }) => context, ...raiseOutcome },
+          invoke: effect('inquireLease', ({ context }) => context),
           on: { 'row.ours': keeping('Giving') },
         },
       },

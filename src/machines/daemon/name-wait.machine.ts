@@ -7,16 +7,8 @@
  *
  * The result or error of the work itself is kept by whoever does it.
  */
-import { assign, raise, setup } from 'xstate';
-import {
-  answerOf,
-  type EffectFailed,
-  fact,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { assign, setup } from 'xstate';
+import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
 import type { NameFact } from './daemon.machine.ts';
 
 export type WorkFact = { type: 'work.done' } | { type: 'work.failed' } | NameFact;
@@ -33,8 +25,6 @@ const nameWait = setup({
   types: { context: {} as NameWaitContext, events: {} as WorkFact | EffectFailed, input: {} as NameWaitInput },
   actors: { work: promiseEffect<WorkFact, undefined>('work') },
   actions: {
-    told: raise(answerOf<WorkFact>()),
-    faulted: raise(toEffectFailed),
     keepNameless: assign(({ context }, { at }: NameFact) => ({
       nameless: context.nameless + 1,
       namelessSince: context.namelessSince ?? at,
@@ -55,7 +45,7 @@ export const nameWaitMachine = nameWait.createMachine({
   on: { ...ignoreLateErrors },
   states: {
     Working: {
-      invoke: { id: 'work', src: 'work', ...raiseOutcome },
+      invoke: effect('work'),
       on: {
         'work.done': 'Done',
         'work.failed': 'Failed',

@@ -9,16 +9,8 @@
  *
  * Every step can be repeated, and every run begins with what the workspace has.
  */
-import { assign, raise, setup } from 'xstate';
-import {
-  answerOf,
-  type EffectFailed,
-  fact,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { assign, setup } from 'xstate';
+import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
 
 /** What the workspace has of the space: nothing, a restore that has loaded nothing yet, or its keys. */
 export type WorkspaceState = 'empty' | 'restoring' | 'keyed';
@@ -48,15 +40,11 @@ const adoption = setup({
     recordMesh: step('recordMesh'),
   },
   actions: {
-    told: raise(answerOf<AdoptionEvent>()),
-    faulted: raise(toEffectFailed),
     keepState: assign((_, { state }: WorkspaceFact) => ({ state })),
     keepReason: assign((_, { message }: EffectFailed) => ({ reason: message })),
   },
   guards: { is: ({ context }, { state }: { state: WorkspaceState }) => context.state === state },
 });
-
-const run = <const Name extends string>(src: Name) => ({ id: src, src, ...raiseOutcome });
 
 export const adoptionMachine = adoption.createMachine({
   id: 'adoption',
@@ -66,12 +54,12 @@ export const adoptionMachine = adoption.createMachine({
   states: {
     Reading: {
       description: 'Fails if the workspace has another mesh, or a broker of its own.',
-      invoke: run('readWorkspace'),
+      invoke: effect('readWorkspace'),
       on: { 'workspace.read': { target: 'Asking', actions: { type: 'keepState', params: fact } } },
     },
     Asking: {
       description: 'Fails unless a majority accepts the keys and has the space. Reads its layout.',
-      invoke: run('askServers'),
+      invoke: effect('askServers'),
       on: {
         'step.done': [
           { guard: { type: 'is', params: { state: 'restoring' } }, target: 'Abandoning' },
@@ -80,20 +68,20 @@ export const adoptionMachine = adoption.createMachine({
         ],
       },
     },
-    Abandoning: { invoke: run('abandonRestore'), on: { 'step.done': 'Unpacking' } },
+    Abandoning: { invoke: effect('abandonRestore'), on: { 'step.done': 'Unpacking' } },
     Unpacking: {
       description: 'The settings name the servers before the keys are there, so "cotal up" starts no empty broker.',
-      invoke: run('unpackKeys'),
+      invoke: effect('unpackKeys'),
       on: { 'step.done': 'Merging' },
     },
-    Saving: { invoke: run('saveSettings'), on: { 'step.done': 'Merging' } },
-    Merging: { invoke: run('mergeRevocations'), on: { 'step.done': 'Updating' } },
+    Saving: { invoke: effect('saveSettings'), on: { 'step.done': 'Merging' } },
+    Merging: { invoke: effect('mergeRevocations'), on: { 'step.done': 'Updating' } },
     Updating: {
       description: 'Each living agent gets a credential with its present rights. The one that it uses stays valid.',
-      invoke: run('updateAgents'),
+      invoke: effect('updateAgents'),
       on: { 'step.done': 'Recording' },
     },
-    Recording: { invoke: run('recordMesh'), on: { 'step.done': 'Adopted' } },
+    Recording: { invoke: effect('recordMesh'), on: { 'step.done': 'Adopted' } },
     Adopted: { type: 'final' },
     Failed: { type: 'final' },
   },

@@ -13,17 +13,16 @@
  * The mark is read by `spawnProcess` before and after it spawns, by `proveServing` while it asks, and after every exit.
  * When the whole `up` stops, this actor is stopped and the shared stop ends the process.
  */
-import { assign, raise, sendParent, setup } from 'xstate';
+import { assign, sendParent, setup } from 'xstate';
 import { isIntendedExit } from '../../domain/launcher/restart.ts';
 import {
-  answerOf,
   callbackEffect,
   type EffectFailed,
+  effect,
   fact,
   ignoreLateErrors,
+  ongoing,
   promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
 } from '../effects.ts';
 import { type StopInput, type StopOutcome, stopMachine, type TurnFact } from './stop.machine.ts';
 
@@ -104,8 +103,6 @@ const child = setup({
     awaitTurn: callbackEffect<TurnFact, StopInput>('awaitTurn'),
   },
   actions: {
-    told: raise(answerOf<ChildEvent>()),
-    faulted: raise(toEffectFailed),
     keepPid: assign((_, { pid }: { pid: number }) => ({ pid })),
     keepOwn: assign({ isOwn: true }),
     keepExit: assign((_, { code, signal }: { code: number | null; signal: string | null }) => ({ code, signal })),
@@ -131,10 +128,10 @@ const name = ({ context }: At): Named => ({ name: context.name });
 const who = ({ context }: At) => ({ name: context.name, pid: context.pid });
 const exit = ({ context: { name, pid, code, signal } }: At) => ({ name, pid, code, signal });
 
-const watch = { id: 'watchProcess', src: 'watchProcess', input: who, onError: { actions: 'faulted' } } as const;
-const prove = { id: 'proveServing', src: 'proveServing', input: who, onError: { actions: 'faulted' } } as const;
-const spawn = { id: 'spawnProcess', src: 'spawnProcess', input: name, ...raiseOutcome } as const;
-const explain = { id: 'explainExit', src: 'explainExit', input: exit, ...raiseOutcome } as const;
+const watch = ongoing('watchProcess', who);
+const prove = ongoing('proveServing', who);
+const spawn = effect('spawnProcess', name);
+const explain = effect('explainExit', exit);
 
 const isServing = {
   type: 'report',
@@ -172,12 +169,7 @@ const wanted = {
     params: (of: With<ExplainFact>): ChildReport => ({ type: 'child.stopped', ...name(of), cause: of.event.cause }),
   },
 } as const;
-const dismiss = {
-  id: 'stop',
-  src: 'stop',
-  input: ({ context }: At): StopInput => ({ target: context.name }),
-  ...raiseOutcome,
-} as const;
+const dismiss = effect('stop', ({ context }: At): StopInput => ({ target: context.name }));
 const dismissed = [
   { guard: { type: 'isOver', params: fact }, ...isStopped('#child.Stopped') },
   {
@@ -230,7 +222,7 @@ export const childMachine = child.createMachine({
       initial: 'Looking',
       states: {
         Looking: {
-          invoke: { id: 'lookForProcess', src: 'lookForProcess', input: name, ...raiseOutcome },
+          invoke: effect('lookForProcess', name),
           on: { 'process.running': keptPid('Proving'), 'process.absent': 'Spawning' },
         },
         Spawning: {
@@ -369,12 +361,7 @@ export const childMachine = child.createMachine({
           description:
             'Another stop is in progress. Its owner may die before it signals, so ask again, and a last time ' +
             'later.',
-          invoke: {
-            id: 'awaitTurn',
-            src: 'awaitTurn',
-            input: ({ context }) => ({ target: context.name }),
-            onError: { actions: 'faulted' },
-          },
+          invoke: ongoing('awaitTurn', ({ context }) => ({ target: context.name })),
           after: { turnPatience: 'AskingLast' },
           on: { 'turn.free': 'Asking' },
         },

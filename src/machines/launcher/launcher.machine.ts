@@ -11,18 +11,17 @@
  * the launch fails, only what this run started is stopped.
  */
 
-import { assign, enqueueActions, raise, setup } from 'xstate';
+import { assign, enqueueActions, setup } from 'xstate';
 import type { RecordedProcess } from '../../domain/launcher/process-record.ts';
 import {
-  answerOf,
   callbackEffect,
   type EffectFailed,
+  effect,
   fact,
   failuresOf,
   ignoreLateErrors,
+  ongoing,
   promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
 } from '../effects.ts';
 import { type ChildName, type ChildReport, childMachine } from './child.machine.ts';
 import { type StopInput, type StopOutcome, stopMachine, type TurnFact } from './stop.machine.ts';
@@ -113,8 +112,6 @@ export const launcher = setup({
     unlockRoot: promiseEffect<{ type: 'lock.released' }, undefined>('unlockRoot'),
   },
   actions: {
-    told: raise(answerOf<LauncherEvent>()),
-    faulted: raise(toEffectFailed),
     keepBroker: assign((_, { pid }: { pid: number }) => ({ brokerPid: pid })),
     keepOurs: assign(({ context }, { what }: { what: RecordedProcess }) => ({
       ours: [...context.ours.filter((each) => each !== what), what],
@@ -172,7 +169,7 @@ export const launcher = setup({
 const isKnown = (standing: ChildStatus | undefined): boolean => standing !== undefined && standing !== 'lost';
 
 const step = <const S extends string>(id: S, target: string) =>
-  ({ invoke: { id, src: id, ...raiseOutcome }, on: { 'step.done': target } }) as const;
+  ({ invoke: effect(id), on: { 'step.done': target } }) as const;
 const ended = (end: LauncherEnd, message: string) => ({ type: 'keepEnd', params: { end, message } }) as const;
 const endedBy = (end: LauncherEnd) =>
   ({
@@ -189,7 +186,7 @@ const left = [stands('unbound'), { type: 'tellLeft', params: fact }] as const;
 const signalled = { type: 'tellStopping', params: fact } as const;
 const stopped = { type: 'tellStop', params: fact } as const;
 const target = ({ context }: { context: LauncherContext }): StopInput => ({ target: context.targets[0] ?? 'broker' });
-const stopTarget = { id: 'stop', src: 'stop', input: target, ...raiseOutcome } as const;
+const stopTarget = effect('stop', target);
 const stopEnds = [
   {
     guard: { type: 'isLeft', params: fact },
@@ -218,7 +215,7 @@ export const launcherMachine = launcher.createMachine({
       initial: 'Locking',
       states: {
         Locking: {
-          invoke: { id: 'lockRoot', src: 'lockRoot', ...raiseOutcome },
+          invoke: effect('lockRoot'),
           on: {
             'lock.taken': 'Planning',
             'lock.held': {
@@ -236,14 +233,14 @@ export const launcherMachine = launcher.createMachine({
         },
         Planning: step('plan', 'FindingBroker'),
         FindingBroker: {
-          invoke: { id: 'findBroker', src: 'findBroker', ...raiseOutcome },
+          invoke: effect('findBroker'),
           on: {
             'broker.running': { target: 'Provisioning', actions: { type: 'keepBroker', params: fact } },
             'broker.absent': { target: 'StartingBroker', actions: brokerIsOurs },
           },
         },
         StartingBroker: {
-          invoke: { id: 'startBroker', src: 'startBroker', ...raiseOutcome },
+          invoke: effect('startBroker'),
           on: {
             'broker.started': { target: 'Provisioning', actions: { type: 'keepBroker', params: fact } },
             /** Another process started the broker first, so it is adopted. */
@@ -282,12 +279,7 @@ export const launcherMachine = launcher.createMachine({
     Running: {
       entry: 'startChildren',
       exit: 'leaveChildren',
-      invoke: {
-        id: 'watchBroker',
-        src: 'watchBroker',
-        input: ({ context }) => ({ pid: context.brokerPid }),
-        onError: { actions: 'faulted' },
-      },
+      invoke: ongoing('watchBroker', ({ context }) => ({ pid: context.brokerPid })),
       initial: 'Launching',
       states: {
         Launching: {
@@ -418,7 +410,7 @@ export const launcherMachine = launcher.createMachine({
           description:
             'Another process is stopping the target. That takes no longer than a stop can, unless it is ' +
             'suspended.',
-          invoke: { id: 'awaitTurn', src: 'awaitTurn', input: target, onError: { actions: 'faulted' } },
+          invoke: ongoing('awaitTurn', target),
           after: { turnPatience: 'AskingLast' },
           on: { 'turn.free': 'Asking' },
         },
@@ -428,7 +420,7 @@ export const launcherMachine = launcher.createMachine({
     },
 
     Unlocking: {
-      invoke: { id: 'unlockRoot', src: 'unlockRoot', ...raiseOutcome },
+      invoke: effect('unlockRoot'),
       on: { 'lock.released': 'Ended', 'effect.failed': 'Ended' },
     },
 

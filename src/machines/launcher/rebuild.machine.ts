@@ -9,16 +9,8 @@
  *
  * Every run adds what the last one recorded to what is lost now, and repeats all steps.
  */
-import { assign, raise, setup } from 'xstate';
-import {
-  answerOf,
-  type EffectFailed,
-  fact,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { assign, setup } from 'xstate';
+import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
 
 /** The parts with content that others can restore. `fanout` is the writer's consumer. */
 export type RefilledPart = 'auth' | 'acl' | 'chat' | 'fanout' | 'members' | 'dlv' | 'inbox';
@@ -56,8 +48,6 @@ const rebuild = setup({
     finish: step('finish'),
   },
   actions: {
-    told: raise(answerOf<RebuildEvent>()),
-    faulted: raise(toEffectFailed),
     keepLost: assign((_, { lost }: Damaged) => ({ lost })),
     forgetPart: assign(({ context }, { part }: { part: RefilledPart }) => ({
       lost: context.lost.filter((each) => each !== part),
@@ -67,7 +57,6 @@ const rebuild = setup({
   guards: { isLost: ({ context }, { part }: { part: RefilledPart }) => context.lost.includes(part) },
 });
 
-const run = <const Name extends string>(src: Name) => ({ id: src, src, ...raiseOutcome });
 const isLost = (part: RefilledPart) => ({ type: 'isLost', params: { part } }) as const;
 const forget = (part: RefilledPart) => ({ type: 'forgetPart', params: { part } }) as const;
 const refilled = (part: RefilledPart) => ({ 'step.done': { target: 'Choosing', actions: forget(part) } }) as const;
@@ -79,7 +68,7 @@ export const rebuildMachine = rebuild.createMachine({
   on: { ...ignoreLateErrors, 'effect.failed': { target: '.Failed', actions: { type: 'keepReason', params: fact } } },
   states: {
     Surveying: {
-      invoke: run('survey'),
+      invoke: effect('survey'),
       on: {
         'store.whole': 'Completing',
         'store.damaged': { target: 'Confirming', actions: { type: 'keepLost', params: fact } },
@@ -87,21 +76,21 @@ export const rebuildMachine = rebuild.createMachine({
     },
     Completing: {
       description: 'A new space, or one that lacks only what every start of the broker loses.',
-      invoke: { ...run('create'), id: 'complete' },
+      invoke: { ...effect('create'), id: 'complete' },
       on: { 'step.done': 'Whole' },
     },
     Confirming: {
       description: 'Fails if what looks lost may only be out of reach.',
-      invoke: run('confirmLoss'),
+      invoke: effect('confirmLoss'),
       on: { 'step.done': 'Recording' },
     },
     Recording: {
       description: 'Once a part is created again, the store does not show that it was lost.',
-      invoke: run('recordLoss'),
+      invoke: effect('recordLoss'),
       on: { 'step.done': 'Stopping' },
     },
-    Stopping: { invoke: run('stopWriters'), on: { 'step.done': 'Creating' } },
-    Creating: { invoke: run('create'), on: { 'step.done': 'Choosing' } },
+    Stopping: { invoke: effect('stopWriters'), on: { 'step.done': 'Creating' } },
+    Creating: { invoke: effect('create'), on: { 'step.done': 'Choosing' } },
     Choosing: {
       always: [
         { guard: isLost('auth'), target: 'RestoringLifecycles' },
@@ -114,18 +103,18 @@ export const rebuildMachine = rebuild.createMachine({
         { target: 'RestoringConsumers' },
       ],
     },
-    RestoringLifecycles: { invoke: run('restoreLifecycles'), on: refilled('auth') },
-    RestoringGrants: { invoke: run('restoreGrants'), on: refilled('acl') },
+    RestoringLifecycles: { invoke: effect('restoreLifecycles'), on: refilled('auth') },
+    RestoringGrants: { invoke: effect('restoreGrants'), on: refilled('acl') },
     LoweringCursors: {
-      invoke: run('lowerCursors'),
+      invoke: effect('lowerCursors'),
       on: { 'step.done': { target: 'ResumingWriter', actions: forget('chat') } },
     },
-    ResumingWriter: { invoke: run('resumeWriter'), on: refilled('fanout') },
-    RestoringMemberships: { invoke: run('restoreMemberships'), on: refilled('members') },
-    ResettingMarks: { invoke: run('resetMarks'), on: refilled('dlv') },
-    RestoringEntries: { invoke: run('restoreEntries'), on: refilled('inbox') },
-    RestoringConsumers: { invoke: run('restoreConsumers'), on: { 'step.done': 'Finishing' } },
-    Finishing: { invoke: run('finish'), on: { 'step.done': 'Rebuilt' } },
+    ResumingWriter: { invoke: effect('resumeWriter'), on: refilled('fanout') },
+    RestoringMemberships: { invoke: effect('restoreMemberships'), on: refilled('members') },
+    ResettingMarks: { invoke: effect('resetMarks'), on: refilled('dlv') },
+    RestoringEntries: { invoke: effect('restoreEntries'), on: refilled('inbox') },
+    RestoringConsumers: { invoke: effect('restoreConsumers'), on: { 'step.done': 'Finishing' } },
+    Finishing: { invoke: effect('finish'), on: { 'step.done': 'Rebuilt' } },
     Whole: { type: 'final' },
     Rebuilt: { type: 'final' },
     Failed: { type: 'final' },

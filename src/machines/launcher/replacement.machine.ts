@@ -10,16 +10,8 @@
  *
  * Every run begins with what the cluster says, so an interrupted one can be repeated.
  */
-import { assign, raise, setup } from 'xstate';
-import {
-  answerOf,
-  type EffectFailed,
-  fact,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { assign, setup } from 'xstate';
+import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
 
 type Done = { type: 'step.done' };
 /** It may succeed later, for example after an election. */
@@ -49,8 +41,6 @@ const replacement = setup({
     countReplicas: promiseEffect<ReplicasFact, undefined>('countReplicas'),
   },
   actions: {
-    told: raise(answerOf<ReplacementEvent>()),
-    faulted: raise(toEffectFailed),
     keepDue: assign({ isDue: true }),
     forgetDue: assign({ isDue: false }),
     keepReason: assign((_, { message }: { message: string }) => ({ reason: message })),
@@ -58,8 +48,6 @@ const replacement = setup({
   guards: { isDue: ({ context }) => context.isDue },
   delays: { askAgain: 250, joinLimit: 30_000, catchUpLimit: 600_000 },
 });
-
-const run = <const Name extends string>(src: Name) => ({ id: src, src, ...raiseOutcome });
 
 export const replacementMachine = replacement.createMachine({
   id: 'replacement',
@@ -69,7 +57,7 @@ export const replacementMachine = replacement.createMachine({
   states: {
     Checking: {
       description: 'Fails unless the mesh has a cluster, and the new node runs and accepts its keys.',
-      invoke: run('checkNewNode'),
+      invoke: effect('checkNewNode'),
       on: { 'step.done': 'Joining' },
     },
     Joining: {
@@ -85,20 +73,20 @@ export const replacementMachine = replacement.createMachine({
       states: {
         Looking: {
           description: 'Fails if the lost node answers, or if too few nodes would be left.',
-          invoke: run('lookAtPeers'),
+          invoke: effect('lookAtPeers'),
           on: { 'peer.removable': 'Removing', 'peer.absent': '#replacement.Saving' },
         },
-        Removing: { invoke: run('removePeer'), on: { 'step.done': '#replacement.Saving' } },
+        Removing: { invoke: effect('removePeer'), on: { 'step.done': '#replacement.Saving' } },
         Resting: { after: { askAgain: 'Looking' } },
       },
     },
-    Saving: { invoke: run('saveServers'), on: { 'step.done': 'Replicating' } },
+    Saving: { invoke: effect('saveServers'), on: { 'step.done': 'Replicating' } },
     Replicating: {
       after: { catchUpLimit: { actions: 'keepDue' } },
       initial: 'Counting',
       states: {
         Counting: {
-          invoke: run('countReplicas'),
+          invoke: effect('countReplicas'),
           on: {
             'replicas.current': '#replacement.Replaced',
             'replicas.behind': [{ guard: 'isDue', target: '#replacement.Behind' }, { target: 'Resting' }],

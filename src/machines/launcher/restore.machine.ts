@@ -8,16 +8,8 @@
  *
  * Every run first asks the broker and the workspace how far the last one came.
  */
-import { assign, raise, setup } from 'xstate';
-import {
-  answerOf,
-  type EffectFailed,
-  fact,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { assign, setup } from 'xstate';
+import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
 
 export interface StreamToLoad {
   readonly name: string;
@@ -49,8 +41,6 @@ const restore = setup({
     finish: promiseEffect<Done, undefined>('finish'),
   },
   actions: {
-    told: raise(answerOf<RestoreEvent>()),
-    faulted: raise(toEffectFailed),
     keepStreams: assign((_, { streams }: SurveyFact) => ({ streams })),
     forgetStream: assign(({ context }) => ({ streams: context.streams.slice(1) })),
     keepReason: assign((_, { message }: EffectFailed) => ({ reason: message })),
@@ -70,7 +60,7 @@ export const restoreMachine = restore.createMachine({
   states: {
     Surveying: {
       description: 'Fails if the broker has a stream of this space that is not of this restore.',
-      invoke: { id: 'survey', src: 'survey', ...raiseOutcome },
+      invoke: effect('survey'),
       on: { 'streams.surveyed': { target: 'Choosing', actions: { type: 'keepStreams', params: fact } } },
     },
     Choosing: {
@@ -82,34 +72,34 @@ export const restoreMachine = restore.createMachine({
       ],
     },
     Deleting: {
-      invoke: { id: 'deleteStream', src: 'deleteStream', input: next, ...raiseOutcome },
+      invoke: effect('deleteStream', next),
       on: { 'step.done': 'Loading' },
     },
     Loading: {
-      invoke: { id: 'loadStream', src: 'loadStream', input: next, ...raiseOutcome },
+      invoke: effect('loadStream', next),
       on: { 'step.done': 'Noting' },
     },
     Noting: {
-      invoke: { id: 'noteWhole', src: 'noteWhole', input: next, ...raiseOutcome },
+      invoke: effect('noteWhole', next),
       on: { 'step.done': 'Replicating' },
     },
     Replicating: {
       description: 'A snapshot is loaded into one node, from which the others catch up.',
-      invoke: { id: 'awaitReplicas', src: 'awaitReplicas', input: next, ...raiseOutcome },
+      invoke: effect('awaitReplicas', next),
       on: { 'step.done': { target: 'Choosing', actions: 'forgetStream' } },
     },
     Creating: {
       description: 'The streams and buckets that a backup leaves out.',
-      invoke: { id: 'createRest', src: 'createRest', ...raiseOutcome },
+      invoke: effect('createRest'),
       on: { 'step.done': 'Placing' },
     },
     Placing: {
       description: 'The writer continues at the floor of the backup, and every member gets its consumer.',
-      invoke: { id: 'placeConsumers', src: 'placeConsumers', ...raiseOutcome },
+      invoke: effect('placeConsumers'),
       on: { 'step.done': 'Finishing' },
     },
     Finishing: {
-      invoke: { id: 'finish', src: 'finish', ...raiseOutcome },
+      invoke: effect('finish'),
       on: { 'step.done': 'Restored' },
     },
     Restored: { type: 'final' },

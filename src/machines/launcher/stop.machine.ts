@@ -10,17 +10,16 @@
  *
  * S5 (a record is trusted if the system cannot tell) is in `domain/launcher/process-record.ts`.
  */
-import { assign, raise, setup } from 'xstate';
+import { assign, setup } from 'xstate';
 import type { RecordedIdentity, RecordedProcess } from '../../domain/launcher/process-record.ts';
 import {
-  answerOf,
   callbackEffect,
   type EffectFailed,
+  effect,
   fact,
   ignoreLateErrors,
+  ongoing,
   promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
 } from '../effects.ts';
 
 export type ReserveFact = { type: 'reservation.taken' } | { type: 'reservation.held'; pid: number };
@@ -94,8 +93,6 @@ const stop = setup({
     release: promiseEffect<{ type: 'reservation.released' }, StopInput>('release'),
   },
   actions: {
-    told: raise(answerOf<StopEvent>()),
-    faulted: raise(toEffectFailed),
     keepProcess: assign((_, { pid, start }: RecordedIdentity) => ({ pid, start })),
     keepEnd: assign((_, { end, message, pid }: { end: StopEnd; message: string; pid?: number }) => ({
       end,
@@ -125,7 +122,7 @@ export const stopMachine = stop.createMachine({
   on: { ...ignoreLateErrors },
   states: {
     Reserving: {
-      invoke: { id: 'reserve', src: 'reserve', input: target, ...raiseOutcome },
+      invoke: effect('reserve', target),
       on: {
         'reservation.taken': 'Reserved',
         'reservation.held': {
@@ -148,7 +145,7 @@ export const stopMachine = stop.createMachine({
       on: { 'effect.failed': failed, 'signal.denied': failed },
       states: {
         Checking: {
-          invoke: { id: 'checkDependants', src: 'checkDependants', input: target, ...raiseOutcome },
+          invoke: effect('checkDependants', target),
           on: {
             'dependants.none': 'Marking',
             'dependants.running': {
@@ -162,11 +159,11 @@ export const stopMachine = stop.createMachine({
         },
         Marking: {
           description: 'Notes that the stop is wanted, so that nothing restarts the target.',
-          invoke: { id: 'mark', src: 'mark', input: target, ...raiseOutcome },
+          invoke: effect('mark', target),
           on: { 'target.marked': 'Looking' },
         },
         Looking: {
-          invoke: { id: 'findProcess', src: 'findProcess', input: target, ...raiseOutcome },
+          invoke: effect('findProcess', target),
           on: {
             'process.found': { target: 'Terminating', actions: { type: 'keepProcess', params: fact } },
             'process.none': [
@@ -183,22 +180,22 @@ export const stopMachine = stop.createMachine({
           },
         },
         Terminating: {
-          invoke: { id: 'terminate', src: 'terminate', input: found, ...raiseOutcome },
+          invoke: effect('terminate', found),
           on: { 'signal.sent': 'Waiting', 'process.gone': 'Looking' },
         },
         Waiting: {
-          invoke: { id: 'awaitDeath', src: 'awaitDeath', input: found, onError: { actions: 'faulted' } },
+          invoke: ongoing('awaitDeath', found),
           after: {
             stopGrace: { target: 'Killing', actions: { type: 'tellKilling', params: ({ context }) => context } },
           },
           on: { 'process.gone': 'Looking' },
         },
         Killing: {
-          invoke: { id: 'kill', src: 'kill', input: found, ...raiseOutcome },
+          invoke: effect('kill', found),
           on: { 'signal.sent': 'Confirming', 'process.gone': 'Looking' },
         },
         Confirming: {
-          invoke: { id: 'awaitDeath', src: 'awaitDeath', input: found, onError: { actions: 'faulted' } },
+          invoke: ongoing('awaitDeath', found),
           after: {
             stopConfirm: {
               target: '#stop.Leaving',
@@ -209,12 +206,10 @@ export const stopMachine = stop.createMachine({
         },
         Cleaning: {
           description: 'The credential is removed only if the death is confirmed.',
-          invoke: {
-            id: 'removeTraces',
-            src: 'removeTraces',
-            input: ({ context, event }) => ({ target: context.target, confirmed: isConfirmed(context, event) }),
-            ...raiseOutcome,
-          },
+          invoke: effect('removeTraces', ({ context, event }) => ({
+            target: context.target,
+            confirmed: isConfirmed(context, event),
+          })),
           on: { 'traces.removed': '#stop.Leaving' },
         },
       },
@@ -222,7 +217,7 @@ export const stopMachine = stop.createMachine({
 
     Leaving: {
       description: 'Releases the reservation.',
-      invoke: { id: 'release', src: 'release', input: target, ...raiseOutcome },
+      invoke: effect('release', target),
       on: { 'reservation.released': 'Ended', 'effect.failed': 'Ended' },
     },
 

@@ -8,18 +8,10 @@
  *   AT5  if it is unknown whether the holder's row was stored, the holder is ended like an attached one, so that it
  *        cannot block the session
  */
-import { assign, raise, setup } from 'xstate';
+import { assign, setup } from 'xstate';
 import { type EvictionJudgement, readEviction } from '../../domain/manager/eviction.ts';
 import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';
-import {
-  answerOf,
-  type EffectFailed,
-  fact,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
 import type { StoreTrouble } from './family.machine.ts';
 import { type RailWaitOutcome, railWaitMachine } from './rail-wait.machine.ts';
 
@@ -75,8 +67,6 @@ const attach = setup({
     removeHolder: promiseEffect<RemoveHolderFact, Holder>('removeHolder'),
   },
   actions: {
-    told: raise(answerOf<IssueFact | RevokeHolderFact | RemoveHolderFact | RailWaitOutcome>()),
-    faulted: raise(toEffectFailed),
     keepHolder: assign((_, of: { principal: string; credentialId: string }) => ({
       principal: of.principal,
       credentialId: of.credentialId,
@@ -119,12 +109,7 @@ export const attachMachine = attach.createMachine({
   on: { ...ignoreLateErrors },
   states: {
     Issuing: {
-      invoke: {
-        id: 'issueHolder',
-        src: 'issueHolder',
-        input: ({ context: { session } }) => ({ session }),
-        ...raiseOutcome,
-      },
+      invoke: effect('issueHolder', ({ context: { session } }) => ({ session })),
       initial: 'Wanted',
       states: {
         Wanted: {
@@ -169,22 +154,17 @@ export const attachMachine = attach.createMachine({
       },
       states: {
         Revoking: {
-          invoke: { id: 'revokeHolder', src: 'revokeHolder', input: holder, ...raiseOutcome },
+          invoke: effect('revokeHolder', holder),
           on: { 'holder.revoked': 'Evicting' },
         },
         Resting: { after: { askAgain: 'Revoking' } },
         Evicting: {
-          invoke: {
-            id: 'railWait',
-            src: 'railWait',
-            input: ({ context: { wait, rail, principal } }) => ({
-              ...wait,
-              rail,
-              op: 'evictPrincipals',
-              args: { principals: [principal] },
-            }),
-            ...raiseOutcome,
-          },
+          invoke: effect('railWait', ({ context: { wait, rail, principal } }) => ({
+            ...wait,
+            rail,
+            op: 'evictPrincipals',
+            args: { principals: [principal] },
+          })),
           on: {
             'wait.answered': [
               { guard: { type: 'isGone', params: fact }, target: 'Removing' },
@@ -198,7 +178,7 @@ export const attachMachine = attach.createMachine({
           },
         },
         Removing: {
-          invoke: { id: 'removeHolder', src: 'removeHolder', input: holder, ...raiseOutcome },
+          invoke: effect('removeHolder', holder),
           on: { 'holder.removed': '#attach.Ended' },
         },
       },

@@ -10,18 +10,10 @@
  *
  * If the store does not answer, it is asked again for as long as the caller waits.
  */
-import { assign, raise, setup } from 'xstate';
+import { assign, setup } from 'xstate';
 import { type EvictionJudgement, readEviction } from '../../domain/manager/eviction.ts';
 import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';
-import {
-  answerOf,
-  type EffectFailed,
-  fact,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
 import { type RailWaitOutcome, railWaitMachine } from './rail-wait.machine.ts';
 
 /** Identifies a freeze of an endpoint. */
@@ -91,8 +83,6 @@ const eviction = setup({
     ),
   },
   actions: {
-    told: raise(answerOf<CursorFact | RecordFact | RailWaitOutcome>()),
-    faulted: raise(toEffectFailed),
     keepCursor: assign((_, of: { revision: number; remaining: readonly string[]; verified: number }) => ({
       revision: of.revision,
       remaining: of.remaining,
@@ -165,12 +155,7 @@ export const evictionMachine = eviction.createMachine({
   },
   states: {
     Opening: {
-      invoke: {
-        id: 'openCursor',
-        src: 'openCursor',
-        input: ({ context }) => ({ ...freezeOf(context), holders: context.holders }),
-        ...raiseOutcome,
-      },
+      invoke: effect('openCursor', ({ context }) => ({ ...freezeOf(context), holders: context.holders })),
       on: {
         'cursor.opened': { target: 'Choosing', actions: { type: 'keepCursor', params: fact } },
         'cursor.foreign': unverified(({ opId }) => `the repair cursor belongs to another freeze (operation ${opId})`),
@@ -185,17 +170,12 @@ export const evictionMachine = eviction.createMachine({
       always: [{ guard: 'isAllGone', target: 'Verified', actions: 'keepVerified' }, { target: 'Requesting' }],
     },
     Requesting: {
-      invoke: {
-        id: 'railWait',
-        src: 'railWait',
-        input: ({ context }) => ({
-          ...context.wait,
-          rail: context.rail,
-          op: 'evictPrincipals',
-          args: { principals: nextBatch(context) },
-        }),
-        ...raiseOutcome,
-      },
+      invoke: effect('railWait', ({ context }) => ({
+        ...context.wait,
+        rail: context.rail,
+        op: 'evictPrincipals',
+        args: { principals: nextBatch(context) },
+      })),
       on: {
         'wait.answered': [
           {
@@ -213,16 +193,11 @@ export const evictionMachine = eviction.createMachine({
       },
     },
     Recording: {
-      invoke: {
-        id: 'recordVerified',
-        src: 'recordVerified',
-        input: ({ context }) => ({
-          ...freezeOf(context),
-          revision: context.revision,
-          verified: context.judged.verified,
-        }),
-        ...raiseOutcome,
-      },
+      invoke: effect('recordVerified', ({ context }) => ({
+        ...freezeOf(context),
+        revision: context.revision,
+        verified: context.judged.verified,
+      })),
       on: {
         'cursor.recorded': [
           {

@@ -7,17 +7,9 @@
  *
  * If the store does not answer, the machine starts again with the list, for as long as the caller waits.
  */
-import { assign, raise, setup } from 'xstate';
+import { assign, setup } from 'xstate';
 import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';
-import {
-  answerOf,
-  type EffectFailed,
-  fact,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
 import { type EvictionOutcome, evictionMachine, type Freeze, freezeOf } from './eviction.machine.ts';
 
 export type StoreTrouble = { type: 'store.unanswered' } | { type: 'store.refused'; reason: string };
@@ -64,8 +56,6 @@ const family = setup({
     eviction: evictionMachine,
   },
   actions: {
-    told: raise(answerOf<ListFact | RevokeFact | EvictionOutcome>()),
-    faulted: raise(toEffectFailed),
     keepFamily: assign((_, of: { holders: readonly string[]; credentials: readonly string[] }) => ({
       holders: of.holders,
       credentials: of.credentials,
@@ -122,7 +112,7 @@ export const familyMachine = family.createMachine({
   },
   states: {
     Listing: {
-      invoke: { id: 'listFamily', src: 'listFamily', input: ({ context }) => freezeOf(context), ...raiseOutcome },
+      invoke: effect('listFamily', ({ context }) => freezeOf(context)),
       on: {
         'family.listed': { target: 'Revoking', actions: { type: 'keepFamily', params: fact } },
         'row.unreadable': unverified(({ key }) => `the ledger row ${key} cannot be read`),
@@ -131,27 +121,17 @@ export const familyMachine = family.createMachine({
     },
     Resting: { after: { askAgain: 'Listing' } },
     Revoking: {
-      invoke: {
-        id: 'revokeFamily',
-        src: 'revokeFamily',
-        input: ({ context }) => ({ ...freezeOf(context), credentials: context.credentials }),
-        ...raiseOutcome,
-      },
+      invoke: effect('revokeFamily', ({ context }) => ({ ...freezeOf(context), credentials: context.credentials })),
       on: { 'family.revoked': 'Evicting', 'store.unanswered': 'Resting' },
     },
     Evicting: {
-      invoke: {
-        id: 'eviction',
-        src: 'eviction',
-        input: ({ context }) => ({
-          ...freezeOf(context),
-          rail: context.rail,
-          holders: context.holders,
-          batch: context.batch,
-          wait: context.wait,
-        }),
-        ...raiseOutcome,
-      },
+      invoke: effect('eviction', ({ context }) => ({
+        ...freezeOf(context),
+        rail: context.rail,
+        holders: context.holders,
+        batch: context.batch,
+        wait: context.wait,
+      })),
       on: {
         'eviction.ended': [
           { guard: { type: 'isVerified', params: fact }, target: 'Cleared', actions: keptAs('cleared') },

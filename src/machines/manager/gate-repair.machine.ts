@@ -6,17 +6,9 @@
  *   G3  a registration whose commit was stored is completed, not repeated; otherwise the gate is reopened as it was
  *   G4  the gate is reopened only after the family was cleared; every refusal has a name and leaves the gate as it is
  */
-import { assign, raise, setup } from 'xstate';
+import { assign, setup } from 'xstate';
 import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';
-import {
-  answerOf,
-  type EffectFailed,
-  fact,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
 import { type FamilyOutcome, familyMachine, type StoreTrouble } from './family.machine.ts';
 import { type RailWaitOutcome, railWaitMachine } from './rail-wait.machine.ts';
 import type { HolderFact } from './store-proof.machine.ts';
@@ -107,10 +99,6 @@ const gateRepair = setup({
     forgetCursor: promiseEffect<ForgottenFact, SeenFreeze>('forgetCursor'),
   },
   actions: {
-    told: raise(
-      answerOf<FrozenFact | JudgeFact | ReopenFact | ForgottenFact | HolderFact | RailWaitOutcome | FamilyOutcome>(),
-    ),
-    faulted: raise(toEffectFailed),
     keepFreeze: assign((_, of: { revision: number; opId: string; holder: string }) => ({
       revision: of.revision,
       opId: of.opId,
@@ -194,7 +182,7 @@ export const gateRepairMachine = gateRepair.createMachine({
       },
       states: {
         Observing: {
-          invoke: { id: 'lookAtGate', src: 'lookAtGate', input: instance, ...raiseOutcome },
+          invoke: effect('lookAtGate', instance),
           on: {
             'freeze.seen': [
               { guard: { type: 'isAnother', params: fact }, ...raced },
@@ -220,17 +208,12 @@ export const gateRepairMachine = gateRepair.createMachine({
         Resting: { after: { askAgain: 'Observing' } },
         Probing: {
           description: 'Asks whether the process that froze the gate is gone.',
-          invoke: {
-            id: 'railWait',
-            src: 'railWait',
-            input: ({ context: { wait, rail, holder } }) => ({
-              ...wait,
-              rail,
-              op: 'principalLiveness',
-              args: { principal: holder },
-            }),
-            ...raiseOutcome,
-          },
+          invoke: effect('railWait', ({ context: { wait, rail, holder } }) => ({
+            ...wait,
+            rail,
+            op: 'principalLiveness',
+            args: { principal: holder },
+          })),
           on: {
             'wait.answered': [
               { guard: { type: 'isGone', params: fact }, target: 'Clearing' },
@@ -258,7 +241,7 @@ export const gateRepairMachine = gateRepair.createMachine({
         },
         Looking: {
           description: 'Nobody answered. The refusal also says what the lease row shows.',
-          invoke: { id: 'lookForHolder', src: 'lookForHolder', ...raiseOutcome },
+          invoke: effect('lookForHolder'),
           on: {
             'holder.absent': refused(
               'liveness-unestablishable',
@@ -273,19 +256,14 @@ export const gateRepairMachine = gateRepair.createMachine({
         },
         Clearing: {
           description: 'Revokes and evicts the holders.',
-          invoke: {
-            id: 'family',
-            src: 'family',
-            input: ({ context }) => ({
-              ...instance({ context }),
-              opId: context.opId,
-              freezeToken: String(context.revision),
-              rail: context.rail,
-              batch: context.batch,
-              wait: context.wait,
-            }),
-            ...raiseOutcome,
-          },
+          invoke: effect('family', ({ context }) => ({
+            ...instance({ context }),
+            opId: context.opId,
+            freezeToken: String(context.revision),
+            rail: context.rail,
+            batch: context.batch,
+            wait: context.wait,
+          })),
           on: {
             'family.ended': [
               { guard: { type: 'isCleared', params: fact }, target: 'Judging', actions: keptFamily },
@@ -296,16 +274,16 @@ export const gateRepairMachine = gateRepair.createMachine({
         },
         Judging: {
           description: 'Reads whether the registration was committed.',
-          invoke: { id: 'lookAtRegistration', src: 'lookAtRegistration', input: freeze, ...raiseOutcome },
+          invoke: effect('lookAtRegistration', freeze),
           on: { 'registration.seen': { target: 'Reopening', actions: { type: 'keepLanded', params: fact } } },
         },
         Reopening: {
-          invoke: { id: 'openGate', src: 'openGate', input: freeze, ...raiseOutcome },
+          invoke: effect('openGate', freeze),
           on: { 'gate.written': 'Forgetting', 'gate.raced': raced },
         },
         Forgetting: {
           description: 'Removes the cursor of the eviction.',
-          invoke: { id: 'forgetCursor', src: 'forgetCursor', input: freeze, ...raiseOutcome },
+          invoke: effect('forgetCursor', freeze),
           on: { 'cursor.forgotten': done },
         },
       },

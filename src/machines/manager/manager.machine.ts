@@ -13,17 +13,16 @@
  *   MG8  when the manager begins to end, it stops its tasks and starts no more; the next request or manager continues them
  */
 
-import { assign, enqueueActions, raise, sendTo, setup } from 'xstate';
+import { assign, enqueueActions, sendTo, setup } from 'xstate';
 import { type LeaseInput, type LeaseReport, leaseMachine } from '../daemon/lease.machine.ts';
 import {
-  answerOf,
   callbackEffect,
   type EffectFailed,
+  effect,
   fact,
   ignoreLateErrors,
+  ongoing,
   promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
 } from '../effects.ts';
 import { type AttachInput, attachMachine } from './attach.machine.ts';
 import { type GateRepairInput, gateRepairMachine, type RepairOutcome } from './gate-repair.machine.ts';
@@ -110,8 +109,6 @@ const manager = setup({
     leaveBroker: promiseEffect<LeaveFact, undefined>('leaveBroker'),
   },
   actions: {
-    told: raise(answerOf<ProofOutcome | RepairOutcome | RegistrationOutcome | OpenFact | CloseFact | LeaveFact>()),
-    faulted: raise(toEffectFailed),
     keepOwner: assign({ mayRenew: true }),
     keepEpoch: assign((_, { processEpoch }: { processEpoch: number }) => ({ processEpoch })),
     keepEnd: assign((_, of: { end: ManagerEnd; message: string }) => of),
@@ -161,7 +158,7 @@ const surprise = ({ effect, message }: EffectFailed): string => `${effect} faile
 const ALONE = '#manager.Running.Ending.Alone';
 const rival = ({ holder, expiresInMs }: { holder: string; expiresInMs: number }): string =>
   `the manager lease is held by ${holder}; it ends in ${Math.ceil(expiresInMs / 1000)} s unless it is renewed`;
-const close = { id: 'closeServices', src: 'closeServices', ...raiseOutcome } as const;
+const close = effect('closeServices');
 const ready = { type: 'toLease', params: { type: 'service.ready' } } as const;
 
 const child = ({ event }: { event: { actorId: string } }): { id: string } => ({ id: event.actorId });
@@ -186,12 +183,7 @@ export const managerMachine = manager.createMachine({
   on: { ...ignoreLateErrors },
   states: {
     Running: {
-      invoke: {
-        id: 'lease',
-        src: 'lease',
-        input: ({ context }) => context.lease,
-        onError: { actions: 'faulted' },
-      },
+      invoke: ongoing('lease', ({ context }) => context.lease),
       initial: 'Up',
       states: {
         Up: {
@@ -226,7 +218,7 @@ export const managerMachine = manager.createMachine({
             Claiming: { on: { 'lease.held': 'Proving' } },
             Proving: {
               description: 'Checks that the daemon uses the same credential store.',
-              invoke: { id: 'storeProof', src: 'storeProof', input: ({ context }) => context.proof, ...raiseOutcome },
+              invoke: effect('storeProof', ({ context }) => context.proof),
               on: {
                 'proof.ended': [
                   {
@@ -244,7 +236,7 @@ export const managerMachine = manager.createMachine({
               },
             },
             Repairing: {
-              invoke: { id: 'gateRepair', src: 'gateRepair', input: ({ context }) => context.repair, ...raiseOutcome },
+              invoke: effect('gateRepair', ({ context }) => context.repair),
               on: {
                 'repair.ended': [
                   {
@@ -261,12 +253,7 @@ export const managerMachine = manager.createMachine({
               },
             },
             Registering: {
-              invoke: {
-                id: 'registration',
-                src: 'registration',
-                input: ({ context }) => context.registration,
-                ...raiseOutcome,
-              },
+              invoke: effect('registration', ({ context }) => context.registration),
               on: {
                 'registration.ended': [
                   {
@@ -282,12 +269,7 @@ export const managerMachine = manager.createMachine({
               },
             },
             Opening: {
-              invoke: {
-                id: 'openServices',
-                src: 'openServices',
-                input: ({ context }) => ({ processEpoch: context.processEpoch }),
-                ...raiseOutcome,
-              },
+              invoke: effect('openServices', ({ context }) => ({ processEpoch: context.processEpoch })),
               on: {
                 'services.open': 'Railed',
                 'services.refused': failing('services', ({ reason }) => reason),
@@ -295,7 +277,7 @@ export const managerMachine = manager.createMachine({
             },
             Railed: {
               description: 'Takes requests on its rail.',
-              invoke: { id: 'serveRail', src: 'serveRail', onError: { actions: 'faulted' } },
+              invoke: ongoing('serveRail'),
               initial: 'Binding',
               states: {
                 Binding: { on: { 'rail.bound': 'Declaring' } },
@@ -308,17 +290,12 @@ export const managerMachine = manager.createMachine({
                 Serving: {
                   tags: 'serving',
                   entry: 'tellServing',
-                  invoke: { id: 'storeLimit', src: 'storeLimit', onError: { actions: 'faulted' } },
+                  invoke: ongoing('storeLimit'),
                   initial: 'Choosing',
                   states: {
                     Choosing: { always: [{ guard: 'mayRenew', target: 'Renewing' }, { target: 'Plain' }] },
                     Renewing: {
-                      invoke: {
-                        id: 'renewal',
-                        src: 'renewal',
-                        input: ({ context }) => context.renewal,
-                        onError: { actions: 'faulted' },
-                      },
+                      invoke: ongoing('renewal', ({ context }) => context.renewal),
                     },
                     Plain: { description: 'Serves without renewing credentials.' },
                   },
@@ -375,7 +352,7 @@ export const managerMachine = manager.createMachine({
               on: { 'services.closed': 'Leaving', 'effect.failed': 'Leaving' },
             },
             Leaving: {
-              invoke: { id: 'leaveBroker', src: 'leaveBroker', ...raiseOutcome },
+              invoke: effect('leaveBroker'),
               on: { 'broker.left': '#manager.Ended', 'effect.failed': '#manager.Ended' },
             },
           },

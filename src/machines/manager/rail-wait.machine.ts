@@ -9,18 +9,10 @@
  *
  * The machine has no clock: each attempt reports when the first one began and how much time is left.
  */
-import { assign, raise, setup } from 'xstate';
+import { assign, setup } from 'xstate';
 import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';
 import { gapBefore } from '../../domain/pacing.ts';
-import {
-  answerOf,
-  type EffectFailed,
-  fact,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
 
 export type RailFact =
   | { type: 'rail.answered'; data: unknown }
@@ -74,8 +66,6 @@ const railWait = setup({
   },
   actors: { askRail: promiseEffect<RailFact, Attempt>('askRail') },
   actions: {
-    told: raise(answerOf<RailFact>()),
-    faulted: raise(toEffectFailed),
     keepSilence: assign(({ context }, { why, since, leftMs }: { why: string; since: number; leftMs: number }) => ({
       attempts: context.attempts + 1,
       why: why === '' ? context.why : why,
@@ -132,12 +122,13 @@ export const railWaitMachine = railWait.createMachine({
       initial: 'Asking',
       states: {
         Asking: {
-          invoke: {
-            id: 'askRail',
-            src: 'askRail',
-            input: ({ context: { op, args, since, waitMs, attemptMs } }) => ({ op, args, since, waitMs, attemptMs }),
-            ...raiseOutcome,
-          },
+          invoke: effect('askRail', ({ context: { op, args, since, waitMs, attemptMs } }) => ({
+            op,
+            args,
+            since,
+            waitMs,
+            attemptMs,
+          })),
           on: {
             'rail.answered': ending('#rail-wait.Answered', (_, { data }) => ({ type: 'wait.answered', data })),
             'rail.refused': ending('#rail-wait.Refused', (_, { code, message }) => ({

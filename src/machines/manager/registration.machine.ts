@@ -8,17 +8,9 @@
  *   RG4  if the eviction is not verified or the time is over, the gate stays frozen and progress is kept
  *   RG5  if the store did not answer, the gate is read again, and writes that were stored are not repeated
  */
-import { assign, raise, setup } from 'xstate';
+import { assign, setup } from 'xstate';
 import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';
-import {
-  answerOf,
-  type EffectFailed,
-  fact,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
 import { type FamilyOutcome, familyMachine, type StoreTrouble } from './family.machine.ts';
 
 export interface RegistrationOperation {
@@ -93,8 +85,6 @@ const registration = setup({
     forgetCursor: promiseEffect<ForgetFact, RegistrationOperation>('forgetCursor'),
   },
   actions: {
-    told: raise(answerOf<ObserveFact | GateFact | CommitFact | ForgetFact | FamilyOutcome>()),
-    faulted: raise(toEffectFailed),
     keepGate: assign((_, of: { revision: number; generation: number; processEpoch: number }) => ({
       revision: of.revision,
       generation: of.generation,
@@ -169,7 +159,7 @@ export const registrationMachine = registration.createMachine({
       },
       states: {
         Observing: {
-          invoke: { id: 'observeGate', src: 'observeGate', input: operation, ...raiseOutcome },
+          invoke: effect('observeGate', operation),
           on: {
             'gate.open': { target: 'Freezing', actions: { type: 'keepGate', params: fact } },
             'gate.ours': { target: 'Clearing', actions: { type: 'keepGate', params: fact } },
@@ -185,7 +175,7 @@ export const registrationMachine = registration.createMachine({
         },
         Resting: { after: { askAgain: 'Observing' } },
         Freezing: {
-          invoke: { id: 'freezeGate', src: 'freezeGate', input: coordinates, ...raiseOutcome },
+          invoke: effect('freezeGate', coordinates),
           on: {
             'gate.written': { target: 'Clearing', actions: { type: 'keepRevision', params: fact } },
             'gate.raced': raced,
@@ -193,20 +183,15 @@ export const registrationMachine = registration.createMachine({
         },
         Clearing: {
           description: 'Revokes and evicts the earlier holders.',
-          invoke: {
-            id: 'family',
-            src: 'family',
-            input: ({ context: { endpoint, instance, opId, revision, rail, batch, wait } }) => ({
-              endpoint,
-              instance,
-              opId,
-              freezeToken: String(revision),
-              rail,
-              batch,
-              wait,
-            }),
-            ...raiseOutcome,
-          },
+          invoke: effect('family', ({ context: { endpoint, instance, opId, revision, rail, batch, wait } }) => ({
+            endpoint,
+            instance,
+            opId,
+            freezeToken: String(revision),
+            rail,
+            batch,
+            wait,
+          })),
           on: {
             'family.ended': [
               { guard: { type: 'isCleared', params: fact }, target: 'Committing', actions: keptFamily },
@@ -220,19 +205,19 @@ export const registrationMachine = registration.createMachine({
           },
         },
         Committing: {
-          invoke: { id: 'commitRegistration', src: 'commitRegistration', input: coordinates, ...raiseOutcome },
+          invoke: effect('commitRegistration', coordinates),
           on: {
             'registration.committed': { target: 'Reopening', actions: { type: 'keepEpoch', params: fact } },
             'registration.raced': raced,
           },
         },
         Reopening: {
-          invoke: { id: 'reopenGate', src: 'reopenGate', input: coordinates, ...raiseOutcome },
+          invoke: effect('reopenGate', coordinates),
           on: { 'gate.written': 'Forgetting', 'gate.raced': raced },
         },
         Forgetting: {
           description: 'Removes the cursor of the eviction.',
-          invoke: { id: 'forgetCursor', src: 'forgetCursor', input: operation, ...raiseOutcome },
+          invoke: effect('forgetCursor', operation),
           on: { 'cursor.forgotten': ending('Registered', 'registered', () => '') },
         },
       },

@@ -9,18 +9,10 @@
  *   RN4  every pass ends with a record of its outcome and schedules the next one
  *   RN5  while something stays due, the pauses get longer, up to a limit and never past the next regular check
  */
-import { assign, raise, setup } from 'xstate';
+import { assign, setup } from 'xstate';
 import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';
 import { restAfter } from '../../domain/manager/renewal.ts';
-import {
-  answerOf,
-  type EffectFailed,
-  fact,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
 import { type RailWaitOutcome, railWaitMachine } from './rail-wait.machine.ts';
 
 export type DueFact =
@@ -76,8 +68,6 @@ const renewal = setup({
     recordOutcome: promiseEffect<RecordedFact, RenewalRecord>('recordOutcome'),
   },
   actions: {
-    told: raise(answerOf<DueFact | OwnFact | SignFact | RecordedFact | RailWaitOutcome>()),
-    faulted: raise(toEffectFailed),
     keepDue: assign((_, { names }: { names: readonly string[] }) => ({ names })),
     keepWait: assign((_, { waitMs }: { waitMs: number }) => ({ waitMs })),
     countPass: assign(({ context }) => ({ passes: context.passes + 1 })),
@@ -146,7 +136,7 @@ export const renewalMachine = renewal.createMachine({
   },
   states: {
     Looking: {
-      invoke: { id: 'lookAtCredentials', src: 'lookAtCredentials', ...raiseOutcome },
+      invoke: effect('lookAtCredentials'),
       on: {
         'credentials.due': {
           target: 'Owning',
@@ -173,7 +163,7 @@ export const renewalMachine = renewal.createMachine({
     Waiting: { description: 'Nothing is due; wait until the first credential is.', after: { untilDue: 'Looking' } },
     Owning: {
       description: 'Claims the renewal, so that only one manager signs.',
-      invoke: { id: 'ownRenewal', src: 'ownRenewal', ...raiseOutcome },
+      invoke: effect('ownRenewal'),
       on: {
         'renewal.ours': [{ guard: 'isNobodyDue', target: 'Reloading' }, { target: 'Signing' }],
         'renewal.held': recorded('held', ({ by }) => `${by} renews`),
@@ -181,12 +171,7 @@ export const renewalMachine = renewal.createMachine({
       },
     },
     Signing: {
-      invoke: {
-        id: 'signCredentials',
-        src: 'signCredentials',
-        input: ({ context: { names } }) => ({ names }),
-        ...raiseOutcome,
-      },
+      invoke: effect('signCredentials', ({ context: { names } }) => ({ names })),
       on: {
         'credentials.signed': [
           {
@@ -200,17 +185,12 @@ export const renewalMachine = renewal.createMachine({
       },
     },
     Reloading: {
-      invoke: {
-        id: 'railWait',
-        src: 'railWait',
-        input: ({ context: { wait, rail, offered } }) => ({
-          ...wait,
-          rail,
-          op: 'reloadCreds',
-          args: { expected: offered },
-        }),
-        ...raiseOutcome,
-      },
+      invoke: effect('railWait', ({ context: { wait, rail, offered } }) => ({
+        ...wait,
+        rail,
+        op: 'reloadCreds',
+        args: { expected: offered },
+      })),
       on: {
         'wait.answered': [
           { guard: { type: 'isAdopted', params: fact }, target: 'Recording', actions: 'keepAdopted' },
@@ -224,12 +204,12 @@ export const renewalMachine = renewal.createMachine({
       },
     },
     Recording: {
-      invoke: {
-        id: 'recordOutcome',
-        src: 'recordOutcome',
-        input: ({ context: { outcome, names, fingerprint, reason } }) => ({ outcome, names, fingerprint, reason }),
-        ...raiseOutcome,
-      },
+      invoke: effect('recordOutcome', ({ context: { outcome, names, fingerprint, reason } }) => ({
+        outcome,
+        names,
+        fingerprint,
+        reason,
+      })),
       on: { 'outcome.recorded': 'Resting' },
     },
     Resting: {

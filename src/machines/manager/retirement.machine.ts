@@ -9,18 +9,10 @@
  *   RT6  once started, it only affects that lifecycle: if the name has a successor, the lifecycle counts as retired and
  *        the successor is not touched
  */
-import { assign, raise, setup } from 'xstate';
+import { assign, setup } from 'xstate';
 import { AGENT_FAMILY } from '../../domain/manager/eviction.ts';
 import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';
-import {
-  answerOf,
-  type EffectFailed,
-  fact,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
 import { type FamilyOutcome, familyMachine, type StoreTrouble } from './family.machine.ts';
 
 /** `revision`: of the head. `opId`: of the retirement in progress, or of the one that starts now. */
@@ -93,8 +85,6 @@ const retirement = setup({
     settleRetirement: promiseEffect<SettleFact, Retiring>('settleRetirement'),
   },
   actions: {
-    told: raise(answerOf<LifecycleFact | MarkFact | RemoveFact | TombFact | SettleFact | FamilyOutcome>()),
-    faulted: raise(toEffectFailed),
     keepLifecycle: assign(({ context }, of: { uid: string; revision: number; opId?: string }) => ({
       uid: of.uid,
       revision: of.revision,
@@ -177,12 +167,7 @@ export const retirementMachine = retirement.createMachine({
       },
       states: {
         Observing: {
-          invoke: {
-            id: 'lookAtLifecycle',
-            src: 'lookAtLifecycle',
-            input: ({ context: { principal } }) => ({ principal }),
-            ...raiseOutcome,
-          },
+          invoke: effect('lookAtLifecycle', ({ context: { principal } }) => ({ principal })),
           on: {
             'lifecycle.active': [succeeded, { target: 'Marking', actions: { type: 'keepLifecycle', params: fact } }],
             'lifecycle.retiring': [succeeded, { target: 'Marking', actions: { type: 'keepLifecycle', params: fact } }],
@@ -208,7 +193,7 @@ export const retirementMachine = retirement.createMachine({
         },
         Resting: { after: { askAgain: 'Observing' } },
         Marking: {
-          invoke: { id: 'markRetiring', src: 'markRetiring', input: retiring, ...raiseOutcome },
+          invoke: effect('markRetiring', retiring),
           on: {
             'lifecycle.marked': { target: 'Clearing', actions: { type: 'keepMark', params: fact } },
             'lifecycle.raced': raced,
@@ -216,20 +201,15 @@ export const retirementMachine = retirement.createMachine({
         },
         Clearing: {
           description: 'Revokes and evicts the holders.',
-          invoke: {
-            id: 'family',
-            src: 'family',
-            input: ({ context: { uid, opId, freezeToken, rail, batch, wait } }) => ({
-              endpoint: AGENT_FAMILY,
-              instance: uid,
-              opId,
-              freezeToken,
-              rail,
-              batch,
-              wait,
-            }),
-            ...raiseOutcome,
-          },
+          invoke: effect('family', ({ context: { uid, opId, freezeToken, rail, batch, wait } }) => ({
+            endpoint: AGENT_FAMILY,
+            instance: uid,
+            opId,
+            freezeToken,
+            rail,
+            batch,
+            wait,
+          })),
           on: {
             'family.ended': [
               { guard: { type: 'isCleared', params: fact }, target: 'Removing' },
@@ -239,15 +219,15 @@ export const retirementMachine = retirement.createMachine({
           },
         },
         Removing: {
-          invoke: { id: 'removeBelongings', src: 'removeBelongings', input: retiring, ...raiseOutcome },
+          invoke: effect('removeBelongings', retiring),
           on: { 'belongings.removed': { target: 'Tombstoning', actions: { type: 'keepRemoved', params: fact } } },
         },
         Tombstoning: {
-          invoke: { id: 'writeTombstone', src: 'writeTombstone', input: retiring, ...raiseOutcome },
+          invoke: effect('writeTombstone', retiring),
           on: { 'tombstone.written': 'Settling' },
         },
         Settling: {
-          invoke: { id: 'settleRetirement', src: 'settleRetirement', input: retiring, ...raiseOutcome },
+          invoke: effect('settleRetirement', retiring),
           on: {
             'lifecycle.settled': ending('Retired', 'retired', () => ''),
             'lifecycle.raced': raced,

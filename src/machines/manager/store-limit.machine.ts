@@ -6,17 +6,9 @@
  *   SL3  it measures more often while the room could be used up between two measurements
  *   SL4  a change of the level is logged once, and so is each reason for a failure; no failure ends it
  */
-import { assign, raise, setup } from 'xstate';
+import { assign, setup } from 'xstate';
 import type { RoomLevel } from '../../domain/storage/room.ts';
-import {
-  answerOf,
-  type EffectFailed,
-  fact,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
 
 /** `isDue`: the limit of CHAT has to change. `isTight`: posts could use up the room within a second. */
 export type Measured = { type: 'store.measured'; level: RoomLevel; message: string; isDue: boolean; isTight: boolean };
@@ -40,8 +32,6 @@ const storeLimit = setup({
     ageHistory: promiseEffect<AgeFact, undefined>('ageHistory'),
   },
   actions: {
-    told: raise(answerOf<StoreLimitEvent>()),
-    faulted: raise(toEffectFailed),
     keepMeasured: assign((_, { level, isTight }: Measured) => ({ level, isTight })),
     keepWhy: assign((_, { message }: { message: string }) => ({ why: message })),
     forgetWhy: assign({ why: null }),
@@ -82,7 +72,7 @@ export const storeLimitMachine = storeLimit.createMachine({
       on: { 'store.failed': failed, 'effect.failed': failed },
       states: {
         Measuring: {
-          invoke: { id: 'measureStore', src: 'measureStore', ...raiseOutcome },
+          invoke: effect('measureStore'),
           on: {
             'store.measured': [
               {
@@ -96,12 +86,12 @@ export const storeLimitMachine = storeLimit.createMachine({
           },
         },
         Limiting: {
-          invoke: { id: 'setLimit', src: 'setLimit', ...raiseOutcome },
+          invoke: effect('setLimit'),
           on: { 'limit.set': 'Ageing' },
         },
         Ageing: {
           description: 'Removes posts that are older than --retain and copied, if there are any.',
-          invoke: { id: 'ageHistory', src: 'ageHistory', ...raiseOutcome },
+          invoke: effect('ageHistory'),
           on: {
             'history.aged': [
               { guard: 'isTight', target: '#store-limit.Watching', actions: 'forgetWhy' },

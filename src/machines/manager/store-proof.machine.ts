@@ -6,16 +6,9 @@
  *   SP3  if it cannot be determined, the proof fails: a refusal, an unreadable reply or row, a silent holder
  *   SP4  if nobody holds the lease, the result is `no-daemon`
  */
-import { assign, raise, setup } from 'xstate';
+import { assign, setup } from 'xstate';
 import type { RailWaitBounds } from '../../domain/manager/manager-numbers.ts';
-import {
-  answerOf,
-  type EffectFailed,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { type EffectFailed, effect, ignoreLateErrors, promiseEffect } from '../effects.ts';
 import { type RailWaitOutcome, railWaitMachine } from './rail-wait.machine.ts';
 
 export type VerifyFact =
@@ -66,8 +59,6 @@ const storeProof = setup({
     lookForHolder: promiseEffect<HolderFact, undefined>('lookForHolder'),
   },
   actions: {
-    told: raise(answerOf<RailWaitOutcome | VerifyFact | HolderFact>()),
-    faulted: raise(toEffectFailed),
     keepAnswer: assign((_, { data }: { data: unknown }) => ({ answer: data })),
     keepEnd: assign((_, of: { end: ProofEnd; message: string; ours?: string; theirs?: string }) => ({
       outcome: { type: 'proof.ended' as const, ours: '', theirs: '', ...of },
@@ -98,17 +89,12 @@ export const storeProofMachine = storeProof.createMachine({
   },
   states: {
     Challenging: {
-      invoke: {
-        id: 'railWait',
-        src: 'railWait',
-        input: ({ context: { rail, challenge, wait } }) => ({
-          ...wait,
-          rail,
-          op: 'reloadStoreIdentity',
-          args: { challenge },
-        }),
-        ...raiseOutcome,
-      },
+      invoke: effect('railWait', ({ context: { rail, challenge, wait } }) => ({
+        ...wait,
+        rail,
+        op: 'reloadStoreIdentity',
+        args: { challenge },
+      })),
       on: {
         'wait.answered': {
           target: 'Verifying',
@@ -125,12 +111,7 @@ export const storeProofMachine = storeProof.createMachine({
       },
     },
     Verifying: {
-      invoke: {
-        id: 'verifyProof',
-        src: 'verifyProof',
-        input: ({ context: { challenge, answer } }) => ({ challenge, answer }),
-        ...raiseOutcome,
-      },
+      invoke: effect('verifyProof', ({ context: { challenge, answer } }) => ({ challenge, answer })),
       on: {
         'proof.matched': ending(
           'Matched',
@@ -154,7 +135,7 @@ export const storeProofMachine = storeProof.createMachine({
     },
     Looking: {
       description: 'Nobody answered. The lease row says whether anybody could have.',
-      invoke: { id: 'lookForHolder', src: 'lookForHolder', ...raiseOutcome },
+      invoke: effect('lookForHolder'),
       on: {
         'holder.absent': {
           target: 'NoDaemon',

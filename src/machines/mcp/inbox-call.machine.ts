@@ -6,15 +6,8 @@
  *   X3  where seeing confirms, it first waits for a cancellation that has crossed the answer
  *   X4  a cancellation that comes later has the posts repeated, once
  */
-import { raise, setup } from 'xstate';
-import {
-  answerOf,
-  type EffectFailed,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { setup } from 'xstate';
+import { type EffectFailed, effect, ignoreLateErrors, promiseEffect } from '../effects.ts';
 
 export type TurnFact = { type: 'turn.came' };
 export type TakeFact = { type: 'posts.taken' } | { type: 'posts.none' };
@@ -52,8 +45,6 @@ const call = setup({
     settlePosts: promiseEffect<SettleFact, { outcome: Outcome }>('settlePosts'),
   },
   actions: {
-    told: raise(answerOf<InboxCallEvent>()),
-    faulted: raise(toEffectFailed),
     /** Bound by the server: sends the posts, or the error. */
     answer: () => {},
     /** Bound by the server: has a later call show the posts again. */
@@ -63,8 +54,7 @@ const call = setup({
   delays: { crossing: 100 },
 });
 
-const settle = (id: string, outcome: Outcome) =>
-  ({ id, src: 'settlePosts', input: { outcome }, ...raiseOutcome }) as const;
+const settle = (id: string, outcome: Outcome) => ({ ...effect('settlePosts'), id, input: { outcome } });
 const RETURNING = '#inbox-call.Returning';
 const answered = { target: '#inbox-call.Answered' } as const;
 const repeated = { target: '#inbox-call.Ended', actions: 'repeat' } as const;
@@ -76,11 +66,11 @@ export const inboxCallMachine = call.createMachine({
   on: { ...ignoreLateErrors },
   states: {
     Queued: {
-      invoke: { id: 'awaitTurn', src: 'awaitTurn', ...raiseOutcome },
+      invoke: effect('awaitTurn'),
       on: { 'turn.came': 'Taking', 'effect.failed': 'Taking', 'call.aborted': 'Ended' },
     },
     Taking: {
-      invoke: { id: 'takePosts', src: 'takePosts', ...raiseOutcome },
+      invoke: effect('takePosts'),
       initial: 'Wanted',
       states: {
         Wanted: {

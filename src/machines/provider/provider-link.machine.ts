@@ -17,16 +17,15 @@
  * reports what changes the state.
  */
 
-import { assign, raise, setup } from 'xstate';
+import { assign, setup } from 'xstate';
 import {
-  answerOf,
   callbackEffect,
   type EffectFailed,
+  effect,
   fact,
   ignoreLateErrors,
+  ongoing,
   promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
 } from '../effects.ts';
 
 export interface Failure {
@@ -125,8 +124,6 @@ const link = setup({
     planRetry: promiseEffect<RetryFact, { failures: number; guidanceMs: number | null }>('planRetry'),
   },
   actions: {
-    told: raise(answerOf<LinkEvent>()),
-    faulted: raise(toEffectFailed),
     keepFailure: assign(
       ({ context }, { code, message, guidanceMs = null }: Failure & { guidanceMs?: number | null }) => ({
         failures: context.failures + 1,
@@ -205,12 +202,7 @@ export const providerLinkMachine = link.createMachine({
   states: {
     Attempt: {
       description: 'One connection, from the dial to its end.',
-      invoke: {
-        id: 'holdSocket',
-        src: 'holdSocket',
-        input: ({ context }) => ({ renewToken: context.unauthorized > 0 }),
-        onError: { actions: 'faulted' },
-      },
+      invoke: ongoing('holdSocket', ({ context }) => ({ renewToken: context.unauthorized > 0 })),
       initial: 'Disconnected',
       on: {
         'transport.closed': fails(({ event: { code, reason } }) =>
@@ -244,7 +236,7 @@ export const providerLinkMachine = link.createMachine({
           initial: 'TransportConnected',
           states: {
             TransportConnected: {
-              invoke: { id: 'writeRegister', src: 'writeRegister', ...raiseOutcome },
+              invoke: effect('writeRegister'),
               on: { 'register.written': 'Registering' },
             },
             Registering: {},
@@ -272,7 +264,7 @@ export const providerLinkMachine = link.createMachine({
               initial: 'Sending',
               states: {
                 Sending: {
-                  invoke: { id: 'sendHeartbeat', src: 'sendHeartbeat', ...raiseOutcome },
+                  invoke: effect('sendHeartbeat'),
                   on: { 'heartbeat.written': 'Resting' },
                 },
                 Resting: { after: { heartbeatEvery: 'Sending' } },
@@ -282,7 +274,7 @@ export const providerLinkMachine = link.createMachine({
               initial: 'Asking',
               states: {
                 Asking: {
-                  invoke: { id: 'syncInventory', src: 'syncInventory', ...raiseOutcome },
+                  invoke: effect('syncInventory'),
                   on: {
                     'inventory.replied': [
                       {
@@ -327,12 +319,7 @@ export const providerLinkMachine = link.createMachine({
       initial: 'Planning',
       states: {
         Planning: {
-          invoke: {
-            id: 'planRetry',
-            src: 'planRetry',
-            input: ({ context: { failures, guidanceMs } }) => ({ failures, guidanceMs }),
-            ...raiseOutcome,
-          },
+          invoke: effect('planRetry', ({ context: { failures, guidanceMs } }) => ({ failures, guidanceMs })),
           on: {
             'retry.planned': { target: 'Waiting', actions: { type: 'keepWait', params: fact } },
             'effect.failed': 'Waiting',

@@ -9,15 +9,8 @@
  *
  * Every run first asks the database how far the repair is. Nothing is remembered between runs.
  */
-import { assign, raise, setup } from 'xstate';
-import {
-  answerOf,
-  type EffectFailed,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { assign, setup } from 'xstate';
+import { type EffectFailed, effect, ignoreLateErrors, promiseEffect } from '../effects.ts';
 
 export const REPAIR_STEPS = ['dry-run', 'snapshot', 'apply', 'verify', 'rollback'] as const;
 export type RepairStep = (typeof REPAIR_STEPS)[number];
@@ -92,8 +85,6 @@ const repair = setup({
     rollBack: promiseEffect<RollbackFact, undefined>('rollBack'),
   },
   actions: {
-    told: raise(answerOf<RepairEvent>()),
-    faulted: raise(toEffectFailed),
     keepRows: assign((_, { rows }: { rows: number }) => ({ rows })),
     keepEnd: assign((_, { end, rows = 0 }: { end: RepairEnd['end']; rows?: number }) => ({ end, rows })),
     keepRefusal: assign((_, { refusal }: { refusal: RepairRefusal }) => ({
@@ -140,7 +131,7 @@ export const repairRunMachine = repair.createMachine({
   },
   states: {
     Finding: {
-      invoke: { id: 'findRun', src: 'findRun', ...raiseOutcome },
+      invoke: effect('findRun'),
       on: {
         'run.found': [
           { guard: { type: 'isAsked', params: { step: 'dry-run' } }, target: 'Surveying' },
@@ -162,15 +153,15 @@ export const repairRunMachine = repair.createMachine({
     },
 
     Surveying: {
-      invoke: { id: 'survey', src: 'survey', ...raiseOutcome },
+      invoke: effect('survey'),
       on: { 'rows.surveyed': { target: 'Surveyed', actions: ending('surveyed') } },
     },
     Snapshotting: {
-      invoke: { id: 'takeSnapshot', src: 'takeSnapshot', ...raiseOutcome },
+      invoke: effect('takeSnapshot'),
       on: { 'snapshot.taken': { target: 'Snapshotted', actions: ending('taken') } },
     },
     Counting: {
-      invoke: { id: 'countRows', src: 'countRows', input: ({ context: { step } }) => ({ step }), ...raiseOutcome },
+      invoke: effect('countRows', ({ context: { step } }) => ({ step })),
       on: {
         'rows.counted': {
           target: 'AwaitingApproval',
@@ -180,12 +171,7 @@ export const repairRunMachine = repair.createMachine({
     },
     AwaitingApproval: {
       description: 'The person who is asked decides how long this takes.',
-      invoke: {
-        id: 'awaitApproval',
-        src: 'awaitApproval',
-        input: ({ context: { step, rows } }) => ({ step, rows }),
-        ...raiseOutcome,
-      },
+      invoke: effect('awaitApproval', ({ context: { step, rows } }) => ({ step, rows })),
       on: {
         'approval.given': [
           { guard: { type: 'isAsked', params: { step: 'apply' } }, target: 'Applying' },
@@ -195,18 +181,18 @@ export const repairRunMachine = repair.createMachine({
       },
     },
     Applying: {
-      invoke: { id: 'apply', src: 'apply', ...raiseOutcome },
+      invoke: effect('apply'),
       on: { 'rows.changed': { target: 'Applied', actions: ending('applied') } },
     },
     Verifying: {
-      invoke: { id: 'verify', src: 'verify', ...raiseOutcome },
+      invoke: effect('verify'),
       on: {
         'rows.verified': { target: 'Verified', actions: ending('verified') },
         'rows.unverified': { target: 'Unverified', actions: ending('unverified') },
       },
     },
     RollingBack: {
-      invoke: { id: 'rollBack', src: 'rollBack', ...raiseOutcome },
+      invoke: effect('rollBack'),
       on: { 'rows.restored': { target: 'RolledBack', actions: ending('restored') } },
     },
 

@@ -9,7 +9,7 @@
  *   M6  a repeated request changes nothing
  *   M7  a leave is answered only after the copies were withdrawn and the entries removed
  */
-import { assign, raise, sendParent, setup } from 'xstate';
+import { assign, sendParent, setup } from 'xstate';
 import { backOff } from '../../domain/pacing.ts';
 import {
   type Ask,
@@ -19,15 +19,7 @@ import {
   planMembership,
   type RowReading,
 } from '../../domain/registry/membership.ts';
-import {
-  answerOf,
-  type EffectFailed,
-  fact,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
 
 export type ReadFact = { type: 'row.read' } & RowReading;
 export type WriteFact =
@@ -84,8 +76,6 @@ const membership = setup({
     withdraw: promiseEffect<WithdrawFact | { type: 'broker.silent' }, Row & { generation: number }>('withdraw'),
   },
   actions: {
-    told: raise(answerOf<MembershipEvent>()),
-    faulted: raise(toEffectFailed),
     queue: assign(({ context }, { ask }: { ask: Ask }) => ({ asks: [...context.asks, ask] })),
     keepRow: assign((_, { generation, joinCursor }: { generation: number; joinCursor: number }) => ({
       generation,
@@ -158,7 +148,7 @@ export const membershipMachine = membership.createMachine({
     },
 
     Reading: {
-      invoke: { id: 'readRow', src: 'readRow', input: row, ...raiseOutcome },
+      invoke: effect('readRow', row),
       on: {
         'row.read': [
           { guard: plans('open'), target: 'Opening', actions: keeps },
@@ -179,12 +169,7 @@ export const membershipMachine = membership.createMachine({
     },
 
     Opening: {
-      invoke: {
-        id: 'openRow',
-        src: 'openRow',
-        input: ({ context }) => ({ key: context.key, generation: context.generation + 1 }),
-        ...raiseOutcome,
-      },
+      invoke: effect('openRow', ({ context }) => ({ key: context.key, generation: context.generation + 1 })),
       on: {
         'row.written': { target: 'CatchingUp', actions: { type: 'keepRow', params: fact } },
         'write.conflicted': 'Reading',
@@ -193,12 +178,7 @@ export const membershipMachine = membership.createMachine({
     },
 
     CatchingUp: {
-      invoke: {
-        id: 'catchUp',
-        src: 'catchUp',
-        input: ({ context }) => ({ ...generation({ context }), joinCursor: context.joinCursor }),
-        ...raiseOutcome,
-      },
+      invoke: effect('catchUp', ({ context }) => ({ ...generation({ context }), joinCursor: context.joinCursor })),
       on: {
         'copies.complete': 'Activating',
         'retention.ate': {
@@ -217,7 +197,7 @@ export const membershipMachine = membership.createMachine({
     },
 
     Activating: {
-      invoke: { id: 'activateRow', src: 'activateRow', input: generation, ...raiseOutcome },
+      invoke: effect('activateRow', generation),
       on: { 'row.written': 'Durable', 'write.conflicted': 'Reading', ...trouble },
     },
 
@@ -235,7 +215,7 @@ export const membershipMachine = membership.createMachine({
 
     Abandoning: {
       description: 'The generation cannot be completed, so it is closed, and the answer says why it is not durable.',
-      invoke: { id: 'closeRow', src: 'closeRow', input: generation, ...raiseOutcome },
+      invoke: effect('closeRow', generation),
       on: {
         'row.written': {
           target: 'Answered',
@@ -252,12 +232,12 @@ export const membershipMachine = membership.createMachine({
     },
 
     Closing: {
-      invoke: { id: 'closeRow', src: 'closeRow', input: generation, ...raiseOutcome },
+      invoke: effect('closeRow', generation),
       on: { 'row.written': 'Withdrawing', 'write.conflicted': 'Reading', ...trouble },
     },
 
     Withdrawing: {
-      invoke: { id: 'withdraw', src: 'withdraw', input: generation, ...raiseOutcome },
+      invoke: effect('withdraw', generation),
       on: {
         'member.withdrawn': {
           target: 'Answered',

@@ -7,19 +7,10 @@
  * An actor reports how many requests it has handled. The registry ends it only if that is every request it was sent.
  * If an actor fails, its requests end without an answer, and the next request for the row gets a new actor.
  */
-import { assign, enqueueActions, raise, setup } from 'xstate';
+import { assign, enqueueActions, setup } from 'xstate';
 import { backOff } from '../../domain/pacing.ts';
 import type { Ask, JoinAnswer, LeaveAnswer } from '../../domain/registry/membership.ts';
-import {
-  answerOf,
-  type EffectFailed,
-  fact,
-  failuresOf,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { type EffectFailed, effect, fact, failuresOf, ignoreLateErrors, promiseEffect } from '../effects.ts';
 import { type MembershipReport, membershipMachine } from './membership.machine.ts';
 
 export type PendingFact = { type: 'rows.pending'; keys: string[] } | { type: 'broker.silent' };
@@ -46,8 +37,6 @@ const registry = setup({
     membership: membershipMachine,
   },
   actions: {
-    told: raise(answerOf<RegistryEvent>()),
-    faulted: raise(toEffectFailed),
     ask: enqueueActions(({ context, enqueue }, { asks }: { asks: readonly Asked[] }) => {
       const rows = { ...context.rows };
       let { started } = context;
@@ -103,7 +92,7 @@ export const registryMachine = registry.createMachine({
   },
   states: {
     Resuming: {
-      invoke: { id: 'listPending', src: 'listPending', ...raiseOutcome },
+      invoke: effect('listPending'),
       on: {
         'rows.pending': {
           target: 'Registering',

@@ -6,9 +6,9 @@
  *
  * T2 and T3 (what is refused, arming by compare-and-set) are in `domain/timers/timers.ts` and behind the effect `writeTimers`.
  */
-import { assign, raise, setup } from 'xstate';
+import { assign, setup } from 'xstate';
 import { backOff } from '../../domain/pacing.ts';
-import { callbackEffect, type EffectFailed, ignoreLateErrors, toEffectFailed } from '../effects.ts';
+import { callbackEffect, type EffectFailed, ignoreLateErrors, ongoing } from '../effects.ts';
 
 export type TimerWriterFact =
   /** Requests are pulled from now on. */
@@ -19,7 +19,6 @@ const timerWriter = setup({
   types: { context: {} as { failures: number }, events: {} as TimerWriterEvent },
   actors: { writeTimers: callbackEffect<TimerWriterFact, undefined>('writeTimers') },
   actions: {
-    faulted: raise(toEffectFailed),
     countFailure: assign(({ context }) => ({ failures: context.failures + 1 })),
     forgetFailures: assign({ failures: 0 }),
     tellDown: (_, _facts: { why: string; failures: number }) => {},
@@ -55,7 +54,7 @@ export const timerWriterMachine = timerWriter.createMachine({
   on: { ...ignoreLateErrors },
   states: {
     Working: {
-      invoke: { id: 'writeTimers', src: 'writeTimers', onError: { actions: 'faulted' } },
+      invoke: ongoing('writeTimers'),
       initial: 'Dialing',
       states: {
         Dialing: {

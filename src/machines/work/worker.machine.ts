@@ -12,16 +12,9 @@
  *   J8  a run ends when its post is no longer pending, and nothing follows from it
  *   J9  a drain starts no run. The one that has begun may finish, and is not counted if it fails
  */
-import { assign, not, or, raise, setup } from 'xstate';
+import { assign, not, or, setup } from 'xstate';
 import { backOff } from '../../domain/pacing.ts';
-import {
-  answerOf,
-  type EffectFailed,
-  ignoreLateErrors,
-  promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
-} from '../effects.ts';
+import { type EffectFailed, effect, ignoreLateErrors, promiseEffect } from '../effects.ts';
 
 /** The mesh cannot answer or store now. */
 export type Stalled = { type: 'mesh.stalled' };
@@ -122,8 +115,6 @@ const worker = setup({
     releasePost: promiseEffect<{ type: 'post.released' }, undefined>('releasePost'),
   },
   actions: {
-    told: raise(answerOf<WorkerEvent>()),
-    faulted: raise(toEffectFailed),
     keepClosing: assign({ isClosing: true }),
     keepDraining: assign({ isClosing: true, isDraining: true }),
     keepStopping: assign({ isClosing: true, isDraining: true, isStopping: true }),
@@ -162,12 +153,12 @@ const endRun = (cause: WorkerContext['cause']) =>
   ({ target: 'Ending', actions: { type: 'keepCause', params: { cause } } }) as const;
 const stopRun = { target: 'Ending', actions: ['keepStopping', endRun('stop').actions] } as const;
 
-/** The state in which the effect `id` is asked of the mesh until it answers. */
+/** The state in which an effect is asked of the mesh until it answers. */
 const asking = <Invoke>(invoke: Invoke) =>
   ({
     initial: 'Asking',
     states: {
-      Asking: { invoke: { ...invoke, ...raiseOutcome }, on: { 'mesh.stalled': stalled } },
+      Asking: { invoke, on: { 'mesh.stalled': stalled } },
       Stalled: { after: { askAgain: 'Asking' }, on: { 'stop.requested': giveUp } },
     },
   }) as const;
@@ -195,7 +186,7 @@ export const workerMachine = worker.createMachine({
   states: {
     Waiting: {
       tags: 'serving',
-      invoke: { id: 'takePost', src: 'takePost', ...raiseOutcome },
+      invoke: effect('takePost'),
       on: {
         'post.taken': { target: 'Checking', actions: 'reportTaken' },
         'limit.reached': 'Stopped',
@@ -207,11 +198,7 @@ export const workerMachine = worker.createMachine({
 
     Checking: {
       description: 'Before a repeated run: is the post still pending, and is its reply stored already?',
-      ...asking({
-        id: 'checkPost',
-        src: 'checkPost',
-        input: ({ context }: { context: WorkerContext }) => ({ retries: context.retries }),
-      } as const),
+      ...asking(effect('checkPost', ({ context }: { context: WorkerContext }) => ({ retries: context.retries }))),
       on: {
         'post.due': [{ guard: not('isDraining'), target: 'Running' }, { target: 'Releasing' }],
         'post.answered': 'Confirming',
@@ -222,15 +209,7 @@ export const workerMachine = worker.createMachine({
     },
 
     Running: {
-      invoke: [
-        {
-          id: 'runCommand',
-          src: 'runCommand',
-          input: ({ context }) => ({ attempts: context.failures + 1 }),
-          ...raiseOutcome,
-        },
-        { id: 'watchPost', src: 'watchPost', ...raiseOutcome },
-      ],
+      invoke: [effect('runCommand', ({ context }) => ({ attempts: context.failures + 1 })), effect('watchPost')],
       after: { timeout: endRun('timeout') },
       on: {
         'run.succeeded': 'Replying',
@@ -248,16 +227,11 @@ export const workerMachine = worker.createMachine({
       initial: 'Terminating',
       states: {
         Terminating: {
-          invoke: {
-            id: 'terminateRun',
-            src: 'terminateRun',
-            input: ({ context }) => ({ cause: context.cause }),
-            ...raiseOutcome,
-          },
+          invoke: effect('terminateRun', ({ context }) => ({ cause: context.cause })),
           after: { grace: 'Killing' },
           on: { 'effect.failed': 'Killing' },
         },
-        Killing: { invoke: { id: 'killRun', src: 'killRun', ...raiseOutcome } },
+        Killing: { invoke: effect('killRun') },
       },
       on: {
         'processes.gone': [
@@ -282,24 +256,24 @@ export const workerMachine = worker.createMachine({
     },
 
     Replying: {
-      ...asking({ id: 'postReply', src: 'postReply' } as const),
+      ...asking(effect('postReply')),
       on: { 'reply.settled': 'Confirming', 'reply.unfit': 'Parking', 'post.withdrawn': 'Releasing' },
     },
 
     Confirming: {
-      ...asking({ id: 'confirmPost', src: 'confirmPost' } as const),
+      ...asking(effect('confirmPost')),
       on: { 'post.settled': { target: 'Releasing', actions: 'forgetStreak' } },
     },
 
     Parking: {
-      ...asking({ id: 'parkPost', src: 'parkPost' } as const),
+      ...asking(effect('parkPost')),
       on: { 'post.settled': 'Releasing' },
     },
 
     Releasing: {
       description: 'A post that is neither confirmed nor parked goes back.',
       entry: 'forgetRuns',
-      invoke: { id: 'releasePost', src: 'releasePost', ...raiseOutcome },
+      invoke: effect('releasePost'),
       on: {
         'post.released': [
           { guard: 'isClosing', target: 'Stopped' },

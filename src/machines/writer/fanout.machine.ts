@@ -13,15 +13,13 @@
 import { assign, raise, sendParent, setup } from 'xstate';
 import { backOff } from '../../domain/pacing.ts';
 import {
-  answerOf,
   callbackEffect,
   type EffectFailed,
+  effect,
   fact,
   ignoreLateErrors,
   promiseEffect,
-  raiseOutcome,
   reasonOf,
-  toEffectFailed,
 } from '../effects.ts';
 
 export type OpenFact =
@@ -74,8 +72,6 @@ const fanout = setup({
     settleRound: promiseEffect<SettleFact, undefined>('settleRound'),
   },
   actions: {
-    told: raise(answerOf<FanoutEvent>()),
-    faulted: raise(toEffectFailed),
     lost: raise(({ event }): FanoutEvent => ({ type: 'posts.lost', why: reasonOf({ event }) })),
     countWaiting: assign(({ context }, { count }: { count: number }) => ({ waiting: context.waiting + count })),
     countMet: assign(({ context }, { met }: { met: number }) => ({ waiting: Math.max(0, context.waiting - met) })),
@@ -130,7 +126,7 @@ export const fanoutMachine = fanout.createMachine({
   on: { ...ignoreLateErrors },
   states: {
     Opening: {
-      invoke: { id: 'openPosts', src: 'openPosts', ...raiseOutcome },
+      invoke: effect('openPosts'),
       on: {
         'posts.opened': {
           target: 'Pulling',
@@ -156,17 +152,12 @@ export const fanoutMachine = fanout.createMachine({
         Auditing: {
           description: 'Looks for posts that never arrived here, or that retention removed.',
           tags: 'serving',
-          invoke: { id: 'auditPosts', src: 'auditPosts', ...raiseOutcome },
+          invoke: effect('auditPosts'),
           on: { 'posts.audited': 'Idle', 'broker.silent': 'Idle', 'effect.failed': 'Idle' },
         },
         Routing: {
           tags: 'serving',
-          invoke: {
-            id: 'routeRound',
-            src: 'routeRound',
-            input: ({ context }) => ({ waiting: context.waiting }),
-            ...raiseOutcome,
-          },
+          invoke: effect('routeRound', ({ context }) => ({ waiting: context.waiting })),
           on: {
             'round.routed': [
               { guard: { type: 'hasEntries', params: fact }, target: 'Storing' },
@@ -185,7 +176,7 @@ export const fanoutMachine = fanout.createMachine({
         },
         Storing: {
           tags: 'serving',
-          invoke: { id: 'storeRound', src: 'storeRound', ...raiseOutcome },
+          invoke: effect('storeRound'),
           on: {
             'entries.stored': 'Settling',
             'entries.duplicated': 'StoringEach',
@@ -197,7 +188,7 @@ export const fanoutMachine = fanout.createMachine({
         StoringEach: {
           description: 'The batch was refused or had duplicates: stores its entries one by one.',
           tags: 'serving',
-          invoke: { id: 'storeEach', src: 'storeEach', ...raiseOutcome },
+          invoke: effect('storeEach'),
           on: {
             'entries.stored': 'Settling',
             'store.refused': held<{ code: string }>(({ code }) => code),
@@ -208,7 +199,7 @@ export const fanoutMachine = fanout.createMachine({
         Settling: {
           description: 'Acknowledges the posts of the round.',
           tags: 'serving',
-          invoke: { id: 'settleRound', src: 'settleRound', ...raiseOutcome },
+          invoke: effect('settleRound'),
           on: {
             'posts.settled': [
               {

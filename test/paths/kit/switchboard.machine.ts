@@ -6,16 +6,15 @@
  *   S3  the switchboard gives up after three refusals in a row
  *   S4  a new operator takes the old one's place, under the same system id
  */
-import { assign, enqueueActions, raise, sendParent, sendTo, setup, spawnChild, stopChild } from 'xstate';
+import { assign, enqueueActions, sendParent, sendTo, setup, spawnChild, stopChild } from 'xstate';
 import {
-  answerOf,
   callbackEffect,
   type EffectFailed,
+  effect,
   failuresOf,
   ignoreLateErrors,
+  ongoing,
   promiseEffect,
-  raiseOutcome,
-  toEffectFailed,
 } from '../../../src/machines/effects.ts';
 
 type DialFact = { type: 'trunk.up' } | { type: 'trunk.refused' };
@@ -44,8 +43,6 @@ const switchboard = setup({
     operator: callbackEffect<{ type: 'operator.relieved' }, undefined>('operator'),
   },
   actions: {
-    told: raise(answerOf<SwitchboardEvent>()),
-    faulted: raise(toEffectFailed),
     countRefusal: assign(({ context }) => ({ refusals: context.refusals + 1 })),
     forgetRefusals: assign({ refusals: 0 }),
     openLine: enqueueActions(({ enqueue, context }, { caller }: { caller: string }) => {
@@ -87,13 +84,13 @@ export const switchboardMachine = switchboard.createMachine({
   on: { ...ignoreLateErrors },
   states: {
     Dialing: {
-      invoke: { id: 'dial', src: 'dial', input: ({ context }) => context, ...raiseOutcome },
+      invoke: effect('dial', ({ context }) => context),
       after: { patience: 'Refused' },
       on: { 'trunk.up': 'Open', 'trunk.refused': 'Refused', 'effect.failed': 'Refused', 'stop.requested': 'Stopped' },
     },
     Open: {
       tags: 'serving',
-      invoke: { id: 'listen', src: 'listen', onError: { actions: 'faulted' } },
+      invoke: ongoing('listen'),
       entry: ['forgetRefusals', 'seatOperator', { type: 'report', params: { type: 'board.open' } }],
       exit: ['closeAllLines', 'relieveOperator'],
       on: {
