@@ -38,11 +38,11 @@ describe.each([
   }
 
   /** Whatever the peer sends during `work` has arrived before the node's queue goes on. */
-  async function bunched(peer: Peer, work: () => void, last = async () => {}): Promise<void> {
+  async function bunched(peer: Peer, work: () => unknown, last = async () => {}): Promise<void> {
     await site.stage.park(site.at, 'register.written');
     (await site.open()).send(site.registerFrame({ provider: 'other' }));
     await until(() => site.stage.parked(site.at), 'the queue stands still');
-    work();
+    await work();
     peer.raw('{');
     await until(() => peer.closed ?? peer.frames.find(({ code }) => code === 'invalid_message'), 'all has arrived');
     expect(peer.closed).toBeUndefined();
@@ -102,9 +102,13 @@ describe.each([
     const peer = await site.bound();
     const invoked = () => peer.frames.filter(({ type }) => type === 'action.invoke');
     await until(() => invoked().length === 300, 'the invocations');
+    const third = await site.bound({ provider: 'third' });
     await bunched(
       peer,
-      () => {
+      async () => {
+        // Like a sweep, this puts a job that settles all departures ahead of the results.
+        third.close();
+        await third.gone();
         for (const { invocation_id } of invoked()) peer.send({ type: 'action.result', invocation_id, output: 1 });
       },
       async () => {

@@ -26,11 +26,17 @@ export function leave(node: NodeState, attached: Attached, event: SocketEvent): 
   });
   node.records.unbind(attached.connection);
   node.watch(node.host.now() + node.limits.againMs);
+  if (!attached.inbound.hasAnswers) return;
+  node.answering.add(attached.connection);
+  node.host.background(node.queue.push(async () => void node.answering.delete(attached.connection)));
 }
 
-/** Carries out all recorded departures and rollbacks. Runs in the queue. */
+/**
+ * Carries out the recorded departures and rollbacks. Runs in the queue. A departure waits for the answers of its
+ * connection: it makes open invocations pending again, whose results would then be refused.
+ */
 export async function settleOwed(node: NodeState): Promise<void> {
-  for (const owed of node.records.owed()) await settle(node, owed);
+  for (const owed of node.records.owed()) if (!node.answering.has(owed.connection)) await settle(node, owed);
 }
 
 /**

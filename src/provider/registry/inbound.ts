@@ -9,6 +9,10 @@ export class Inbound {
   readonly #requests = { frames: 0, bytes: 0 };
   readonly #answers = { frames: 0, bytes: 0 };
 
+  get hasAnswers(): boolean {
+    return this.#answers.frames > 0;
+  }
+
   /** Counts a frame, and returns what to call when it was handled. Undefined if it does not fit. */
   admit({ type }: ClientFrame, bytes: number, limits: ProviderLimits): (() => void) | undefined {
     const isAnswer = type === 'delivery.ack' || type === 'action.result';

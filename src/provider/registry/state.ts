@@ -41,6 +41,8 @@ export class NodeState {
    * Number of writes per key that timed out but may still take effect. Recorded departures stay until these have ended.
    */
   readonly late = new Map<string, number>();
+  /** Connections that have ended while answers of theirs wait in the queue. */
+  readonly answering = new Set<string>();
   /** Database time that the current job has used, in milliseconds. */
   #spentMs = 0;
   #reaper: SnapshotFrom<typeof reaperMachine>;
