@@ -6,11 +6,14 @@ import { addCommands, createProgram } from '../src/cli/program.ts';
 import { type CommandEntry, Frame } from '../src/cli/shared/frame.ts';
 import { Output } from '../src/cli/shared/output.ts';
 
+/** The line of `--help` itself, with its heading if it is the only option. */
+const OWN_LINE = /\nOptions:\n +-h, --help .*\n(?! )|^ +-h, --help .*\n/m;
+
 function helpOf(command: Command): string {
   const parts: string[] = [];
   command.configureHelp({ ...command.configureHelp(), showGlobalOptions: false, helpWidth: 120 });
   command.configureOutput({ writeOut: (text) => parts.push(text), getOutHasColors: () => false }).outputHelp();
-  return `\`\`\`text\n${parts.join('').trim()}\n\`\`\``;
+  return `\`\`\`text\n${parts.join('').replace(OWN_LINE, '').trim()}\n\`\`\``;
 }
 
 export async function commandsPage(): Promise<string> {
@@ -19,7 +22,7 @@ export async function commandsPage(): Promise<string> {
   addCommands(program, frame);
   const page = [
     '# Commands',
-    'Generated from `--help` by `npm run generate`. Every command takes `--json`, `--root` and `--space`.',
+    'Generated from `--help` by `npm run generate`. Every command takes `--help`, `--json`, `--root` and `--space`.',
     helpOf(program),
   ];
   const add = async (parent: Command, entries: readonly CommandEntry[], above: string): Promise<void> => {

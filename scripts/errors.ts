@@ -13,9 +13,9 @@ function errorsPage(): string {
   );
   return `# Error codes
 
-A failed command prints the message and the advice, and with \`--json\` also \`{"error": {"code", "message", "help"}}\`. The
-libraries throw a \`Plane3Error\` with the same fields; its \`facts\` are the values of the names in braces. Programs should
-go by the code. The code \`unexpected\` is an internal error.
+A failed command prints the message and the advice on stderr, and with \`--json\` also one line
+\`{"error": {"code", "message", "help"}}\` on stdout. The libraries throw a \`Plane3Error\` with the same fields; its
+\`facts\` are the values of the names in braces. Programs should go by the code. The code \`unexpected\` is an internal error.
 
 - **retry:** the same call may succeed later.
 - **refuse:** the input or the state forbids it.

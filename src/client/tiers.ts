@@ -8,6 +8,8 @@ import type { PlaneRows } from '../services/nats/rows/plane-rows.ts';
  *   queued    no daemon is ready: the copies are made once there is one
  *   live      the channel is live: only current subscribers get it, and the agents that it mentions
  *   unknown   the lease row or the channel row could not be read
+ *
+ * A daemon that was killed counts as ready until its lease expires. Posts made meanwhile are delivered later.
  */
 export type DeliveryTier = 'durable' | 'queued' | 'live' | 'unknown';
 

@@ -1,7 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { filesMatching } from '../support/scan.ts';
 
 it('every row of docs/reference/specification.md names code, and tests that exist', () => {
   const page = readFileSync('docs/reference/specification.md', 'utf8');
@@ -18,13 +16,3 @@ it('the README’s picture shows the commands of its first example, and no path 
   expect(picture.match(/(?<=>\$ ).*(?=<)/g)).toEqual(example.match(/cotal .*?(?= *(#|$))/gm));
   expect(picture).not.toMatch(/ \/\w/);
 });
-
-it.each(filesMatching('*.md', 'docs/**/*.md', 'diagrams/README.md'))(
-  'every file that %s links or names exists',
-  (page) => {
-    const text = readFileSync(page, 'utf8');
-    const linked = [...text.matchAll(/\]\(([\w./-]+)[)#]/g)].map(([, path = '']) => join(dirname(page), path));
-    const named = text.match(/(?<=`)(src|test|docs|scripts|bench|examples|deploy)\/[\w./-]+(?=`)/g) ?? [];
-    expect([...linked, ...named].filter((path) => !existsSync(path))).toEqual([]);
-  },
-);

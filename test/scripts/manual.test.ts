@@ -38,6 +38,16 @@ it('every link of the manual leads to a file, and to a heading of it', () => {
   expect(links.filter(isBroken).map((link) => shown(link.page, link))).toEqual([]);
 });
 
+it('every file that the manual names exists', () => {
+  const named = pages.flatMap((page) =>
+    (textOf(page).match(/(?<=`)(src|test|docs|scripts|bench|examples|deploy)\/[\w./-]+(?=`)/g) ?? []).map((file) => ({
+      page,
+      file,
+    })),
+  );
+  expect(named.filter(({ file }) => !existsSync(file))).toEqual([]);
+});
+
 it('every page and heading that a message, an alert, a unit or a comment names exists', () => {
   const links = filesMatching('{src,scripts,bench,examples,test}/**/*.ts', 'deploy/*').flatMap((from) =>
     [...textOf(from).matchAll(/\b(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)].map(([, file, anchor]) => ({
