@@ -35,15 +35,18 @@ const connect = (name) =>
   connectAgent({ creds: readFileSync(join(ws.root, `${name}.creds`)), journal: { tell: () => {} } });
 const resize = (size) => disks.map((disk) => execFileSync('mount', ['-o', `remount,size=${size}`, disk]));
 
-/** Posts 1 MB at a time until that fails, or `isOver`. */
-async function flood(isOver = new Promise(() => {})) {
+/** Posts 1 MB at a time until `isOver`, or without it until a post fails. */
+async function flood(isOver?) {
   const alice = await connect('alice');
   const text = randomBytes(750_000).toString('base64');
   let posts = 0;
   const posting = (async () => {
-    for (; posts < 300; posts++) await alice.post({ channel: 'team', text });
+    for (; posts < 300; posts++)
+      await alice.post({ channel: 'team', text }).catch((error) => {
+        if (isOver === undefined) throw error;
+      });
   })().catch((error) => error);
-  const error = await Promise.race([posting, isOver]);
+  const error = await (isOver ?? posting);
   await alice.close();
   return { posts, error };
 }
@@ -94,8 +97,9 @@ it('a cluster whose disks are full says so and recovers, and one that tells its 
   await restart();
   await runbook.run('Make room and restart', ws);
   await runbook.run('Make room and restart', ws);
+  await doctorUntil(({ code }) => code === 0);
   await runbook.run('Set a limit', ws);
-  resize('150m');
+  await until(() => resize('150m'), 'the purge has not freed the disks', 180_000);
   await restart();
   await doctorUntil(({ code, stdout }) => code === 0 && / free, /.test(stdout));
   expect((await runbook.run('Set a limit', ws)).stdout).not.toContain(unlimited);
