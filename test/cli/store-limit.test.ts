@@ -56,7 +56,7 @@ it('the store refuses posts before pending ones would exceed --max-store, and al
   // A reader that asks for everything at once gets its share of the room. A new daemon knows the current one.
   await until(async () => {
     const { use, isDue } = await measure(true);
-    return use.uncopied === 0 && !isDue;
+    return use.uncopied.posts === 0 && !isDue;
   }, 'the limit does not settle');
   await ws.run(['down', 'delivery']);
   await up();

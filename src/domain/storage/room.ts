@@ -3,8 +3,9 @@
  * that a post becomes (docs/decisions/store-limit.md).
  */
 import { z } from 'zod';
+import { numbers } from '../daemon/numbers.ts';
 import { GIB, MIB } from '../sizes.ts';
-import { readJson, shaped } from '../wire/message.ts';
+import { INLINE_BYTES } from '../wire/body.ts';
 
 /** What the operator has chosen. 0 switches a limit off. */
 export interface StoreLimits {
@@ -28,10 +29,12 @@ export interface StoreUse {
   readonly used: number;
   /** Bytes of the copies alone. */
   readonly copies: number;
-  /** Bytes of the posts that have not been turned into entries yet. */
-  readonly uncopied: number;
+  /** The posts that have not been turned into entries yet. */
+  readonly uncopied: { readonly posts: number; readonly bytes: number };
   /** Members of the largest channel. */
   readonly members: number;
+  /** Bytes of the longest name of a member together with its channel. */
+  readonly nameBytes: number;
   /** Members of any channel. */
   readonly readers: number;
   /** Undefined if the broker's disk is not on this machine. */
@@ -45,7 +48,7 @@ export interface StoreUse {
 export type RoomLevel = 'ok' | 'low' | 'full';
 
 /** What CHAT's metadata says to daemons, which can see neither the disk nor the settings. */
-const noticeSchema = z.object({
+export const noticeSchema = z.object({
   level: z.enum(['ok', 'low', 'full']),
   /** The limit that is reached first. */
   by: z.enum(['disk', 'max-store']),
@@ -57,6 +60,8 @@ const noticeSchema = z.object({
   largest: z.number(),
   /** Bytes of copies that each member can have at the same time. */
   copiesEach: z.number(),
+  /** Present if senders that have reached `--history` are refused even once every earlier post is copied. */
+  refusesAtHistory: z.literal(true).optional(),
   /** Why room is short, if a purge is not the remedy. */
   cause: z
     .discriminatedUnion('kind', [
@@ -73,14 +78,36 @@ export const ROOM_METADATA = 'plane3-room';
 export interface Room extends RoomNotice {
   /** By how many bytes CHAT may grow. */
   readonly allowance: number;
+  /** By how many posts. */
+  readonly posts: number;
+  /** Whether a post may replace an older one of a sender that has reached `--history`. */
+  readonly mayReplace: boolean;
 }
 
 const LOW_SHARE = 0.75;
+/** What an entry or a copy adds to its post, without the names. */
+const ENVELOPE_BYTES = 320;
+/** About what a broker stores between two measurements near the limit, as history and as bodies. */
+const UNMEASURED_BYTES = 32 * MIB;
 
 /** A byte is stored in the history and as a body, and for each member as an entry and as a copy. */
 const growthOf = ({ members }: StoreUse): number => 2 + 2 * members;
 /** Bytes that have to stay free for a post of the largest size. */
 export const keptFree = (use: StoreUse): number => growthOf(use) * use.maxPayload;
+
+/**
+ * An entry or copy has an envelope, however small its post is. So `growthOf` holds only if posts count with at least this
+ * many bytes each: `first` while they can all have a copy, and `later` once the copies of a `window` are paid for.
+ */
+function leastBytes({ members, nameBytes }: StoreUse): { first: number; later: number; window: number } {
+  if (members === 0) return { first: 0, later: 0, window: 0 };
+  const envelope = ENVELOPE_BYTES + 2 * nameBytes;
+  return {
+    first: INLINE_BYTES + 2 * envelope,
+    later: envelope,
+    window: numbers.windowSize * (INLINE_BYTES + envelope),
+  };
+}
 
 /** The room that the limits leave, and why it is short; undefined if there is no limit. */
 export function roomOf(use: StoreUse, limits: StoreLimits): Room | undefined {
@@ -88,7 +115,10 @@ export function roomOf(use: StoreUse, limits: StoreLimits): Room | undefined {
   if (room === undefined || room.level === 'ok') return room;
   const { used, disk, removed = 0 } = use;
   const later = roomNow({ ...use, disk: disk && { ...disk, free: disk.free + removed } }, limits) ?? room;
-  const isBetter = later.level !== room.level || later.largest - room.largest > use.maxPayload / 4;
+  const isBetter =
+    later.level !== room.level ||
+    later.refusesAtHistory !== room.refusesAtHistory ||
+    later.largest - room.largest > use.maxPayload / 4;
   if (isBetter) return { ...room, cause: { kind: 'removed' } };
   const kept = keptFree(use);
   const isMostlyEmpty = room.largest * growthOf(use) > used && kept > 3 * room.capacity;
@@ -107,6 +137,12 @@ function roomNow(use: StoreUse, { maxStore = 0, reserve }: StoreLimits): Room | 
   const capacity = Math.max(0, used + room - keptFree(use));
   const largest = Math.max(0, Math.min(maxPayload, Math.floor(room / growth)));
   const isLow = used > LOW_SHARE * capacity || onDisk < kept;
+  const { first, later, window } = leastBytes(use);
+  const owed = Math.max(uncopied.bytes, Math.min(uncopied.posts * first, window + uncopied.posts * later));
+  const left = room - owed * (growth - 1);
+  const allowance = Math.max(0, Math.floor(left / growth));
+  // The broker does not count a post that replaces another, so there has to be room for all until the next measurement.
+  const margin = Math.min(keptFree(use) + UNMEASURED_BYTES, (1 - LOW_SHARE) * (used + room));
   return {
     level: largest < maxPayload ? 'full' : isLow ? 'low' : 'ok',
     by: room === onDisk ? 'disk' : 'max-store',
@@ -114,81 +150,10 @@ function roomNow(use: StoreUse, { maxStore = 0, reserve }: StoreLimits): Room | 
     limit: Math.max(0, used + room),
     largest,
     copiesEach: Math.max(0, Math.floor((copies + room) / Math.max(1, readers))),
-    allowance: Math.max(0, Math.floor((room - uncopied * (growth - 1)) / growth)),
+    ...(room < margin && { refusesAtHistory: true }),
+    allowance,
+    posts:
+      first === 0 ? Number.POSITIVE_INFINITY : Math.ceil(Math.max(allowance / first, (allowance - window) / later)),
+    mayReplace: left >= margin,
   };
-}
-
-/** The fields of CHAT's configuration that make it refuse posts. -1: no limit. */
-export interface ChatLimit {
-  readonly max_bytes: number;
-  readonly max_msg_size: number;
-  readonly notice: RoomNotice | undefined;
-}
-
-/**
- * `max_bytes` lets a post pass that replaces an older one at the limit of the history, so with no room at all
- * `max_msg_size` refuses too.
- * @param chat `mayLimitBytes`: false for a broker that may delete posts when `max_bytes` is lowered.
- */
-export function limitOf(room: Room | undefined, chat: { bytes: number; mayLimitBytes: boolean }): ChatLimit {
-  if (room === undefined) return { max_bytes: -1, max_msg_size: -1, notice: undefined };
-  const { allowance, ...notice } = room;
-  const isShut = allowance === 0 || (!chat.mayLimitBytes && room.level === 'full');
-  return {
-    max_bytes: chat.mayLimitBytes ? Math.max(1, chat.bytes + allowance) : -1,
-    max_msg_size: isShut ? Math.max(1, Math.min(allowance, room.largest)) : -1,
-    notice,
-  };
-}
-
-/** Whether the limit that CHAT has will do. Each change is a write to the broker's disk, so a tenth may be off. */
-export function isCloseEnough(have: ChatLimit, wanted: ChatLimit, bytes: number): boolean {
-  const left = ({ max_bytes }: ChatLimit): number => (max_bytes < 0 ? -1 : Math.max(0, max_bytes - bytes));
-  const near = (one = 0, other = 0): boolean => Math.abs(one - other) <= Math.max(one, other, 0) / 10;
-  const [is, should] = [have.notice, wanted.notice];
-  // A sender waits for a post that the notice says will fit.
-  const takesLargest = (limit: ChatLimit): boolean => left(limit) >= (limit.notice?.largest ?? 0);
-  return (
-    (takesLargest(have) || !takesLargest(wanted)) &&
-    near(left(have), left(wanted)) &&
-    near(have.max_msg_size, wanted.max_msg_size) &&
-    is?.level === should?.level &&
-    is?.by === should?.by &&
-    JSON.stringify(is?.cause) === JSON.stringify(should?.cause) &&
-    (['capacity', 'limit', 'largest', 'copiesEach'] as const).every((field) => near(is?.[field], should?.[field]))
-  );
-}
-
-/** What the broker says of a stream, as far as its room is concerned. The configuration is kept whole. */
-export const streamRoomSchema = z.object({
-  config: z.looseObject({
-    max_bytes: z.number(),
-    max_msg_size: z.number().default(-1),
-    metadata: z.record(z.string(), z.string()).default({}),
-  }),
-  state: z.object({
-    messages: z.number(),
-    bytes: z.number(),
-    first_seq: z.number(),
-    first_ts: z.string(),
-    last_ts: z.string(),
-    last_seq: z.number(),
-    consumer_count: z.number(),
-  }),
-});
-export type StreamRoom = z.infer<typeof streamRoomSchema>;
-
-export const limitIn = ({ config: { max_bytes, max_msg_size, metadata } }: StreamRoom): ChatLimit => ({
-  max_bytes,
-  max_msg_size,
-  notice: shaped(noticeSchema, readJson(new TextEncoder().encode(metadata[ROOM_METADATA] ?? ''))),
-});
-
-/** Bytes of the largest message that CHAT takes now. */
-export function takenNow(chat: StreamRoom): number {
-  const { max_bytes, max_msg_size } = chat.config;
-  return Math.min(
-    max_bytes < 0 ? Number.POSITIVE_INFINITY : Math.max(0, max_bytes - chat.state.bytes),
-    max_msg_size < 0 ? Number.POSITIVE_INFINITY : max_msg_size,
-  );
 }

@@ -48,6 +48,8 @@ export const REPLY_FRAME = 1_024;
 export const REQUEST_MAX = 65_536;
 const EVICTION_MAX = 256;
 export const OWED_MAX = 256;
+/** `refusal`: why waiting for room does not help. */
+const roomSchema = z.object({ fits: z.boolean(), refusal: z.string().optional() });
 export const DROP_MAX = 1_000;
 
 const owedSchema = z.object({
@@ -154,10 +156,10 @@ export const deliveryOps = {
     args: z.strictObject({ lifecycleUid: uidSchema, wanted: z.number().min(0).optional() }),
     data: z.object({ more: z.boolean() }),
   },
-  /** Whether CHAT takes a message of this size now. `refusal`: why waiting for that does not help. */
+  /** Whether CHAT takes a message of this size now. `atHistory`: the answer for a sender that has reached `--history`, if that is another. */
   roomFor: {
     args: z.strictObject({ bytes: z.int().min(0) }),
-    data: z.object({ fits: z.boolean(), refusal: z.string().optional() }),
+    data: roomSchema.extend({ atHistory: roomSchema.optional() }),
   },
   pendingCount: {
     args: z.strictObject({}),

@@ -2,6 +2,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { headers } from '@nats-io/nats-core';
 import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { UNLIMITED } from '../../domain/storage/chat-limit.ts';
 import { savedStreams } from '../../domain/wire/saved-streams.ts';
 import { restoreMachine } from '../../machines/launcher/restore.machine.ts';
 import { accountsOf } from '../../services/local/auth-store.ts';
@@ -27,8 +28,6 @@ interface LoadOptions extends StoreAccess, Pick<RebuildOptions, 'journal' | 'cre
 }
 
 const RESTORE_METADATA = 'plane3-restore';
-/** A limit in bytes was made for the old disk, and the broker refuses one that exceeds the new. `up` sets it again. */
-const UNLIMITED = { max_bytes: -1, max_msg_size: -1 };
 const CATCH_UP_MS = 30 * 60_000;
 const POLL_MS = 100;
 const workspaceOf = ({ root, keys }: StoreAccess): { root: string; space: string } => ({
@@ -84,6 +83,7 @@ function restore(options: LoadOptions, link: BackupLink, manifest: Manifest, res
             (each) => each.config.name === name,
           ) as SavedStream;
           const metadata = { ...config.metadata, [RESTORE_METADATA]: restoring.id };
+          // The limit was made for the old disk, and the broker refuses one that exceeds the new. `up` sets it again.
           await loadSnapshot(
             link.connection,
             { config: { ...config, ...UNLIMITED, metadata, num_replicas: options.replicas }, state },

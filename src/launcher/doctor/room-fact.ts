@@ -1,7 +1,8 @@
 /** The check `store.space`: whether the store has room for posts, and for how long. */
 import { describeError } from '../../domain/errors/catalogue.ts';
 import { sizeText } from '../../domain/sizes.ts';
-import { defaultReserve, keptFree, takenNow } from '../../domain/storage/room.ts';
+import { takenNow } from '../../domain/storage/chat-limit.ts';
+import { defaultReserve, keptFree } from '../../domain/storage/room.ts';
 import { describeRoom } from '../../domain/storage/room-words.ts';
 import { type StorageAccess, withStorage } from '../../services/storage/link.ts';
 import { diskOf, type Measurement, StoreLimit } from '../../services/storage/store-limit.ts';
@@ -62,7 +63,8 @@ export function judgeRoom({ use, room, limits, chat }: Measurement) {
   const kept = room.cause === undefined ? `; ${sizeText(keptFree(use))} are kept free for the next post` : '';
   if (room.level !== 'ok') return { ok: false, value, words: `${describeRoom(room)} (${figures}${kept})` };
   // While posts are being copied, the room is renewed in a moment.
-  const isStuck = takenNow(chat) < use.maxPayload && Date.now() - Date.parse(chat.state.last_ts) > 5_000;
+  const isRefusing = takenNow(chat) < use.maxPayload || chat.config.discard_new_per_subject;
+  const isStuck = isRefusing && Date.now() - Date.parse(chat.state.last_ts) > 5_000;
   const stuck = `posts are refused until a delivery daemon has fanned out the earlier ones and a manager, or "cotal doctor --fix", has renewed the limit (${figures})`;
   return { ok: !isStuck, value, words: isStuck ? stuck : figures };
 }

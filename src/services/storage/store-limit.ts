@@ -3,22 +3,24 @@ import { statfsSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { isAtLeast, KEEPS_ABOVE_MAX_BYTES } from '../../domain/launcher/versions.ts';
-import { shareOf } from '../../domain/storage/node-room.ts';
 import {
   type ChatLimit,
-  type Disk,
   isCloseEnough,
   limitIn,
   limitOf,
+  type StreamRoom,
+  streamRoomSchema,
+} from '../../domain/storage/chat-limit.ts';
+import { shareOf } from '../../domain/storage/node-room.ts';
+import {
+  type Disk,
   ROOM_METADATA,
   type Room,
   roomOf,
   type StoreLimits,
   type StoreUse,
-  type StreamRoom,
-  streamRoomSchema,
 } from '../../domain/storage/room.ts';
-import { UncopiedBytes } from '../../domain/storage/uncopied.ts';
+import { type Backlog, UncopiedPosts } from '../../domain/storage/uncopied.ts';
 import { bucketStream, buckets, FANOUT_CONSUMER, keySubject, streams } from '../../domain/wire/subjects.ts';
 import { readSettings } from '../local/saved-settings.ts';
 import { brokerFolder } from '../local/workspace.ts';
@@ -57,9 +59,9 @@ const INSUFFICIENT_STORAGE = '10047';
 export class StoreLimit {
   readonly #root: string;
   readonly #space: string;
-  readonly #uncopied = new UncopiedBytes();
+  readonly #uncopied = new UncopiedPosts();
   readonly #nodes = new NodeDisks();
-  #members = { revision: -1, most: 0, all: 0 };
+  #members = { revision: -1, most: 0, all: 0, nameBytes: 0 };
 
   constructor({ root, space }: { root: string; space: string }) {
     this.#root = root;
@@ -67,7 +69,8 @@ export class StoreLimit {
   }
 
   /**
-   * Reads the settings anew, then the store. Whatever is copied meanwhile counts twice rather than not at all.
+   * Reads the settings anew, then the store in the order in which posts move: what is posted or copied meanwhile counts
+   * twice rather than not at all.
    * @param isKept Whether a manager measures again soon. If none does, a limit for the worst case would refuse posts
    *   long before the store is full, so it leaves room only for history and bodies.
    */
@@ -75,22 +78,20 @@ export class StoreLimit {
     const settings = readSettings(this.#root);
     const limits = settings?.spaces[this.#space] ?? {};
     const name = streams(this.#space);
-    const { floor, posts } = await writerBacklog(broker, this.#space);
-    const [chat, inbox, dlv] = await Promise.all([
-      this.#info(broker, name.chat),
-      this.#info(broker, name.inbox),
-      this.#info(broker, name.dlv),
-    ]);
+    const chat = await this.#info(broker, name.chat);
+    const writer = await writerBacklog(broker, this.#space);
+    const [inbox, dlv] = await Promise.all([this.#info(broker, name.inbox), this.#info(broker, name.dlv)]);
     const counts = isKept ?? settings?.managers?.[this.#space] !== false;
     const bytes = { history: chat.state.bytes, pending: inbox.state.bytes, copies: dlv.state.bytes };
-    const { most, all } = await this.#countMembers(broker);
+    const { most, all, nameBytes } = await this.#countMembers(broker);
     const used = bytes.history + bytes.pending + bytes.copies;
     const servers = settings?.servers && { root: this.#root, space: this.#space, settings };
     const use: StoreUse = {
       used,
       copies: bytes.copies,
-      uncopied: this.#uncopied.estimate(chat.state, { floor, posts }),
+      uncopied: this.#uncopied.estimate(chat.state, writer, chat.config.max_msgs_per_subject),
       members: counts ? Math.min(dlv.state.consumer_count, most) : 0,
+      nameBytes,
       readers: Math.min(dlv.state.consumer_count, all),
       disk: servers ? await this.#nodes.smallest(servers, used) : settings && diskOf(this.#root),
       maxPayload: broker.maxPayload,
@@ -102,9 +103,9 @@ export class StoreLimit {
       room = roomOf({ ...use, removed: of(name.chat, chat) + of(name.inbox, inbox) + of(name.dlv, dlv) }, limits);
     }
     const mayLimitBytes = isAtLeast(broker.connection.info?.version ?? '', KEEPS_ABOVE_MAX_BYTES);
-    const wanted = limitOf(room, { bytes: bytes.history, mayLimitBytes });
-    const isDue = !isCloseEnough(limitIn(chat), wanted, bytes.history);
-    return { limits, use, room, chat, bytes, floor, wanted, isDue };
+    const wanted = limitOf(room, { ...chat.state, mayLimitBytes });
+    const isDue = !isCloseEnough(limitIn(chat), wanted, chat.state);
+    return { limits, use, room, chat, bytes, floor: writer.floor, wanted, isDue };
   }
 
   /** An update replaces the whole configuration, so that is read again just before. */
@@ -143,21 +144,23 @@ export class StoreLimit {
   }
 
   /** The members of the largest channel, and of all channels, including those that have left. */
-  async #countMembers(broker: GatedBroker): Promise<{ most: number; all: number }> {
+  async #countMembers(broker: GatedBroker): Promise<{ most: number; all: number; nameBytes: number }> {
     const { members } = buckets(this.#space);
     const revision = (await this.#info(broker, bucketStream(members))).state.last_seq;
     if (revision === this.#members.revision) return this.#members;
     const listed = await new StreamStore(broker, bucketStream(members)).subjects(keySubject(members, '>'));
     const rows = new Map<string, number>();
     const all = new Set<string>();
-    let most = 0;
+    const prefix = keySubject(members, '').length;
+    let [most, nameBytes] = [0, 0];
     for (const subject of must(listed, 'read').subjects.keys()) {
       const channel = subject.slice(0, subject.indexOf('/'));
       all.add(subject.slice(channel.length));
       rows.set(channel, (rows.get(channel) ?? 0) + 1);
       most = Math.max(most, rows.get(channel) ?? 0);
+      nameBytes = Math.max(nameBytes, subject.length - prefix);
     }
-    this.#members = { revision, most, all: all.size };
+    this.#members = { revision, most, all: all.size, nameBytes };
     return this.#members;
   }
 }
@@ -178,8 +181,7 @@ async function lastBefore(store: StreamStore, range: { after: number; upTo: numb
   return last;
 }
 
-/** `floor`: every post up to this sequence is copied. `posts`: how many are not. */
-export async function writerBacklog(broker: GatedBroker, space: string): Promise<{ floor: number; posts: number }> {
+export async function writerBacklog(broker: GatedBroker, space: string): Promise<Backlog> {
   const asked = await broker.api(`CONSUMER.INFO.${streams(space).chat}.${FANOUT_CONSUMER}`, {}, writerSchema);
   const { ack_floor, num_pending, num_ack_pending } = must(asked, 'reply').value;
   return { floor: ack_floor.stream_seq, posts: num_pending + num_ack_pending };

@@ -1,5 +1,6 @@
 /** The size of the store as a daemon sees it, for its metrics, its readers and senders that were refused. */
-import { limitIn, type RoomNotice, type StreamRoom, streamRoomSchema } from '../../domain/storage/room.ts';
+import { limitIn, type StreamRoom, streamRoomSchema } from '../../domain/storage/chat-limit.ts';
+import type { RoomNotice } from '../../domain/storage/room.ts';
 import { streams } from '../../domain/wire/subjects.ts';
 import type { GatedBroker } from '../nats/connection/gated-broker.ts';
 import { must } from './must.ts';

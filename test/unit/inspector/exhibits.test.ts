@@ -11,7 +11,16 @@ it.each([
   ['a store that is nearly full', 99 * MIB, 99 * MIB, 100 * MIB, 100 * MIB],
   ['a store that has outgrown its last measurement', MIB, 120 * MIB, 100 * MIB, 120 * MIB],
 ])('the capacity is fit for a ratio with %s', async (_, measured, used, maxStore, capacity) => {
-  const use = { used: measured, copies: 0, uncopied: 0, members: 3, readers: 3, disk: undefined, maxPayload: MIB };
+  const use = {
+    used: measured,
+    copies: 0,
+    uncopied: { posts: 0, bytes: 0 },
+    nameBytes: 40,
+    members: 3,
+    readers: 3,
+    disk: undefined,
+    maxPayload: MIB,
+  };
   const store = { bytes: { history: used, pending: 0, copies: 0 }, notice: roomOf(use, { maxStore }) };
   const own = new Metrics(new Tap({ failed: expect.unreachable }));
   own.show({

@@ -4,19 +4,29 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { MIB } from '../../../src/domain/sizes.ts';
-import { isCloseEnough, limitOf, ROOM_METADATA, roomOf } from '../../../src/domain/storage/room.ts';
+import { isCloseEnough, limitOf } from '../../../src/domain/storage/chat-limit.ts';
+import { ROOM_METADATA, roomOf } from '../../../src/domain/storage/room.ts';
 import { describeRoom, roomFor } from '../../../src/domain/storage/room-words.ts';
 import { adviceFor } from '../../../src/launcher/doctor/advice.ts';
 import { judgeRoom } from '../../../src/launcher/doctor/room-fact.ts';
 import { brokerFolder } from '../../../src/services/local/workspace.ts';
 import { removedBytes } from '../../../src/services/storage/removed-bytes.ts';
 
-const base = { used: 0, copies: 0, uncopied: 0, members: 21, readers: 21, disk: undefined, maxPayload: MIB };
+const base = {
+  used: 0,
+  copies: 0,
+  uncopied: { posts: 0, bytes: 0 },
+  nameBytes: 40,
+  members: 21,
+  readers: 21,
+  disk: undefined,
+  maxPayload: MIB,
+};
 const onDisk = (room: number, removed = 0) => ({
   disk: { free: (64 + room) * MIB, size: 400 * MIB },
   removed: removed * MIB,
 });
-const limitFor = (room) => limitOf(room, { bytes: 0, mayLimitBytes: true });
+const limitFor = (room) => limitOf(room, { bytes: 0, messages: 0, mayLimitBytes: true });
 
 /** What a sender of a large post is told, and then all that `doctor` says. */
 function told(more: object, limits = {}): string[] {
@@ -53,9 +63,28 @@ it.each([0, 1.7, 3, 9])('the limit that is named for the members leaves room in 
   expect([at(needed).level, at(needed - 2).level === 'ok']).toEqual(['ok', false]);
 });
 
+it.each([
+  [
+    'waits while earlier posts are fanned out',
+    { uncopied: { posts: 3_000, bytes: MIB } },
+    { maxStore: 90 * MIB },
+    /^$/,
+  ],
+  ['is refused near the limit', { used: 930 * MIB }, { maxStore: 1_000 * MIB }, /reached --history.*cotal purge/],
+  ['is told that room is coming back', { used: 900 * MIB, ...onDisk(70, 20) }, {}, /coming back[^;]*$/],
+])('while other senders have room, one that has reached --history %s', (_, use, limits, words) => {
+  const { notice, ...limit } = limitFor(roomOf({ ...base, ...use }, limits));
+  const config = { ...limit, metadata: { [ROOM_METADATA]: JSON.stringify(notice) } };
+  const { fits, atHistory } = roomFor({ config, state: { bytes: 0, messages: 0 } }, 300);
+  expect([fits, atHistory.fits, atHistory.refusal ?? '']).toEqual([true, false, expect.stringMatching(words)]);
+});
+
 it('what senders are told is renewed when only the cause changes', () => {
   const at = (removed: number) => limitFor(roomOf({ ...base, ...onDisk(0, removed) }, {}));
-  expect([150, 0].map((removed) => isCloseEnough(at(140), at(removed), 0))).toEqual([true, false]);
+  expect([150, 0].map((removed) => isCloseEnough(at(140), at(removed), { bytes: 0, messages: 0 }))).toEqual([
+    true,
+    false,
+  ]);
 });
 
 it('the room that comes back is what the files of a stream, except the last, have above twice its bytes', () => {

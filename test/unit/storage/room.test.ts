@@ -1,9 +1,19 @@
 import { describe, expect, it } from 'vitest';
 import { GIB, MIB, readSize, sizeText } from '../../../src/domain/sizes.ts';
-import { defaultReserve, isCloseEnough, limitOf, roomOf } from '../../../src/domain/storage/room.ts';
-import { UncopiedBytes } from '../../../src/domain/storage/uncopied.ts';
+import { isCloseEnough, limitOf, UNLIMITED } from '../../../src/domain/storage/chat-limit.ts';
+import { defaultReserve, roomOf } from '../../../src/domain/storage/room.ts';
+import { UncopiedPosts } from '../../../src/domain/storage/uncopied.ts';
 
-const use = { used: 0, copies: 0, uncopied: 0, members: 4, readers: 4, disk: undefined, maxPayload: MIB };
+const use = {
+  used: 0,
+  copies: 0,
+  uncopied: { posts: 0, bytes: 0 },
+  nameBytes: 40,
+  members: 4,
+  readers: 4,
+  disk: undefined,
+  maxPayload: MIB,
+};
 const disk = (free: number) => ({ free: free * MIB, size: 400 * MIB });
 
 describe('sizes', () => {
@@ -31,7 +41,7 @@ describe('the free space of a store', () => {
   });
 
   it('the store has no limit without a known disk and without --max-store', () => {
-    expect(limitOf(roomOf(use, {}), { bytes: 5, mayLimitBytes: true })).toEqual({ max_bytes: -1, max_msg_size: -1 });
+    expect(limitOf(roomOf(use, {}), { bytes: 5, mayLimitBytes: true })).toEqual(UNLIMITED);
   });
 
   it('the room for new posts is set by the free disk space or by --max-store, whichever leaves less', () => {
@@ -41,8 +51,35 @@ describe('the free space of a store', () => {
   });
 
   it('the room for new posts excludes what is needed to fan out the posts that are already stored', () => {
-    const room = roomOf({ ...use, used: 10 * MIB, uncopied: 10 * MIB }, { maxStore: 100 * MIB });
+    const room = roomOf({ ...use, used: 10 * MIB, uncopied: { posts: 10, bytes: 10 * MIB } }, { maxStore: 100 * MIB });
     expect(room).toMatchObject({ level: 'ok', allowance: 0 });
+  });
+
+  it.each([150, 271, 2_048, 2_400, 50_000, MIB])(
+    'posts of %d bytes that are taken but not fanned out yet will fit',
+    (size) => {
+      for (const members of [1, 21, 1_000]) {
+        for (const nameBytes of [40, 400]) {
+          for (const maxStore of [3 * MIB, 110 * MIB, 20 * GIB]) {
+            let posts = 0;
+            for (let step = 0; step < 50; step++) {
+              const uncopied = { posts, bytes: posts * size };
+              const room = roomOf({ ...use, members, nameBytes, used: uncopied.bytes, uncopied }, { maxStore });
+              posts += Math.min(room.posts, Math.floor(room.allowance / size));
+            }
+            const carried = size + 300 + 2 * nameBytes;
+            const [body, entry] = size > 2_048 ? [size, carried - size + 200] : [0, carried];
+            const stored = posts * (size + body + members * entry) + Math.min(posts, 256) * members * carried;
+            expect(stored, `${members} members, ${nameBytes}, ${maxStore}`).toBeLessThan(maxStore);
+          }
+        }
+      }
+    },
+  );
+
+  it('a store with much room takes a million small posts before its limit has to be renewed, also in place of older ones', () => {
+    const room = roomOf({ ...use, members: 21 }, { maxStore: 20 * GIB });
+    expect([room.posts > 1e6, room.mayReplace]).toEqual([true, true]);
   });
 
   it('each reading member gets an equal share of the store for its copies, however many copies are already stored', () => {
@@ -58,30 +95,54 @@ describe('the free space of a store', () => {
 
   it('on a full store, CHAT gets no max_bytes limit if that would make the broker delete stored posts', () => {
     const room = roomOf({ ...use, used: 95 * MIB }, { maxStore: 100 * MIB });
-    expect(limitOf(room, { bytes: MIB, mayLimitBytes: false })).toMatchObject({ max_bytes: -1, max_msg_size: MIB / 2 });
+    expect(limitOf(room, { bytes: MIB, mayLimitBytes: false })).toMatchObject({
+      max_bytes: -1,
+      max_msgs: -1,
+      max_msg_size: MIB / 2,
+    });
   });
 
   it('on a nearly full store, CHAT’s byte limit is updated when a post of the maximum allowed size would no longer fit', () => {
     const at = (bytes: number) =>
-      limitOf(roomOf({ ...use, used: 95 * MIB + bytes }, { maxStore: 100 * MIB }), { bytes, mayLimitBytes: true });
-    expect([0, 1_000].map((bytes) => isCloseEnough(at(0), at(bytes), bytes))).toEqual([true, false]);
+      limitOf(roomOf({ ...use, used: 95 * MIB + bytes }, { maxStore: 100 * MIB }), {
+        bytes,
+        messages: 0,
+        mayLimitBytes: true,
+      });
+    expect([0, 1_000].map((bytes) => isCloseEnough(at(0), at(bytes), { bytes, messages: 0 }))).toEqual([true, false]);
   });
 
   it('the size limit of CHAT is left alone after a small change in free disk space, and updated after a large one', () => {
-    const at = (free: number) => limitOf(roomOf({ ...use, disk: disk(free) }, {}), { bytes: GIB, mayLimitBytes: true });
-    expect([350, 300].map((free) => isCloseEnough(at(364), at(free), GIB))).toEqual([true, false]);
+    const at = (free: number) =>
+      limitOf(roomOf({ ...use, disk: disk(free) }, {}), { bytes: GIB, messages: 0, mayLimitBytes: true });
+    expect([350, 300].map((free) => isCloseEnough(at(364), at(free), { bytes: GIB, messages: 0 }))).toEqual([
+      true,
+      false,
+    ]);
   });
 });
 
 describe('the size of the posts that the writer has not fanned out yet', () => {
   it('it is estimated from how much CHAT has grown since the writer’s floor', () => {
-    const bytes = new UncopiedBytes();
-    expect(bytes.estimate({ last_seq: 10, messages: 10, bytes: 10_000 }, { floor: 10, posts: 0 })).toBe(0);
-    expect(bytes.estimate({ last_seq: 15, messages: 15, bytes: 10_050 }, { floor: 10, posts: 5 })).toBe(50);
-    expect(bytes.estimate({ last_seq: 17, messages: 17, bytes: 10_070 }, { floor: 15, posts: 2 })).toBe(20);
+    const uncopied = new UncopiedPosts();
+    const bytes = (chat, writer) => uncopied.estimate(chat, writer, 100).bytes;
+    expect(bytes({ last_seq: 10, messages: 10, bytes: 10_000 }, { floor: 10, posts: 0 })).toBe(0);
+    expect(bytes({ last_seq: 15, messages: 15, bytes: 10_050 }, { floor: 10, posts: 5 })).toBe(50);
+    expect(bytes({ last_seq: 17, messages: 17, bytes: 10_070 }, { floor: 15, posts: 2 })).toBe(20);
   });
 
   it('it is estimated from the average post size when there is no earlier measurement', () => {
-    expect(new UncopiedBytes().estimate({ last_seq: 9, messages: 4, bytes: 400 }, { floor: 6, posts: 3 })).toBe(300);
+    expect(
+      new UncopiedPosts().estimate({ last_seq: 9, messages: 4, bytes: 400 }, { floor: 6, posts: 3 }, 100).bytes,
+    ).toBe(300);
+  });
+
+  it('it includes posts that have left the history while the writer may still have them, until it has caught up', () => {
+    const uncopied = new UncopiedPosts();
+    const at = (last_seq, floor) =>
+      uncopied.estimate({ last_seq, messages: 20, bytes: 200 }, { floor, posts: last_seq - floor }, 20);
+    expect([at(50, 50), at(500, 480), at(900, 880), at(900, 895)].map(({ bytes }) => bytes)).toEqual([
+      0, 4_500, 8_500, 50,
+    ]);
   });
 });

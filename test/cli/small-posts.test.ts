@@ -1,0 +1,87 @@
+/** Many small posts to many absent members. The tests renew the limit themselves, so that no rate decides the result. */
+import { readFileSync } from 'node:fs';
+import { connect, credsAuthenticator } from '@nats-io/transport-node';
+import { expect, it, onTestFinished } from 'vitest';
+import { MIB } from '../../src/domain/sizes.ts';
+import { connectOnce } from '../../src/services/nats/connection/connect.ts';
+import { withStorage } from '../../src/services/storage/link.ts';
+import { StoreLimit, writerBacklog } from '../../src/services/storage/store-limit.ts';
+import { firstWords, upTo } from '../support/flood.ts';
+import { reuseProcess } from '../support/reused-process.ts';
+import { RunningMesh } from '../support/running-mesh.ts';
+import { until } from '../support/until.ts';
+
+reuseProcess();
+
+const LIMIT = 8 * MIB;
+const mesh = new RunningMesh(['--max-store', '8M']);
+const { ws } = mesh;
+
+/** Once every post is fanned out, does what a manager does. Returns the bytes of the store. */
+const renew = () =>
+  withStorage(
+    {
+      keys: mesh.station.keys,
+      timeoutMs: 30_000,
+      dial: (credential) => connectOnce({ url: mesh.url, name: 'test', credential }),
+    },
+    async (broker) => {
+      await until(async () => (await writerBacklog(broker, 'main')).posts === 0, 'posts are not fanned out');
+      const limit = new StoreLimit({ root: ws.root, space: 'main' });
+      const measured = await limit.measure(broker, true);
+      await limit.set(broker, measured);
+      return measured.use.used;
+    },
+  );
+
+async function absent(channel: string) {
+  const members = [];
+  for (const n of upTo(10)) members.push(await mesh.member(`${channel.slice(5)}${n}`, channel));
+  return members;
+}
+
+it('the smallest posts of a stock client, all at once, stay within --max-store, and are delivered', async () => {
+  const [member] = await absent('team.stock');
+  const authenticator = credsAuthenticator(readFileSync((await mesh.add('s')).credsPath));
+  const stock = await connect({ servers: mesh.url, authenticator, inboxPrefix: `_INBOX_${authenticator().nkey}` });
+  onTestFinished(() => stock.close());
+  await renew();
+  const post = (text: string) => {
+    const parts = [{ kind: 'text', text }];
+    const message = {
+      id: text,
+      ts: 0,
+      space: 'main',
+      from: { id: 'local.s', name: 's' },
+      channel: 'team.stock',
+      parts,
+    };
+    return stock.request('cotal.main.chat.local.s.team.stock', JSON.stringify(message), { timeout: 30_000 });
+  };
+  const taken = (await Promise.all(upTo(3_000).map(post))).filter((reply) => reply.json().seq > 0).length;
+  expect(await renew()).toBeLessThan(LIMIT);
+  expect(taken).toBeGreaterThan(100);
+  expect(await firstWords(member, taken)).toEqual(upTo(taken));
+  expect(await ws.run(['purge', '--channel', 'team.stock', '--yes'])).toMatchObject({ code: 0 });
+});
+
+it('a sender at --history is refused before it can pass --max-store, others are not, and a purge ends that', async () => {
+  expect(await ws.run(['up', '--detach', '--history', 100])).toMatchObject({ code: 0 });
+  const [member] = await absent('team.loop');
+  const [loop, quiet] = [await mesh.member('loop'), await mesh.member('quiet')];
+  const post = (n: number) => loop.post({ channel: 'team.loop', text: `${n}` });
+  let taken = 0;
+  let refusal: Error | undefined;
+  while (refusal === undefined) {
+    expect(await renew()).toBeLessThan(LIMIT);
+    const all = await Promise.allSettled(upTo(100).map((_, n) => post(taken + n)));
+    taken += all.filter(({ status }) => status === 'fulfilled').length;
+    refusal = all.find(({ status }) => status === 'rejected')?.reason;
+  }
+  expect(await renew()).toBeGreaterThan(0.7 * LIMIT);
+  expect(refusal.message).toMatch(/senders that have reached --history are refused.*--max-store.*cotal purge/);
+  await quiet.post({ channel: 'team.loop', text: `${taken++}` });
+  expect(await firstWords(member, taken)).toEqual(upTo(taken));
+  expect(await ws.run(['purge', '--channel', 'team.loop', '--yes'])).toMatchObject({ code: 0 });
+  for (const n of upTo(101)) await post(n);
+});
