@@ -1,7 +1,8 @@
 /**
  * `npm run -s probe -- excess [--minutes 10]` runs one mesh with all limits set, beside a looping poster, a worker that parks
- * everything and a stock client that opens batches. Exits 1 unless the broker's files stay within `--max-store`, and the
- * worker parks, and 1,000 posts of quiet senders are acknowledged and arrive, also at a member whose quota the loop has filled.
+ * everything and a stock client that opens batches. Exits 1 unless the store refuses the loop and stays within `--max-store`,
+ * open batches included, and the worker parks, and 1,000 posts of quiet senders are acknowledged and arrive, also at a member
+ * whose quota the loop has filled. `filesMiB` also has removed posts, which the broker keeps until it rewrites their file.
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,6 +12,9 @@ import { connect, credsAuthenticator, headers } from '@nats-io/transport-node';
 import { connectAgent, textOf } from '../src/client/client.ts';
 import { MIB } from '../src/domain/sizes.ts';
 import { addAgent, openWorkstation } from '../src/manager/embed.ts';
+import { connectOnce } from '../src/services/nats/connection/connect.ts';
+import { openStorage } from '../src/services/storage/link.ts';
+import { readStoreSize } from '../src/services/storage/store-size.ts';
 import { joinDurably } from '../test/support/agents.ts';
 import { until } from '../test/support/until.ts';
 import { Workstation } from '../test/support/workstation.ts';
@@ -20,7 +24,7 @@ if (!/^[1-9]\d{0,2}$/.test(minutes)) {
   process.stderr.write(`excess: --minutes is "${minutes}", not a whole number from 1 to 999\n`);
   process.exit(64);
 }
-const [MAX_STORE_MIB, QUOTA, ALLOWANCE, QUIET_SENDERS] = [128, 1_000, 10, 5];
+const [MAX_STORE_MIB, QUOTA, ALLOWANCE, QUIET_SENDERS] = [16, 1_000, 10, 5];
 const LIMITS = [
   '--max-store',
   `${MAX_STORE_MIB}M`,
@@ -34,11 +38,13 @@ const LIMITS = [
   QUOTA,
 ];
 
-const bytesIn = (folder: string): number =>
+/** What a stream has in other folders than those of its messages and its consumers. */
+const OPEN_BATCHES = /\/streams\/[^/]+\/(?!msgs\/|obs\/)[^/]+\//;
+const bytesIn = (folder: string, only = /./): number =>
   readdirSync(folder, { withFileTypes: true }).reduce((sum, each) => {
     const path = join(folder, each.name);
     try {
-      return sum + (each.isDirectory() ? bytesIn(path) : statSync(path).blocks * 512);
+      return sum + (each.isDirectory() ? bytesIn(path, only) : only.test(path) ? statSync(path).blocks * 512 : 0);
     } catch {
       return sum; // The broker has removed it meanwhile.
     }
@@ -52,6 +58,9 @@ try {
   const { url } = up.json<{ broker: { url: string } }>().broker;
   const station = await openWorkstation({ root: ws.root, space: 'main', url });
   closers.unshift(() => station.close());
+  const dial = (credential) => connectOnce({ url, name: 'probe', credential });
+  const broker = await openStorage({ keys: station.keys, timeoutMs: 30_000, dial });
+  closers.unshift(() => broker.connection.close());
   const creds = async (name: string) =>
     readFileSync((await addAgent(station, { name, read: ['>'], post: ['>'] })).credsPath);
   const agent = async (name: string, ...channels: string[]) => {
@@ -70,7 +79,16 @@ try {
   closers.unshift(() => stock.close());
   const worker = ws.start(['work', '--as', 'worker', '--', 'sh', '-c', 'exit 65'], { cwd: ws.root });
 
-  const figures = { peakMiB: 0, looped: 0, batches: 0, acknowledged: 0, atQuota: 0, refused: 0 };
+  const figures = {
+    peakMiB: 0,
+    filesMiB: 0,
+    looped: 0,
+    loopRefused: 0,
+    batches: 0,
+    acknowledged: 0,
+    atQuota: 0,
+    refused: 0,
+  };
   const [owed, arrived] = [new Set<string>(), new Set<string>()];
   void (async () => {
     for await (const post of reader.read({ follow: true })) {
@@ -84,12 +102,19 @@ try {
   };
   let isAtQuota = false;
   await Promise.all([
-    every(250, () => {
-      const used = bytesIn(join(ws.root, '.cotal', 'broker', 'store'));
-      figures.peakMiB = Math.max(figures.peakMiB, Math.ceil(used / MIB));
+    every(250, async () => {
+      const store = join(ws.root, '.cotal', 'broker', 'store');
+      const { history, pending, copies } = (await readStoreSize(broker, 'main')).bytes;
+      const used = history + pending + copies + bytesIn(store, OPEN_BATCHES);
+      figures.peakMiB = Math.max(figures.peakMiB, Math.ceil((100 * used) / MIB) / 100);
+      figures.filesMiB = Math.max(figures.filesMiB, Math.ceil(bytesIn(store) / MIB));
     }),
     every(1, async (nth) => {
-      const posted = await loop.post({ channel: 'noise', text: 'x'.repeat(nth % 20 ? 1 : 200_000) }).catch(() => {});
+      const posted = await loop
+        .post({ channel: 'noise', text: 'x'.repeat(nth % 20 ? 1 : 200_000) })
+        .catch(({ message }) => {
+          if (message.includes('--max-store')) figures.loopRefused++;
+        });
       // Nobody reads for `away`, so it stays at its quota.
       if (posted) isAtQuota = ++figures.looped >= QUOTA;
     }),
@@ -131,7 +156,7 @@ try {
   process.stdout.write(`${JSON.stringify(result, undefined, 1)}\n`);
   const { peakMiB, acknowledged, atQuota } = result;
   const holds = peakMiB <= MAX_STORE_MIB && acknowledged >= 1_000 && atQuota > 0 && result.missing === 0;
-  process.exitCode = holds && result.parked > 0 ? 0 : 1;
+  process.exitCode = holds && result.parked > 0 && result.loopRefused > 0 ? 0 : 1;
 } finally {
   for (const close of closers) await close();
 }
