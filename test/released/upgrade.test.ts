@@ -1,10 +1,12 @@
 /** What release 07c95f0 left: a workspace with pending posts, its backup, an exported agent and a long MCP post. */
 import { mkdirSync } from 'node:fs';
+import { setTimeout as pause } from 'node:timers/promises';
 import { Client } from '@modelcontextprotocol/client';
 import { StdioClientTransport } from '@modelcontextprotocol/client/stdio';
 import { expect, it, onTestFinished } from 'vitest';
 import type { Shown } from '../../src/mcp/shown.ts';
 import { COTAL } from '../support/cli.ts';
+import { until } from '../support/until.ts';
 import type { Workstation } from '../support/workstation.ts';
 import { MeshSample } from './mesh-sample.ts';
 import { unpack } from './samples.ts';
@@ -43,15 +45,19 @@ it('a workspace from release 07c95f0 starts with all its data, and a low --quota
   expect(long).toBe(`${'grün 😀 "quoted"\n'.repeat(1000)}end`);
 
   expect(await said('post team.plan missed --as alice')).toContain('2 members get no copy: they are at their quota');
-  expect(await said('doctor', 1)).toMatch(/✗ delivery\.shortfall.*local\.bob/);
+  expect(await until(() => said('doctor', 1), 'doctor finds no shortfall')).toMatch(
+    /✗ delivery\.shortfall.*local\.bob/,
+  );
   expect(await said('up --detach --quota 50 --history 1')).toMatch(
     /--history of space main is now 1.*--quota of space main is now 50; it was 1/s,
   );
+  // The daemon reads the quota at most once a second, and only a lost post would show that it has not.
+  await pause(1_000);
   expect(await said('post team.plan got --as alice')).not.toContain('quota');
   const { items } = await mesh.as('bob', (bob) => bob.history('team.plan'));
   expect(items.map(({ msg }) => msg.parts)).toEqual([[{ kind: 'text', text: 'got' }]]);
   await mesh.expectPending('bob.agent.json', ['got']);
-  expect(await said('doctor')).toContain('these members have caught up since');
+  expect(await until(() => said('doctor'), 'the members stay behind')).toContain('these members have caught up since');
 });
 
 it('cotal restore brings back the pending posts, members, history and timer of a backup from release 07c95f0', async () => {
