@@ -1,7 +1,7 @@
 /**
  * Downloads nats-server from Debian's testing suite without changing the system. apt uses private lists, a private
  * status file and a private cache. It needs no root and verifies signatures with the archive keyring. The mirror is the
- * one in this machine's apt sources.
+ * one in this machine's apt sources. The suite is not named by its code name, so that it stays right after a release.
  */
 import { execFile } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
