@@ -64,7 +64,7 @@ export const groups: readonly Group[] = [
     needs: [programs('git', 'openssl', 'prlimit')],
     files: [
       'cli/{deliver,down,elsewhere,heal,instants,life,lost-files,lost-store,manager,provider,readers,repair,unknown,up}',
-      'cli/{kept-posts,keys,mcp-confirm,parking-room,purge,secrets,store-limit,store-progress,test-run,timer,usual-bounds,verbs,work}',
+      'cli/{kept-posts,keys,mcp-confirm,parking-room,purge,secrets,small-posts,store-limit,store-progress,test-run,timer,usual-bounds,verbs,work}',
       'cli/{crew,direct-outages,recipes}',
       'integration/auth/{current-agents,unfinished}',
       'integration/client/slow',
