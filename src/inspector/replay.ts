@@ -14,8 +14,8 @@ import {
 } from 'xstate';
 import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
 import {
-  CHILD_SINCE_FORM,
   headSchema,
+  RENAMED_MACHINES,
   type RecordedStep,
   type RecordingHead,
   stepSchema,
@@ -91,10 +91,10 @@ export function replay(path: string, lines: string | Iterable<string>): Replay {
     // Skip actors that started before the recording, because their first step is missing.
     if (actor === undefined) continue;
     steps++;
-    const machine = machines.get(actor.name);
+    const machine = machines.get(RENAMED_MACHINES.get(actor.name) ?? actor.name);
     if (machine === undefined) unknown.add(actor.name);
     else if (actor.difference !== undefined) actor.difference.rest++;
-    else differences.push(...advance(machine, actor, { line, step, form: head.form ?? 2 }));
+    else differences.push(...advance(machine, actor, { line, step }));
     if (actor.snapshot?.status === 'done') alive.delete(step.actor);
   }
   if (head === undefined) throw refuse(notHead);
@@ -105,15 +105,14 @@ export function replay(path: string, lines: string | Iterable<string>): Replay {
 function advance(
   machine: AnyStateMachine,
   actor: Replayed,
-  { line, step, form }: { line: number; step: RecordedStep; form: number },
+  { line, step }: { line: number; step: RecordedStep },
 ): Difference[] {
   const was = { to: step.to, asked: [...(step.asked ?? [])].sort(), said: step.said ?? [] };
   let now: Outcome;
   try {
     const { after, ...outcome } = take(machine, actor.snapshot, step);
-    const asked = outcome.asked.filter((id) => was.asked.includes(id) || (CHILD_SINCE_FORM.get(id) ?? 0) <= form);
     actor.snapshot = after;
-    now = after.status === 'error' ? failed(after.error) : { ...outcome, asked };
+    now = after.status === 'error' ? failed(after.error) : outcome;
   } catch (error) {
     now = failed(error);
   }

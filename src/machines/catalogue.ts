@@ -36,10 +36,10 @@ import { providerLinkMachine } from './provider/provider-link.machine.ts';
 import { providerSocketMachine } from './provider/provider-socket.machine.ts';
 import { reaperMachine } from './provider/reaper.machine.ts';
 import { repairRunMachine } from './provider/repair-run.machine.ts';
-import { inventoryMachine } from './reader/inventory.machine.ts';
+import { handOffMachine } from './reader/hand-off.machine.ts';
 import { laneMachine } from './reader/lane.machine.ts';
 import { readerMachine } from './reader/reader.machine.ts';
-import { sharedLaneMachine } from './reader/shared-lane.machine.ts';
+import { scanMachine } from './reader/scan.machine.ts';
 import { membershipMachine } from './registry/membership.machine.ts';
 import { registryMachine } from './registry/registry.machine.ts';
 import { timerWriterMachine } from './timers/timer-writer.machine.ts';
@@ -61,7 +61,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
     nameWaitMachine,
   ],
   writer: [fanoutMachine],
-  reader: [readerMachine, laneMachine, sharedLaneMachine, inventoryMachine],
+  reader: [handOffMachine, readerMachine, laneMachine, scanMachine],
   registry: [registryMachine, membershipMachine],
   timers: [timerWriterMachine],
   client: [clientMachine, connectionMachine, readingMachine, durableMembershipMachine, questionMachine],

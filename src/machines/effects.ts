@@ -28,14 +28,8 @@ export interface EffectFailed {
   readonly stack?: string;
 }
 
-/** Reads the fact from a done event, to raise it: `told: raise(answerOf<LeaseEvent>())`. */
-export const answerOf =
-  <Fact extends EventObject>() =>
-  ({ event }: { event: EventObject }): Fact =>
-    (event as unknown as { output: Fact }).output;
-
-/** Turns an error event into the fact `effect.failed`, to raise it: `faulted: raise(toEffectFailed)`. */
-export const toEffectFailed = ({ event }: { event: EventObject }): EffectFailed => {
+/** Turns an error event into the fact `effect.failed`. */
+const toEffectFailed = ({ event }: { event: EventObject }): EffectFailed => {
   const { actorId, error } = event as unknown as { actorId: string; error: unknown };
   if (!(error instanceof Error)) return { type: 'effect.failed', effect: actorId, message: String(error) };
   const { message, stack } = error;
@@ -47,7 +41,7 @@ type Raising = { readonly actions: () => void };
 const raising = (toFact: (args: { event: EventObject }) => EventObject): Raising => ({
   actions: raise(toFact) as () => void,
 });
-const onDone = raising(answerOf());
+const onDone = raising(({ event }) => (event as unknown as { output: EventObject }).output);
 const onError = raising(toEffectFailed);
 
 type InputOf<Context, Event, Input> = (args: { context: Context; event: Event }) => Input;
@@ -68,9 +62,6 @@ export const effect = invoking({ onDone, onError });
 
 /** Invokes one that runs as long as the state, and has no answer. Raises its failure. */
 export const ongoing = invoking({ onError });
-
-/** Handles both outcomes of an invoked effect; spread it into the `invoke`. */
-export const raiseOutcome = { onDone: { actions: 'told' }, onError: { actions: 'faulted' } } as const;
 
 /** Passes the event itself as the parameters of an action or guard: `params: fact`. */
 export const fact = <E>({ event }: { event: E }): E => event;

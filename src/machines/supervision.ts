@@ -87,18 +87,18 @@ export const supervision: readonly Program[] = [
               {
                 name: 'reader',
                 restart: 'always',
-                about: 'runs lanes where something is pending',
+                about: 'finds what is pending, and runs lanes',
                 children: [
-                  { name: 'inventory', restart: 'always', about: 'reads the stores once for many lanes' },
+                  { name: 'scan', restart: 'always', about: 'reads the stores once for many lanes' },
                   {
                     name: 'lane',
                     restart: 'per-item',
                     per: 'member',
-                    about: 'turns entries into copies, until they are confirmed',
+                    about: 'prepares one member for the hand-off',
                   },
                 ],
               },
-              { name: 'shared-lane', restart: 'always', about: 'serves all members that are up to date' },
+              { name: 'hand-off', restart: 'always', about: 'turns entries into copies, and removes confirmed ones' },
               { name: 'rails', restart: 'always', about: 'answers requests to the daemon' },
             ],
           },

@@ -1,5 +1,6 @@
 /** A serving period over the memory broker, without machines: its work is called by the test. */
 
+import { type Numbers, numbers } from '../../src/domain/daemon/numbers.ts';
 import { type Member, memberKey } from '../../src/domain/names.ts';
 import { encodeEntry } from '../../src/domain/wire/entry.ts';
 import { FORMAT } from '../../src/domain/wire/format.ts';
@@ -42,7 +43,8 @@ export function bench(
     batchSize?: number;
     quota?: number;
     format?: number;
-    inventoryFrom?: number;
+    scanFrom?: number;
+    numbers?: Partial<Numbers>;
     maxPayload?: number;
     pace?: Pace;
   } = {},
@@ -92,7 +94,8 @@ export function bench(
           batchSize: of.batchSize ?? 1_000,
           quota: of.quota ?? 1_000,
           format: () => of.format ?? FORMAT,
-          inventoryFrom: of.inventoryFrom ?? 100,
+          scanFrom: of.scanFrom ?? 100,
+          numbers: { ...numbers, ...of.numbers },
           clock,
           journal,
           tally,

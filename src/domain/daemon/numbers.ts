@@ -46,17 +46,17 @@ export const numbers = {
   removalBatch: 64,
   /** Fewer are removed after this long without a confirmation. */
   removalDelayMs: 1_000,
-  /** A lane without work ends after this long. */
+  /** A member that has confirmed nothing for this long is away: posts beyond its window are not kept in memory. */
   laneRestMs: 5_000,
   /** Most lanes at a time; other members wait. */
   laneLimit: 2_000,
-  /** Most lanes that recover their state at a time, because the broker searches a stream for each. */
+  /** Most lanes that read the stores at a time, because the broker searches a stream for each. */
   placingLimit: 4,
   /** If this many members wait at the start, INBOX and DLV are read once for all of them instead of once for each. */
   inventoryFrom: 100,
   /** Most messages of the members in one such round: about 32 MiB if all of them must be kept. */
   inventoryRoom: 500_000,
-  /** Most idle lanes at a time. Beyond it, the one that has been idle longest ends. */
+  /** Once the daemon remembers half a million copies, it keeps the states of this many further members. */
   restingLimit: 128,
   /** Interval of the survey, which compares entries with copies. */
   surveyMs: 60_000,

@@ -14,7 +14,13 @@ export interface Overview {
   readonly machines: Readonly<Record<string, { readonly states: string[]; readonly tags: string[] }>>;
 }
 
-export type MemberBacklog = DataOf<'owed'>['members'][number] & { readonly channels: readonly string[] };
+/** Whose turn it is to work for a member (`src/services/reader/member-state.ts`). */
+export type MemberPhase = 'unknown' | 'idle' | 'held' | 'due' | 'step' | 'queued' | 'lane';
+
+export type MemberBacklog = DataOf<'owed'>['members'][number] & {
+  readonly channels: readonly string[];
+  readonly phase: MemberPhase;
+};
 
 /** The members that are furthest behind. Only `matching` and `members` depend on the search. */
 export interface Ranking {

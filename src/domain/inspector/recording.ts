@@ -6,10 +6,10 @@ import { z } from 'zod';
 
 /** The form that is written now. The first two forms have no number in their head. */
 export const RECORDING_FORM = 3;
-/** Children that only run beside the others, by the first form that has them. An earlier recording cannot start them. */
-export const CHILD_SINCE_FORM: ReadonlyMap<string, number> = new Map([
-  ['shared-lane', 3],
-  ['storeLimit', 3],
+/** Today's names of machines that earlier recordings know by another. */
+export const RENAMED_MACHINES: ReadonlyMap<string, string> = new Map([
+  ['shared-lane', 'hand-off'],
+  ['inventory', 'scan'],
 ]);
 
 const eventSchema = z.looseObject({ type: z.string() });

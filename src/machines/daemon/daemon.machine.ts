@@ -22,8 +22,8 @@
 import { assign, sendParent, sendTo, setup } from 'xstate';
 import type { Ask } from '../../domain/registry/membership.ts';
 import { type EffectFailed, effect, fact, ignoreLateErrors, ongoing, promiseEffect } from '../effects.ts';
+import { handOffMachine } from '../reader/hand-off.machine.ts';
 import { type ReaderInput, type ReaderReport, readerMachine } from '../reader/reader.machine.ts';
-import { sharedLaneMachine } from '../reader/shared-lane.machine.ts';
 import { registryMachine } from '../registry/registry.machine.ts';
 import { type FanoutReport, fanoutMachine } from '../writer/fanout.machine.ts';
 import { type LeaseInput, type LeaseReport, leaseMachine } from './lease.machine.ts';
@@ -66,11 +66,8 @@ export type DaemonEvent =
   | { type: 'broker.disconnected' }
   | { type: 'connection.replaced' }
   | { type: 'credential.lapsed' }
-  /** Sent by `reauthorize`, by a leave, or by the watch of the rows. */
-  | { type: 'review.asked'; member: string }
-  | { type: 'rows.changed'; members: string[] }
   | { type: 'membership.asked'; key: string; ask: Ask }
-  /** The watches that keep the routing index current were lost, or the shared lane failed. */
+  /** The watches that keep the routing index current were lost, or the hand-off failed. */
   | { type: 'stores.lost'; why: string }
   | { type: 'all.closed' };
 
@@ -116,7 +113,7 @@ const daemon = setup({
     registry: registryMachine,
     fanout: fanoutMachine,
     reader: readerMachine,
-    'shared-lane': sharedLaneMachine,
+    'hand-off': handOffMachine,
     rails: railsMachine,
   },
   actions: {
@@ -138,10 +135,6 @@ const daemon = setup({
     declareReady: sendTo('lease', { type: 'service.ready' }),
     doubtLease: sendTo('lease', (_, { why }: { why: string }) => ({ type: 'doubt.raised', why }) as const),
     stopLease: sendTo('lease', { type: 'stop.requested' }),
-    toReader: sendTo(
-      'reader',
-      (_, news: Extract<DaemonEvent, { type: 'review.asked' | 'rows.changed' | 'members.owed' }>) => news,
-    ),
     toRegistry: sendTo('registry', (_, news: Extract<DaemonEvent, { type: 'membership.asked' }>) => news),
     /** Bound by the services: from now on nothing of this serving period has an effect. */
     closeStores: () => {},
@@ -274,7 +267,7 @@ export const daemonMachine = daemon.createMachine({
           ...begins('Serving'),
           description: 'Copies posts and hands them off.',
           exit: 'closeStores',
-          invoke: [ongoing('fanout'), ongoing('reader', ({ context }) => context.reader), ongoing('shared-lane')],
+          invoke: [ongoing('fanout'), ongoing('reader', ({ context }) => context.reader), ongoing('hand-off')],
           initial: 'Looping',
           states: {
             Looping: {
@@ -338,9 +331,6 @@ export const daemonMachine = daemon.createMachine({
           },
           on: {
             'stores.unopened': { guard: { type: 'isNews', params: fact }, actions: unopened },
-            'members.owed': { actions: { type: 'toReader', params: fact } },
-            'rows.changed': { actions: { type: 'toReader', params: fact } },
-            'review.asked': { actions: { type: 'toReader', params: fact } },
           },
         },
         Quiesced: {

@@ -44,14 +44,10 @@ export type StoreFact =
   | { type: 'store.refused'; code: string }
   | { type: 'broker.silent' };
 export type AuditFact = { type: 'posts.audited' } | { type: 'broker.silent' };
-/** `members`: those that got entries and need a lane for them. */
-export type SettleFact = { type: 'posts.settled'; posts: number; members: string[] };
+export type SettleFact = { type: 'posts.settled'; posts: number };
 
 export type FanoutEvent = OpenFact | AuditFact | PostFact | RouteFact | StoreFact | SettleFact | EffectFailed;
-export type FanoutReport =
-  | { type: 'fanout.opened'; position: number }
-  | { type: 'stores.unopened'; why: string }
-  | { type: 'members.owed'; members: string[] };
+export type FanoutReport = { type: 'fanout.opened'; position: number } | { type: 'stores.unopened'; why: string };
 
 export interface FanoutContext {
   /** Posts that were announced and not yet routed. */
@@ -87,7 +83,6 @@ const fanout = setup({
   guards: {
     hasWaiting: ({ context }) => context.waiting > 0,
     hasEntries: (_, { entries }: { entries: number }) => entries > 0,
-    isOwed: (_, { members }: { members: readonly string[] }) => members.length > 0,
   },
   delays: { auditEvery: 5_000, gatherFor: 40, backOff: ({ context }) => backOff(context.failures, 250, 30_000) },
 });
@@ -201,20 +196,7 @@ export const fanoutMachine = fanout.createMachine({
           tags: 'serving',
           invoke: effect('settleRound'),
           on: {
-            'posts.settled': [
-              {
-                guard: { type: 'isOwed', params: fact },
-                target: 'Routing',
-                actions: [
-                  { type: 'countSettled', params: fact },
-                  {
-                    type: 'report',
-                    params: ({ event }) => ({ type: 'members.owed', members: event.members }),
-                  },
-                ],
-              },
-              { target: 'Routing', actions: { type: 'countSettled', params: fact } },
-            ],
+            'posts.settled': { target: 'Routing', actions: { type: 'countSettled', params: fact } },
             'effect.failed': failed,
           },
         },

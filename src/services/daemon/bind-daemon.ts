@@ -18,7 +18,7 @@ import { daemonMachine, type NameFact, type StepFact } from '../../machines/daem
 import { systemMachine } from '../../machines/daemon/system.machine.ts';
 import { ask, listen } from '../bind-effects.ts';
 import type { Silent, Stoppable } from '../ports.ts';
-import { bindReader, bindSharedLane } from '../reader/bind-reader.ts';
+import { bindHandOff, bindReader } from '../reader/bind-reader.ts';
 import { bindRegistry } from '../registry/bind-registry.ts';
 import { bindTimerWriter, type TimerServices } from '../timers/bind-timers.ts';
 import { bindFanout } from '../writer/bind-writer.ts';
@@ -119,7 +119,7 @@ function bindDaemon(services: DaemonServices & { space: string }) {
       registry: bindRegistry(services),
       fanout: bindFanout(services),
       reader: bindReader(services),
-      'shared-lane': bindSharedLane(services),
+      'hand-off': bindHandOff(services),
       rails: bindRails(services),
     },
     actions: {
@@ -185,17 +185,9 @@ export const systemInput = (of: {
       lease: { holder: HOLDER, incarnation, standby },
       reader: {
         laneLimit: numbers.laneLimit,
-        placingLimit: numbers.placingLimit,
-        restingLimit: numbers.restingLimit,
-        crowd: numbers.restingLimit,
-        inventory: { room: numbers.inventoryRoom },
-        lane: {
-          window: numbers.windowSize,
-          retries: numbers.giveUpRetries,
-          backOffMs: numbers.backOffMs,
-          backOffLimitMs: numbers.backOffLimitMs,
-          removalBatch: numbers.removalBatch,
-        },
+        workLimit: numbers.placingLimit,
+        scan: { room: numbers.inventoryRoom },
+        lane: { retries: numbers.giveUpRetries, backOffMs: numbers.backOffMs, backOffLimitMs: numbers.backOffLimitMs },
       },
     },
     brokerWatch: { connection: 1, windowMs: numbers.brokerGoneMs, backstopMs: numbers.brokerGoneBackstopMs },

@@ -6,24 +6,24 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Numbers } from '../../domain/daemon/numbers.ts';
-import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { RankingAnswer } from '../../domain/inspector/overview.ts';
 import { memberKey } from '../../domain/names.ts';
 import type { Ask, JoinAnswer, LeaveAnswer } from '../../domain/registry/membership.ts';
 import { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { Clock, DeliveryPorts, FollowedRows, Journal, Silent, Stoppable } from '../ports.ts';
+import { memberOf } from '../reader/authorize.ts';
 import { BodyCollector } from '../reader/body-collector.ts';
-import { Inventory } from '../reader/inventory.ts';
-import { LaneStates } from '../reader/lane-states.ts';
-import { LaneWork } from '../reader/lane-work.ts';
+import { HandOff } from '../reader/hand-off.ts';
+import type { LanePorts } from '../reader/lane-work.ts';
+import { Members, type MembersPorts } from '../reader/members.ts';
 import { rankMembers } from '../reader/owed-answers.ts';
 import { ParkedCopies } from '../reader/parked-copies.ts';
 import { PurgedEntries } from '../reader/purged-entries.ts';
 import { ReaderDemand } from '../reader/reader-demand.ts';
-import { type ReviewScope, Reviews } from '../reader/reviews.ts';
-import { SharedWork } from '../reader/shared-work.ts';
+import { ReviewRequests, type ReviewScope } from '../reader/review-requests.ts';
+import { Scan } from '../reader/scan.ts';
 import { Survey } from '../reader/survey.ts';
-import { Withdrawals } from '../reader/withdrawals.ts';
 import { MembershipWork } from '../registry/membership-work.ts';
 import { ParkingRoom } from '../storage/parking-room.ts';
 import type { StoreSize } from '../storage/store-size.ts';
@@ -54,7 +54,8 @@ export interface PeriodSetting {
   /** Of the store (`src/domain/wire/format.ts`). Nothing of a later format may be written. */
   format(): number;
   /** If at least this many members need a new lane, both stores are read once for all of them. */
-  readonly inventoryFrom: number;
+  readonly scanFrom: number;
+  readonly numbers: MembersPorts['numbers'];
   readonly clock: Clock;
   readonly journal: Journal;
   readonly tally: Tally;
@@ -63,12 +64,7 @@ export interface PeriodSetting {
 }
 
 /** What a period reports to the daemon. */
-export type PeriodEvent =
-  | { type: 'rows.changed'; members: string[] }
-  | { type: 'members.owed'; members: string[] }
-  | { type: 'review.asked'; member: string }
-  | { type: 'membership.asked'; key: string; ask: Ask }
-  | { type: 'stores.lost'; why: string };
+export type PeriodEvent = { type: 'membership.asked'; key: string; ask: Ask } | { type: 'stores.lost'; why: string };
 
 /** How long a sender that asks about its post waits for the writer. */
 const ROUTED_MS = 3_000;
@@ -78,19 +74,18 @@ export class ServingPeriod {
   readonly index = new RoutingIndex();
   readonly entryWriter: EntryWriter;
   readonly fanout: FanoutWork;
-  readonly laneStates = new LaneStates();
   readonly demand: ReaderDemand;
-  readonly inventory: Inventory;
-  readonly lanes: LaneWork;
-  readonly withdrawals: Withdrawals;
-  readonly sharedLane: SharedWork;
+  readonly members: Members;
+  readonly scan: Scan;
+  readonly handOff: HandOff;
+  /** What lanes and removals work with. */
+  readonly reader: LanePorts;
   readonly memberships: MembershipWork;
   readonly survey: Survey;
   readonly pendingRequests = new PendingRequests<JoinAnswer | LeaveAnswer>();
   readonly ports: DeliveryPorts;
   readonly #setting: PeriodSetting;
   readonly #tell: (news: PeriodEvent) => void;
-  readonly #reviews = new Reviews();
   readonly #revisions = new RevisionWaiters((channel) => this.index.classRevision(channel));
   readonly #invalid: InvalidPosts;
   readonly #parkedCopies: ParkedCopies;
@@ -116,34 +111,18 @@ export class ServingPeriod {
     this.#tell = tell;
     const owed = new OwedCounts();
     const shortfalls = new Shortfalls({ ...setting, rows: ports.rows });
-    const invalidate = (member: string) => this.laneStates.invalidate(member);
-    const wakeLane = (member: string) => tell({ type: 'members.owed', members: [member] });
-    this.demand = new ReaderDemand({ ...ports, ...setting });
-    const { index, demand } = this;
-    const shared = {
-      ...ports,
-      ...setting,
-      index,
-      demand,
-      owed,
-      reviews: this.#reviews,
-      shortfalls,
-      invalidate,
-      wakeLane,
-    };
-    const isRunning = (member: string) => this.laneStates.isRunning(member);
-    this.inventory = new Inventory({ ...shared, isRunning });
-    this.lanes = new LaneWork({ ...shared, inventory: this.inventory }, this.laneStates);
-    this.withdrawals = new Withdrawals(shared, this.laneStates);
-    const { laneStates, lanes, withdrawals, inventory } = this;
-    this.sharedLane = new SharedWork({ laneStates, lanes, withdrawals, inventory, batchSize: setting.batchSize });
-    this.entryWriter = new EntryWriter({ ...shared, lanes: this.lanes });
-    const needLanes = (members: readonly string[]) =>
-      this.sharedLane.take(
-        'entries.arrived',
-        members.filter((key) => !laneStates.isFull(key, setting.window)),
-      );
-    const settled = (member: string) => this.laneStates.known(member)?.settledCount ?? 0;
+    const { index } = this;
+    const demand = new ReaderDemand({ ...ports, ...setting });
+    const scan: Scan = new Scan({ ...ports, ...setting, isActive: (key) => members.find(key) !== undefined });
+    const members = new Members({ ...setting, demand, scan });
+    const reviews = new ReviewRequests();
+    const shared = { ...ports, ...setting, index, demand, scan, members, owed, reviews, shortfalls };
+    this.demand = demand;
+    this.scan = scan;
+    this.members = members;
+    this.reader = shared;
+    this.handOff = new HandOff(shared);
+    this.entryWriter = new EntryWriter({ ...shared, stored: (stored) => members.stored(stored) });
     const grantsIndexed = async () => (await this.#watch?.caughtUp()) ?? NOT_FOLLOWED;
     this.#invalid = new InvalidPosts(setting);
     this.fanout = new FanoutWork(
@@ -153,19 +132,13 @@ export class ServingPeriod {
         invalid: this.#invalid,
         entryWriter: this.entryWriter,
         grantsIndexed,
-        needLanes,
-        settled: (member) => this.laneStates.known(member),
+        settled: (member) => members.known(member)?.settled,
       },
       of.unsettled,
     );
     const passedOver = (member: string) => void this.#review(member, { again: true });
     const review = (member: string) => void this.#review(member, {}).catch(() => {});
-    const boundedAt = (member: string) => {
-      const lane = this.laneStates.known(member);
-      return lane?.heldBackBytes === undefined ? undefined : lane.awaiting.size;
-    };
-    const collected = (member: string) => (this.laneStates.known(member)?.isBusy === true ? settled(member) : 0);
-    this.survey = new Survey({ ...shared, isRunning, passedOver, review, bodies, boundedAt, collected });
+    this.survey = new Survey({ ...shared, passedOver, review, bodies });
     this.memberships = new MembershipWork({
       ...shared,
       entryWriter: this.entryWriter,
@@ -176,7 +149,7 @@ export class ServingPeriod {
 
   /** Starts to follow the rows that posts are routed by. Resolves once all existing rows are known. */
   async open(): Promise<{ kind: 'open' } | Silent> {
-    // Before any lane runs, because lanes remove entries.
+    // Before the reader runs, because it removes entries.
     await this.fanout.readStoredEntries();
     const followed = await this.ports.rowWatch.follow({
       channel: (key, row, revision) => {
@@ -186,19 +159,16 @@ export class ServingPeriod {
       member: (channel, member, row, revision) => {
         this.index.applyMember(channel, member, row, revision);
         this.demand.applyRow(channel, member, row);
-        if (this.#watch === undefined) return;
-        const key = memberKey(member);
-        if (this.laneStates.noteRowChange(key)) this.#tell({ type: 'members.owed', members: [key] });
+        this.members.find(memberKey(member))?.rowChanged();
       },
       unreadable: (channel, member) => this.index.applyUnreadable(channel, member),
       acl: (member, acl, revision) => {
         this.index.applyAcl(member, acl, revision);
         if (this.#watch === undefined) return;
         const key = memberKey(member);
-        this.laneStates.invalidate(key);
-        // A review without a row to judge by is not complete, and the lane that made it may have ended since.
-        const isReviewOpen = this.#reviews.of(key).length > 0;
-        this.#tell(isReviewOpen ? { type: 'review.asked', member: key } : { type: 'rows.changed', members: [key] });
+        this.members.of(key).doubt();
+        // A review without a row to judge by is not complete.
+        if (this.reader.reviews.of(key).length > 0) this.members.of(key).reviewAsked();
       },
       lost: (why) => this.#tell({ type: 'stores.lost', why }),
     });
@@ -220,7 +190,7 @@ export class ServingPeriod {
         clock,
         index: this.index,
         window: this.#setting.window,
-        laneStates: this.laneStates,
+        members: this.members,
         uncopied: () => this.fanout.uncopied,
         overQuota: (seq, members) =>
           this.fanout.overQuota(seq, members, () => pause(ROUTED_MS, undefined, { ref: false })),
@@ -229,19 +199,12 @@ export class ServingPeriod {
         grantsIndexed: async () => (await this.#watch?.caughtUp()) ?? NOT_FOLLOWED,
         ask: (key, ask) => this.#ask(key, ask),
         channelSeen: (channel, revision) => this.#revisions.wait(channel, revision),
-        handOff: (member) => {
-          this.laneStates.forgetUpcoming(member);
-          this.#tell({ type: 'members.owed', members: [member] });
-        },
+        handOff: (member) => this.members.stored({ unlisted: [member] }),
         review: (member) => this.#review(member, {}),
         format: this.#setting.format,
         parkedCopies: this.#parkedCopies,
         parkingRoom: new ParkingRoom(this.#setting.storeSize),
-        enter: async (entry) => {
-          const stored = await this.entryWriter.storeAll([entry]);
-          this.#tell({ type: 'members.owed', members: [entry.key] });
-          return stored;
-        },
+        enter: (entry) => this.entryWriter.storeAll([entry]),
       }),
       dropEntries: async ({ args }) => {
         const isAny = args.upTo + args.entries.length + args.copies.length > 0;
@@ -270,7 +233,7 @@ export class ServingPeriod {
   async ranking(search: string): Promise<RankingAnswer> {
     if (this.fanout.uncopied !== 0) return { kind: 'unknown', why: 'posts cannot be fanned out' };
     const ranking = await rankMembers(
-      { ...this.ports, ...this.#setting, index: this.index, laneStates: this.laneStates },
+      { ...this.ports, ...this.#setting, index: this.index, members: this.members },
       search,
     );
     return ranking === 'silent' ? { kind: 'unknown', why: 'the broker does not answer' } : ranking;
@@ -283,24 +246,19 @@ export class ServingPeriod {
   }
 
   #review(member: string, of: ReviewScope) {
-    const answer = this.#reviews.ask(member, of);
-    this.laneStates.invalidate(member);
-    this.#tell({ type: 'review.asked', member });
+    const answer = this.reader.reviews.ask(member, of);
+    this.members.of(member).reviewAsked();
     return answer;
   }
 
-  /** The messages of a retired lifecycle could not be removed: refuses the requests that wait for that. */
-  refuseReviews(member: string): void {
-    this.#reviews.refuse(member, new Plane3Error('rail.not-removed', { member }));
-  }
+  readonly requestHandOff = (key: string): boolean =>
+    this.index.acl(memberOf(key))?.kind === 'grant' && this.members.of(key).readAnnounced(this.reader.owed.of(key));
 
   /** Ends the period. Requests that are still waiting get no answer. */
   close(): Unsettled {
     this.#isOver = true;
     this.pendingRequests.clear();
-    this.#reviews.clear();
     this.#revisions.clear();
-    this.laneStates.clear();
     void this.#watch?.stop();
     return this.fanout.unsettled();
   }

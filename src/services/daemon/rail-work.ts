@@ -79,7 +79,7 @@ export interface RailPorts extends ConfirmPorts, ParkingPorts, Pick<DirectPorts,
   ask(key: string, ask: { kind: 'join' } | { kind: 'leave'; generation: number }): Promise<JoinAnswer | LeaveAnswer>;
   /** Resolves once posts are routed with this revision of the channel's row. */
   channelSeen(channel: string, revision: number): Promise<void>;
-  /** Has the member's lane read its entries from the store, and hand off what is new. */
+  /** Somebody else has stored entries for the member. */
   handOff(member: string): void;
   /** Has the member's lane review its copies. */
   review(member: string): Promise<{ withdrawn: number; removed: number }>;

@@ -3,7 +3,6 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { memberKey } from '../../domain/names.ts';
 import { clientOf } from '../../domain/wire/rail.ts';
 import type { RailRequest } from '../ports.ts';
-import type { LaneWork } from '../reader/lane-work.ts';
 import type { ReaderDemand } from '../reader/reader-demand.ts';
 import type { Handlers } from './rail-work.ts';
 
@@ -13,13 +12,14 @@ const POLL_MS = 20;
 
 export interface ReaderPorts {
   readonly demand: ReaderDemand;
-  readonly lanes: Pick<LaneWork, 'requestHandOff'>;
+  /** Has the reader hand off what it may now. False if no copy is to come. */
+  readonly requestHandOff: (key: string) => boolean;
 }
 
-export const readerHandlers = ({ demand, lanes }: ReaderPorts): Handlers => ({
+export const readerHandlers = ({ demand, requestHandOff }: ReaderPorts): Handlers => ({
   reading: async ({ principal, args: { lifecycleUid, wanted = Number.POSITIVE_INFINITY } }) => {
     demand.announce(principal, wanted);
-    return { more: wanted > 0 && lanes.requestHandOff(`${principal}.${lifecycleUid}`) };
+    return { more: wanted > 0 && requestHandOff(`${principal}.${lifecycleUid}`) };
   },
 });
 
@@ -28,7 +28,7 @@ export const readerHandlers = ({ demand, lanes }: ReaderPorts): Handlers => ({
  * as soon as it has the reply, so the copies that were held back are handed off first.
  */
 export async function trackClient(
-  { demand, lanes }: ReaderPorts,
+  { demand, requestHandOff }: ReaderPorts,
   request: RailRequest,
   answer: (request: RailRequest) => Promise<void>,
 ): Promise<void> {
@@ -41,7 +41,7 @@ export async function trackClient(
     const keys = [...new Set(demand.membersOf(principal).map(memberKey))];
     const replies: Parameters<RailRequest['reply']>[] = [];
     await answer({ ...request, reply: (...reply) => void replies.push(reply) });
-    for (let poll = 0; poll < MAX_POLLS && keys.filter((key) => lanes.requestHandOff(key)).length > 0; poll++)
+    for (let poll = 0; poll < MAX_POLLS && keys.filter((key) => requestHandOff(key)).length > 0; poll++)
       await pause(POLL_MS);
     for (const reply of replies) request.reply(...reply);
   } else await answer(request);

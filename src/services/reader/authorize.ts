@@ -58,7 +58,7 @@ export const postRefOf = (copy: HeldCopy): PostRef => ({
   generation: copy.generation,
 });
 
-/** The member of a lane. Lanes are started for valid names only. */
+/** The reader is told of valid names only. */
 export function memberOf(key: string): Member {
   const member = readMember(key);
   if (member === undefined) throw new Error(`"${key}" is not a member`);

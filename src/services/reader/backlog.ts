@@ -1,12 +1,12 @@
 /** What the stores hold for one member. Its lane recovers its state from this (`src/domain/reader/lane-plan.ts`). */
 
-import { type Member, memberKey } from '../../domain/names.ts';
 import type { PlannedEntry } from '../../domain/reader/lane-plan.ts';
 import { encodeCopy } from '../../domain/wire/copy.ts';
 import type { Entry } from '../../domain/wire/entry.ts';
 import type { LaneMark } from '../../domain/wire/rows.ts';
 import type { Copies, CopyToStore, Entries, HeldCopy, HeldEntry, Journal, Rows } from '../ports.ts';
-import type { LaneState } from './lane-state.ts';
+import type { Tally } from '../tally.ts';
+import type { MemberState } from './member-state.ts';
 
 export interface Backlog {
   readonly copies: readonly HeldCopy[];
@@ -23,38 +23,36 @@ export interface Backlog {
   readonly scannedTo: number;
   /** … and there is something above it. */
   readonly more: boolean;
+  /** Whether the member's list of upcoming entries begins there. */
+  readonly isListProven: boolean;
 }
 
 /** The last entry that was handed off, according to the mark and the copies. */
 export const handedUpTo = (mark: LaneMark, copies: readonly HeldCopy[]): number =>
   copies.reduce((last, { entrySeq }) => Math.max(last, entrySeq), mark.handedTo);
 
-/**
- * Reads the stores for one member. Undefined: the broker did not answer. The lane keeps its list of upcoming entries only
- * if the member has no others.
- */
+/** Reads the stores for one member. Undefined: the broker did not answer. */
 export async function readBacklog(
   ports: { entries: Entries; copies: Copies; rows: Rows; journal: Journal; window: number },
-  member: Member,
-  lane: LaneState,
+  state: MemberState,
 ): Promise<Backlog | undefined> {
   const { copies, rows } = ports;
+  const { key, member } = state;
   // After the barrier, a hand-off with an unknown outcome is either among the copies or will never be stored. A full
   // store refuses the barrier, but it would refuse the hand-off too.
   if ((await copies.barrier()).kind === 'silent') return undefined;
   const [held, marked] = await Promise.all([copies.held({ member }), rows.mark({ member })]);
   if (held.kind === 'silent' || marked.kind === 'silent') return undefined;
-  if (held.damaged) ports.journal.tell('copies.damaged', { member: memberKey(member) });
+  if (held.damaged) ports.journal.tell('copies.damaged', { member: key });
   // Any entry without a readable copy may be that of the damaged one, so none counts as handed off.
   const mark = held.damaged ? { ...marked.mark, handedTo: 0 } : marked.mark;
   const upTo = handedUpTo(mark, held.copies);
   const entries: PlannedEntry[] = [];
   const foreign: HeldEntry[] = [];
-  const [first = 0] = lane.upcoming.seqs;
-  if (first > upTo && held.damaged !== true && (await hasCompleteList(ports.entries, member, lane))) {
-    return { copies: held.copies, mark, markedAt: marked.storedAt, entries, foreign, scannedTo: first - 1, more: true };
-  }
-  lane.forgetUpcoming();
+  const found = { copies: held.copies, mark, markedAt: marked.storedAt, entries, foreign };
+  const [first = 0] = state.upcoming.seqs;
+  if (first > upTo && held.damaged !== true && (await hasCompleteList(ports.entries, state)))
+    return { ...found, scannedTo: first - 1, more: true, isListProven: true };
   for (let scannedTo = 0; ; ) {
     const limit = scannedTo < upTo ? ports.window : 1;
     const page = await ports.entries.page({ member, after: scannedTo, limit });
@@ -66,17 +64,23 @@ export async function readBacklog(
     }
     scannedTo = inRange.at(-1)?.seq ?? scannedTo;
     const more = inRange.length < page.entries.length;
-    if (more || !page.more)
-      return { copies: held.copies, mark, markedAt: marked.storedAt, entries, foreign, scannedTo, more };
+    if (more || !page.more) return { ...found, scannedTo, more, isListProven: false };
   }
 }
 
 /** The broker counts a member's entries in its index; to find them, it would search those of all members. */
-async function hasCompleteList(entries: Entries, member: Member, lane: LaneState): Promise<boolean> {
-  const stored = await entries.counts({ member });
-  if (stored.kind === 'silent' || !lane.upcoming.isComplete) return false;
+async function hasCompleteList(entries: Entries, state: MemberState): Promise<boolean> {
+  const stored = await entries.counts({ member: state.member });
+  if (stored.kind === 'silent' || !state.upcoming.isComplete) return false;
   const [count] = stored.counts.values();
-  return count === lane.upcoming.seqs.filter((seq) => seq <= stored.lastSeq).length;
+  return count === state.upcoming.seqs.filter((seq) => seq <= stored.lastSeq).length;
+}
+
+export function countForeign({ tally, journal }: { tally: Tally; journal: Journal }, held: HeldEntry): void {
+  const why = held.why ?? 'unknown';
+  if (why === 'no-body') journal.tell('entry.bodiless', { seq: held.seq });
+  else if (tally.get('entries.foreign', why) === 0) journal.tell('entry.foreign', { store: 'INBOX', why });
+  tally.add('entries.foreign', why);
 }
 
 /** The writer gives all members of a post the same entry, so their copy is encoded once. */

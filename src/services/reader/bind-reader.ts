@@ -1,81 +1,109 @@
-/** Binds the reader, the lanes and the inventory to the work of the serving period. No decisions are made here. */
-import { inventoryMachine } from '../../machines/reader/inventory.machine.ts';
+/** Binds the reader's machines to the work of the serving period. No decisions are made here. */
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { memberKey } from '../../domain/names.ts';
+import { handOffMachine } from '../../machines/reader/hand-off.machine.ts';
 import { laneMachine } from '../../machines/reader/lane.machine.ts';
 import { readerMachine } from '../../machines/reader/reader.machine.ts';
-import { sharedLaneMachine } from '../../machines/reader/shared-lane.machine.ts';
+import { scanMachine } from '../../machines/reader/scan.machine.ts';
 import { askLogged, listen } from '../bind-effects.ts';
 import type { DeliveryServices } from '../daemon/period.ts';
-import { watchConfirmations } from './bind-confirmations.ts';
+import type { Stoppable } from '../ports.ts';
+import { giveUp, type LanePorts, loadPage, recover, removeEverything } from './lane-work.ts';
+import type { MemberState } from './member-state.ts';
+import { removeDue } from './removal.ts';
+import { review } from './review.ts';
+
+const both = (...all: Stoppable[]): Stoppable => ({
+  stop: async () => void (await Promise.all(all.map((each) => each.stop()))),
+});
+
+export function bindHandOff({ period, journal }: DeliveryServices) {
+  const ask = askLogged(journal);
+  return handOffMachine.provide({
+    actors: {
+      hearDue: listen((tell) => {
+        const { forStep, forRemoval } = period().members;
+        return both(
+          forStep.listen(() => tell({ type: 'copies.due' })),
+          forRemoval.listen(() => tell({ type: 'removals.due' })),
+        );
+      }),
+      authorizeBatches: ask(() => period().handOff.authorize()),
+      storeCopies: ask(() => period().handOff.storeCopies()),
+      storeMarks: ask(() => period().handOff.storeMarks()),
+      removeSettled: ask(() => removeDue(period().reader)),
+    },
+  });
+}
 
 function bindLane({ period, journal, numbers }: DeliveryServices) {
   const ask = askLogged(journal);
+  const forMember = <T>(member: string, work: (ports: LanePorts, state: MemberState) => T): T =>
+    work(period().reader, period().members.of(member));
   return laneMachine.provide({
     actors: {
-      recoverPlace: ask(({ member }) => period().lanes.recover(member)),
-      authorizeBatch: ask(({ member, waiting }) => period().lanes.authorize(member, waiting)),
-      handOff: ask(({ member }) => period().lanes.handOff(member)),
-      markHandedOff: ask(({ member }) => period().lanes.markHandedOff(member)),
-      removeSettled: ask(({ member, settled }) => period().withdrawals.removeSettled(member, settled)),
-      removeEverything: ask(({ member }) => period().withdrawals.removeEverything(member)),
-      reviewCopies: ask(({ member, reviews }) => period().withdrawals.review(member, reviews)),
-      markGivenUp: ask(({ member, attempts }) => period().lanes.markGivenUp(member, attempts)),
+      recover: ask(({ member }) => forMember(member, recover)),
+      review: ask(({ member }) => forMember(member, review)),
+      loadPage: ask(({ member }) => forMember(member, loadPage)),
+      giveUp: ask(({ member, attempts }) => forMember(member, (ports, state) => giveUp(ports, state, attempts))),
+      removeEverything: ask(({ member }) => forMember(member, removeEverything)),
     },
     actions: {
-      tellGivenUp: (_, facts) => journal.tell('lane.given-up', facts),
-      tellRemovalGivenUp: (_, facts) => journal.tell('lane.removal-given-up', facts),
-      refuseReviews: (_, { member }) => period().refuseReviews(member),
-      tellRefusedStore: (_, facts) => journal.tell('lane.refused-store', facts),
+      giveUpRemoval: (_, { member }) => {
+        journal.tell('lane.removal-given-up', { member });
+        period().reader.reviews.refuse(member, new Plane3Error('rail.not-removed', { member }));
+      },
     },
-    delays: {
-      laneRest: numbers.laneRestMs,
-      unknownRetry: numbers.giveUpSpacingMs,
-      removalRetry: numbers.giveUpSpacingMs,
-      removalDelay: numbers.removalDelayMs,
-    },
+    delays: { retrySpacing: numbers.giveUpSpacingMs },
   });
 }
 
-export function bindSharedLane({ period, journal }: DeliveryServices) {
+export function bindScan({ period, journal }: DeliveryServices) {
   const ask = askLogged(journal);
-  return sharedLaneMachine.provide({
+  return scanMachine.provide({
     actors: {
-      hearDue: listen((tell) => period().sharedLane.subscribe((type) => tell({ type }))),
-      authorizeAll: ask(({ waiting }) => period().sharedLane.authorize(waiting)),
-      handOffAll: ask(() => period().sharedLane.handOff()),
-      markAll: ask(() => period().sharedLane.mark()),
-      removeAll: ask(({ settled }) => period().sharedLane.remove(settled)),
+      readRound: ask(({ members }, signal) => period().scan.read(members, signal)),
+      handOut: ask((_, signal) => period().scan.handOut(signal)),
     },
-  });
-}
-
-export function bindInventory({ period, journal }: DeliveryServices) {
-  const ask = askLogged(journal);
-  return inventoryMachine.provide({
-    actors: {
-      readRound: ask(({ members }, signal) => period().inventory.read(members, signal)),
-      handOut: ask((_, signal) => period().inventory.handOut(signal)),
+    actions: {
+      recoverAll: (_, facts) => {
+        const { members } = period();
+        for (const key of facts.members) if (members.find(key) === undefined) members.of(key).doubt();
+      },
     },
   });
 }
 
 export function bindReader(services: DeliveryServices) {
-  const { period, journal, numbers } = services;
+  const { period, journal, tally, numbers } = services;
   const ask = askLogged(journal);
   return readerMachine.provide({
     actors: {
       lane: bindLane(services),
-      inventory: bindInventory(services),
+      scan: bindScan(services),
       survey: ask((of) => period().survey.make(of)),
-      hearConfirmations: listen((tell) => watchConfirmations(services, tell)),
+      hearMembers: listen((tell) => {
+        const { members, ports } = period();
+        const confirmations = ports.copies.hearSettled({
+          bound: () => tell({ type: 'confirmations.bound' }),
+          lost: (why) => tell({ type: 'confirmations.lost', why }),
+          settled: ({ member, seq, how }) => {
+            members.settled({ key: memberKey(member), copySeq: seq, how });
+            tally.add('copies.settled', how);
+          },
+        });
+        return both(
+          confirmations,
+          members.forLane.listen(() => tell({ type: 'lanes.wanted', members: members.takeForLanes() })),
+        );
+      }),
     },
     actions: {
-      forgetLane: (_, { member, end }) => {
-        const serving = period();
-        if (end === 'rested') serving.laneStates.rest(member);
-        else serving.laneStates.drop(member);
-        // If the member still has something pending, the next survey starts a lane for it again. After giving up, it
-        // does so only if the member's counts have changed.
-        if (end !== 'given-up') serving.survey.forget(member);
+      handBack: (_, { member }) => {
+        const { members, survey } = period();
+        // After giving up, the survey starts a lane again only if the member's counts have changed.
+        if (members.of(member).position.mark.givenUp === undefined) survey.forget(member);
+        members.of(member).endLane();
       },
       tellFailed: (_, facts) => journal.tell('daemon.fault', { stack: facts.message, ...facts }),
       tellLost: (_, facts) => journal.tell('confirmations.lost', facts),

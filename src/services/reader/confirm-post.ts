@@ -23,7 +23,6 @@ export async function confirmPost(
   for (const copy of own) {
     if ((await ports.parkedCopies.remove({ member, seq: copy.seq })).kind !== 'removed') return 'silent';
   }
-  const lane = ports.laneStates.known(memberKey(member));
-  const isFull = owed.handedOff >= ports.window || lane?.heldBackBytes !== undefined;
+  const isFull = owed.handedOff >= ports.window || ports.members.known(memberKey(member))?.isHeldBack === true;
   return { again: own.length === 0 && owed.pending > owed.handedOff && !isFull };
 }

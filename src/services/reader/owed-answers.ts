@@ -10,7 +10,7 @@ import type { Shortfall } from '../../domain/wire/rows.ts';
 import type { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { Clock, Copies, Counts, Entries, Rows } from '../ports.ts';
 import { mergeShortfalls } from '../writer/shortfalls.ts';
-import type { LaneStates } from './lane-states.ts';
+import type { Members } from './members.ts';
 
 export interface OwedPorts {
   readonly rows: Rows;
@@ -20,10 +20,14 @@ export interface OwedPorts {
   readonly clock: Clock;
   /** The copies that a member may have at a time. */
   readonly window: number;
-  readonly laneStates: Pick<LaneStates, 'settledOf' | 'known'>;
+  readonly members: Pick<Members, 'find' | 'known'>;
 }
 
 type Owed = DataOf<'pendingCount'>;
+
+/** Entries that are no longer pending, but still in the store. */
+export const collectedOf = ({ members }: Pick<OwedPorts, 'members'>, key: string): ReadonlySet<number> =>
+  new Set(members.known(key)?.collected);
 
 /** What is pending for one member. */
 export async function owedTo(ports: OwedPorts, member: Member): Promise<Owed | 'silent'> {
@@ -67,7 +71,7 @@ export async function rankMembers(ports: OwedPorts, search: string): Promise<Ran
     .flatMap((key) => {
       const member = readMember(key);
       const channels = (joined.get(key) ?? []).sort();
-      const count = Math.max(0, (owed.counts.get(key) ?? 0) - ports.laneStates.settledOf(key).size);
+      const count = Math.max(0, (owed.counts.get(key) ?? 0) - collectedOf(ports, key).size);
       return member === undefined ? [] : [{ key, member, channels, count }];
     });
   const fits = (text: string) => text.toLowerCase().includes(search.toLowerCase());
@@ -77,7 +81,8 @@ export async function rankMembers(ports: OwedPorts, search: string): Promise<Ran
   const members = await Promise.all(
     listed.map(async ({ key, member, channels }): Promise<MemberBacklog | 'silent'> => {
       const answer = await owedOf(ports, { member, owed, held, shortfall: short.get(key) });
-      return answer === 'silent' ? answer : { member: key, channels, ...answer };
+      const phase = ports.members.find(key)?.phase ?? 'unknown';
+      return answer === 'silent' ? answer : { member: key, channels, phase, ...answer };
     }),
   );
   if (!members.every((row) => row !== 'silent')) return 'silent';
@@ -119,11 +124,11 @@ async function owedOf(
   const mark = await ports.rows.mark({ member });
   if (mark.kind === 'silent') return 'silent';
   const { givenUp } = mark.mark;
-  const settled = ports.laneStates.settledOf(key);
+  const settled = collectedOf(ports, key);
   const first = await ports.entries.page({ member, after: givenUp?.upTo ?? 0, limit: settled.size + 1 });
   if (first.kind === 'silent') return 'silent';
   // A removal may have overtaken the counts, or be on its way.
-  const known = ports.laneStates.known(key)?.pendingIfBusy;
+  const known = ports.members.known(key)?.pendingIfBusy;
   const oldest = known === 0 ? undefined : (first.entries.find(({ seq }) => !settled.has(seq)) ?? first.entries.at(-1));
   const handedOff = held.counts.get(key) ?? 0;
   // A member that is away has a full window too, but has not read it.

@@ -1,6 +1,6 @@
 /**
  * Parks, lists, retries and drops the posts of a member. Each step stores the post in its new place before it leaves the
- * old one, so a crash can repeat a post but not lose it. To its lane, a parked post is confirmed and a retried one is new.
+ * old one, so a crash can repeat a post but not lose it. To the reader, a parked post is confirmed and a retried one is new.
  */
 import { createHash } from 'node:crypto';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -28,7 +28,7 @@ export interface ParkingPorts {
   readonly entries: Entries;
   readonly rows: Rows;
   maxPayload(): number;
-  /** Stores an entry, and has the member's lane hand it off. */
+  /** Stores an entry, as the writer does. */
   enter(entry: EntryToStore): Promise<{ kind: 'stored' } | { kind: 'duplicate' } | Refused | Denied | Silent>;
 }
 
@@ -48,7 +48,7 @@ function unstored(outcome: Refused | Denied | Silent): 'silent' {
   throw new Plane3Error('park.refused', { reason });
 }
 
-/** Keeps the post of a copy, and removes the copy. The lane then removes its entry. */
+/** Keeps the post of a copy, and removes the copy. Its entry is then settled. */
 export async function parkPost(
   ports: ParkingPorts,
   member: Member,
@@ -120,7 +120,7 @@ export async function listParked(
   return { items, after: read.upTo, more: read.more };
 }
 
-/** The lane authorizes a retried post again, like every entry. */
+/** A step authorizes a retried post again, like every entry. */
 export async function unparkPost(
   ports: ParkingPorts,
   member: Member,

@@ -6,13 +6,12 @@
  * The entry is still pending, so it is handed off again before the old copy is removed. A crash in between leaves
  * two copies of one post, which the receiver treats as one.
  */
-import type { Member } from '../../domain/names.ts';
-import type { Copies, Entries, HeldCopy, Journal, MemberConsumerInfo, Silent, StoreOutcome } from '../ports.ts';
+import type { Copies, Entries, HeldCopy, Journal, MemberConsumerInfo, StoreOutcome } from '../ports.ts';
 import type { Tally } from '../tally.ts';
 import { memberOf } from './authorize.ts';
 import { toCopy } from './backlog.ts';
 import { type BodyPorts, withPosts } from './bodies.ts';
-import type { LaneState } from './lane-state.ts';
+import type { MemberState } from './member-state.ts';
 
 /** Consumers that one survey checks. The next surveys check the others. */
 const CONSUMERS_PER_SURVEY = 64;
@@ -57,50 +56,43 @@ export class PassedOverDetector {
   }
 }
 
-export interface HandOffAgain {
-  readonly kind: 'done';
-  /** By how many the number of outstanding copies has decreased. */
-  readonly fewer: number;
-  /** How many of these were confirmed in the meantime, so that their entries can be removed. */
-  readonly settled: number;
-}
-
+/** Returns false if it has to be tried again. */
 export async function handOffAgain(
   ports: BodyPorts & { entries: Entries; copies: Copies; journal: Journal; tally: Tally },
-  { key, member, lane }: { key: string; member: Member; lane: LaneState },
-): Promise<HandOffAgain | Silent> {
+  state: MemberState,
+): Promise<boolean> {
   const { entries, copies, journal, tally } = ports;
+  const { key, member } = state;
   const consumer = await copies.consumerInfo({ member });
-  if (consumer.kind === 'silent') return consumer;
+  if (consumer.kind === 'silent') return false;
   const held = await copies.held({ member });
-  if (held.kind === 'silent') return held;
+  if (held.kind === 'silent') return false;
   const passed = consumer.kind === 'read' ? passedOver(held.copies, consumer) : [];
-  if (passed.length === 0) return { kind: 'done', fewer: 0, settled: 0 };
+  if (passed.length === 0) return true;
   const old = new Set(passed.map(({ seq }) => seq));
   const wanted = new Set(passed.map(({ entrySeq }) => entrySeq));
   for (const copy of held.copies) if (!old.has(copy.seq)) wanted.delete(copy.entrySeq);
   const pages = await Promise.all([...wanted].map((seq) => entries.page({ member, after: seq - 1, limit: 1 })));
   const again = [];
   for (const page of pages) {
-    if (page.kind === 'silent') return page;
+    if (page.kind === 'silent') return false;
     const whole = await withPosts(
       ports,
       page.entries.filter(({ seq }) => wanted.has(seq)),
     );
-    if (whole.kind === 'silent') return whole;
+    if (whole.kind === 'silent') return false;
     again.push(...whole.entries.flatMap(toCopy));
   }
   const stored: StoreOutcome =
     again.length === 0
       ? { kind: 'stored', lastSeq: 0 }
       : await copies.storeAll({ member, copies: again.map(({ copy }) => copy) });
-  if (stored.kind !== 'stored') return { kind: 'silent', why: `copies that were passed over: ${stored.kind}` };
+  if (stored.kind !== 'stored') return false;
   const first = stored.lastSeq - again.length + 1;
-  const awaited = passed.filter(({ seq }) => lane.awaiting.delete(seq)).length;
-  const early = lane.track(again.map((each, i) => ({ ...each.held, seq: first + i })));
-  if ((await copies.remove({ seqs: [...old] })).kind !== 'removed')
-    return { kind: 'silent', why: 'copies that were passed over are not removed' };
+  state.copiesWithdrawn(passed);
+  state.copiesStored(again.map((each, i) => ({ ...each.held, seq: first + i })));
+  if ((await copies.remove({ seqs: [...old] })).kind !== 'removed') return false;
   tally.add('copies.passed-over', '', passed.length);
   journal.tell('copies.passed-over', { member: key, count: passed.length, again: again.length });
-  return { kind: 'done', fewer: awaited - again.length + early.length, settled: early.length };
+  return true;
 }

@@ -9,7 +9,7 @@ import { type DataOf, REPLY_FRAME } from '../../domain/wire/rail.ts';
 import type { HeldEntry, Silent } from '../ports.ts';
 import { loadAuthorizer } from './authorize.ts';
 import { type BodyPorts, postBytes, withPosts } from './bodies.ts';
-import type { OwedPorts } from './owed-answers.ts';
+import { collectedOf, type OwedPorts } from './owed-answers.ts';
 
 type Page = DataOf<'peekPending'>;
 
@@ -19,7 +19,7 @@ export async function peekPending(
   member: Member,
   { after, limit, maxPayload }: { after: number; limit: number; maxPayload: number },
 ): Promise<Page | 'silent'> {
-  const confirmed = [...ports.laneStates.settledOf(memberKey(member))].filter((seq) => seq > after).length;
+  const confirmed = [...collectedOf(ports, memberKey(member))].filter((seq) => seq > after).length;
   const read = await ports.entries.page({ member, after, limit: limit + confirmed });
   if (read.kind === 'silent') return 'silent';
   const page: Page = { items: [], after, more: read.more };
@@ -61,31 +61,29 @@ export async function peekPending(
   return page;
 }
 
-/** The member's copies, in order. Reading them can take many megabytes, so its lane's list is used if the store has as many. */
+/** The member's copies, in order. Reading them can take many megabytes, so its state is used if the store has as many. */
 async function copiesOf(
-  { copies, laneStates }: Pick<OwedPorts, 'copies' | 'laneStates'>,
+  { copies, members }: Pick<OwedPorts, 'copies' | 'members'>,
   member: Member,
 ): Promise<{ kind: 'read'; copies: readonly { entrySeq: number }[]; damaged?: true } | Silent> {
   const key = memberKey(member);
   const stored = await copies.counts({ member });
   if (stored.kind === 'silent') return stored;
-  const lane = laneStates.known(key);
-  if (lane?.awaiting.size !== (stored.counts.get(key) ?? 0) || lane.mark.handedTo === 0) return copies.held({ member });
-  return { kind: 'read', copies: [...lane.awaiting.values()].map((entrySeq) => ({ entrySeq })) };
+  const state = members.known(key);
+  const isKnown = state?.copies.size === (stored.counts.get(key) ?? 0) && state.position.mark.handedTo > 0;
+  if (!isKnown) return copies.held({ member });
+  return { kind: 'read', copies: state.copies.entrySeqs.map((entrySeq) => ({ entrySeq })) };
 }
 
 /** The entries that are not confirmed, by sequence, and whether a reader has had each. Confirmed ones stay for a while. */
 async function stillPending(
-  { rows, copies, laneStates }: OwedPorts,
+  { rows, copies, members }: OwedPorts,
   member: Member,
   entries: readonly HeldEntry[],
 ): Promise<Map<number, boolean> | 'silent'> {
   // The mark first: an entry at or below it had its copy by then.
   const marked = await rows.mark({ member });
-  const [held, consumer] = await Promise.all([
-    copiesOf({ copies, laneStates }, member),
-    copies.consumerInfo({ member }),
-  ]);
+  const [held, consumer] = await Promise.all([copiesOf({ copies, members }, member), copies.consumerInfo({ member })]);
   if (marked.kind === 'silent' || held.kind === 'silent' || consumer.kind === 'silent') return 'silent';
   const { awaiting, waiting } = planLane(
     entries.map(({ seq, storedAt, entry }) => ({ seq, storedAt, channel: entry?.channel })),
@@ -95,6 +93,6 @@ async function stillPending(
   // The consumer delivers copies in order, so those that it has out are the first.
   const out = held.copies.slice(0, consumer.kind === 'read' ? consumer.unconfirmed : 0);
   const delivered = new Set(out.map(({ entrySeq }) => entrySeq));
-  const settled = laneStates.settledOf(memberKey(member));
+  const settled = collectedOf({ members }, memberKey(member));
   return new Map([...awaiting, ...waiting].filter((seq) => !settled.has(seq)).map((seq) => [seq, delivered.has(seq)]));
 }

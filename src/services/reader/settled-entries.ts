@@ -1,61 +1,98 @@
 /**
- * Removes settled entries from INBOX. There are two ways:
- *
- * - One by one. Each removal is a write for the broker, with strict durability also a disk sync.
- * - With a purge, which removes everything of the member up to a sequence with one write. It is only possible where all
- *   of that is settled. The broker also scans the messages of other members around it, so with a large backlog it is
- *   slower.
+ * One member's entries whose copies were confirmed, refused or withdrawn, and when to remove them. One write can remove
+ * many, so they are collected while more are likely to follow.
  */
-import type { Entries } from '../ports.ts';
-import type { Tally } from '../tally.ts';
-import type { OwedCounts } from '../writer/owed.ts';
-import { memberOf } from './authorize.ts';
-import type { LaneState } from './lane-state.ts';
+import type { Numbers } from '../../domain/daemon/numbers.ts';
 
-/** Messages that a purge scans in the time that a single removal takes (docs/decisions/settled-entries.md). */
-const PURGE_SCAN_RATIO = 500;
+export type RemovalNumbers = Pick<Numbers, 'removalBatch' | 'removalDelayMs' | 'giveUpRetries' | 'giveUpSpacingMs'>;
 
-export interface SettledPorts {
-  readonly entries: Entries;
-  readonly owed: OwedCounts;
-  readonly tally: Tally;
-}
-
+/** A member that confirms nothing for this long has paused. */
+const PAUSE_MS = 500;
 /**
- * Removes the entries that the state lists as settled. Those that could not be removed stay on its list. `kept`: entries
- * that are not settled, although they have no waiting copy.
+ * After so many removals without a pause a member is busy, and its entries are collected although no copy is out: the
+ * broker would otherwise still be removing one post's entries when the next post arrives.
  */
-export async function removeSettled(
-  ports: SettledPorts,
-  of: { key: string; lane: LaneState; kept?: Iterable<number> },
-): Promise<'removed' | 'failed' | 'silent'> {
-  const { key, lane, kept = [] } = of;
-  const { entries, owed, tally } = ports;
-  const upTo = lane.settledUpTo(kept);
-  const low = lane.settled.filter((seq) => seq <= upTo);
-  const isPurge = low.length > 1 && owed.total <= PURGE_SCAN_RATIO * (low.length - 1);
-  const steps = isPurge
-    ? [
-        { seqs: low, remove: () => entries.purge({ member: memberOf(key), upTo: Math.max(...low), seqs: low }) },
-        ...singly(lane.settled.filter((seq) => seq > upTo)),
-      ]
-    : singly(lane.settled);
-  function singly(seqs: number[]) {
-    return seqs.length === 0 ? [] : [{ seqs, remove: () => entries.remove({ seqs }) }];
+const BUSY_STREAK = 8;
+/** For how long after its last confirmation a member counts as busy: until its entries were removed. */
+const BUSY_MS = 4 * PAUSE_MS;
+
+/** Times are monotonic milliseconds. */
+export class SettledEntries {
+  readonly #numbers: RemovalNumbers;
+  #seqs: number[] = [];
+  /** Those of a removal that is not answered yet. */
+  #removing = 0;
+  #confirmedAt = Number.NEGATIVE_INFINITY;
+  #removedAt = 0;
+  #streak = 0;
+  #failure: { readonly refusals: number; readonly retryAt: number } | undefined;
+
+  constructor(numbers: RemovalNumbers) {
+    this.#numbers = numbers;
   }
-  lane.removing += lane.settled.length;
-  lane.settled = [];
-  for (const [i, { seqs, remove }] of steps.entries()) {
-    const outcome = await remove();
-    if (outcome.kind !== 'removed') {
-      const left = steps.slice(i).flatMap((step) => step.seqs);
-      lane.removing -= left.length;
-      lane.settled = [...left, ...lane.settled];
-      return outcome.kind === 'silent' ? 'silent' : 'failed';
-    }
-    lane.removing -= seqs.length;
-    owed.add(key, -seqs.length, seqs);
-    tally.add('entries.settled', '', seqs.length);
+
+  /** Without those that are being removed. */
+  get seqs(): readonly number[] {
+    return this.#seqs;
   }
-  return 'removed';
+  get count(): number {
+    return this.#seqs.length + this.#removing;
+  }
+  get isRemoving(): boolean {
+    return this.#removing > 0;
+  }
+  get isFailing(): boolean {
+    return this.#failure !== undefined;
+  }
+  /** Until the next confirmation. */
+  get isGivenUp(): boolean {
+    return (this.#failure?.refusals ?? 0) > this.#numbers.giveUpRetries;
+  }
+  get confirmedAt(): number {
+    return this.#confirmedAt;
+  }
+
+  isBusy(now: number): boolean {
+    return this.#streak >= BUSY_STREAK && now - this.#confirmedAt < BUSY_MS;
+  }
+
+  /** Whether to remove them now. `hasCopies`: the member has others that it has not confirmed. */
+  isDue(now: number, hasCopies: boolean): boolean {
+    const { removalBatch, removalDelayMs } = this.#numbers;
+    if (this.#failure !== undefined) return now >= this.#failure.retryAt;
+    if (this.#seqs.length >= removalBatch) return true;
+    const quietMs = now - this.#confirmedAt;
+    if (hasCopies) return quietMs >= removalDelayMs;
+    return !this.isBusy(now) || quietMs >= PAUSE_MS || now - this.#removedAt >= removalDelayMs;
+  }
+
+  add(seqs: readonly number[]): void {
+    for (const seq of seqs) this.#seqs.push(seq);
+  }
+
+  replace(seqs: readonly number[]): void {
+    this.#seqs = [...seqs];
+  }
+
+  confirm(seq: number, now: number): void {
+    this.#seqs.push(seq);
+    if (now - this.#confirmedAt >= PAUSE_MS) this.#streak = 0;
+    if (this.isGivenUp) this.#failure = undefined;
+    this.#confirmedAt = now;
+  }
+
+  beginRemoval(now: number): number[] {
+    this.#removing = this.#seqs.length;
+    this.#removedAt = now;
+    this.#streak++;
+    return this.#seqs.splice(0);
+  }
+
+  /** `left`: those that may not be gone. No answer is no refusal. */
+  endRemoval(now: number, left: readonly number[], isRefused: boolean): void {
+    const refusals = (this.#failure?.refusals ?? 0) + (isRefused ? 1 : 0);
+    this.#failure = left.length === 0 ? undefined : { refusals, retryAt: now + this.#numbers.giveUpSpacingMs };
+    this.#seqs = [...left, ...this.#seqs];
+    this.#removing = 0;
+  }
 }

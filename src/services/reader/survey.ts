@@ -5,6 +5,7 @@
 import type { Copies, Entries, Journal } from '../ports.ts';
 import type { Tally } from '../tally.ts';
 import type { BodyCollector } from './body-collector.ts';
+import type { Members } from './members.ts';
 import { PassedOverDetector } from './passed-over.ts';
 
 export interface SurveyPorts {
@@ -13,16 +14,9 @@ export interface SurveyPorts {
   readonly journal: Journal;
   readonly tally: Tally;
   readonly window: number;
-  /** Discards what the member's resting lane remembers, because the store says otherwise. */
-  readonly invalidate: (member: string) => void;
+  readonly members: Members;
   /** With fewer members than this, every lane reads for itself. */
-  readonly inventoryFrom: number;
-  /** Whether the member has a lane. */
-  readonly isRunning: (member: string) => boolean;
-  /** How many copies the member has, if its lane holds further ones back for their size. */
-  readonly boundedAt: (member: string) => number | undefined;
-  /** How many of a busy member's entries are settled, and wait to be removed together. */
-  readonly collected: (member: string) => number;
+  readonly scanFrom: number;
   readonly bodies: Pick<BodyCollector, 'survey'>;
   /** The member's consumer has passed over copies: the member's lane has to check them. */
   readonly passedOver: (member: string) => void;
@@ -44,19 +38,19 @@ export class Survey {
   }
 
   /**
-   * Returns the members that need a lane, those with the fewest entries first. Recovering a lane takes longer the more
+   * Puts members in doubt, so that each gets a lane, those with the fewest entries first. Recovering a lane takes longer the more
    * is pending, and members that were away for long must not delay those that are active.
    *
-   * `all`: returns every member that has entries or copies. If many of them have no lane, these are counted for an
-   * inventory instead. An entry and its copy then count as one message, and a member as two windows of messages at
+   * `all`: every member that has entries or copies. If many of them have no state yet, these are counted for the scan
+   * instead. An entry and its copy then count as one message, and a member as two windows of messages at
    * most.
    *
-   * Otherwise a member is returned if its numbers of entries and copies differ, and already differed in the last
-   * survey: a new difference is usually a hand-off in progress. It is not returned twice for the same numbers. A member
+   * Otherwise a member is chosen if its numbers of entries and copies differ, and already differed in the last
+   * survey: a new difference is usually a hand-off in progress. It is not chosen twice for the same numbers. A member
    * with a full window is left out, because only its own confirmations can help.
    */
   async make({ all }: { all: boolean }) {
-    const { entries, copies, window, invalidate } = this.#ports;
+    const { entries, copies, window, members } = this.#ports;
     const [owed, held] = await Promise.all([entries.counts({}), copies.counts({})]);
     if (owed.kind === 'silent' || held.kind === 'silent') return { type: 'broker.silent' } as const;
     await this.#removeForeign('INBOX', entries, owed);
@@ -70,8 +64,10 @@ export class Survey {
     for (const key of new Set([...owed.counts.keys(), ...held.counts.keys()])) {
       const [entriesNow, copiesNow] = [owed.counts.get(key) ?? 0, held.counts.get(key) ?? 0];
       const counts = `${entriesNow}/${copiesNow}`;
-      const isFull = (copiesNow >= window || copiesNow === this.#ports.boundedAt(key)) && entriesNow > copiesNow;
-      const isBehind = entriesNow - this.#ports.collected(key) !== copiesNow && !isFull;
+      const state = members.known(key);
+      const isAtBound = state?.isHeldBack === true && copiesNow === state.copies.size;
+      const isFull = (copiesNow >= window || isAtBound) && entriesNow > copiesNow;
+      const isBehind = entriesNow - (state?.isBusy ? state.settled.count : 0) !== copiesNow && !isFull;
       if (isBehind) behind.add(key);
       const isKnown = this.#reportedCounts.get(key) === counts;
       const isSelected = all || (isBehind && this.#behind.has(key) && !isKnown);
@@ -80,21 +76,14 @@ export class Survey {
       if (isSelected || isKnown) reportedCounts.set(key, counts);
     }
     selected.sort((a, b) => a.owed - b.owed);
-    for (const { key } of selected) invalidate(key);
     this.#behind = behind;
     this.#reportedCounts = reportedCounts;
-    if (all) return this.#forAll(selected);
-    for (const key of await this.#passedOver.confirm(held.counts)) this.#ports.passedOver(key);
-    return { type: 'survey.made', members: selected.map(({ key }) => key) } as const;
-  }
-
-  /** Many members without a lane are only counted, because the stores are then read once for all of them. */
-  #forAll(selected: readonly { key: string; messages: number }[]) {
-    const { inventoryFrom, isRunning } = this.#ports;
-    const counted = selected.filter(({ key }) => !isRunning(key)).map(({ key, messages }) => ({ key, messages }));
-    if (counted.length < inventoryFrom)
-      return { type: 'survey.made', members: selected.map(({ key }) => key) } as const;
-    return { type: 'survey.counted', members: selected.map(({ key }) => key).filter(isRunning), counted } as const;
+    const unknown = selected.filter(({ key }) => all && members.find(key) === undefined);
+    const counted =
+      unknown.length < this.#ports.scanFrom ? [] : unknown.map(({ key, messages }) => ({ key, messages }));
+    for (const { key } of selected) (counted.length > 0 ? members.find(key) : members.of(key))?.doubt();
+    if (!all) for (const key of await this.#passedOver.confirm(held.counts)) this.#ports.passedOver(key);
+    return { type: 'survey.made', counted } as const;
   }
 
   /** The member's lane has ended. The next survey reports the member again if necessary, even with the same numbers. */

@@ -1,91 +1,98 @@
 /**
- * The entries of one member that its lane has not looked at yet, as far as this daemon knows them: from its own writes
- * or from an inventory. Without this list, the broker would have to scan the entries of all other members to find the
- * next one of this member, and repeat that for every member (docs/decisions/inventory.md).
+ * The entries of one member that no step has looked at yet, as far as this daemon knows them: from its own writes, from
+ * the scan, or from a page. Without this list, the broker would have to search the entries of all other members to find
+ * the next one of this member, and repeat that for every member (docs/decisions/reader.md).
  */
-import { inBatches } from '../../domain/wire/batches.ts';
 import type { HeldEntry } from '../ports.ts';
 
-/** Entries that are remembered for a lane, in windows. */
-const MAX_WINDOWS = 16;
+/** `isHandled`: it has a copy or is settled, so a step only passes it. */
+export type LoadedEntry = HeldEntry & { readonly isHandled?: boolean };
+/** An entry with its post, or only its sequence; a lane then loads it when it is needed. */
+type Listed = LoadedEntry | number;
+
+const seqOf = (entry: Listed): number => (typeof entry === 'number' ? entry : entry.seq);
+const bytesOf = (entries: readonly Listed[]): number =>
+  entries.reduce<number>((sum, entry) => sum + (typeof entry === 'number' ? 0 : entry.post.length), 0);
 
 export class Upcoming {
-  /** Ascending. Either the entry with its post, or only its sequence; it is then read when it is needed. */
-  #entries: (HeldEntry | number)[];
-  #knownTo: number;
-  /** The lane has looked at everything up to this sequence. */
-  #scannedTo = 0;
+  /** Ascending. */
+  #entries: Listed[];
+  #bytes = 0;
+  #last: number;
+  #beyond: 'none' | 'some' | 'unknown';
 
-  /** @param knownTo The list is complete up to this sequence. `Infinity`: it is complete, and new entries are added. */
-  constructor(entries: readonly (HeldEntry | number)[] = [], knownTo = 0) {
-    this.#entries = [...entries];
-    this.#knownTo = knownTo;
+  /**
+   * @param last The list covers everything up to this sequence.
+   * @param beyond Whether the store has entries above it. Only while it has none are new ones added.
+   */
+  constructor(beyond: 'none' | 'some' | 'unknown', last = 0, seqs: readonly number[] = []) {
+    this.#beyond = beyond;
+    this.#last = last;
+    this.#entries = [...seqs];
   }
 
   get size(): number {
     return this.#entries.length;
   }
+  /** The size of the posts that it holds. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+  get last(): number {
+    return this.#last;
+  }
   get seqs(): number[] {
     return this.#entries.map(seqOf);
   }
-  /** The size of the posts that it holds. */
-  get bytes(): number {
-    return this.#entries.reduce<number>((sum, entry) => sum + (typeof entry === 'number' ? 0 : entry.post.length), 0);
-  }
-  get knownTo(): number {
-    return this.#knownTo;
-  }
-  /** Whether the list has every entry of the member that the lane has not looked at. */
   get isComplete(): boolean {
-    return this.#knownTo === Number.POSITIVE_INFINITY;
+    return this.#beyond === 'none';
+  }
+  get hasNext(): boolean {
+    return this.size > 0 || this.#beyond === 'some';
+  }
+  get isNextLoaded(): boolean {
+    return typeof this.#entries[0] === 'object';
   }
 
-  /** Whether the lane can hand off all of them without reading the store. */
-  get isInMemory(): boolean {
-    return this.isComplete && this.#entries.every((entry) => typeof entry !== 'number');
+  /** The writer may tell of an entry that a page has shown already. */
+  add(entry: Listed): void {
+    if (this.isComplete && seqOf(entry) <= this.#last) return;
+    if (!this.isComplete) return this.close();
+    this.#last = seqOf(entry);
+    this.#entries.push(entry);
+    if (typeof entry !== 'number') this.#bytes += entry.post.length;
   }
 
-  /**
-   * Adds an entry that was stored, unless the lane has looked at it already. If there is no room, the lane has to read
-   * this and all later entries from the store.
-   */
-  add(entry: HeldEntry | number, window: number): void {
-    if (!this.isComplete || seqOf(entry) <= this.#scannedTo) return;
-    if (this.size < MAX_WINDOWS * window) this.#entries.push(entry);
-    else this.close();
-  }
-
-  /** Stops adding new entries. The lane has to read them from the store. */
+  /** There are further entries, which have to be searched for. */
   close(): void {
-    this.#knownTo = 0;
+    this.#beyond = 'some';
   }
 
-  /**
-   * The first entries, as far as they are known in the same way: either by sequence, or with their posts and small enough
-   * to be handed off in one batch.
-   */
-  first(limit: number): { posts: HeldEntry[] } | { seqs: number[] } {
+  /** The first entries, as far as they are loaded. */
+  loaded(limit: number): LoadedEntry[] {
     const head = this.#entries.slice(0, limit);
-    const other = head.findIndex((entry) => typeof entry !== typeof head[0]);
-    const alike = other < 0 ? head : head.slice(0, other);
-    const seqs = alike.filter((entry) => typeof entry === 'number');
-    if (seqs.length > 0) return { seqs };
-    const known = alike.filter((entry) => typeof entry !== 'number');
-    const [posts = []] = inBatches(known, limit, ({ post }) => post.length);
-    return { posts };
+    const end = head.findIndex((entry) => typeof entry === 'number');
+    return (end < 0 ? head : head.slice(0, end)) as LoadedEntry[];
   }
 
-  /** The lane has looked at everything up to this sequence. */
-  dropTo(seq: number): void {
-    this.#scannedTo = Math.max(this.#scannedTo, seq);
+  /** The sequences of the first entries, up to the last of them that is not loaded. */
+  unloaded(limit: number): number[] {
+    const head = this.#entries.slice(0, limit);
+    return head.slice(0, head.findLastIndex((entry) => typeof entry === 'number') + 1).map(seqOf);
+  }
+
+  /** Puts these entries in place of all up to this sequence. */
+  replaceUpTo(seq: number, entries: readonly Listed[] = []): void {
     const beyond = this.#entries.findIndex((entry) => seqOf(entry) > seq);
-    this.#entries.splice(0, beyond < 0 ? this.size : beyond);
+    const replaced = this.#entries.splice(0, beyond < 0 ? this.size : beyond, ...entries);
+    this.#bytes += bytesOf(entries) - bytesOf(replaced);
+    this.#last = Math.max(this.#last, seq);
   }
 
   /** Keeps the sequences, but not the posts. */
-  dropPosts(): void {
+  unload(): void {
+    if (this.#bytes === 0 && !this.isNextLoaded) return;
     this.#entries = this.seqs;
+    this.#bytes = 0;
   }
 }
-
-const seqOf = (entry: HeldEntry | number): number => (typeof entry === 'number' ? entry : entry.seq);

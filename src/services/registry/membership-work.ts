@@ -11,7 +11,7 @@ import { readMemberRowKey } from '../../domain/wire/subjects.ts';
 import type { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { Clock, Entries, Posts, Rows } from '../ports.ts';
 import type { ReaderDemand } from '../reader/reader-demand.ts';
-import type { ReviewAnswer } from '../reader/reviews.ts';
+import type { ReviewAnswer } from '../reader/review-requests.ts';
 import type { EntryWriter } from '../writer/entry-writer.ts';
 import type { FanoutWork } from '../writer/fanout-work.ts';
 import { StoredBefore } from '../writer/stored-before.ts';
@@ -29,8 +29,6 @@ export interface MembershipPorts {
   readonly writerIdentity: string;
   /** Has the member's lane review its copies, and waits for the result. */
   review(of: { member: string; channel: string; generation: number }): Promise<ReviewAnswer>;
-  /** Reports that the member has new entries. */
-  wakeLane(member: string): void;
 }
 
 const SILENT = { type: 'broker.silent' } as const;
@@ -131,7 +129,6 @@ export class MembershipWork {
       return (await entryWriter.store(entryWriter.missing(entries, before))).kind === 'stored';
     });
     if (read.kind === 'silent') return SILENT;
-    if (copies > 0) this.#ports.wakeLane(only);
     if (read.first > joinCursor + 1) return { type: 'retention.ate', first: read.first } as const;
     return { type: 'copies.complete', copies } as const;
   }

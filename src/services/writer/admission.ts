@@ -19,7 +19,7 @@ export interface AdmissionPorts {
   readonly owed: OwedCounts;
   quotaAt(seq: number): number;
   /** The member's entries that only wait for their removal. */
-  settled(member: string): { readonly settledCount: number; readonly settled: readonly number[] } | undefined;
+  settled(member: string): { readonly count: number; readonly seqs: readonly number[] } | undefined;
   /** Whether the store has the entry already. */
   isStored(entry: EntryToStore): boolean;
 }
@@ -48,7 +48,7 @@ export class Admission {
     if (isStored(entry)) return undefined;
     const { key, sender } = entry;
     const quota = quotaAt(entry.entry.seq);
-    const pending = owed.of(key) + (this.#admitted.get(key)?.length ?? 0) - (settled(key)?.settledCount ?? 0);
+    const pending = owed.of(key) + (this.#admitted.get(key)?.length ?? 0) - (settled(key)?.count ?? 0);
     const counts = pending < quota ? undefined : this.#countsOf(key);
     if (counts === undefined || (counts.get(sender) ?? 0) < allowanceOf(quota)) return void this.#admit(entry);
     const excess = this.#excess.get(key) ?? { quota, ...largestOf(counts) };
@@ -66,7 +66,7 @@ export class Admission {
 
   #countsOf(key: string): Map<string, number> | undefined {
     if (this.#counts.has(key)) return this.#counts.get(key);
-    const counts = this.#ports.owed.bySender(key, this.#ports.settled(key)?.settled ?? []);
+    const counts = this.#ports.owed.bySender(key, this.#ports.settled(key)?.seqs ?? []);
     if (counts === undefined) return void this.uncounted.add(key);
     for (const sender of this.#admitted.get(key) ?? []) counts.set(sender, (counts.get(sender) ?? 0) + 1);
     this.#counts.set(key, counts);

@@ -1,9 +1,6 @@
-/**
- * Stores entries for rounds and catch-ups, and tells lanes about them. Lanes that are up to date then need not read
- * them.
- */
-import type { Clock, Entries, EntryToStore, Journal } from '../ports.ts';
-import type { LaneWork } from '../reader/lane-work.ts';
+/** Stores entries for rounds and catch-ups, and tells the reader what it stored, so that nothing has to be read back. */
+import type { Clock, Entries, EntryToStore, HeldEntry, Journal } from '../ports.ts';
+import type { Stored } from '../reader/members.ts';
 import type { Tally } from '../tally.ts';
 import type { OwedCounts } from './owed.ts';
 import { batchesOf, storeEntries, type ToStore } from './store-entries.ts';
@@ -57,7 +54,7 @@ class ForeignWriteDetector {
 
 export interface EntryWriterPorts {
   readonly entries: Entries;
-  readonly lanes: Pick<LaneWork, 'offer' | 'forgetUpcoming' | 'forgetAllUpcoming'>;
+  readonly stored: (stored: Stored) => void;
   readonly owed: OwedCounts;
   readonly journal: Journal;
   readonly clock: Clock;
@@ -74,10 +71,10 @@ export class EntryWriter {
     this.#ports = ports;
   }
 
-  /** The entries that still have to be stored. Nobody may have told the lanes about the others. */
+  /** The entries that still have to be stored. Nobody may have told the reader about the others. */
   missing(entries: readonly EntryToStore[], before: StoredBefore): EntryToStore[] {
     const stored = new Set(entries.filter((entry) => before.has(entry)));
-    this.#forgetUpcoming([...stored]);
+    this.#tellUnlisted([...stored]);
     return entries.filter((entry) => !stored.has(entry));
   }
 
@@ -97,10 +94,10 @@ export class EntryWriter {
       const outcome = await this.#ports.entries.storeAll({ entries: batch });
       const alone = this.#storing.end(part);
       if (outcome.kind !== 'stored') {
-        this.#forgetUpcoming(part);
+        this.#tellUnlisted(part);
         return outcome;
       }
-      this.#offer(batch, outcome.lastSeq - batch.length + 1, alone);
+      this.#tell(batch, outcome.lastSeq - batch.length + 1, alone);
       this.#count(part);
     }
     return { kind: 'stored' } as const;
@@ -113,7 +110,7 @@ export class EntryWriter {
     this.#storing.begin(entries);
     const outcome = await storeEntries(this.#ports.entries, entries, this.#ports.batchSize);
     this.#storing.end(entries);
-    this.#forgetUpcoming(entries);
+    this.#tellUnlisted(entries);
     if (outcome.kind !== 'stored') return outcome;
     for (const { index, code } of outcome.refused) {
       const entry = entries[index];
@@ -125,27 +122,27 @@ export class EntryWriter {
     return { kind: 'stored' } as const;
   }
 
-  /** The sequences of these entries are unknown, so the members' lanes have to read the store. */
-  #forgetUpcoming(entries: readonly EntryToStore[]): void {
-    for (const { key } of entries) this.#ports.lanes.forgetUpcoming(key);
+  /** The sequences of these entries are unknown, so the reader has to search for them. */
+  #tellUnlisted(entries: readonly EntryToStore[]): void {
+    this.#ports.stored({ unlisted: keysOf(entries) });
   }
 
   /**
-   * Tells lanes about stored entries. A lane continues after the highest entry that it was told about, and may purge
-   * what is settled below it. It must therefore be told about an entry only if there are no unknown entries of its
-   * member below. This is uncertain if a round and a catch-up store for the same member at the same time, or if
-   * somebody else has written to INBOX. The lanes then read the store.
+   * The reader continues after the highest entry that it was told of, and may purge what is settled below it. It must
+   * therefore be told of an entry only if no unknown entry of its member lies below. That is uncertain if a round and a
+   * catch-up store for the same member at the same time, or if somebody else has written to INBOX.
    */
-  #offer(entries: readonly ToStore[], firstSeq: number, alone: ReadonlySet<string>): void {
+  #tell(batch: readonly ToStore[], firstSeq: number, alone: ReadonlySet<string>): void {
     const storedAt = this.#ports.clock.now().wallMs;
-    if (!this.#gaps.isContiguous({ first: firstSeq, count: entries.length }))
-      this.#ports.lanes.forgetAllUpcoming(firstSeq);
-    for (const [i, each] of entries.entries()) {
+    const isContiguous = this.#gaps.isContiguous({ first: firstSeq, count: batch.length });
+    const [entries, unlisted] = [[] as { key: string; held: HeldEntry }[], new Set<string>()];
+    for (const [i, each] of batch.entries()) {
       if ('part' in each) continue;
       const { key, entry, post } = each;
-      if (alone.has(key)) this.#ports.lanes.offer(key, { seq: firstSeq + i, storedAt, entry, post });
-      else this.#ports.lanes.forgetUpcoming(key);
+      if (alone.has(key)) entries.push({ key, held: { seq: firstSeq + i, storedAt, entry, post } });
+      else unlisted.add(key);
     }
+    this.#ports.stored({ entries, unlisted, gapBelow: isContiguous ? undefined : firstSeq });
   }
 
   #count(entries: readonly EntryToStore[]): void {

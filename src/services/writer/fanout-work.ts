@@ -31,8 +31,6 @@ export interface FanoutPorts extends RoutingPorts {
   readonly settled: AdmissionPorts['settled'];
   /** Resolves once every ACL row that existed at the call is in the index. */
   readonly grantsIndexed: () => Promise<{ kind: 'told' } | Silent>;
-  /** These members got entries. Returns those that have room for a copy, and that the shared lane does not serve. */
-  readonly needLanes: (members: readonly string[]) => string[];
 }
 
 const AUDIT_EVERY_MS = 5_000;
@@ -331,11 +329,8 @@ export class FanoutWork {
     return this.#ports.entryWriter.storeEach(this.#ports.entryWriter.missing(this.#round.entries, this.#storedBefore));
   }
 
-  /**
-   * Acknowledges the round's posts. Returns the members that got entries and need a lane for them. It waits for
-   * nothing: if the machine left its state meanwhile, nobody would tell the members' lanes.
-   */
-  async settle(): Promise<{ type: 'posts.settled'; posts: number; members: string[] }> {
+  /** Acknowledges the round's posts. */
+  async settle(): Promise<{ type: 'posts.settled'; posts: number }> {
     const { posts, entries, reports } = this.#round;
     for (const report of reports) report.emit();
     // They need not be the first ones: `audit` may have found earlier posts while the round was stored.
@@ -349,8 +344,7 @@ export class FanoutWork {
     this.#attempts = 0;
     this.#ports.tally.add('posts.settled', '', posts.length);
     this.#wakeWaiters();
-    const members = this.#ports.needLanes([...new Set(entries.map((entry) => entry.key))]);
-    return { type: 'posts.settled', posts: posts.length, members };
+    return { type: 'posts.settled', posts: posts.length };
   }
 
   /**

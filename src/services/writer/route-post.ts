@@ -117,7 +117,7 @@ export function entriesOf({
     let body = bodies.get(form);
     if (body === undefined) {
       const entry = { channel, seq, reason, generation };
-      // Lanes keep the post. Without a copy, they would keep the whole buffer that it was received in.
+      // The reader keeps the post. Without a copy, it would keep the whole buffer that it was received in.
       body = { entry, data: encodeEntry(data, entry), post: new Uint8Array(data) };
       bodies.set(form, body);
     }

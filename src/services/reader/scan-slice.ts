@@ -1,9 +1,9 @@
-/** What an inventory has read for one member: the same that the member's lane would have read by itself. */
+/** What a scan has read for one member: the same that the member's lane would have read by itself. */
 import type { PlannedEntry } from '../../domain/reader/lane-plan.ts';
 import type { LaneMark } from '../../domain/wire/rows.ts';
 import type { HeldCopy, HeldEntry } from '../ports.ts';
 import { type Backlog, handedUpTo } from './backlog.ts';
-import type { HowSettled } from './lane-state.ts';
+import type { HowSettled } from './copy-window.ts';
 import { Upcoming } from './upcoming.ts';
 
 /** A slice as the lane gets it, with the confirmations that have arrived since. */
@@ -15,7 +15,7 @@ export interface SliceResult {
   readonly upcoming: Upcoming;
 }
 
-export class InventorySlice {
+export class ScanSlice {
   readonly early = new Map<number, HowSettled>();
   readonly #window: number;
   /** Limit for the copies, and for the entries without a matching copy. */
@@ -106,8 +106,10 @@ export class InventorySlice {
       foreign: this.#foreign,
       scannedTo,
       more: this.#firstUnsent !== undefined,
+      isListProven: true,
     };
     const knownTo = this.#isTruncated ? (this.#upcoming.at(-1) ?? scannedTo) : readTo;
-    return { backlog, early: this.early, upcoming: new Upcoming(this.#upcoming, knownTo) };
+    // Further entries may have been stored since the read.
+    return { backlog, early: this.early, upcoming: new Upcoming('some', knownTo, this.#upcoming) };
   }
 }

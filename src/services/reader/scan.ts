@@ -1,17 +1,17 @@
 /**
- * Reads both stores once for many members: one round of the inventory machine. If every lane read for itself, the
+ * Reads both stores once for many members: one round of the scan machine. If every lane read for itself, the
  * broker would search the messages of all members for each of them, and a start would cost the number of members times
- * the backlog (docs/decisions/inventory.md).
+ * the backlog (docs/decisions/reader.md).
  *
  * A member's slice is still valid when its lane takes it. Since `read` began, only two things can have changed, and
  * both are covered: copies were settled (`early`), and entries were stored above `backlog.scannedTo`. Everything else is
- * changed only by the member's own lane, and every lane calls `take` before it does anything. Members therefore never
- * wait for an inventory: if something happens to one of them earlier, its lane reads for itself.
+ * changed only after the member's lane has recovered its state, which calls `take` first. Members therefore never
+ * wait for a scan: if something happens to one of them earlier, its lane reads for itself.
  */
 import type { Copies, Entries, HeldCopy, HeldEntry, PageOfAll, Rows, Silent } from '../ports.ts';
 import { memberOf } from './authorize.ts';
-import { InventorySlice, type SliceResult } from './inventory-slice.ts';
-import type { HowSettled } from './lane-state.ts';
+import type { HowSettled } from './copy-window.ts';
+import { ScanSlice, type SliceResult } from './scan-slice.ts';
 
 /** Messages in a page, of all members together. */
 const PAGE = 500;
@@ -20,34 +20,34 @@ const SCANS_PER_READ = 24;
 /** Reading ahead stops after this many useless messages. Each useful one makes up for `SCANS_PER_READ` of them. */
 const MAX_WASTED_READS = 2 * PAGE;
 
-export interface InventoryPorts {
+export interface ScanPorts {
   readonly entries: Entries;
   readonly copies: Copies;
   readonly rows: Rows;
   readonly window: number;
   /** With fewer members than this, every lane reads for itself. */
-  readonly inventoryFrom: number;
-  /** Whether the member has a lane, which may change what the stores hold. */
-  readonly isRunning: (member: string) => boolean;
+  readonly scanFrom: number;
+  /** Whether the reader has a state for the member: its messages may then be changed at any time. */
+  readonly isActive: (member: string) => boolean;
 }
 
-type HandOutResult = { type: 'round.taken' } | { type: 'round.void'; members: string[] };
+type HandOutResult = { type: 'round.taken' } | { type: 'round.invalid'; members: string[] };
 
-export class Inventory {
-  readonly #ports: InventoryPorts;
+export class Scan {
+  readonly #ports: ScanPorts;
   #round: Round | undefined;
 
-  constructor(ports: InventoryPorts) {
+  constructor(ports: ScanPorts) {
     this.#ports = ports;
   }
 
   /**
-   * Reads for the members that have no lane, and discards the previous round. `signal`: nobody needs the result now.
+   * Reads for the members that are not active, and discards the previous round. `signal`: nobody needs the result now.
    */
   async read(members: readonly string[], signal: AbortSignal) {
-    const { isRunning, window } = this.#ports;
+    const { isActive, window } = this.#ports;
     const round = new Round(
-      members.filter((key) => !isRunning(key)),
+      members.filter((key) => !isActive(key)),
       window,
     );
     this.#round = round;
@@ -75,10 +75,10 @@ export class Inventory {
    * useful.
    */
   async #scan(round: Round): Promise<boolean> {
-    const { entries, copies, rows, inventoryFrom } = this.#ports;
+    const { entries, copies, rows, scanFrom } = this.#ports;
     // As in `readBacklog`. If the barrier does not stand, every lane has to find out for itself.
     if ((await copies.barrier()).kind !== 'stands') return false;
-    const isWorthIt = () => this.#round === round && round.slices.size >= inventoryFrom;
+    const isWorthIt = () => this.#round === round && round.slices.size >= scanFrom;
     const read = new Map<string, number>();
     if (!isWorthIt()) return false;
     for await (const page of pagesOf(copies, 0, Number.POSITIVE_INFINITY)) {
@@ -102,7 +102,7 @@ export class Inventory {
     }
     const owed = await entries.counts({});
     if (owed.kind !== 'read') return false;
-    round.skip(owed.counts, inventoryFrom);
+    round.skip(owed.counts, scanFrom);
     const { skipped } = round;
     let wasted = 0;
     for await (const page of pagesOf(entries, skipped, wanted)) {
@@ -145,7 +145,7 @@ export class Inventory {
     const round = this.#round;
     if (round === undefined || seq > round.scannedTo) return;
     this.#drop(round);
-    round.end({ type: 'round.void', members: [...round.slices.keys()] });
+    round.end({ type: 'round.invalid', members: [...round.slices.keys()] });
   }
 
   #drop(round: Round): void {
@@ -175,7 +175,7 @@ async function* pagesOf<T>(
 /** A round: first it is read, then it is handed out. */
 class Round {
   /** The slices that lanes have not taken yet. */
-  readonly slices: Map<string, InventorySlice>;
+  readonly slices: Map<string, ScanSlice>;
   /** Members with too many messages for a slice, or with entries that were skipped. Their lanes read for themselves. */
   readonly leftOut: string[] = [];
   /** INBOX is read above this sequence. */
@@ -188,7 +188,7 @@ class Round {
   readonly ended = new Promise<HandOutResult>((end) => (this.end = end));
 
   constructor(members: readonly string[], window: number) {
-    this.slices = new Map(members.map((key) => [key, new InventorySlice(window)]));
+    this.slices = new Map(members.map((key) => [key, new ScanSlice(window)]));
   }
 
   /**

@@ -46,7 +46,7 @@ export class ReviewRequest {
   }
 }
 
-export class Reviews {
+export class ReviewRequests {
   readonly #requests = new Map<string, ReviewRequest[]>();
 
   /** Resolves when the member's lane has made the review; rejects if the review is refused. */
@@ -82,10 +82,5 @@ export class Reviews {
 
   answerAll(key: string, answer: ReviewAnswer): void {
     for (const request of this.of(key)) this.answer(key, request, answer);
-  }
-
-  /** The lanes have ended, so nobody will answer any more. Whatever waits for an answer ends with the same period. */
-  clear(): void {
-    this.#requests.clear();
   }
 }

@@ -1,0 +1,442 @@
+/**
+ * All that the reader knows about one member, and whose turn it is to work for it. Others tell it facts; after each it
+ * works out its phase. Everything here can be read from the store again.
+ *
+ *   unknown  nothing is known or wanted; the state is dropped
+ *   idle     there is nothing to hand off
+ *   held     there is, but the member has as many copies or bytes as it may, or entries are being removed first
+ *   due      the next entries are in memory, so a step takes them
+ *   step     a step hands them off
+ *   queued   a lane has to recover, review or load first
+ *   lane     that lane runs
+ *
+ * A step and a lane end their phases themselves, so they never work for a member at the same time. Settled entries are
+ * removed beside a step, but never beside a lane.
+ */
+import type { Numbers } from '../../domain/daemon/numbers.ts';
+import type { MemberPhase } from '../../domain/inspector/overview.ts';
+import type { Member } from '../../domain/names.ts';
+import { copySize } from '../../domain/wire/copy.ts';
+import type { LaneMark } from '../../domain/wire/rows.ts';
+import type { Clock, HeldCopy, HeldEntry, Journal } from '../ports.ts';
+import { memberOf } from './authorize.ts';
+import { postBytes } from './bodies.ts';
+import { CopyWindow, type HowSettled } from './copy-window.ts';
+import { type Batch, Position } from './position.ts';
+import type { ReaderDemand } from './reader-demand.ts';
+import { type RemovalNumbers, SettledEntries } from './settled-entries.ts';
+import { type LoadedEntry, Upcoming } from './upcoming.ts';
+
+/** Entries that are listed for a member, in windows. */
+const MAX_WINDOWS = 16;
+
+export interface MemberPorts {
+  readonly window: number;
+  readonly numbers: RemovalNumbers & Pick<Numbers, 'laneRestMs'>;
+  readonly clock: Clock;
+  readonly journal: Journal;
+  readonly demand: Pick<ReaderDemand, 'allows'>;
+  /** Called after every fact. */
+  changed(state: MemberState, before: MemberPhase): void;
+}
+
+/** What a lane has found in the stores. */
+export interface Recovered {
+  readonly position: Position;
+  readonly copies: readonly HeldCopy[];
+  readonly settled: readonly number[];
+  /** Whether entries wait above the position, and whether the list of upcoming ones is proven to begin there. */
+  readonly hasMore: boolean;
+  readonly isListProven: boolean;
+}
+
+/** A page as a lane has read it: entries with their posts, further ones by sequence, and how far that covers the store. */
+export interface Page {
+  readonly entries: readonly HeldEntry[];
+  readonly seqs: readonly number[];
+  readonly upTo: number;
+  /** Only after a search: whether it has reached the member's last entry. */
+  readonly isEnd?: boolean;
+}
+
+export class MemberState {
+  readonly key: string;
+  readonly member: Member;
+  readonly #ports: MemberPorts;
+  #phase: MemberPhase = 'unknown';
+  /** A recovery or a review that is asked for while one is `running` is `wanted` again. */
+  #recovery: 'unwanted' | 'wanted' | 'running' | 'done' = 'unwanted';
+  #review: 'wanted' | 'running' | 'done' = 'done';
+  /** Before a recovery this is only what the writer has told lately. The lane uses it if the store has no more. */
+  #upcoming = new Upcoming('none');
+  /** The list for which a lane reads a page. */
+  #loading: Upcoming | undefined;
+  #position = new Position();
+  #copies = new CopyWindow();
+  #settled: SettledEntries;
+  /** A confirmation may overtake the answer to a hand-off or a read: DLV sequence → how. */
+  readonly #early = new Map<number, HowSettled>();
+  /** The size of the next copy, if it was not handed off because the member has as many bytes as it may. */
+  #heldBackBytes: number | undefined;
+  #hasRowChanged = false;
+  /** Steps in a row that failed for this member. */
+  #failures = 0;
+
+  constructor(key: string, ports: MemberPorts) {
+    this.key = key;
+    this.member = memberOf(key);
+    this.#ports = ports;
+    this.#settled = new SettledEntries(ports.numbers);
+  }
+
+  // What others may see.
+
+  get phase(): MemberPhase {
+    return this.#phase;
+  }
+  /** Whether the rest can be relied on. */
+  get isKnown(): boolean {
+    return this.#recovery === 'done';
+  }
+  get isReviewDue(): boolean {
+    return this.#review !== 'done';
+  }
+  get isHeldBack(): boolean {
+    return this.#heldBackBytes !== undefined;
+  }
+  get failures(): number {
+    return this.#failures;
+  }
+  get upcoming(): Readonly<Pick<Upcoming, 'size' | 'bytes' | 'seqs' | 'isComplete'>> {
+    return this.#upcoming;
+  }
+  get position(): Readonly<Pick<Position, 'mark' | 'hasPassedStale'>> {
+    return this.#position;
+  }
+  get copies(): Readonly<Pick<CopyWindow, 'size' | 'seqs' | 'entrySeqs'>> {
+    return this.#copies;
+  }
+  get settled(): Readonly<Pick<SettledEntries, 'seqs' | 'count' | 'isGivenUp'>> {
+    return this.#settled;
+  }
+  /** Whether the member keeps up with a busy channel. */
+  get isBusy(): boolean {
+    return this.#settled.isBusy(this.#now());
+  }
+  /** Settled entries that are being collected, and so are certainly still in the store. */
+  get collected(): readonly number[] {
+    return this.#copies.size > 0 || this.isBusy ? this.#settled.seqs : [];
+  }
+  /** The posts that a busy member has not confirmed, if all of them are handed off. The store also has settled ones. */
+  get pendingIfBusy(): number | undefined {
+    const { withheld, givenUp } = this.#position.mark;
+    return this.isBusy && this.#isDrained && !withheld && !givenUp ? this.#copies.size : undefined;
+  }
+  get removal(): 'none' | 'later' | 'due' {
+    const { seqs, isRemoving, isGivenUp } = this.#settled;
+    if (seqs.length === 0 || isRemoving || isGivenUp || this.#needsLane || this.#isWithLane) return 'none';
+    const isDue = seqs.length >= this.#ports.window || this.#settled.isDue(this.#now(), this.#copies.size > 0);
+    return isDue ? 'due' : 'later';
+  }
+
+  // Facts from the writer, the rows, the member and the survey.
+
+  /** `room`: what all members together still have memory for. */
+  entryStored(entry: HeldEntry, room: 'post' | 'sequence' | 'nothing'): void {
+    const { window, numbers } = this.#ports;
+    const { size } = this.#upcoming;
+    const isWanted =
+      this.#copies.size + size < window ||
+      (size < window && this.#now() - this.#settled.confirmedAt < numbers.laneRestMs);
+    if (room === 'nothing' || size >= MAX_WINDOWS * window) this.#upcoming.close();
+    else this.#upcoming.add(room === 'post' && isWanted && !this.isHeldBack ? entry : entry.seq);
+    this.#wantRecovery();
+  }
+
+  /** The member may have got entries, at unknown sequences. */
+  entriesUnlisted(): void {
+    this.#upcoming = new Upcoming('some');
+    this.#wantRecovery();
+  }
+
+  /** Somebody else has written to INBOX, perhaps for this member. */
+  listInvalid(): void {
+    this.#forgetUpcoming();
+    this.#advance();
+  }
+
+  memoryShort(): void {
+    if (this.#phase !== 'held') return;
+    this.#upcoming.unload();
+    this.#advance();
+  }
+
+  /** Returns whether the copy was known. */
+  copySettled(seq: number, how: HowSettled): boolean {
+    const isKnown = this.#settle(seq, how);
+    if (isKnown) this.#advance();
+    else if (this.#phase === 'step' || this.#phase === 'lane') this.#early.set(seq, how);
+    else if (this.#recovery !== 'wanted') this.doubt();
+    return isKnown;
+  }
+
+  /** A readable membership row was written, or one was deleted. */
+  rowChanged(): void {
+    this.#hasRowChanged = true;
+    this.#advance();
+  }
+
+  /** What is known may be out of date. */
+  doubt(): void {
+    this.#recovery = 'wanted';
+    this.#upcoming = new Upcoming('none');
+    this.#advance();
+  }
+
+  reviewAsked(): void {
+    this.#review = 'wanted';
+    this.#wantRecovery();
+  }
+
+  /** The member reads now. `owed`: its entries, as the writer counts them. Returns whether a copy is to come. */
+  readAnnounced(owed: number): boolean {
+    const isDone = this.isKnown && (this.#isFull || this.#isDrained);
+    const handled = this.isKnown ? this.#copies.size + this.#settled.seqs.length : 0;
+    const isComing = !isDone && this.#failures <= 1 && (this.isHeldBack || owed > handled);
+    if (isComing && !this.#upcoming.isComplete) this.#upcoming.close();
+    if (isComing) this.#wantRecovery();
+    else this.#advance();
+    return isComing;
+  }
+
+  // The step.
+
+  /** The member's share of a step: at most so many entries and bytes. None if the next one has to be held back. */
+  beginStep(most: number, bytes: number): readonly LoadedEntry[] {
+    const loaded = this.#upcoming.loaded(Math.min(most, this.#room));
+    const entries = this.fitting(loaded, bytes);
+    this.#upcoming.replaceUpTo(entries.at(-1)?.seq ?? 0);
+    if (entries.length < loaded.length && this.isHeldBack) this.#upcoming.unload();
+    this.#advance(entries.length > 0 ? 'step' : this.#next());
+    return entries;
+  }
+
+  /** The first entries, as many as the member may have. A member without a copy always gets one. */
+  fitting<T extends HeldEntry>(entries: readonly T[], mostBytes: number): readonly T[] {
+    let bytes = 0;
+    for (const [i, held] of entries.entries()) {
+      if (bytes >= mostBytes) return entries.slice(0, i);
+      const size = copySize(postBytes(held), held.entry?.channel ?? '');
+      bytes += size;
+      if (this.#copies.size + i === 0 || this.#ports.demand.allows(this.key, this.#copies.bytes + bytes, i + 1))
+        continue;
+      this.#heldBackBytes = size;
+      return entries.slice(0, i);
+    }
+    return entries;
+  }
+
+  /** Returns the mark that has to be stored now. */
+  handedOff(batch: Batch, copies: readonly HeldCopy[]): LaneMark {
+    this.copiesStored(copies);
+    this.#settled.add(batch.refused);
+    for (const channel of this.#position.pass(batch))
+      this.#ports.journal.tell('lane.withheld', { member: this.key, channel });
+    return this.#position.mark;
+  }
+
+  /** `stale`: a membership row has changed before the watch said so, and the entries that it withheld come first. */
+  endStep(end: 'marked' | 'stale' | 'failed'): void {
+    this.#hasRowChanged ||= end === 'stale';
+    if (end === 'marked') this.#failures = 0;
+    if (end === 'failed') {
+      this.#failures++;
+      this.doubt();
+    }
+    this.#endTurn();
+  }
+
+  // Removals.
+
+  /** The settled entries, and the sequence up to which all are. `kept`: those that are not, although they have no copy. */
+  beginRemoval(kept: Iterable<number> = []): { seqs: number[]; upTo: number } {
+    const upTo = Math.min(this.#position.handledTo + 1, ...this.#copies.entrySeqs, ...kept) - 1;
+    const seqs = this.#settled.beginRemoval(this.#now());
+    this.#advance();
+    return { seqs, upTo };
+  }
+
+  endRemoval(left: readonly number[], isRefused: boolean): void {
+    this.#settled.endRemoval(this.#now(), left, isRefused);
+    this.#advance();
+  }
+
+  // The lane.
+
+  /** False if a lane had begun already: it tries again, or has failed. */
+  beginLane(): boolean {
+    const isFirst = this.#phase !== 'lane';
+    this.#advance('lane');
+    return isFirst;
+  }
+
+  /** Forgets all about the stores. The scan may know the upcoming entries, and confirmations since its read. */
+  beginRecovery(scanned?: { upcoming: Upcoming; early: ReadonlyMap<number, HowSettled> }): void {
+    this.#recovery = 'running';
+    this.#upcoming = scanned?.upcoming ?? this.#upcoming;
+    this.#position = new Position();
+    this.#copies = new CopyWindow();
+    this.#settled = new SettledEntries(this.#ports.numbers);
+    this.#heldBackBytes = undefined;
+    this.#loading = undefined;
+    this.#early.clear();
+    for (const [seq, how] of scanned?.early ?? []) this.#early.set(seq, how);
+  }
+
+  recovered({ position, copies, settled, hasMore, isListProven }: Recovered): void {
+    if (this.#recovery === 'running') this.#recovery = 'done';
+    if (!isListProven && this.isKnown) this.#forgetUpcoming(hasMore);
+    this.#position = position;
+    this.#settled.add(settled);
+    this.copiesStored(copies);
+  }
+
+  /** Nothing can be handed off: the member has no ACL row, or is retired. Only news makes it worth another look. */
+  abandon(): void {
+    if (this.#recovery !== 'wanted') this.#recovery = 'unwanted';
+    this.#failures = 0;
+  }
+
+  /** Adds copies in their order. All later ones have higher sequences, so older confirmations will never be matched. */
+  copiesStored(copies: readonly HeldCopy[]): void {
+    for (const copy of copies) this.#copies.add(copy);
+    for (const [seq, how] of this.#early) {
+      if (seq > (copies.at(-1)?.seq ?? 0)) continue;
+      this.#settle(seq, how);
+      this.#early.delete(seq);
+    }
+  }
+
+  beginReview(): void {
+    this.#review = 'running';
+  }
+
+  /** These copies are about to be removed, and perhaps upcoming entries too. Returns those that were not settled. */
+  copiesWithdrawn(copies: readonly HeldCopy[]): HeldCopy[] {
+    this.#forgetUpcoming();
+    this.#heldBackBytes = undefined;
+    return copies.filter(({ seq }) => this.#copies.remove(seq) !== undefined);
+  }
+
+  /** These, and no others, wait for their removal now. */
+  entriesSettled(seqs: readonly number[]): void {
+    this.#settled.replace(seqs);
+  }
+
+  endReview(): void {
+    if (this.#review === 'running') this.#review = 'done';
+  }
+
+  /** What to read for the next step: known sequences, or else a search. Undefined: nothing. */
+  beginLoad(): { seqs: number[] } | { after: number; limit: number } | undefined {
+    if (!this.isKnown || this.#isFull || !this.#upcoming.hasNext || this.#upcoming.isNextLoaded) return undefined;
+    this.#heldBackBytes = undefined;
+    const seqs = this.#upcoming.unloaded(this.#room);
+    const after = Math.max(this.#position.after, this.#upcoming.last);
+    // If the search reaches the end, what the writer tells meanwhile is all that follows.
+    if (seqs.length === 0) this.#upcoming = new Upcoming('none', after);
+    this.#loading = this.#upcoming;
+    return seqs.length > 0 ? { seqs } : { after, limit: this.#room };
+  }
+
+  loaded({ entries, seqs, upTo, isEnd }: Page): void {
+    const isListValid = this.#loading === this.#upcoming;
+    this.#loading = undefined;
+    if (!this.isKnown || (!isListValid && isEnd === undefined)) return;
+    if (!isListValid || isEnd === false) this.#upcoming = new Upcoming('some');
+    // No removal runs now. By the time of the step, one may have hidden that an entry was settled.
+    const handled = new Set([...this.#copies.entrySeqs, ...this.#settled.seqs]);
+    if (this.isHeldBack) this.#upcoming.unload();
+    this.#upcoming.replaceUpTo(upTo, [
+      ...entries.map((held) => ({ ...held, isHandled: handled.has(held.seq) })),
+      ...seqs,
+    ]);
+  }
+
+  endLane(): void {
+    this.#loading = undefined;
+    this.endReview();
+    this.#endTurn();
+  }
+
+  // The phase.
+
+  #endTurn(): void {
+    this.#early.clear();
+    this.#advance(this.#next());
+  }
+
+  #wantRecovery(): void {
+    if (this.#recovery === 'unwanted') this.#recovery = 'wanted';
+    this.#advance();
+  }
+
+  #advance(phase = this.#phase === 'step' || this.#isWithLane ? this.#phase : this.#next()): void {
+    const before = this.#phase;
+    this.#phase = phase;
+    this.#ports.changed(this, before);
+  }
+
+  #next(): MemberPhase {
+    if (this.#hasRowChanged && this.#position.rewind()) this.#forgetUpcoming(true);
+    this.#hasRowChanged = false;
+    const lane = this.#settled.isRemoving ? 'held' : 'queued';
+    if (this.#recovery === 'unwanted' && !this.isReviewDue) return 'unknown';
+    if (this.#needsLane) return lane;
+    if (!this.#upcoming.hasNext) {
+      this.#failures = 0;
+      return 'idle';
+    }
+    // Settled entries keep their place in the window until they are removed, so a backlog moves on in batches.
+    if (this.#isFull || (this.#room <= this.#settled.count && !this.#settled.isFailing)) return 'held';
+    return this.#upcoming.isNextLoaded ? 'due' : lane;
+  }
+
+  get #needsLane(): boolean {
+    return !this.isKnown || this.isReviewDue;
+  }
+  get #isWithLane(): boolean {
+    return this.#phase === 'queued' || this.#phase === 'lane';
+  }
+  /** Whether all that the writer has stored was looked at. */
+  get #isDrained(): boolean {
+    return this.#phase === 'idle' && this.#upcoming.isComplete;
+  }
+  get #room(): number {
+    return this.#ports.window - this.#copies.size;
+  }
+  /** Only a confirmation, a review or an announced read can change this. */
+  get #isFull(): boolean {
+    if (this.#room <= 0) return true;
+    if (this.#heldBackBytes === undefined || this.#copies.size === 0 || this.#upcoming.isNextLoaded) return false;
+    return !this.#ports.demand.allows(this.key, this.#copies.bytes + this.#heldBackBytes, 1);
+  }
+
+  #settle(seq: number, how: HowSettled): boolean {
+    const entrySeq = this.#copies.remove(seq);
+    if (entrySeq === undefined) return false;
+    this.#settled.confirm(entrySeq, this.#now());
+    if (how === 'terminated') this.#ports.journal.tell('copies.terminated', { member: this.key, seq });
+    return true;
+  }
+
+  #forgetUpcoming(hasMore = false): void {
+    // A search that is under way was begun because there was more.
+    const isSome = hasMore || this.#upcoming.hasNext || this.#loading !== undefined;
+    this.#upcoming = new Upcoming(isSome ? 'some' : 'unknown');
+  }
+
+  #now(): number {
+    return this.#ports.clock.now().monotonicMs;
+  }
+}

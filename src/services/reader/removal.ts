@@ -1,0 +1,66 @@
+/**
+ * Removes settled entries from INBOX. There are two ways:
+ *
+ * - One by one. Each removal is a write for the broker, with strict durability also a disk sync.
+ * - With a purge, which removes everything of the member up to a sequence with one write. It is only possible where all
+ *   of that is settled. The broker also scans the messages of other members around it, so with a large backlog it is
+ *   slower.
+ */
+import type { Entries, Journal } from '../ports.ts';
+import type { Tally } from '../tally.ts';
+import type { OwedCounts } from '../writer/owed.ts';
+import type { MemberState } from './member-state.ts';
+import type { Members } from './members.ts';
+
+/** Messages that a purge scans in the time that a single removal takes. */
+const PURGE_SCAN_RATIO = 500;
+
+export interface RemovalPorts {
+  readonly members: Members;
+  readonly entries: Entries;
+  readonly owed: OwedCounts;
+  readonly journal: Journal;
+  readonly tally: Tally;
+}
+
+/** The effect of `hand-off.machine.ts`: removes the settled entries of all members for whom that is due. */
+export async function removeDue(ports: RemovalPorts): Promise<{ type: 'entries.removed'; collecting: number }> {
+  const collecting = ports.members.forRemoval.take();
+  const removals = [...collecting]
+    .filter(({ removal }) => removal === 'due')
+    .map(async (state) => {
+      await removeSettled(ports, state);
+      if (state.settled.isGivenUp) ports.journal.tell('lane.removal-given-up', { member: state.key });
+    });
+  await Promise.all(removals);
+  return { type: 'entries.removed', collecting: collecting.size };
+}
+
+/**
+ * Returns whether all are gone; the others stay settled.
+ * @param kept Entries that are not settled, although they have no copy.
+ */
+export async function removeSettled(
+  ports: RemovalPorts,
+  state: MemberState,
+  kept?: Iterable<number>,
+): Promise<boolean> {
+  const { entries, owed, tally } = ports;
+  const { seqs: all, upTo } = state.beginRemoval(kept);
+  const low = all.filter((seq) => seq <= upTo);
+  const purged = low.length > 1 && owed.total <= PURGE_SCAN_RATIO * (low.length - 1) ? low : [];
+  const singly = purged.length > 0 ? all.filter((seq) => seq > upTo) : all;
+  for (const seqs of [purged, singly].filter(({ length }) => length > 0)) {
+    const outcome = await (seqs === purged
+      ? entries.purge({ member: state.member, upTo: Math.max(...seqs), seqs })
+      : entries.remove({ seqs }));
+    if (outcome.kind !== 'removed') {
+      state.endRemoval(seqs === purged ? all : singly, outcome.kind !== 'silent');
+      return false;
+    }
+    owed.add(state.key, -seqs.length, seqs);
+    tally.add('entries.settled', '', seqs.length);
+  }
+  state.endRemoval([], false);
+  return true;
+}

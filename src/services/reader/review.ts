@@ -1,0 +1,102 @@
+/** A lane's review: takes back the copies and entries that are no longer covered after a leave, a changed grant or a purge. */
+import type { Member } from '../../domain/names.ts';
+import type { HeldCopy } from '../ports.ts';
+import { loadAuthorizer, postRefOf } from './authorize.ts';
+import type { LanePorts } from './lane-work.ts';
+import type { MemberState } from './member-state.ts';
+import { handOffAgain } from './passed-over.ts';
+import { removeSettled } from './removal.ts';
+import type { ReviewRequest } from './review-requests.ts';
+import { withdrawParked } from './withdraw-parked.ts';
+
+const SILENT = { type: 'broker.silent' } as const;
+
+/**
+ * Checks all copies of the member against the current rows, and against the generations that a leave has closed. Copies
+ * that are no longer allowed are withdrawn before their entries are removed. A withdrawal must never look like a
+ * confirmation.
+ */
+export async function review(ports: LanePorts, state: MemberState) {
+  const { copies, rows, reviews, tally } = ports;
+  const { key, member } = state;
+  state.beginReview();
+  const requests = reviews.of(key);
+  const held = await copies.held({ member });
+  if (held.kind === 'silent') return SILENT;
+  const there = new Set(held.copies.map((copy) => copy.seq));
+  const missed = held.damaged ? [] : state.copies.seqs.filter((seq) => !there.has(seq));
+  for (const seq of missed) state.copySettled(seq, 'confirmed');
+  const authorizer = await loadAuthorizer(rows, member, held.copies.map(postRefOf));
+  if (authorizer.kind === 'silent') return SILENT;
+  if (authorizer.acl.kind === 'retired') return { type: 'lifecycle.retired' } as const;
+  const refused = held.copies.filter(
+    (copy) =>
+      copy.entrySeq === 0 ||
+      authorizer.disposition(postRefOf(copy)).kind === 'refuse' ||
+      requests.some((request) => request.closes(copy) || request.purged?.hasCopy(copy)),
+  );
+  // Before the copies are removed: the broker reports purged copies as terminated, which must not settle anything.
+  const mine = state.copiesWithdrawn(refused).map(({ entrySeq, channel }) => [entrySeq, channel] as const);
+  for (const { taken } of requests) for (const [seq, channel] of mine) taken.set(seq, channel);
+  const purges = requests.flatMap((request) => request.purged ?? []);
+  for (const each of purges) if (!(await each.eraseCopies(copies, refused))) return SILENT;
+  if (!(await takeBack(ports, member, held.copies, refused))) return SILENT;
+  tally.add('copies.withdrawn', '', refused.length);
+  // Includes what an earlier attempt has withdrawn.
+  const taken = new Map([...requests.flatMap((request) => [...request.taken]), ...mine]);
+  // Confirmed entries are removed first, so that a leave counts only what was still pending.
+  state.entriesSettled(state.settled.seqs.filter((seq) => !taken.has(seq)));
+  if (!(await removeSettled(ports, state, taken.keys()))) return SILENT;
+  for (const request of requests) if (!(await purgeChannel(ports, state, request))) return SILENT;
+  for (const each of purges) if (!(await each.removeEntries(ports))) return SILENT;
+  const parked = await withdrawParked(ports, member, (of) => requests.some((request) => request.closes(of)));
+  if (parked === undefined) return SILENT;
+  const purged = new Set(requests.map(({ channel }) => channel));
+  const left = [...taken]
+    .filter(([seq, channel]) => !purged.has(channel) && !purges.some((each) => each.hasEntry(seq, channel)))
+    .map(([seq]) => seq);
+  state.entriesSettled([...state.settled.seqs, ...left]);
+  await removeSettled(ports, state);
+  if (requests.some((request) => request.again) && !(await handOffAgain(ports, state))) return SILENT;
+  for (const request of requests) {
+    // Without an ACL row nobody can say what a changed grant still covers. The answer waits until there is one.
+    if (request.channel === undefined && !request.again && !request.purged && authorizer.acl.kind === 'unknown')
+      continue;
+    const ofChannel = [...taken.values()].filter((channel) => channel === request.channel).length;
+    const counted = request.channel === undefined ? taken.size : Math.max(ofChannel, request.removed);
+    const ofParked = parked.filter((channel) => channel === (request.channel ?? channel)).length;
+    reviews.answer(key, request, { withdrawn: refused.length, removed: counted + ofParked });
+  }
+  state.endReview();
+  return { type: 'copies.reviewed' } as const;
+}
+
+/** Removes all entries that the member still has on the channel that it left. */
+async function purgeChannel({ entries, owed }: LanePorts, { key, member }: MemberState, request: ReviewRequest) {
+  if (request.channel === undefined) return true;
+  const counts = await entries.counts({ member });
+  if (counts.kind === 'silent') return false;
+  const purged = await entries.purge({ member, channel: request.channel, upTo: counts.lastSeq });
+  if (purged.kind !== 'removed') return false;
+  request.removed += purged.count;
+  owed.add(key, -purged.count);
+  return true;
+}
+
+/** Removes copies: with one purge if no other copy of the channel lies below them, otherwise one by one. */
+async function takeBack(
+  { copies }: LanePorts,
+  member: Member,
+  held: readonly HeldCopy[],
+  refused: readonly HeldCopy[],
+) {
+  const singly: number[] = [];
+  for (const channel of new Set(refused.map((copy) => copy.channel))) {
+    const ofChannel = refused.filter((copy) => copy.channel === channel);
+    const upTo = Math.max(...ofChannel.map((copy) => copy.seq));
+    const below = held.filter((copy) => copy.channel === channel && copy.seq <= upTo);
+    if (below.length > ofChannel.length || ofChannel.length === 1) singly.push(...ofChannel.map((copy) => copy.seq));
+    else if ((await copies.purge({ member, channel, upTo })).kind !== 'removed') return false;
+  }
+  return singly.length === 0 || (await copies.remove({ seqs: singly })).kind === 'removed';
+}
