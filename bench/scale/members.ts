@@ -2,7 +2,7 @@
  * Measures the cost of a copy by the number of members in a channel, each time on a new mesh. The total number of
  * copies is the same each time.
  *
- * The `wake…Us` figures are for a few posts after a pause, when all members are away and their lanes have ended. They
+ * The `wake…Us` figures are for a few posts after a pause, when all members are away. They
  * include all work until the daemon is idle again.
  */
 import { setTimeout as pause } from 'node:timers/promises';

@@ -72,7 +72,7 @@ it('the inspector’s overview shows the backlog of an absent member rise and dr
   const bob = await agent('bob', 'plan');
   await shows('#members', /^alice.*bob\s+plan\s+0/s);
   for (let n = 0; n < 3; n++) await alice.post({ channel: 'plan', text: BODY });
-  await shows('#members', /^bob\s+plan\s+3\s+\d+ s\s+alice/);
+  await shows('#members', /^bob\s+plan\s+3\s+\d+ s\s+idle\s+alice/);
   await shows('#backlog strong', /^3$/);
   expect((await cotal.run('pending', '--json')).json()).toMatchObject([{ member: 'local.bob', pending: 3 }]);
   expect(await (await fetch(`${url}members`)).text()).not.toContain(BODY);
@@ -84,8 +84,8 @@ it('the inspector’s overview shows the backlog of an absent member rise and dr
 it('clicking a member in the inspector’s overview opens the state chart of its lane, which fits the view, zooms and pans', async () => {
   await page.getByRole('link', { name: 'bob' }).click();
   await shows('#title', /^lane\.bob$/);
-  await page.locator('#steps tr', { hasText: '→ AwaitingConfirm' }).first().click();
-  await shows('#description', /^The member has copies that it has not confirmed/);
+  await page.locator('#steps tr', { hasText: '→ Preparing.Loading' }).first().click();
+  await shows('#description', /^Reads the next entries and their bodies/);
   expect(await page.textContent('body')).not.toMatch(/\.[a-z0-9]{26}\b/);
   const nowhere = { x: Number.NaN, width: Number.NaN, height: Number.NaN };
   const box = async (selector = '#chart svg') => (await page.locator(selector).boundingBox()) ?? nowhere;

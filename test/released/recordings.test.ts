@@ -11,9 +11,7 @@ it.each([...RELEASES, 'manager-07c95f0', 'manager-7a1dfcc'])('the recording %s o
   expect(replay(name, text)).toMatchObject({ steps: text.trim().split('\n').length - 1, unknown: [] });
 });
 
-it('the start of the shared lane is a difference only for a recording of a release that had one', () => {
-  const started = (text: string) =>
-    replay('x', text).differences.filter(({ now }) => now.asked.includes('shared-lane'));
-  expect(started(recording('07c95f0'))).toEqual([]);
-  expect(started(recording('07c95f0').replace('"v":1', '"v":1,"form":3'))).toHaveLength(1);
+it('a machine that was renamed is replayed with today’s chart, and reported as different', () => {
+  const { differences } = replay('x', recording('7a1dfcc'));
+  expect(differences.map(({ machine }) => machine)).toContain('shared-lane');
 });

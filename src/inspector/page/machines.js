@@ -67,7 +67,9 @@ function draw() {
   drawTree(element.tree, { history, moment: now, chosen: actor?.session, wanted });
   drawSteps(now);
   const standing = actor === undefined ? undefined : history.at(actor, now);
-  const absent = followsMember() ? 'Not running: a lane starts when there is work for its member.' : 'Not running.';
+  const absent = followsMember()
+    ? 'Not running: a lane starts only to recover, review or load for its member.'
+    : 'Not running.';
   element.title.textContent = withoutUids(actor?.id ?? shown.named);
   element.standing.textContent = actor === undefined ? absent : (standing?.states ?? []).join(' ∥ ');
   element.context.textContent = pretty(standing?.context);

@@ -6,7 +6,7 @@ import { duration, number, withoutUids } from './words.js';
 /** @typedef {import('../../domain/inspector/overview.ts').MemberBacklog} MemberBacklog */
 
 /** @param {MemberBacklog} row @param {number} most the largest backlog in the table */
-function rowOf({ member, channels, pending, oldestAgeMs, blocked, givenUp, shortfall, parked }, most) {
+function rowOf({ member, channels, pending, oldestAgeMs, blocked, givenUp, shortfall, parked, phase }, most) {
   const notes = [
     blocked ? 'blocked: reads without confirming' : [],
     givenUp > 0 ? `${number(givenUp)} kept until its permissions are found` : [],
@@ -22,6 +22,7 @@ function rowOf({ member, channels, pending, oldestAgeMs, blocked, givenUp, short
     make('td', '', Object.assign(make('progress'), { max: most, value: pending, ariaHidden: 'true' })),
     make('td', 'figure', oldestAgeMs === null ? '' : duration(oldestAgeMs)),
     make('td', '', ...notes.map((note) => make('span', 'badge warn', note))),
+    make('td', 'faint', phase),
   );
 }
 

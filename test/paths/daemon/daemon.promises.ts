@@ -17,7 +17,7 @@ const order = [
   'armSignals',
   'lease',
 ];
-const serving = ['fanout', 'reader', 'shared-lane'];
+const serving = ['fanout', 'reader', 'hand-off'];
 const ends: Readonly<Record<string, string>> = {
   stopped: 'Stopped',
   'broker-gone': 'BrokerGone',
@@ -334,13 +334,10 @@ export const promises: readonly PathPromise<ContextFrom<typeof daemonMachine>>[]
   },
   {
     clause: 'R1',
-    says: 'a serving daemon forwards new entries and review requests to the reader, and joins and leaves to their handler',
-    when: (step) =>
-      (step.before.is('Leased.Serving') && step.heard('members.owed', 'rows.changed', 'review.asked')) ||
-      (step.before.running('registry') && step.heard('membership.asked')),
+    says: 'a serving daemon forwards joins and leaves to their handler',
+    when: (step) => step.before.running('registry') && step.heard('membership.asked'),
     holds: (step) => {
-      const to = step.fact.type === 'membership.asked' ? 'registry' : 'reader';
-      const news = sent(step, to, step.fact.type);
+      const news = sent(step, 'registry', step.fact.type);
       return (news?.kind === 'send' && news.event === step.fact) || 'they are lost';
     },
   },

@@ -7,14 +7,14 @@ const refused = { type: 'start.refused', code: 'a-reason', message: 'it is refus
 const nameless = (at: number) =>
   ({ type: 'name.unresolved', host: 'broker', reason: 'EAI_AGAIN', message: 'broker: EAI_AGAIN', at }) as const;
 const unopened = { type: 'stores.unopened', why: 'the store is not there' } as const;
-const lane = { window: 256, removalBatch: 64, retries: 10, backOffMs: 250, backOffLimitMs: 30_000 };
+const lane = { retries: 10, backOffMs: 250, backOffLimitMs: 30_000 };
 
 export const samples = samplesOf(daemonMachine, {
   inputs: {
     only: {
       lease: { holder: 'd1', incarnation: 'i1', standby: false },
       nameWaitMs: 60_000,
-      reader: { laneLimit: 100, placingLimit: 10, restingLimit: 10, lane, inventory: { room: 100 } },
+      reader: { laneLimit: 100, workLimit: 10, lane, scan: { room: 100 } },
     },
   },
   events: [
@@ -31,7 +31,6 @@ export const samples = samplesOf(daemonMachine, {
     unopened,
     { type: 'confirmations.bound' },
     { type: 'confirmations.lost', why: 'the subscription ended' },
-    { type: 'members.owed', members: ['a'] },
     { type: 'rails.bound' },
     { type: 'rails.lost', why: 'the subscription ended' },
     { type: 'stop.requested', signal: 'SIGTERM' },
@@ -39,8 +38,6 @@ export const samples = samplesOf(daemonMachine, {
     { type: 'broker.disconnected' },
     { type: 'connection.replaced' },
     { type: 'credential.lapsed' },
-    { type: 'review.asked', member: 'a' },
-    { type: 'rows.changed', members: ['a'] },
     { type: 'membership.asked', key: 'team/a', ask: { kind: 'join', ticket: 't' } },
     { type: 'stores.lost', why: 'the index cannot be followed' },
   ],

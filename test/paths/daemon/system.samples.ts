@@ -5,7 +5,7 @@ import type { Step } from '../../support/paths/seen.ts';
 
 type SystemStep = Step<ContextFrom<typeof systemMachine>>;
 
-const lane = { window: 256, removalBatch: 64, retries: 10, backOffMs: 250, backOffLimitMs: 30_000 };
+const lane = { retries: 10, backOffMs: 250, backOffLimitMs: 30_000 };
 const connection = ['broker.disconnected', 'broker.closed', 'broker.reconnected', 'credential.expired'];
 const isResident = ({ before, fact }: SystemStep) => fact.connection === before.context.connection;
 const sentTo = ({ effects }: SystemStep, to: string) =>
@@ -19,7 +19,7 @@ export const samples = samplesOf(systemMachine, {
       daemon: {
         lease: { holder: 'd1', incarnation: 'i1', standby: false },
         nameWaitMs: 60_000,
-        reader: { laneLimit: 100, placingLimit: 10, restingLimit: 10, lane, inventory: { room: 100 } },
+        reader: { laneLimit: 100, workLimit: 10, lane, scan: { room: 100 } },
       },
       brokerWatch: { connection: 1, windowMs: 15_000, backstopMs: 60_000 },
       credential: { connection: 1, backstopMs: 60_000 },

@@ -1,96 +1,133 @@
 import { laneMachine } from '../../../src/machines/reader/lane.machine.ts';
 import { samplesOf } from '../../support/paths/samples.ts';
-import { promises } from './lane.promises.ts';
+import { acted } from './acted.ts';
 
-/**
- * What an effect has met is all or nothing here, so that a counter is as good as a yes or no: what is left of two after one
- * is more than nothing, like before.
- */
-const all = 99;
-const none = 0;
-/** Numbers so small that every threshold is near: three copies in hand, two to remove, one retry. */
-const input = {
-  member: 'local.alice.uid',
-  window: 3,
-  removalBatch: 2,
-  retries: 1,
-  backOffMs: 250,
-  backOffLimitMs: 30_000,
-};
-const place = { waiting: 0, outstanding: 0, settled: 0, refused: 0 };
+const input = { member: 'local.alice.uid', retries: 2, backOffMs: 250, backOffLimitMs: 30_000 };
+const effects = ['recover', 'review', 'loadPage', 'giveUp', 'removeEverything'];
+const pauses = ['Preparing.WaitingForRow', 'BackingOff', 'Retired.Pausing'];
 const silent = { type: 'broker.silent' } as const;
+const retired = { type: 'lifecycle.retired' } as const;
+
+/** The state is recovered, and the review that this found to be due is made. */
+const isReviewed = ({ heard, fact }) =>
+  heard('copies.reviewed') || (heard('state.recovered', 'row.missing') && !fact.isReviewDue);
 
 export const samples = samplesOf(laneMachine, {
-  inputs: { small: input },
-  events: [
-    { type: 'entries.arrived' },
-    { type: 'copies.confirmed', count: 1 },
-    { type: 'review.asked' },
-    { type: 'row.changed' },
-  ],
+  inputs: { 'two retries': input },
+  events: [],
   answers: {
-    recoverPlace: [
-      { type: 'place.recovered', ...place },
-      { type: 'place.recovered', ...place, waiting: 1, prepared: true },
-      { type: 'place.recovered', ...place, waiting: 1, outstanding: 1 },
-      { type: 'place.recovered', ...place, settled: 1, refused: 1 },
-      { type: 'verdict.stands' },
-      { type: 'lifecycle.retired' },
-      { type: 'lifecycle.unknown' },
+    recover: [
+      { type: 'state.recovered', isReviewDue: false },
+      { type: 'state.recovered', isReviewDue: true },
+      { type: 'row.missing', isReviewDue: false, isGivenUp: false },
+      { type: 'row.missing', isReviewDue: true, isGivenUp: false },
+      { type: 'row.missing', isReviewDue: false, isGivenUp: true },
+      { type: 'steps.failed', failures: 2 },
+      retired,
       silent,
     ],
-    authorizeBatch: [
-      { type: 'batch.authorized', release: 1, refuse: 1, met: all },
-      { type: 'batch.authorized', release: 1, refuse: 0, met: none },
-      { type: 'batch.authorized', release: 1, refuse: 0, met: all },
-      { type: 'batch.authorized', release: 0, refuse: 1, met: all },
-      { type: 'batch.empty', met: all },
-      { type: 'verdict.stands' },
-      { type: 'lifecycle.retired' },
-      { type: 'lifecycle.unknown' },
-      silent,
-    ],
-    handOff: [
-      { type: 'copies.stored', count: 1, confirmed: 0 },
-      { type: 'copies.stored', count: 1, confirmed: 1 },
-      { type: 'store.refused', code: 'maximum-bytes' },
-      silent,
-    ],
-    markHandedOff: [{ type: 'mark.stored' }, { type: 'mark.stored', isUpToDate: true }, silent],
-    removeSettled: [{ type: 'entries.removed', met: all }, { type: 'removal.failed' }, silent],
-    removeEverything: [{ type: 'entries.removed', met: all }, { type: 'removal.failed' }, silent],
-    reviewCopies: [
-      { type: 'copies.withdrawn', copies: 1, settled: 1, met: all },
-      { type: 'copies.withdrawn', copies: 0, settled: 0, met: none },
-      { type: 'lifecycle.retired' },
-      silent,
-    ],
-    markGivenUp: [{ type: 'mark.stored' }, silent],
+    review: [{ type: 'copies.reviewed' }, retired, silent],
+    loadPage: [{ type: 'page.loaded' }, silent],
+    giveUp: [{ type: 'mark.stored' }, silent],
+    removeEverything: [{ type: 'everything.removed' }, { type: 'removal.refused' }, silent],
   },
-  clamp: ({ waiting, outstanding, settled, refused, reviews, unknowns, failures, retries, removalBatch, window }) => ({
-    waiting: waiting > 0,
-    outstanding: Math.min(outstanding, window),
-    settled: Math.min(settled, removalBatch),
-    refused: refused > 0,
-    reviews: reviews > 0,
-    unknowns: Math.min(unknowns, retries + 1),
-    failures: Math.min(failures, retries),
-  }),
-  goals: ['Idle', 'AwaitingConfirm', 'GivenUp', 'Gone'],
-  bounded: {
-    Idle: 'the reader, which lets it go when it has said that it is quiet',
-    AwaitingConfirm: 'the reader, which hears the confirmation',
-    GivenUp: 'the reader, which lets it go',
-    Gone: 'the reader, which lets it go',
-  },
-  happy: ['Recovering', 'Authorizing', 'HandingOff', 'MarkingHandedOff', 'AwaitingConfirm', 'Removing.Asking', 'Idle'],
-  equivalent: {
-    'Authorizing on lifecycle.retired: without forgetFailures':
-      'a batch is chosen after the place was recovered or a removal, which forget the failures: there are none',
-    'Collecting on entries.arrived #2: → Authorizing instead of Deciding':
-      'a lane that collects has too few to remove and no review, and its window is not full here: what came is all that there is to decide',
-    'Idle on entries.arrived: → Authorizing instead of Deciding':
-      'an idle lane has nothing in hand, nothing settled and no review: what waits is all that there is to decide',
-  },
-  promises,
+  clamp: ({ attempts, failures, retries }) => ({ attempts, failures: Math.min(failures, retries) }),
+  happy: ['Preparing.Recovering', 'Preparing.Reviewing', 'Preparing.Loading', 'Done'],
+  promises: [
+    {
+      clause: 'R1',
+      says: 'a lane recovers its member’s state when it starts and after every pause, and runs one effect at a time',
+      when: ({ after }) => after.begun,
+      holds: ({ before, after, elapsed, started }) => {
+        const begins = !before.begun || (elapsed !== undefined && !before.is('Retired'));
+        if (effects.filter((id) => after.running(id)).length > 1) return 'two run';
+        return begins === (started('recover')?.member === input.member) || 'it goes by memory, or reads for nothing';
+      },
+    },
+    {
+      clause: 'R1',
+      says: 'after a failure a lane pauses, longer with each one, including those of its member’s steps',
+      when: ({ before, heard }) => before.is('Preparing') && heard('broker.silent', 'effect.failed', 'steps.failed'),
+      holds: ({ before, after, fact, armed }) =>
+        (armed('backOff') && after.context.failures === (fact.failures ?? before.context.failures + 1)) ||
+        'it goes on, or miscounts',
+    },
+    {
+      clause: 'R3',
+      says: 'a lane reviews its member’s copies exactly when that is due, even without an ACL row',
+      when: ({ before }) => before.begun,
+      holds: ({ heard, fact, started }) =>
+        (started('review') !== undefined) === (heard('state.recovered', 'row.missing') && fact.isReviewDue) ||
+        'it is skipped, or made for nothing',
+    },
+    {
+      clause: 'R3',
+      says: 'a lane loads new entries only after the review, and only for a member with an ACL row',
+      when: ({ before }) => before.begun,
+      holds: (step) => {
+        const hasRow = step.heard('copies.reviewed')
+          ? step.before.context.attempts === 0
+          : step.heard('state.recovered');
+        return (step.started('loadPage') !== undefined) === (isReviewed(step) && hasRow) || 'it is too early, or not';
+      },
+    },
+    {
+      clause: 'R5',
+      says: 'a lane that pauses tells the reader, so that another may work',
+      when: ({ before, after }) => pauses.some((state) => after.is(state) && !before.is(state)),
+      holds: ({ reported }) => reported('lane.paused')?.member === input.member || 'it keeps its place',
+    },
+    {
+      clause: 'R5',
+      says: 'a lane ends, and says so, only when it has loaded, given up, or is done with a retired member',
+      when: ({ before }) => before.begun && before.status === 'active',
+      holds: (step) => {
+        const isOver =
+          step.heard('page.loaded', 'mark.stored', 'everything.removed') || acted(step, 'giveUpRemoval') !== undefined;
+        const isTold = step.reported('lane.ended')?.member === input.member;
+        return (isOver === (step.after.status === 'done') && isOver === isTold) || 'the member is handed back wrongly';
+      },
+    },
+    {
+      clause: 'R6',
+      says: 'a lane removes everything only of a member that it has found retired, with all retries left',
+      when: (step) => step.heard('lifecycle.retired') || step.started('removeEverything') !== undefined,
+      holds: ({ before, after, heard, started }) =>
+        (started('removeEverything') !== undefined &&
+          (heard('lifecycle.retired') ? after.context.failures === 0 : before.is('Retired.Pausing'))) ||
+        'it does otherwise',
+    },
+    {
+      clause: 'R6',
+      says: 'a refused removal is retried as often as allowed and then given up; an unanswered one does not count',
+      when: ({ from, heard }) => from === 'removeEverything' && !heard('everything.removed'),
+      holds: (step) => {
+        const { failures, retries } = step.before.context;
+        const counted = failures + (step.heard('removal.refused') ? 1 : 0);
+        if (counted > retries) return acted(step, 'giveUpRemoval')?.member === input.member || 'it goes on';
+        return (step.armed('retrySpacing') && step.after.context.failures === counted) || 'it is miscounted';
+      },
+    },
+    {
+      clause: 'R7',
+      says: 'a lane counts each spaced attempt that finds no ACL row, and forgets them when it finds one',
+      when: ({ before }) => before.begun,
+      holds: ({ before, after, heard, fact, elapsed }) => {
+        const { attempts, retries } = before.context;
+        let expected = attempts + (elapsed !== undefined && before.is('Preparing') ? 1 : 0);
+        if (heard('state.recovered')) expected = 0;
+        if (heard('row.missing')) expected = fact.isGivenUp ? retries + 1 : Math.max(1, attempts);
+        return after.context.attempts === expected || `${after.context.attempts}, not ${expected}`;
+      },
+    },
+    {
+      clause: 'R7',
+      says: 'without an ACL row a lane tries again after a pause, and gives up only when its retries are used up',
+      when: (step) => step.started('giveUp') !== undefined || (isReviewed(step) && step.after.context.attempts > 0),
+      holds: ({ after: { context }, started, armed }) =>
+        (context.attempts > context.retries
+          ? started('giveUp')?.attempts === context.attempts
+          : armed('retrySpacing') && started('giveUp') === undefined) || 'it is too early, or too late',
+    },
+  ],
 });

@@ -50,10 +50,7 @@ export const samples = samplesOf(fanoutMachine, {
       { type: 'store.refused', code: 'maximum-bytes' },
       { type: 'broker.silent' },
     ],
-    settleRound: [
-      { type: 'posts.settled', posts: 2, members: ['a', 'b'] },
-      { type: 'posts.settled', posts: 1, members: [] },
-    ],
+    settleRound: [{ type: 'posts.settled', posts: 2 }],
   },
   clamp: ({ waiting, failures }) => ({ waiting: Math.min(waiting, 3), failed: failures > 0 }),
   happy: ['Opening', 'Pulling.Idle', 'Pulling.Routing', 'Pulling.Storing', 'Pulling.Settling'],
@@ -109,16 +106,6 @@ export const samples = samplesOf(fanoutMachine, {
       says: 'after a retry pause or a finished round, the writer starts its next round with all waiting posts',
       when: (step) => step.heard('posts.settled') || (step.before.is('Pulling.Holding') && step.elapsed === 'backOff'),
       holds: (step) => step.started('routeRound')?.waiting === step.before.context.waiting || 'nothing is routed',
-    },
-    {
-      clause: 'F1',
-      says: 'once a round is acknowledged, the reader is told which members have new entries, if any',
-      when: (step) => step.heard('posts.settled') || step.reported('members.owed') !== undefined,
-      holds: (step) => {
-        const members: string[] = step.fact.type === 'posts.settled' ? step.fact.members : [];
-        const report = step.reported('members.owed');
-        return (members.length > 0 ? report?.members === members : report === undefined) || 'they are told wrongly';
-      },
     },
     {
       clause: 'F1',

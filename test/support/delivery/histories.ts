@@ -27,7 +27,7 @@ export const compared: ReadonlySet<string> = new Set([
   'fanout',
   'reader',
   'lane',
-  'shared-lane',
+  'hand-off',
   'rails',
 ]);
 

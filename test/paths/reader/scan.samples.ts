@@ -1,10 +1,11 @@
 import type { ContextFrom } from 'xstate';
-import { inventoryMachine } from '../../../src/machines/reader/inventory.machine.ts';
+import { scanMachine } from '../../../src/machines/reader/scan.machine.ts';
 import { named, samplesOf } from '../../support/paths/samples.ts';
 import type { Step } from '../../support/paths/seen.ts';
+import { acted } from './acted.ts';
 
-type Context = ContextFrom<typeof inventoryMachine>;
-type InventoryStep = Step<Context>;
+type Context = ContextFrom<typeof scanMachine>;
+type ScanStep = Step<Context>;
 
 /** `b` alone is more than there is room for. */
 const counted = [
@@ -17,12 +18,12 @@ const everybody = (context: Context): readonly string[] => [
   ...(context.round ?? []),
   ...(context.later ?? []).map(({ key }) => key),
 ];
-const toldOf = (step: InventoryStep) => step.reported('members.owed')?.members as readonly string[] | undefined;
-const isGivenUp = (step: InventoryStep) => step.heard('round.unread', 'round.void', 'effect.failed');
+const toldOf = (step: ScanStep) => acted(step, 'recoverAll')?.members as readonly string[] | undefined;
+const isGivenUp = (step: ScanStep) => step.heard('round.unread', 'round.invalid', 'effect.failed');
 const isSame = (one: readonly unknown[] | undefined, other: readonly unknown[]) =>
   JSON.stringify(one) === JSON.stringify(other);
 
-export const samples = samplesOf(inventoryMachine, {
+export const samples = samplesOf(scanMachine, {
   inputs: { 'room for three': { room: 3 } },
   events: [
     named('four are counted', { type: 'members.counted', members: counted } as const),
@@ -34,7 +35,7 @@ export const samples = samplesOf(inventoryMachine, {
       named('nobody is left', { type: 'round.read', members: [] } as const),
       { type: 'round.unread', members: ['c'] },
     ],
-    handOut: [{ type: 'round.taken' }, { type: 'round.void', members: ['d'] }],
+    handOut: [{ type: 'round.taken' }, { type: 'round.invalid', members: ['d'] }],
   },
   clamp: ({ round, later }) => ({ round, later: later.map(({ key }) => key) }),
   goals: ['Idle'],

@@ -1,4 +1,0 @@
-import { provesPaths } from '../../support/paths/prove.ts';
-import { samples } from './shared-lane.samples.ts';
-
-provesPaths('shared-lane', samples);
