@@ -5,7 +5,7 @@
 import { type JsMsg, jetstream } from '@nats-io/jetstream';
 import { connect } from '@nats-io/transport-node';
 import { BATCH_MAX, publishBatch, publishEach } from '../../src/services/nats/streams/batch.ts';
-import { MAX_PARALLEL } from '../../src/services/nats/streams/write-fence.ts';
+import { MAX_PARALLEL } from '../../src/services/nats/streams/write-barrier.ts';
 
 const [servers = '', members = ''] = process.argv.slice(2);
 const connection = await connect({ servers });

@@ -24,10 +24,10 @@ export async function updateSpace(
   if (history !== undefined && Number(history.wanted) < Number(history.have)) {
     await refuseLoss(access, Number(history.wanted));
   }
-  const isFence = ({ of }: Difference): boolean => of === `stream ${bucketStream(buckets(space).delivery)}`;
-  // The fence would stop the only daemon that serves.
-  const mustWait = outdated.some(isFence) && (await isHeldByOlder(access));
-  const due = outdated.filter((each) => !(mustWait && isFence(each)) && !isQuotaStart(each));
+  const isLockOut = ({ of }: Difference): boolean => of === `stream ${bucketStream(buckets(space).delivery)}`;
+  // The lock-out would stop the only daemon that serves.
+  const mustWait = outdated.some(isLockOut) && (await isHeldByOlder(access));
+  const due = outdated.filter((each) => !(mustWait && isLockOut(each)) && !isQuotaStart(each));
   const outcome = await withBackupLink(access, async ({ api }) => {
     if (!outdated.some((each) => isQuotaStart(each) || limitOf(each) === 'quota')) return updateStore(api, due);
     // The senders of earlier posts were told nothing of it.
@@ -38,7 +38,7 @@ export async function updateSpace(
   });
   if (outcome.kind !== 'ready') return outcome;
   if (mustWait) journal.tell('up.format-waits', { space });
-  if (due.some(isFence)) journal.tell('up.format-raised', { space, format: FORMAT });
+  if (due.some(isLockOut)) journal.tell('up.format-raised', { space, format: FORMAT });
   for (const each of due) {
     const option = limitOf(each);
     if (option !== undefined) journal.tell('up.limit-changed', { option, space, have: each.have, wanted: each.wanted });

@@ -7,7 +7,7 @@ import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
 import { type ManagerArgs, readManagerRequest } from '../domain/manager/manager-rail.ts';
 import { type Credential, credsText } from '../services/credential.ts';
 import { keyring as openKeyring } from '../services/keys/keyring.ts';
-import { connectedAs, revokeAndDisconnect, straysAmong } from '../services/keys/strays.ts';
+import { connectedAs, revokeAndDisconnect, unknownAmong } from '../services/keys/unknown-credentials.ts';
 import { agentFile } from '../services/local/agent-files.ts';
 import type { MeshKeys } from '../services/local/auth-store.ts';
 import { SECRET_FOLDER } from '../services/local/files.ts';
@@ -169,10 +169,10 @@ async function endRotation(
   connected: readonly UserClaims[],
 ): Promise<void> {
   const ports = keyPorts(station);
-  const strays = await straysAmong(station.ports, connected);
+  const unknown = await unknownAmong(station.ports, connected);
   await revokeAndDisconnect(
     ports.keyring,
-    strays.map(({ sub }) => sub),
+    unknown.map(({ sub }) => sub),
   );
   note.remove();
   await dropUnusedKeys(ports).catch(keepKeys);

@@ -11,7 +11,7 @@ import { type Member, memberKey, readMember } from '../domain/names.ts';
 import { readJson } from '../domain/wire/message.ts';
 import { aclRowSchema, laneMarkSchema, memberRowSchema } from '../domain/wire/rows.ts';
 import { deliveryConsumer, readMemberRowKey, streams } from '../domain/wire/subjects.ts';
-import { type Belongings, type Retiring, retirementMachine } from '../machines/manager/retirement.machine.ts';
+import { type Resources, type Retiring, retirementMachine } from '../machines/manager/retirement.machine.ts';
 import { ask } from '../services/bind-effects.ts';
 import { CONSUMER_NOT_FOUND, parseDriverError, STREAM_NOT_FOUND } from '../services/nats/connection/driver-errors.ts';
 import { isLeaderless } from '../services/nats/streams/leaderless.ts';
@@ -73,17 +73,17 @@ export function bindRetirement(ports: RetirementPorts) {
         return { type: 'lifecycle.marked', freezeToken: String(frozen.revision), revision };
       }),
 
-      removeBelongings: ask(async (of, signal) => {
+      removeResources: ask(async (of, signal) => {
         const member = memberOf(of);
         if (member === undefined) return { type: 'store.refused', reason: `${of.principal} is no principal` };
-        const recorded = await recordFrontiers(ports, of, signal);
+        const recorded = await recordLastSequences(ports, of, signal);
         if (isTrouble(recorded)) return recorded;
         const durables = await removeDurable(ports, member, signal);
         if (typeof durables !== 'number') return durables;
         const removed = await removeRows(ports, member, signal);
         if (isTrouble(removed)) return removed;
         const { memberships, marks } = removed;
-        return { type: 'belongings.removed', revision: recorded.revision, durables, memberships, marks };
+        return { type: 'resources.removed', revision: recorded.revision, durables, memberships, marks };
       }),
 
       writeTombstone: ask(async (of, signal) => {
@@ -134,7 +134,7 @@ export function bindRetirement(ports: RetirementPorts) {
   });
 
   /** Records the last sequence of each stream in the head row, once. */
-  async function recordFrontiers(_: RetirementPorts, of: Retiring, signal: AbortSignal) {
+  async function recordLastSequences(_: RetirementPorts, of: Retiring, signal: AbortSignal) {
     const head = await headOf(of.principal, signal);
     if (isTrouble(head)) return head;
     // Another attempt finished first, and the name may have been reused. Starting again will show that.
@@ -194,7 +194,7 @@ async function removeRows(
   ports: RetirementPorts,
   member: Member,
   signal: AbortSignal,
-): Promise<({ type: 'rows' } & Omit<Belongings, 'durables'>) | Trouble> {
+): Promise<({ type: 'rows' } & Omit<Resources, 'durables'>) | Trouble> {
   const { rows } = ports;
   const listed = await rows.keys({ bucket: 'members', filter: '>', signal });
   if (listed.type !== 'listed') return listed;

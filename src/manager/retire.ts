@@ -9,7 +9,7 @@ import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { headKey, headSchema, type LedgerRow, type LifecycleHead } from '../domain/manager/auth-rows.ts';
 import { AGENT_FAMILY } from '../domain/manager/eviction.ts';
 import type { RetirementInput, RetirementOutcome } from '../machines/manager/retirement.machine.ts';
-import { connectedAs, type Ledger, revokeAndDisconnect, straysAmong } from '../services/keys/strays.ts';
+import { connectedAs, type Ledger, revokeAndDisconnect, unknownAmong } from '../services/keys/unknown-credentials.ts';
 import { agentFile } from '../services/local/agent-files.ts';
 import { admits } from '../services/local/auth-store.ts';
 import { agentCredsPath } from '../services/local/mint.ts';
@@ -98,15 +98,15 @@ async function verify(
   const { space: keys } = await keyring.keys();
   const kept = agentFile(agentCredsPath({ root: keyring.root, space }, principal))?.credential.claims;
   const seen = [...connected, ...(kept === undefined ? [] : [kept])].filter((claims) => admits(keys, claims));
-  const strays = await straysAmong(ports, seen);
-  const [first] = strays;
+  const unknown = await unknownAmong(ports, seen);
+  const [first] = unknown;
   if (first !== undefined) {
     await revokeAndDisconnect(
       keyring,
-      strays.map(({ sub }) => sub),
+      unknown.map(({ sub }) => sub),
     );
   }
-  for (const { sub } of strays) accepted.add(sub);
+  for (const { sub } of unknown) accepted.add(sub);
   if (accepted.size === 0) return outcome;
   const uid = outcome.uid || (first && readIdentity(first)?.member.uid) || '';
   return { ...outcome, ...(outcome.end === 'unknown' && { end: 'retired', reason: '' }), uid, shutOut: accepted.size };

@@ -35,7 +35,7 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   input: 'fields',
   at: 'name',
   kind: 'name',
-  met: 'name',
+  handled: 'name',
   code: 'name',
   state: 'name',
   end: 'name',

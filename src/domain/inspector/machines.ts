@@ -31,7 +31,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   lane: { shown: ['member', 'retries', 'backOffMs', 'backOffLimitMs', 'attempts', 'failures'] },
   rails: { shown: ['failures'] },
   registry: { shown: ['rows', 'started', 'failures'] },
-  membership: { shown: ['key', 'asks', 'met', 'generation', 'joinCursor', 'failures'] },
+  membership: { shown: ['key', 'asks', 'handled', 'generation', 'joinCursor', 'failures'] },
   'timer-writer': { shown: ['failures'] },
   door: { shown: ['port', 'backOffMs', 'backOffLimitMs', 'failures', 'why'] },
 

@@ -1,5 +1,5 @@
 /**
- * A large post for several members is stored once (docs/decisions/bodies.md). One atomic batch holds its body, then a
+ * A large post for several members is stored once (docs/decisions/reader.md). One atomic batch holds its body, then a
  * span, then the entries, which refer to the body by their distance from it. The body is needed for as long as any entry
  * is left in the sequences that the span names.
  */

@@ -1,5 +1,5 @@
 /**
- * The format of a space's store, and the fence that keeps older daemons out of it. A daemon removes messages that
+ * The format of a space's store, and the lock-out that keeps older daemons out of it. A daemon removes messages that
  * it does not know, and a waiting standby checks nothing before it takes over.
  *
  *   1  every entry carries its post
@@ -17,10 +17,8 @@ export const FORMAT = 2;
 export const leaseKeyOf = (format: number): string => (format === 1 ? LEASE_KEY : `lease.${format}`);
 export const LEASE_WRITE_KEY: string = leaseKeyOf(FORMAT);
 
-/** The part of the lease bucket's configuration that is the fence. */
-export const leaseFence = (
-  bucket: string,
-): { subjects: string[]; subject_transform: { src: string; dest: string } } => {
+/** The part of the lease bucket's configuration that is the lock-out. */
+export const lockOut = (bucket: string): { subjects: string[]; subject_transform: { src: string; dest: string } } => {
   const src = keySubject(bucket, LEASE_WRITE_KEY);
   return { subjects: [src], subject_transform: { src, dest: keySubject(bucket, LEASE_KEY) } };
 };

@@ -7,7 +7,7 @@
 import { numbers } from '../daemon/numbers.ts';
 import type { Member } from '../names.ts';
 import { type Difference, describeDifference } from './differences.ts';
-import { FORMAT, formatOf, formatSubject, leaseFence } from './format.ts';
+import { FORMAT, formatOf, formatSubject, lockOut } from './format.ts';
 import {
   bucketStream,
   buckets,
@@ -173,7 +173,7 @@ export function streamLayouts(options: LayoutOptions): StreamLayout[] {
     kept(bucket.members),
     kept(bucket.acl),
     kept(bucket.lanes),
-    ageing(bucket.delivery, leaseTtlMs * MILLISECOND, true, leaseFence(bucket.delivery)),
+    ageing(bucket.delivery, leaseTtlMs * MILLISECOND, true, lockOut(bucket.delivery)),
     ageing(bucket.manager, MANAGER_TTL_MS * MILLISECOND, true),
     kept(bucket.auth, { allow_direct: false }),
   ];

@@ -26,7 +26,7 @@ export const partSubject = (space: string, part: 'body' | 'span'): string => `co
 export const isKeptApart = (subject: string): boolean =>
   /^cotal\.[^.]+\.(?:dlv\.=barrier$|dinbox\.=(?:body$|span$|parked\.))/.test(subject);
 
-/** Subject of messages that only take up a sequence of DLV and are removed again (`services/nats/streams/write-fence.ts`). */
+/** Subject of messages that only take up a sequence of DLV and are removed again (`services/nats/streams/write-barrier.ts`). */
 export const barrierSubject = (space: string): string => `cotal.${space}.dlv.=barrier`;
 
 export const RAILS = ['delivery', 'delivery-admin'] as const;

@@ -9,7 +9,7 @@ import { headKey, headSchema } from '../../domain/manager/auth-rows.ts';
 import { readJson, shaped } from '../../domain/wire/message.ts';
 import { buckets } from '../../domain/wire/subjects.ts';
 import { type Keyring, type KeyringOptions, keyring } from '../../services/keys/keyring.ts';
-import { type Ledger, straysAmong } from '../../services/keys/strays.ts';
+import { type Ledger, unknownAmong } from '../../services/keys/unknown-credentials.ts';
 import { ACCOUNT_JWT_LIMIT, roomIn } from '../../services/local/account-jwt.ts';
 import { agentFiles } from '../../services/local/agent-files.ts';
 import { admits, signedBy } from '../../services/local/space-keys.ts';
@@ -76,7 +76,7 @@ async function sentFact(name: string, ring: Keyring): Promise<Fact> {
 
 async function knownFact(name: string, ring: Keyring, ledger: Ledger): Promise<Fact> {
   const scan = await ring.connected();
-  const strays = [...new Set((await straysAmong(ledger, scan.connections)).map((claims) => claims.name))].sort();
+  const strays = [...new Set((await unknownAmong(ledger, scan.connections)).map((claims) => claims.name))].sort();
   if (strays.length > 0) {
     return fact(name, false, { strays }, `connected with a credential that the ledger lacks: ${strays.join(', ')}`);
   }

@@ -2,7 +2,7 @@
  * retirement: ends one lifecycle. Its steps are ordered so that it can be interrupted anywhere and continued later.
  *
  *   RT1  nothing of the lifecycle is removed before its family was cleared
- *   RT2  the tombstone is written only after the frontiers were recorded and all belongings were removed
+ *   RT2  the tombstone is written only after the streams’ last sequences were recorded and the agent’s consumers and rows were removed
  *   RT3  the lifecycle is retired, and its name free, only after the tombstone was written
  *   RT4  a lifecycle that is already retired or never existed is reported as such, and nothing is written
  *   RT5  after an unverified eviction or a concurrent write it stays `retiring`, and the next attempt continues
@@ -34,16 +34,16 @@ export type LifecycleFact =
 export type MarkFact =
   /** `freezeToken`: revision of the frozen gate. `revision`: of the head. */
   { type: 'lifecycle.marked'; freezeToken: string; revision: number } | { type: 'lifecycle.raced' } | StoreTrouble;
-export interface Belongings {
+export interface Resources {
   readonly durables: number;
   readonly memberships: number;
   readonly marks: number;
 }
-export type RemoveFact = ({ type: 'belongings.removed'; revision: number } & Belongings) | StoreTrouble;
+export type RemoveFact = ({ type: 'resources.removed'; revision: number } & Resources) | StoreTrouble;
 export type TombFact = { type: 'tombstone.written' } | StoreTrouble;
 export type SettleFact = { type: 'lifecycle.settled' } | { type: 'lifecycle.raced' } | StoreTrouble;
 
-export interface RetirementOutcome extends Belongings {
+export interface RetirementOutcome extends Resources {
   readonly type: 'retirement.ended';
   readonly end: 'retired' | 'already' | 'unknown' | 'unverified' | 'raced' | 'failed';
   readonly reason: string;
@@ -61,7 +61,7 @@ export interface RetirementInput {
   readonly batch: number;
   readonly wait: RailWaitBounds;
 }
-export interface RetirementContext extends RetirementInput, Belongings {
+export interface RetirementContext extends RetirementInput, Resources {
   readonly uid: string;
   readonly revision: number;
   readonly freezeToken: string;
@@ -80,7 +80,7 @@ const retirement = setup({
     lookAtLifecycle: promiseEffect<LifecycleFact, { principal: string }>('lookAtLifecycle'),
     markRetiring: promiseEffect<MarkFact, Retiring>('markRetiring'),
     family: familyMachine,
-    removeBelongings: promiseEffect<RemoveFact, Retiring>('removeBelongings'),
+    removeResources: promiseEffect<RemoveFact, Retiring>('removeResources'),
     writeTombstone: promiseEffect<TombFact, Retiring>('writeTombstone'),
     settleRetirement: promiseEffect<SettleFact, Retiring>('settleRetirement'),
   },
@@ -95,7 +95,7 @@ const retirement = setup({
       freezeToken: of.freezeToken,
       revision: of.revision,
     })),
-    keepRemoved: assign(({ context }, of: Belongings & { revision: number }) => ({
+    keepRemoved: assign(({ context }, of: Resources & { revision: number }) => ({
       revision: of.revision,
       durables: context.durables + of.durables,
       memberships: context.memberships + of.memberships,
@@ -219,8 +219,8 @@ export const retirementMachine = retirement.createMachine({
           },
         },
         Removing: {
-          invoke: effect('removeBelongings', retiring),
-          on: { 'belongings.removed': { target: 'Tombstoning', actions: { type: 'keepRemoved', params: fact } } },
+          invoke: effect('removeResources', retiring),
+          on: { 'resources.removed': { target: 'Tombstoning', actions: { type: 'keepRemoved', params: fact } } },
         },
         Tombstoning: {
           invoke: effect('writeTombstone', retiring),

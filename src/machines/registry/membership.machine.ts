@@ -54,7 +54,7 @@ export interface MembershipInput {
 export interface MembershipContext extends MembershipInput {
   readonly asks: readonly Ask[];
   /** How many requests were handled. */
-  readonly met: number;
+  readonly handled: number;
   readonly generation: number;
   readonly joinCursor: number;
   readonly failures: number;
@@ -93,13 +93,13 @@ const membership = setup({
         answer,
       }),
     ),
-    dropAsk: assign(({ context }) => ({ asks: context.asks.slice(1), met: context.met + 1 })),
+    dropAsk: assign(({ context }) => ({ asks: context.asks.slice(1), handled: context.handled + 1 })),
     countFailure: assign(({ context }) => ({ failures: context.failures + 1 })),
     reportQuiet: sendParent(
       ({ context }): MembershipReport => ({
         type: 'membership.quiet',
         key: context.key,
-        asks: context.met,
+        asks: context.handled,
       }),
     ),
     tellLostToRetention: (_, _facts: Row & { first: number; joinCursor: number }) => {},
@@ -133,7 +133,7 @@ const trouble = {
 
 export const membershipMachine = membership.createMachine({
   id: 'membership',
-  context: ({ input }) => ({ ...input, asks: [], met: 0, generation: 0, joinCursor: 0, failures: 0 }),
+  context: ({ input }) => ({ ...input, asks: [], handled: 0, generation: 0, joinCursor: 0, failures: 0 }),
   initial: 'Settled',
   on: {
     ...ignoreLateErrors,

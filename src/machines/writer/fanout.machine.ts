@@ -34,8 +34,8 @@ export type RouteFact =
   | { type: 'round.routed'; posts: number; entries: number }
   /** Posts keep coming, and the next round would be small. */
   | { type: 'round.deferred' }
-  /** `met`: how many of the waiting posts this round handled. */
-  | { type: 'round.empty'; met: number }
+  /** `handled`: how many of the waiting posts this round handled. */
+  | { type: 'round.empty'; handled: number }
   | { type: 'broker.silent' };
 export type StoreFact =
   | { type: 'entries.stored' }
@@ -70,7 +70,9 @@ const fanout = setup({
   actions: {
     lost: raise(({ event }): FanoutEvent => ({ type: 'posts.lost', why: reasonOf({ event }) })),
     countWaiting: assign(({ context }, { count }: { count: number }) => ({ waiting: context.waiting + count })),
-    countMet: assign(({ context }, { met }: { met: number }) => ({ waiting: Math.max(0, context.waiting - met) })),
+    countHandled: assign(({ context }, { handled }: { handled: number }) => ({
+      waiting: Math.max(0, context.waiting - handled),
+    })),
     countSettled: assign(({ context }, { posts }: { posts: number }) => ({
       posts: context.posts + posts,
       failures: 0,
@@ -159,7 +161,7 @@ export const fanoutMachine = fanout.createMachine({
               { target: 'Settling' },
             ],
             'round.deferred': 'Gathering',
-            'round.empty': { target: 'Idle', actions: { type: 'countMet', params: fact } },
+            'round.empty': { target: 'Idle', actions: { type: 'countHandled', params: fact } },
             'broker.silent': silent,
             'effect.failed': failed,
           },

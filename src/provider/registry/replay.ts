@@ -72,8 +72,8 @@ export async function page(
   riding?: PiggybackedAcks,
 ): Promise<'more' | 'stopped'> {
   const provider = attached.provider;
-  const isFenced = () => attached.provider?.name !== provider?.name || !isDeliverable(node, attached);
-  if (provider === undefined || isFenced()) return 'stopped';
+  const isTakenOver = () => attached.provider?.name !== provider?.name || !isDeliverable(node, attached);
+  if (provider === undefined || isTakenOver()) return 'stopped';
   const { pageRows: rows } = node.limits;
   try {
     if (agents.length === 0) {
@@ -94,7 +94,7 @@ export async function page(
     riding?.take(due.riding);
     if (written.length > 0) await node.steps.at('replay.marked');
     await node.steps.at('replay.read');
-    if (isFenced()) return 'stopped';
+    if (isTakenOver()) return 'stopped';
     const ended = writePage(node, attached, taken, due.pages);
     await node.steps.at('replay.sent');
     return ended;

@@ -1,5 +1,5 @@
 /**
- * Which members read now, and so how many bytes of copies each may have (docs/decisions/bodies.md). The daemon never hears
+ * Which members read now, and so how many bytes of copies each may have (docs/decisions/reader.md). The daemon never hears
  * a pull. Our client announces its reads; others take an empty pull for the end, so their agents are not bounded. The
  * membership rows keep which kind an agent's last client was.
  */

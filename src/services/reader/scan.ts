@@ -1,7 +1,7 @@
 /**
  * Reads both stores once for many members: one round of the scan machine. If every lane read for itself, the
  * broker would search the messages of all members for each of them, and a start would cost the number of members times
- * the backlog (docs/decisions/reader.md).
+ * the backlog (docs/decisions/scan.md).
  *
  * A member's slice is still valid when its lane takes it. Since `read` began, only two things can have changed, and
  * both are covered: copies were settled (`early`), and entries were stored above `backlog.scannedTo`. Everything else is

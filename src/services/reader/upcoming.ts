@@ -1,7 +1,7 @@
 /**
  * The entries of one member that no step has looked at yet, as far as this daemon knows them: from its own writes, from
  * the scan, or from a page. Without this list, the broker would have to search the entries of all other members to find
- * the next one of this member, and repeat that for every member (docs/decisions/reader.md).
+ * the next one of this member, and repeat that for every member (docs/decisions/scan.md).
  */
 import type { HeldEntry } from '../ports.ts';
 

@@ -24,7 +24,7 @@ export function bindFanout({ period, journal }: DeliveryServices) {
       routeRound: ask(async ({ waiting }) => {
         if (period().fanout.defers()) return { type: 'round.deferred' };
         const routed = await period().fanout.route();
-        if (routed === undefined) return { type: 'round.empty', met: waiting };
+        if (routed === undefined) return { type: 'round.empty', handled: waiting };
         return 'kind' in routed ? { type: 'broker.silent' } : { type: 'round.routed', ...routed };
       }),
       storeRound: ask(async () => asRound(await period().fanout.storeRound())),

@@ -20,7 +20,7 @@ import {
 } from '../../../src/manager/embed.ts';
 import { credsText, newPair, readCreds, signJwt } from '../../../src/services/credential.ts';
 import { keyring } from '../../../src/services/keys/keyring.ts';
-import { revokeAndDisconnect } from '../../../src/services/keys/strays.ts';
+import { revokeAndDisconnect } from '../../../src/services/keys/unknown-credentials.ts';
 import { roomIn } from '../../../src/services/local/account-jwt.ts';
 import { changeSpace, withNewKey, withRevoked } from '../../../src/services/local/auth-store.ts';
 import { mint } from '../../../src/services/local/mint.ts';

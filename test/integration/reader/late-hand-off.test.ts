@@ -1,4 +1,4 @@
-/** A hand-off that is held up on its way, on a real broker behind a proxy (docs/decisions/turns.md). */
+/** A hand-off that is held up on its way, on a real broker behind a proxy (docs/decisions/reader.md). */
 import { connect } from '@nats-io/transport-node';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { inboxPrefix } from '../../../src/domain/auth/permissions.ts';

@@ -7,7 +7,7 @@ import { started, wait } from './family.samples.ts';
 type Context = ContextFrom<typeof retirementMachine>;
 type Given = { uid: string; opId: string; revision: number; principal: string };
 
-const WRITES = ['markRetiring', 'removeBelongings', 'writeTombstone', 'settleRetirement'] as const;
+const WRITES = ['markRetiring', 'removeResources', 'writeTombstone', 'settleRetirement'] as const;
 const follows = (effect: string, fact: string, clause: string, says: string): PathPromise<Context> => ({
   clause,
   says,
@@ -25,7 +25,7 @@ const promises: readonly PathPromise<Context>[] = [
   {
     clause: 'RT1',
     says: "a retired agent's data is removed only after its credentials were revoked and its connections closed",
-    when: (step) => step.started('removeBelongings') !== undefined,
+    when: (step) => step.started('removeResources') !== undefined,
     holds: (step) => (step.heard('family.ended') && step.fact.end === 'cleared') || `on ${step.fact.type}`,
   },
   {
@@ -41,7 +41,7 @@ const promises: readonly PathPromise<Context>[] = [
   },
   follows(
     'writeTombstone',
-    'belongings.removed',
+    'resources.removed',
     'RT2',
     "a retired agent's tombstone record is written only after the agent's data was removed",
   ),
@@ -69,14 +69,14 @@ const promises: readonly PathPromise<Context>[] = [
     clause: 'RT2',
     says: "a retirement remembers the latest revision of the agent's record, so that its next compare-and-set does not fail needlessly",
     when: (step) =>
-      step.heard('lifecycle.marked', 'belongings.removed') ||
+      step.heard('lifecycle.marked', 'resources.removed') ||
       (step.heard('lifecycle.active', 'lifecycle.retiring') && !isSuccessor(step)),
     holds: ({ after, fact }) => after.context.revision === fact.revision || 'it is not',
   },
   {
     clause: 'RT2',
     says: "the counts of the agent's removed data add up over all attempts",
-    when: (step) => step.heard('belongings.removed'),
+    when: (step) => step.heard('resources.removed'),
     holds: ({ before: { context: was }, after: { context: is }, fact }) =>
       (is.durables === was.durables + (fact.durables as number) &&
         is.memberships === was.memberships + (fact.memberships as number) &&
@@ -188,7 +188,7 @@ export const samples = samplesOf(retirementMachine, {
     ],
     markRetiring: [{ type: 'lifecycle.marked', freezeToken: '7', revision: 5 }, raced, ...trouble],
     family: [family('cleared'), family('unverified', 'local.alice is there'), family('raced', 'another wrote')],
-    removeBelongings: [{ type: 'belongings.removed', revision: 6, durables: 1, memberships: 2, marks: 1 }, ...trouble],
+    removeResources: [{ type: 'resources.removed', revision: 6, durables: 1, memberships: 2, marks: 1 }, ...trouble],
     writeTombstone: [{ type: 'tombstone.written' }, ...trouble],
     settleRetirement: [{ type: 'lifecycle.settled' }, raced, ...trouble],
   },

@@ -125,12 +125,12 @@ export const promises: readonly PathPromise<Context>[] = [
     says: 'join and leave requests for a membership are handled one at a time, in order, and each is answered once',
     when: (step) => answerIn(step) !== undefined,
     holds: (step) => {
-      const { asks, met } = step.before.context;
+      const { asks, handled } = step.before.context;
       const [ask, ...rest] = asks;
       const ticket = ask === undefined || ask.kind === 'resume' ? '' : ask.ticket;
       const isNext = step.reported('request.answered')?.ticket === ticket;
-      const { asks: left, met: now } = step.after.context;
-      return (isNext && JSON.stringify(left) === JSON.stringify(rest) && now === met + 1) || 'the order is lost';
+      const { asks: left, handled: now } = step.after.context;
+      return (isNext && JSON.stringify(left) === JSON.stringify(rest) && now === handled + 1) || 'the order is lost';
     },
   },
   {
@@ -156,7 +156,7 @@ export const promises: readonly PathPromise<Context>[] = [
     holds: (step) => {
       if (step.after.context.asks.length > 0) return step.started('readRow') !== undefined || 'the next one waits';
       const quiet = step.reported('membership.quiet');
-      return (step.after.is('Settled') && quiet?.asks === step.after.context.met) || 'nobody is told';
+      return (step.after.is('Settled') && quiet?.asks === step.after.context.handled) || 'nobody is told';
     },
   },
   {

@@ -35,8 +35,8 @@ export const samples = samplesOf(fanoutMachine, {
       { type: 'round.routed', posts: 2, entries: 3 },
       { type: 'round.routed', posts: 1, entries: 0 },
       { type: 'round.deferred' },
-      { type: 'round.empty', met: 1 },
-      { type: 'round.empty', met: 2 },
+      { type: 'round.empty', handled: 1 },
+      { type: 'round.empty', handled: 2 },
       { type: 'broker.silent' },
     ],
     storeRound: [
@@ -133,7 +133,7 @@ export const samples = samplesOf(fanoutMachine, {
       says: 'if posts arrive during a round that finds nothing to do, the writer starts another round instead of going idle',
       when: (step) => step.heard('round.empty'),
       holds: ({ before, after, fact }) => {
-        const left = Math.max(0, before.context.waiting - fact.met);
+        const left = Math.max(0, before.context.waiting - fact.handled);
         return (
           (after.context.waiting === left && after.is(left > 0 ? 'Pulling.Routing' : 'Pulling.Idle')) || 'it does not'
         );

@@ -47,7 +47,7 @@ export function natsLeaseRows(of: {
     if (info.kind !== 'reply') return info.kind === 'denied' ? info : silence(info);
     return formatOf(info.value.config.subjects);
   };
-  /** Writes through the fence of the store's format (`src/domain/wire/format.ts`). */
+  /** Writes past the lock-out of the store's format (`src/domain/wire/format.ts`). */
   const guarded = async (
     { data, headers }: Pick<Outgoing, 'data' | 'headers'>,
     expectLastSubjectSeq: number,

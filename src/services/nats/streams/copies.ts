@@ -18,8 +18,8 @@ import { type GatedBroker, silence } from '../connection/gated-broker.ts';
 import { listen } from '../connection/listening.ts';
 import { countsOf, pageOfAll, removeSubjects } from './entries.ts';
 import { StreamStore } from './stream-store.ts';
+import { WriteBarrier } from './write-barrier.ts';
 import { WriteBatcher } from './write-batcher.ts';
-import { WriteFence } from './write-fence.ts';
 
 /** Copies in one page. A member has at most a window of them, unless somebody forged more. */
 const PAGE = 256;
@@ -42,8 +42,8 @@ export function natsCopies({
 }): Copies {
   const stream = streams(space).dlv;
   const store = new StreamStore(broker, stream);
-  const fence = new WriteFence({ broker, stream, subject: barrierSubject(space) });
-  const batcher = new WriteBatcher(fence);
+  const barrier = new WriteBarrier({ broker, stream, subject: barrierSubject(space) });
+  const batcher = new WriteBatcher(barrier);
   return {
     storeAll: ({ member, copies }) =>
       batcher.store(
@@ -53,7 +53,7 @@ export function natsCopies({
           headers: copyHeaders({ member, entrySeq, incarnation }),
         })),
       ),
-    barrier: () => fence.barrier(),
+    barrier: () => barrier.barrier(),
     async held({ member }) {
       const copies: HeldCopy[] = [];
       for (let after = 0; ; ) {

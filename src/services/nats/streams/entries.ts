@@ -22,7 +22,7 @@ import { type GatedBroker, notStored, silence } from '../connection/gated-broker
 import type { EachOutcome, Outgoing } from './batch.ts';
 import type { Page } from './direct-get.ts';
 import { StreamStore } from './stream-store.ts';
-import { MAX_PARALLEL } from './write-fence.ts';
+import { MAX_PARALLEL } from './write-barrier.ts';
 
 export function natsEntries({
   broker,

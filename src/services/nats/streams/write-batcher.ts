@@ -12,7 +12,7 @@ import { BATCH_BYTES } from '../../../domain/wire/batches.ts';
 import type { Denied, Refused, Silent, StoreOutcome } from '../../ports.ts';
 import { type GatedBroker, notStored } from '../connection/gated-broker.ts';
 import { BATCH_MAX, type Outgoing } from './batch.ts';
-import { MAX_PARALLEL } from './write-fence.ts';
+import { MAX_PARALLEL } from './write-barrier.ts';
 
 interface Group {
   readonly messages: readonly Outgoing[];

@@ -1,7 +1,7 @@
 /** Writes that are stored in their turn or never, over a stream that stores what it is told to, when it is told to. */
 import { expect, it } from 'vitest';
 import type { BatchOutcome, EachOutcome, Outgoing } from '../../../src/services/nats/streams/batch.ts';
-import { WriteFence } from '../../../src/services/nats/streams/write-fence.ts';
+import { WriteBarrier } from '../../../src/services/nats/streams/write-barrier.ts';
 import type { Silent } from '../../../src/services/ports.ts';
 
 const message = (subject: string): Outgoing => ({ subject, data: new Uint8Array() });
@@ -42,7 +42,7 @@ function fixture() {
     /** What was stored, a barrier as one. */
     stored: () => stored.filter((subject, i) => subject !== 'barrier' || stored[i - 1] !== 'barrier'),
     refusals,
-    fence: new WriteFence({ broker, stream: 'S', subject: 'barrier' }),
+    fence: new WriteBarrier({ broker, stream: 'S', subject: 'barrier' }),
     /** Somebody else's. */
     steer: () => put(message('steered')),
     keep: () => {
@@ -72,8 +72,8 @@ it('while all writes succeed, the daemon writes only one barrier message (which 
 });
 
 it.each([
-  ['a batch', (fence: WriteFence) => fence.batch([message('late'), message('later')])],
-  ['single messages', (fence: WriteFence) => fence.each([message('late'), message('later')])],
+  ['a batch', (fence: WriteBarrier) => fence.batch([message('late'), message('later')])],
+  ['single messages', (fence: WriteBarrier) => fence.each([message('late'), message('later')])],
 ])(
   'once the daemon has written a new barrier message, the stream does not store the late arrival of %s that timed out',
   async (_what, send) => {

@@ -25,8 +25,8 @@ export interface Ledger {
 }
 
 /** @throws Plane3Error `agent.list` if the ledger cannot be read. */
-export async function straysAmong(ledger: Ledger, credentials: readonly UserClaims[]): Promise<UserClaims[]> {
-  const isStray = async (claims: UserClaims): Promise<boolean> => {
+export async function unknownAmong(ledger: Ledger, credentials: readonly UserClaims[]): Promise<UserClaims[]> {
+  const isUnknown = async (claims: UserClaims): Promise<boolean> => {
     const member = readIdentity(claims)?.member;
     if (member === undefined) return false;
     const key = ledgerKey(member.uid, claims.sub);
@@ -35,14 +35,14 @@ export async function straysAmong(ledger: Ledger, credentials: readonly UserClai
       throw new Plane3Error('agent.list', { what: key, reason: describeFailure(read.failure) });
     return read.kind === 'absent' || shaped(ledgerSchema, readJson(read.data))?.state === 'revoked';
   };
-  const strays: UserClaims[] = [];
+  const unknown: UserClaims[] = [];
   const distinct = [...new Map(credentials.map((claims) => [claims.sub, claims])).values()];
   for (let from = 0; from < distinct.length; from += READ_CONCURRENCY) {
     const part = distinct.slice(from, from + READ_CONCURRENCY);
-    const found = await Promise.all(part.map(isStray));
-    strays.push(...part.filter((_, nth) => found[nth]));
+    const found = await Promise.all(part.map(isUnknown));
+    unknown.push(...part.filter((_, nth) => found[nth]));
   }
-  return strays;
+  return unknown;
 }
 
 /** What is seen to be connected under this name. Never rejects. */
@@ -54,7 +54,7 @@ export const connectedAs = (keyring: Keyring, principal: string): Promise<UserCl
 
 /**
  * Revokes users for good, and makes sure that the servers know; they close the connections.
- * @param issuers Default: unknown, as for a stray, which may have credentials of several signing keys.
+ * @param issuers Default: unknown, as for an agent that the ledger lacks, which may have credentials of several signing keys.
  */
 export async function revokeAndDisconnect(
   keyring: Keyring,

@@ -1,5 +1,5 @@
 /**
- * Keeps delayed writes out of a stream (docs/decisions/turns.md). Every write names the sequence that must be the last
+ * Keeps delayed writes out of a stream (docs/decisions/reader.md). Every write names the sequence that must be the last
  * one in the stream. A write that was sent but not answered may arrive much later, for example after a connection hung;
  * if its sequence is taken by then, the broker refuses it. The barrier takes these sequences by writing empty messages.
  * After it, nothing that was sent earlier and not answered can still be stored.
@@ -25,7 +25,7 @@ const STANDS = { kind: 'stands' } as const;
 type Stands = typeof STANDS;
 type Turn = Stands | NotStored | Silent;
 
-export class WriteFence {
+export class WriteBarrier {
   readonly #broker: Pick<GatedBroker, 'batch' | 'each' | 'api'>;
   readonly #stream: string;
   readonly #subject: string;
