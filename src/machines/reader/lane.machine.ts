@@ -17,7 +17,7 @@ export type RecoverFact =
   | { type: 'state.recovered'; isReviewDue: boolean }
   /** Entries wait, and there is no ACL row. `isGivenUp`: an earlier lane has waited for it in vain. */
   | { type: 'row.missing'; isReviewDue: boolean; isGivenUp: boolean }
-  /** The member's last steps have failed, so a pause comes first. */
+  /** The member's last steps or removals have failed, so a pause comes first. */
   | { type: 'steps.failed'; failures: number };
 export type RemoveFact = { type: 'everything.removed' } | { type: 'removal.refused' };
 type Retired = { type: 'lifecycle.retired' };

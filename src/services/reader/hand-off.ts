@@ -57,10 +57,11 @@ export class HandOff {
       const made = batch.release.flatMap(toCopy);
       if (made.length === 0) return state.handedOff(batch, []);
       const outcome = await copies.storeAll({ member, copies: made.map(({ copy }) => copy) });
+      if (outcome.kind === 'silent') return 'failed';
       if (outcome.kind !== 'stored') {
         const code = outcome.kind === 'refused' ? outcome.code : outcome.kind;
-        if (code !== 'silent') journal.tell('lane.refused-store', { member: key, code, failures: state.failures + 1 });
-        return 'failed';
+        journal.tell('lane.refused-store', { member: key, code, failures: state.failures + 1 });
+        return 'refused';
       }
       demand.handedOff(key, made.length);
       tally.add('copies.handed-off', '', made.length);

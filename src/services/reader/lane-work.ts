@@ -83,7 +83,7 @@ export async function recover(ports: LanePorts, state: MemberState) {
 export async function loadPage(ports: LanePorts, state: MemberState) {
   const { entries, members } = ports;
   const { member } = state;
-  await members.roomForPage();
+  if (state.needsPage) await members.roomForPage();
   const wanted = state.beginLoad();
   if (wanted === undefined) return LOADED;
   const read = await ('seqs' in wanted ? entries.at({ member, ...wanted }) : entries.page({ member, ...wanted }));
@@ -92,7 +92,7 @@ export async function loadPage(ports: LanePorts, state: MemberState) {
     state.entriesUnlisted();
     return LOADED;
   }
-  const whole = await withPosts(ports, state.fitting(read.entries, PAGE_BYTES));
+  const whole = await withPosts(ports, state.admit(read.entries, PAGE_BYTES));
   if (whole.kind === 'silent') return SILENT;
   const seqs = read.entries.slice(whole.entries.length).map(({ seq }) => seq);
   const extent = 'more' in read ? { upTo: read.entries.at(-1)?.seq ?? 0, isEnd: !read.more } : { upTo: read.readTo };

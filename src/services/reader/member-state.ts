@@ -79,8 +79,9 @@ export class MemberState {
   /** The size of the next copy, if it was not handed off because the member has as many bytes as it may. */
   #heldBackBytes: number | undefined;
   #hasRowChanged = false;
-  /** Steps in a row that failed for this member. */
+  /** Steps and removals in a row that failed for this member, and whether the broker refused the last copies. */
   #failures = 0;
+  #isRefused = false;
 
   constructor(key: string, ports: MemberPorts) {
     this.key = key;
@@ -132,11 +133,13 @@ export class MemberState {
     const { withheld, givenUp } = this.#position.mark;
     return this.isBusy && this.#isDrained && !withheld && !givenUp ? this.#copies.size : undefined;
   }
+  get needsPage(): boolean {
+    return this.isKnown && this.#upcoming.hasNext && !this.#upcoming.isNextLoaded && !this.#isFull;
+  }
   get removal(): 'none' | 'later' | 'due' {
     const { seqs, isRemoving, isGivenUp } = this.#settled;
     if (seqs.length === 0 || isRemoving || isGivenUp || this.#needsLane || this.#isWithLane) return 'none';
-    const isDue = seqs.length >= this.#ports.window || this.#settled.isDue(this.#now(), this.#copies.size > 0);
-    return isDue ? 'due' : 'later';
+    return this.#settled.isDue(this.#now(), this.#ports.window, this.#copies.size > 0) ? 'due' : 'later';
   }
 
   // Facts from the writer, the rows, the member and the survey.
@@ -159,7 +162,7 @@ export class MemberState {
     this.#wantRecovery();
   }
 
-  /** Somebody else has written to INBOX, perhaps for this member. */
+  /** INBOX may have got entries of this member. They are searched for when the next one arrives. */
   listInvalid(): void {
     this.#forgetUpcoming();
     this.#advance();
@@ -202,7 +205,7 @@ export class MemberState {
   readAnnounced(owed: number): boolean {
     const isDone = this.isKnown && (this.#isFull || this.#isDrained);
     const handled = this.isKnown ? this.#copies.size + this.#settled.seqs.length : 0;
-    const isComing = !isDone && this.#failures <= 1 && (this.isHeldBack || owed > handled);
+    const isComing = !isDone && !(this.#isRefused && this.#failures > 0) && (this.isHeldBack || owed > handled);
     if (isComing && !this.#upcoming.isComplete) this.#upcoming.close();
     if (isComing) this.#wantRecovery();
     else this.#advance();
@@ -214,15 +217,15 @@ export class MemberState {
   /** The member's share of a step: at most so many entries and bytes. None if the next one has to be held back. */
   beginStep(most: number, bytes: number): readonly LoadedEntry[] {
     const loaded = this.#upcoming.loaded(Math.min(most, this.#room));
-    const entries = this.fitting(loaded, bytes);
+    const entries = this.admit(loaded, bytes);
     this.#upcoming.replaceUpTo(entries.at(-1)?.seq ?? 0);
     if (entries.length < loaded.length && this.isHeldBack) this.#upcoming.unload();
     this.#advance(entries.length > 0 ? 'step' : this.#next());
     return entries;
   }
 
-  /** The first entries, as many as the member may have. A member without a copy always gets one. */
-  fitting<T extends HeldEntry>(entries: readonly T[], mostBytes: number): readonly T[] {
+  /** The first entries, as many as the member may have; the next is held back. A member without a copy always gets one. */
+  admit<T extends HeldEntry>(entries: readonly T[], mostBytes: number): readonly T[] {
     let bytes = 0;
     for (const [i, held] of entries.entries()) {
       if (bytes >= mostBytes) return entries.slice(0, i);
@@ -246,13 +249,11 @@ export class MemberState {
   }
 
   /** `stale`: a membership row has changed before the watch said so, and the entries that it withheld come first. */
-  endStep(end: 'marked' | 'stale' | 'failed'): void {
+  endStep(end: 'marked' | 'stale' | 'refused' | 'failed'): void {
     this.#hasRowChanged ||= end === 'stale';
     if (end === 'marked') this.#failures = 0;
-    if (end === 'failed') {
-      this.#failures++;
-      this.doubt();
-    }
+    if (end === 'refused' || end === 'failed') this.#fail();
+    this.#isRefused = end === 'refused';
     this.#endTurn();
   }
 
@@ -266,9 +267,11 @@ export class MemberState {
     return { seqs, upTo };
   }
 
-  endRemoval(left: readonly number[], isRefused: boolean): void {
-    this.#settled.endRemoval(this.#now(), left, isRefused);
-    this.#advance();
+  /** `left`: those that may not be gone. A refusal is retried; without an answer, a lane has to find out what happened. */
+  endRemoval(left: readonly number[], isAnswered = true): void {
+    this.#settled.endRemoval(left);
+    if (isAnswered) this.#advance();
+    else this.#fail();
   }
 
   // The lane.
@@ -339,7 +342,7 @@ export class MemberState {
 
   /** What to read for the next step: known sequences, or else a search. Undefined: nothing. */
   beginLoad(): { seqs: number[] } | { after: number; limit: number } | undefined {
-    if (!this.isKnown || this.#isFull || !this.#upcoming.hasNext || this.#upcoming.isNextLoaded) return undefined;
+    if (!this.needsPage) return undefined;
     this.#heldBackBytes = undefined;
     const seqs = this.#upcoming.unloaded(this.#room);
     const after = Math.max(this.#position.after, this.#upcoming.last);
@@ -376,6 +379,11 @@ export class MemberState {
     this.#advance(this.#next());
   }
 
+  #fail(): void {
+    this.#failures++;
+    this.doubt();
+  }
+
   #wantRecovery(): void {
     if (this.#recovery === 'unwanted') this.#recovery = 'wanted';
     this.#advance();
@@ -393,12 +401,11 @@ export class MemberState {
     const lane = this.#settled.isRemoving ? 'held' : 'queued';
     if (this.#recovery === 'unwanted' && !this.isReviewDue) return 'unknown';
     if (this.#needsLane) return lane;
-    if (!this.#upcoming.hasNext) {
-      this.#failures = 0;
-      return 'idle';
-    }
+    const isDone = !this.#upcoming.hasNext || this.#isFull;
+    if (isDone && this.#settled.count === 0) this.#failures = 0;
+    if (!this.#upcoming.hasNext) return 'idle';
     // Settled entries keep their place in the window until they are removed, so a backlog moves on in batches.
-    if (this.#isFull || (this.#room <= this.#settled.count && !this.#settled.isFailing)) return 'held';
+    if (isDone || (this.#room <= this.#settled.count && !this.#settled.isGivenUp)) return 'held';
     return this.#upcoming.isNextLoaded ? 'due' : lane;
   }
 

@@ -27,8 +27,10 @@ const MOST: Usage = { copies: 500_000, entries: 1_000_000, bytes: 32 * 1024 * 10
 export interface Stored {
   /** No entry of their members lies below these that the reader was not told of. */
   readonly entries?: readonly { readonly key: string; readonly held: HeldEntry }[];
-  /** These members may have got entries, at unknown sequences. */
+  /** These members got entries, at unknown sequences. */
   readonly unlisted?: Iterable<string>;
+  /** A write for these members has failed, perhaps only in part. It will be repeated. */
+  readonly uncertain?: Iterable<string>;
   /** Somebody else has written to INBOX below this sequence. */
   readonly gapBelow?: number | undefined;
 }
@@ -99,7 +101,7 @@ export class Members {
     return state?.isKnown ? state : undefined;
   }
 
-  stored({ entries = [], unlisted = [], gapBelow }: Stored): void {
+  stored({ entries = [], unlisted = [], uncertain = [], gapBelow }: Stored): void {
     const [usage, most] = [this.#usage, this.#most];
     if (gapBelow !== undefined) {
       for (const { state } of this.#states.values()) state.listInvalid();
@@ -112,6 +114,7 @@ export class Members {
       this.of(key).entryStored(held, usage.entries >= most.entries ? 'nothing' : isRoomy ? 'post' : 'sequence');
     }
     if (isShort) for (const { state } of this.#states.values()) state.memoryShort();
+    for (const key of uncertain) this.find(key)?.listInvalid();
     for (const key of unlisted) this.of(key).entriesUnlisted();
   }
 

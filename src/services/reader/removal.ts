@@ -30,7 +30,7 @@ export async function removeDue(ports: RemovalPorts): Promise<{ type: 'entries.r
     .filter(({ removal }) => removal === 'due')
     .map(async (state) => {
       await removeSettled(ports, state);
-      if (state.settled.isGivenUp) ports.journal.tell('lane.removal-given-up', { member: state.key });
+      if (state.isKnown && state.settled.isGivenUp) ports.journal.tell('lane.removal-given-up', { member: state.key });
     });
   await Promise.all(removals);
   return { type: 'entries.removed', collecting: collecting.size };
@@ -61,6 +61,6 @@ export async function removeSettled(
     owed.add(state.key, -seqs.length, seqs);
     tally.add('entries.settled', '', seqs.length);
   }
-  state.endRemoval([], false);
+  state.endRemoval([]);
   return true;
 }

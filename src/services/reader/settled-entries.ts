@@ -25,7 +25,8 @@ export class SettledEntries {
   #confirmedAt = Number.NEGATIVE_INFINITY;
   #removedAt = 0;
   #streak = 0;
-  #failure: { readonly refusals: number; readonly retryAt: number } | undefined;
+  /** Removals in a row that the broker refused. */
+  #refusals = 0;
 
   constructor(numbers: RemovalNumbers) {
     this.#numbers = numbers;
@@ -41,12 +42,9 @@ export class SettledEntries {
   get isRemoving(): boolean {
     return this.#removing > 0;
   }
-  get isFailing(): boolean {
-    return this.#failure !== undefined;
-  }
   /** Until the next confirmation. */
   get isGivenUp(): boolean {
-    return (this.#failure?.refusals ?? 0) > this.#numbers.giveUpRetries;
+    return this.#refusals > this.#numbers.giveUpRetries;
   }
   get confirmedAt(): number {
     return this.#confirmedAt;
@@ -57,10 +55,10 @@ export class SettledEntries {
   }
 
   /** Whether to remove them now. `hasCopies`: the member has others that it has not confirmed. */
-  isDue(now: number, hasCopies: boolean): boolean {
-    const { removalBatch, removalDelayMs } = this.#numbers;
-    if (this.#failure !== undefined) return now >= this.#failure.retryAt;
-    if (this.#seqs.length >= removalBatch) return true;
+  isDue(now: number, window: number, hasCopies: boolean): boolean {
+    const { removalBatch, removalDelayMs, giveUpSpacingMs } = this.#numbers;
+    if (this.#refusals > 0) return now - this.#removedAt >= giveUpSpacingMs;
+    if (this.#seqs.length >= Math.min(removalBatch, window)) return true;
     const quietMs = now - this.#confirmedAt;
     if (hasCopies) return quietMs >= removalDelayMs;
     return !this.isBusy(now) || quietMs >= PAUSE_MS || now - this.#removedAt >= removalDelayMs;
@@ -77,7 +75,7 @@ export class SettledEntries {
   confirm(seq: number, now: number): void {
     this.#seqs.push(seq);
     if (now - this.#confirmedAt >= PAUSE_MS) this.#streak = 0;
-    if (this.isGivenUp) this.#failure = undefined;
+    if (this.isGivenUp) this.#refusals = 0;
     this.#confirmedAt = now;
   }
 
@@ -88,10 +86,9 @@ export class SettledEntries {
     return this.#seqs.splice(0);
   }
 
-  /** `left`: those that may not be gone. No answer is no refusal. */
-  endRemoval(now: number, left: readonly number[], isRefused: boolean): void {
-    const refusals = (this.#failure?.refusals ?? 0) + (isRefused ? 1 : 0);
-    this.#failure = left.length === 0 ? undefined : { refusals, retryAt: now + this.#numbers.giveUpSpacingMs };
+  /** `left`: those that may not be gone. */
+  endRemoval(left: readonly number[]): void {
+    this.#refusals = left.length === 0 ? 0 : this.#refusals + 1;
     this.#seqs = [...left, ...this.#seqs];
     this.#removing = 0;
   }

@@ -74,7 +74,7 @@ export class EntryWriter {
   /** The entries that still have to be stored. Nobody may have told the reader about the others. */
   missing(entries: readonly EntryToStore[], before: StoredBefore): EntryToStore[] {
     const stored = new Set(entries.filter((entry) => before.has(entry)));
-    this.#tellUnlisted([...stored]);
+    this.#tellUnlisted([...stored], true);
     return entries.filter((entry) => !stored.has(entry));
   }
 
@@ -94,7 +94,7 @@ export class EntryWriter {
       const outcome = await this.#ports.entries.storeAll({ entries: batch });
       const alone = this.#storing.end(part);
       if (outcome.kind !== 'stored') {
-        this.#tellUnlisted(part);
+        this.#tellUnlisted(part, outcome.kind === 'duplicate');
         return outcome;
       }
       this.#tell(batch, outcome.lastSeq - batch.length + 1, alone);
@@ -110,7 +110,7 @@ export class EntryWriter {
     this.#storing.begin(entries);
     const outcome = await storeEntries(this.#ports.entries, entries, this.#ports.batchSize);
     this.#storing.end(entries);
-    this.#tellUnlisted(entries);
+    this.#tellUnlisted(entries, outcome.kind === 'stored');
     if (outcome.kind !== 'stored') return outcome;
     for (const { index, code } of outcome.refused) {
       const entry = entries[index];
@@ -123,8 +123,8 @@ export class EntryWriter {
   }
 
   /** The sequences of these entries are unknown, so the reader has to search for them. */
-  #tellUnlisted(entries: readonly EntryToStore[]): void {
-    this.#ports.stored({ unlisted: keysOf(entries) });
+  #tellUnlisted(entries: readonly EntryToStore[], areStored: boolean): void {
+    this.#ports.stored(areStored ? { unlisted: keysOf(entries) } : { uncertain: keysOf(entries) });
   }
 
   /**

@@ -20,14 +20,14 @@ import { until } from '../../support/until.ts';
 
 /** A child that asks once, reports, and ends; its effect answers with a fact that has more in it than may be seen. */
 const lane = setup({
-  types: { context: {} as { member: string; outstanding: number; body: string }, input: {} as { member: string } },
+  types: { context: {} as { member: string; attempts: number; body: string }, input: {} as { member: string } },
   actors: {
-    read: fromPromise(async () => ({ type: 'place.recovered', outstanding: 3, body: 'PLANTED', jwt: 'PLANTED' })),
+    read: fromPromise(async () => ({ type: 'place.recovered', attempts: 3, body: 'PLANTED', jwt: 'PLANTED' })),
     listen: fromCallback(() => () => {}),
   },
 }).createMachine({
   id: 'test-lane',
-  context: ({ input }) => ({ member: input.member, outstanding: 0, body: 'PLANTED' }),
+  context: ({ input }) => ({ member: input.member, attempts: 0, body: 'PLANTED' }),
   initial: 'Recovering',
   states: {
     Recovering: {
@@ -41,7 +41,7 @@ const lane = setup({
         'place.recovered': {
           target: 'Idle',
           actions: [
-            assign({ outstanding: ({ event }) => (event as unknown as { outstanding: number }).outstanding }),
+            assign({ attempts: ({ event }) => (event as unknown as { attempts: number }).attempts }),
             sendParent({ type: 'lane.placed', body: 'PLANTED' }),
           ],
         },
@@ -121,8 +121,8 @@ describe('recording XState actors', () => {
         said: ['lane.placed'],
       },
     ]);
-    expect(steps[1]?.facts[0]).toMatchObject({ type: 'place.recovered', outstanding: 3 });
-    expect(steps[1]?.now.context).toMatchObject({ member: 'local.alice', outstanding: 3 });
+    expect(steps[1]?.facts[0]).toMatchObject({ type: 'place.recovered', attempts: 3 });
+    expect(steps[1]?.now.context).toMatchObject({ member: 'local.alice', attempts: 3 });
     actor.send({ type: 'stop' });
     expect(child()).toBeUndefined();
     expect(living(ring).map(({ actor: { session: left } }) => left)).toEqual([actor.sessionId]);
