@@ -48,7 +48,9 @@ export const bench: Bench = {
       process.kill(behind.pid, 'SIGSTOP');
       const stored = async (): Promise<number> => (await daemon.ask()).tally['copies.stored'] ?? 0;
       const before = await stored();
-      await storeAll(space.delivery, posts(mesh.space, { channel: 'backlog', count: backlog, bytes: 200 }));
+      const { credential, principal: from } = await mesh.addAgent({ name: 'filler', post: ['>'] });
+      const messages = posts(mesh.space, { channel: 'backlog', count: backlog, bytes: 200, from });
+      await storeAll(await mesh.connect(credential), messages);
       await until(async () => (await stored()) >= before + backlog, stored, PATIENCE_MS);
       const pairs: { awayMs: number; readingMs: number }[] = [];
       while (pairs.length < turns) {
