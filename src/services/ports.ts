@@ -141,7 +141,7 @@ export interface EntryToStore {
   readonly data: Uint8Array;
   /** The broker drops a second entry with the same id. Undefined: no deduplication. */
   readonly id: string | undefined;
-  /** The decoded envelope of `data`, for lanes that take the entry on without reading it back. */
+  /** The decoded envelope of `data`, so that the reader need not read the entry back. */
   readonly entry: Entry;
   readonly post: Uint8Array;
   /** The post is worth storing once. All its entries have the same object. */

@@ -276,7 +276,7 @@ function backup(space: string): Permissions {
   };
 }
 
-/** Measures and limits the store, and removes posts. Entries and copies that a lane holds are left to the daemon. */
+/** Measures and limits the store, and removes posts. Entries and copies that the reader knows are left to the daemon. */
 function storage(space: string): Permissions {
   const { chat, inbox, dlv } = streams(space);
   return {

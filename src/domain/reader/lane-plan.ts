@@ -1,5 +1,5 @@
 /**
- * How a lane recovers its state after a restart: from the entries in INBOX, the copies in DLV, and the lane's
+ * How a lane recovers its member's state: from the entries in INBOX, the copies in DLV, and the member's
  * mark. The mark is stored after a hand-off and says that entries up to `handedTo` were handed off.
  *
  *   entry with a copy                        → wait for its confirmation

@@ -6,7 +6,7 @@ import { readMemberSubject } from './subjects.ts';
 
 /**
  * A copy: `{version, channel, msg, seq, generation}`, with headers for the frame and the sequence of its entry. The
- * lane reads only the envelope; the member reads everything.
+ * reader reads only the envelope; the member reads everything.
  */
 
 export const COPY_ENTRY_HEADER = 'Plane3-Entry';
@@ -87,7 +87,7 @@ export function readCopy(space: string, subject: string, header: HeaderLookup, d
   return { kind: 'copy', member: address.member, copy, entrySeq: address.entrySeq };
 }
 
-/** Reads only the envelope of a copy, as the lane encodes it. */
+/** Reads only the envelope of a copy, as the reader encodes it. */
 export function readEnvelope(space: string, subject: string, header: HeaderLookup, data: Uint8Array): ReadEnvelope {
   const address = addressed(space, subject, header);
   if (address.kind === 'foreign') return address;

@@ -1,5 +1,5 @@
 /**
- * A parked post: an entry that has moved to a subject of INBOX that no lane reads, with a note in a header. It always
+ * A parked post: an entry that has moved to a subject of INBOX that the reader passes by, with a note in a header. It always
  * carries its post. The subject has fewer tokens than that of an entry, and says all that its authorization depends on.
  */
 import { z } from 'zod';

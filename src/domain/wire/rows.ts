@@ -150,7 +150,7 @@ export const mayRead = (acl: AclState, channel: string): boolean =>
   acl.kind === 'grant' && coveredByAny(acl.allow, channel) && coveredByAny(acl.issued, channel);
 
 /**
- * The mark of a lane. `handedTo`: entries up to this sequence of INBOX were handed off. `givenUp`: entries up to it
+ * The mark of a member. `handedTo`: entries up to this sequence of INBOX were handed off. `givenUp`: entries up to it
  * wait for an ACL row. `withheld`: channels whose membership row could not be read, each with the sequence from which
  * its entries wait. `post`: the sequence in CHAT up to which posts were handed off; a lost INBOX is rebuilt from there.
  * `orphans`: the member has copies whose entries were lost.

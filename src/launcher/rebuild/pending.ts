@@ -143,7 +143,7 @@ export async function restoreMemberships(store: Store): Promise<void> {
 }
 
 /**
- * Has the lanes hand off every entry that has no copy. Below a mark, such an entry would count as confirmed.
+ * Has the reader hand off every entry that has no copy. Below a mark, such an entry would count as confirmed.
  * @param copies If they were lost, a post that was handed off may still be pending.
  */
 export async function resetMarks(store: Store, copies: 'lost' | 'kept'): Promise<void> {

@@ -57,7 +57,7 @@ export class ScanSlice {
     return known ?? channel;
   }
 
-  /** Sets the lane's mark. Returns the sequence up to which the member's entries have to be read. */
+  /** Sets the member's mark. Returns the sequence up to which the member's entries have to be read. */
   setMark(mark: LaneMark, markedAt: number): number {
     this.#mark = mark;
     this.#markedAt = markedAt;
@@ -89,7 +89,7 @@ export class ScanSlice {
     return this.#entries.length <= this.#limit;
   }
 
-  /** How many of the entries that the lane hands off next are known. */
+  /** How many of the entries that are handed off next are known. */
   get ahead(): number {
     return this.#upcoming.length;
   }

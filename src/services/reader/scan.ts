@@ -214,7 +214,7 @@ class Round {
     this.keep(key, this.slices.get(key)?.addCopy(copy));
   }
 
-  /** Returns true if the entry is one of those that the member's lane hands off next. */
+  /** Returns true if the entry is one of those that are handed off next. */
   addEntry(key: string, entry: HeldEntry): boolean {
     const slice = this.slices.get(key);
     const known = slice?.ahead;

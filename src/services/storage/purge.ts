@@ -1,6 +1,6 @@
 /**
  * Removes posts from history, entries and copies. Nothing is remembered: whatever is left after an interruption is found
- * by the next purge. Entries and copies are removed by their member's lane, which may have them in memory.
+ * by the next purge. Entries and copies are removed by their member's lane, since the reader may have them in memory.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
@@ -23,7 +23,7 @@ export interface PurgePorts extends ScanPorts {
 const CONCURRENCY = 4;
 /** A post can move while it is being removed: it is handed off, parked, or copied for a member that has just joined. */
 const PASSES = 5;
-/** A lane answers between two batches, which can take longer than one request waits. */
+/** A lane answers between two steps, which can take longer than one request waits. */
 const ATTEMPTS = 3;
 const RETRY_MS = 100;
 
@@ -89,7 +89,7 @@ async function remove(ports: PurgePorts, plan: PurgePlan, erase: boolean): Promi
 }
 
 /**
- * The lane fills the member's window again after each request. So the newest entries go first, and the oldest, which
+ * The reader fills the member's window again after each request. So the newest entries go first, and the oldest, which
  * have the copies, last.
  */
 async function dropOne(
