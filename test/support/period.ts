@@ -7,6 +7,7 @@ import { FORMAT } from '../../src/domain/wire/format.ts';
 import { buckets, keySubject } from '../../src/domain/wire/subjects.ts';
 import { type PeriodEvent, ServingPeriod } from '../../src/services/daemon/period.ts';
 import type { EntryToStore } from '../../src/services/ports.ts';
+import type { Usage } from '../../src/services/reader/members.ts';
 import { Tally } from '../../src/services/tally.ts';
 import type { Unsettled } from '../../src/services/writer/fanout-work.ts';
 import { MemoryBroker } from './memory/broker.ts';
@@ -45,6 +46,8 @@ export function bench(
     format?: number;
     scanFrom?: number;
     numbers?: Partial<Numbers>;
+    /** What the states of all members may hold. */
+    most?: Partial<Usage>;
     maxPayload?: number;
     pace?: Pace;
   } = {},
@@ -96,6 +99,7 @@ export function bench(
           format: () => of.format ?? FORMAT,
           scanFrom: of.scanFrom ?? 100,
           numbers: { ...numbers, ...of.numbers },
+          ...{ most: of.most },
           clock,
           journal,
           tally,

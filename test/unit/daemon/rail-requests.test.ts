@@ -116,14 +116,18 @@ it('a leave that fails with an internal error is not answered, and does not bloc
 });
 
 it('the daemon answers a leave even if the lane that was removing the member’s copies crashes', async () => {
-  const { daemon, grant, ask, faults, wait } = await serving();
+  const { daemon, grant, ask, faults, wait, told } = await serving();
   grant();
   await ask('durableJoin', { channel: 'ops' });
   const lift = faults.silent('copies.held');
   const left = await ask('durableLeave', { channel: 'ops', generation: 1, lifecycleUid });
   const { reader } = daemon.actor.system.get('daemon').getSnapshot().children;
   const lanes = Object.entries<AnyActorRef>(reader.getSnapshot().children).filter(([id]) => id.startsWith('lane.'));
-  for (const [, lane] of lanes) lane.send({ type: 'copies.confirmed', count: Symbol('no number') });
+  expect(lanes).toHaveLength(1);
+  // A delay that throws ends the lane.
+  for (const [, lane] of lanes) lane.getSnapshot().context.backOffMs = Symbol('no number');
+  await wait(numbers.backOffMs * 2);
+  expect(told('daemon.fault')).toBe(1);
   lift();
   // News of anybody starts the lanes that are missing.
   grant(memberNamed('ann'));
@@ -134,7 +138,7 @@ it('the daemon answers a leave even if the lane that was removing the member’s
 it('the daemon answers a request to recheck a member’s permissions when its ACL row arrives, even after a long wait', async () => {
   const { grant, ask, wait } = await serving();
   const answered = await ask('reauthorize', { principal: 'local.bob', lifecycleUid });
-  await wait(numbers.laneRestMs);
+  await wait(5_000);
   expect(answered).toEqual([]);
   grant();
   await wait(0);

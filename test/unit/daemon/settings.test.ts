@@ -7,7 +7,7 @@ import { credsText, newPair } from '../../../src/services/credential.ts';
 import { Start } from '../../../src/services/daemon/start.ts';
 import { systemClock } from '../../../src/services/local/clock.ts';
 import { mint } from '../../../src/services/local/mint.ts';
-import { Inventory } from '../../../src/services/reader/inventory.ts';
+import { Scan } from '../../../src/services/reader/scan.ts';
 import { bench, memberNamed } from '../../support/period.ts';
 import { arrived } from '../../support/world/alone.ts';
 import { MemoryDaemon } from '../../support/world/daemon.ts';
@@ -67,7 +67,7 @@ it('a daemon gives up on a member without permissions after COTAL_DELIVERY_GIVE_
 });
 
 it('a starting daemon reads the store in rounds of at most COTAL_DELIVERY_INVENTORY_ROOM messages', async () => {
-  const read = vi.spyOn(Inventory.prototype, 'read');
+  const read = vi.spyOn(Scan.prototype, 'read');
   onTestFinished(() => read.mockRestore());
   const env = { COTAL_DELIVERY_INVENTORY_FROM: '1', COTAL_DELIVERY_INVENTORY_ROOM: '2' };
   await startedWith(env, ['ann', 'bob', 'cyd', 'dan', 'eve']);

@@ -1,8 +1,7 @@
 /** What the reader keeps for long must not hold on to the larger buffer or text that it was cut from. */
 import { expect, it } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
-import { InventorySlice } from '../../../src/services/reader/inventory-slice.ts';
-import { LaneStates } from '../../../src/services/reader/lane-states.ts';
+import { ScanSlice } from '../../../src/services/reader/scan-slice.ts';
 import { entriesOf } from '../../../src/services/writer/route-post.ts';
 import { collectGarbage } from '../../support/garbage.ts';
 import { memberNamed } from '../../support/period.ts';
@@ -12,25 +11,21 @@ function heapBytes() {
   return process.memoryUsage().heapUsed;
 }
 
-it('an idle lane caches only a post’s own bytes, so the large network buffer that held the post can be freed', () => {
+it('the reader keeps only a post’s own bytes, so the large network buffer that held the post can be freed', () => {
   const member = memberNamed('ann');
   const target = { member, key: memberKey(member), generation: 1, reason: 'durable-channel' } as const;
   const data = Buffer.alloc(65_536, 'x').subarray(0, 100);
   const message = { id: 'p1', ts: 1, space: 'main', from: { id: 'local.bob', name: 'bob' }, channel: 'ops', parts: [] };
-  const { key, entry, post } = entriesOf({ seq: 1, data, message })(target);
-  const lanes = new LaneStates();
-  lanes.offer(key, { seq: 1, storedAt: 0, post, entry }, 4);
-  const offered = lanes.resume(key)?.upcoming.first(1);
-  const [kept] = offered !== undefined && 'posts' in offered ? offered.posts : [];
-  expect(new TextDecoder().decode(kept?.post)).toBe('x'.repeat(100));
-  expect(kept?.post.buffer.byteLength).toBe(100);
+  const { post } = entriesOf({ seq: 1, data, message })(target);
+  expect(new TextDecoder().decode(post)).toBe('x'.repeat(100));
+  expect(post.buffer.byteLength).toBe(100);
 });
 
 it.each(['copies', 'entries'] as const)(
-  'the reader’s startup scan does not hold whole message texts in memory when it caches the channel names of %s',
+  'the scan does not hold whole message texts in memory when it caches the channel names of %s',
   (kind) => {
     const [name, count, textBytes] = ['deploys.production', 500, 100_000];
-    const slice = new InventorySlice(count);
+    const slice = new ScanSlice(count);
     slice.setMark({ handedTo: count }, 0);
     const before = heapBytes();
     for (let seq = 1; seq <= count; seq++) {

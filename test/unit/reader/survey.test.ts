@@ -1,63 +1,60 @@
 import { expect, it } from 'vitest';
-import { type Member, memberKey } from '../../../src/domain/names.ts';
-import { bench, memberNamed } from '../../support/period.ts';
+import { memberKey } from '../../../src/domain/names.ts';
+import { bench } from '../../support/period.ts';
+import { ann, bob, cyd, handedOff, range, startReader } from '../../support/reader.ts';
 
-const [ann, bob] = [memberNamed('ann'), memberNamed('bob')];
-
-it('the survey reports a member’s entries without copies only when it sees them for the second time in a row', async () => {
-  const { period, entry } = bench();
-  const { entryWriter, survey } = await period();
-  await entryWriter.store([entry(ann, { channel: 'ops', seq: 1, id: 'one' })]);
-  const ask = async (all = false) => {
-    const made = await survey.make({ all });
-    return made.type === 'survey.made' ? [...made.members].sort() : made;
-  };
-  expect(await ask(true)).toEqual([memberKey(ann)]);
-  expect(await ask()).toEqual([]);
-  await entryWriter.store([entry(bob, { channel: 'ops', seq: 1, id: 'two' })]);
-  expect(await ask()).toEqual([]);
-  expect(await ask()).toEqual([memberKey(bob)]);
-  expect(await ask()).toEqual([]);
-  // One entry went and another one came: the figures are the same, what they stand for is not.
-  survey.forget(memberKey(ann));
-  expect(await ask()).toEqual([memberKey(ann)]);
-});
-
-it('a survey lists the members with the fewest pending entries first', async () => {
-  const { period, entry } = bench();
-  const { entryWriter, survey } = await period();
-  const owed = (member: Member, count: number) =>
-    entryWriter.store(
-      Array.from({ length: count }, (_, n) => entry(member, { channel: 'ops', seq: n + 1, id: `p${n}` })),
-    );
-  await owed(ann, 300);
-  await owed(bob, 2);
-  await owed(memberNamed('cyd'), 20);
-  const made = await survey.make({ all: true });
-  expect(made).toEqual({
-    type: 'survey.made',
-    members: ['bob', 'cyd', 'ann'].map((name) => memberKey(memberNamed(name))),
+/** Returns the members that the survey has put in doubt, in order. Their lanes end without doing anything. */
+async function surveyed({ serving }: Pick<Awaited<ReturnType<typeof startReader>>, 'serving'>, all = false) {
+  const { survey, members } = serving;
+  await survey.make({ all });
+  return members.takeForLanes().map((key) => {
+    const state = members.of(key);
+    state.beginRecovery();
+    state.abandon();
+    state.endLane();
+    return state.member;
   });
+}
+
+it('the survey starts a lane for entries without copies only when it sees them for the second time in a row', async () => {
+  const { store, start } = await startReader();
+  const reader = await start();
+  await store(1);
+  expect([await surveyed(reader, true), await surveyed(reader)]).toEqual([[ann], []]);
+  await store(1, { to: [bob] });
+  expect([await surveyed(reader), await surveyed(reader), await surveyed(reader)]).toEqual([[], [bob], []]);
+  // One entry went and another one came: the figures are the same, what they stand for is not.
+  reader.serving.survey.forget(memberKey(ann));
+  expect(await surveyed(reader)).toEqual([ann]);
 });
 
-it('a survey keeps an idle lane’s cached state when a new entry is merely not handed off yet', async () => {
-  const { period, entry, grant } = bench();
-  grant(ann);
-  const { entryWriter, survey, lanes, laneStates } = await period();
-  const key = memberKey(ann);
-  await survey.make({ all: true });
-  await lanes.recover(key);
-  laneStates.rest(key);
-  for (const seq of [1, 2, 3]) {
-    await entryWriter.store([entry(ann, { channel: 'ops', seq, id: `p${seq}` })]);
-    expect(await survey.make({ all: false })).toEqual({ type: 'survey.made', members: [] });
-    expect(laneStates.resume(key)).toBeDefined();
-    await lanes.authorize(key, 1);
-    await lanes.handOff(key);
-    await lanes.markHandedOff(key);
-    laneStates.rest(key);
-    await survey.make({ all: false });
+it('a survey starts the lanes of the members with the fewest pending entries first', async () => {
+  const { store, start } = await startReader();
+  await store(range(1, 300));
+  await store(range(1, 2), { to: [bob] });
+  await store(range(1, 20), { to: [cyd] });
+  expect(await surveyed(await start(), true)).toEqual([bob, cyd, ann]);
+});
+
+it('a survey does not doubt a member whose new entry is merely not handed off yet', async () => {
+  const reader = await handedOff(1);
+  for (const post of [2, 3, 4]) {
+    await reader.store(post);
+    expect(await surveyed(reader)).toEqual([]);
+    await reader.step();
+    expect(await surveyed(reader)).toEqual([]);
   }
+  expect([reader.copies(), reader.state().phase]).toEqual([[1, 2, 3, 4], 'idle']);
+});
+
+it('the survey starts a lane for entries without copies only once the member’s window has room for them', async () => {
+  const reader = await handedOff(4, { window: 4 });
+  await reader.store(5);
+  expect(await surveyed(reader)).toEqual([]);
+  await reader.store(6);
+  expect(await surveyed(reader)).toEqual([]);
+  reader.broker.dlv.remove(1);
+  expect([await surveyed(reader), await surveyed(reader)]).toEqual([[], [ann]]);
 });
 
 it('a survey reports a broker timeout when its request is unanswered', async () => {
@@ -65,7 +62,7 @@ it('a survey reports a broker timeout when its request is unanswered', async () 
   const { survey } = await period();
   faults.silent('copies.counts', 1);
   expect(await survey.make({ all: true })).toEqual({ type: 'broker.silent' });
-  expect(await survey.make({ all: true })).toEqual({ type: 'survey.made', members: [] });
+  expect(await survey.make({ all: true })).toEqual({ type: 'survey.made', counted: [] });
 });
 
 it('a survey removes and counts INBOX messages whose subject names no member, and logs that once', async () => {

@@ -4,9 +4,11 @@ import { expect, it, vi } from 'vitest';
 import { memberKey } from '../../../src/domain/names.ts';
 import { BATCH_BYTES } from '../../../src/domain/wire/batches.ts';
 import { buckets, chatSubject, keySubject, memberRowKey, partSubject } from '../../../src/domain/wire/subjects.ts';
+import { memberOf } from '../../../src/services/reader/authorize.ts';
 import { encodeRow } from '../../support/memory/rows.ts';
 import type { MemoryStream } from '../../support/memory/stream.ts';
 import { bench, memberNamed, SPACE } from '../../support/period.ts';
+import { drive } from '../../support/reader.ts';
 import { until } from '../../support/until.ts';
 
 /** The post's text is its id, so it is in there twice. */
@@ -33,7 +35,7 @@ async function writing(of: { posts: number; members: number; format?: number; ba
     });
   }
   const serving = await world.period();
-  const { fanout, lanes } = serving;
+  const { fanout } = serving;
   await fanout.open();
   fanout.subscribe({ waiting: () => {}, lost: () => {} });
   const subject = chatSubject(SPACE, 'local.bob', 'ops');
@@ -48,19 +50,16 @@ async function writing(of: { posts: number; members: number; format?: number; ba
       await fanout.settle();
     }
   };
-  /** The member's lane hands off all that it may. */
-  const handOff = async (key: string, { lanes } = serving) => {
-    await lanes.recover(key);
-    while ((await lanes.authorize(key, 1)).type === 'batch.authorized') {
-      await lanes.handOff(key);
-      await lanes.markHandedOff(key);
-    }
+  /** Recovers the member, and hands off all that is due. */
+  const handOff = async (key: string, period = serving) => {
+    const { recover, run } = drive(world, period);
+    await recover(memberOf(key)).then(run);
   };
   const on = (stream: MemoryStream, filter: string) => stream.page({ filter, after: 0, limit: 1_000 }).kept;
   const bodies = () => on(world.broker.inbox, partSubject(SPACE, 'body'));
   const copies = () =>
     on(world.broker.dlv, '>').map(({ data }) => JSON.parse(Buffer.from(data).toString()).msg.id.trim());
-  return { ...world, serving, fanout, lanes, copyAll, handOff, bodies, copies, members, keys: members.map(memberKey) };
+  return { ...world, serving, fanout, copyAll, handOff, bodies, copies, members, keys: members.map(memberKey) };
 }
 
 it('in store format 1, the writer splits a large post for many members into several batches', async () => {
@@ -85,16 +84,10 @@ it('the writer counts each entry of a large post once, even if only some batches
 });
 
 it('many large posts for one member are stored in several rounds and handed off in several batches', async () => {
-  const { broker, lanes, copyAll, keys } = await writing({ posts: 18, members: 1 });
-  const [key = ''] = keys;
-  await lanes.recover(key);
-  await lanes.authorize(key, 1);
+  const { broker, copyAll, handOff, keys } = await writing({ posts: 18, members: 1 });
   expect(await copyAll()).toBe(2);
   const largest = largestOf(broker.dlv);
-  while ((await lanes.authorize(key, 1)).type === 'batch.authorized') {
-    await lanes.handOff(key);
-    await lanes.markHandedOff(key);
-  }
+  await handOff(keys[0] ?? '');
   expect(broker.dlv.size).toBe(18);
   expect(largest()).toBeLessThanOrEqual(BATCH_BYTES);
 });

@@ -21,7 +21,7 @@ async function writing() {
     subject: keySubject(buckets(SPACE).members, memberRowKey('ops', ann)),
     data: encodeRow({ ...row, generation: 1, writerIdentity: 'w', updatedAt: 1 }),
   });
-  const { fanout, memberships } = await world.period();
+  const { fanout, memberships, members } = await world.period();
   await fanout.open();
   const post = (id: string, { channel = 'ops', mentions = [] as string[] } = {}) => {
     const message = JSON.parse(new TextDecoder().decode(world.post('local.bob', channel, id)));
@@ -31,7 +31,7 @@ async function writing() {
   const hear = () => fanout.subscribe({ waiting: () => {}, lost: () => {} });
   const received = (seq: number) => until(() => fanout.position >= seq, `post ${seq} is received`);
   const copied = () => world.broker.inbox.all().filter(({ subject }) => subject.includes(memberKey(ann))).length;
-  return { ...world, fanout, memberships, post, hear, received, copied };
+  return { ...world, fanout, memberships, members, post, hear, received, copied };
 }
 
 it('the writer stores only one entry for a post that the broker redelivers while INBOX does not answer', async () => {
@@ -119,8 +119,8 @@ it('the writer logs once that retention removed posts before it read them, and o
   expect(journal.told('posts.skipped')).toMatchObject([{ count: 2, from: 1, to: 2 }]);
 });
 
-it('the writer tells the reader at once which members have new entries, even while its consumer info request hangs', async () => {
-  const { fanout, faults, clock, post, hear, received } = await writing();
+it('the writer tells the reader of new entries and settles their posts at once, even while its consumer info request hangs', async () => {
+  const { members, fanout, faults, clock, post, hear, received } = await writing();
   hear();
   post('p1');
   await received(1);
@@ -130,7 +130,8 @@ it('the writer tells the reader at once which members have new entries, even whi
   faults.hold('posts.consumerInfo');
   const settled = fanout.settle();
   await new Promise(setImmediate);
-  expect(await Promise.race([settled, 'nobody yet'])).toMatchObject({ members: [memberKey(ann)] });
+  expect(await Promise.race([settled, 'not yet'])).toMatchObject({ posts: 1 });
+  expect(members.takeForLanes()).toEqual([memberKey(ann)]);
 });
 
 it('the writer loses no post when an abandoned round’s routing finishes late, while a newer round is being stored', async () => {
@@ -228,11 +229,12 @@ it.each(['the same', 'the next'])(
   'no entry is stored twice when %s daemon repeats a round after the broker’s deduplication window',
   async (who) => {
     const world = await interrupted();
-    const { fanout } = who === 'the same' ? world : await world.period();
+    const { fanout, members } = who === 'the same' ? world : await world.period();
     if (who === 'the next') await fanout.open();
     expect(await fanout.route()).toMatchObject({ posts: 3 });
     expect(await fanout.storeRound()).toEqual({ kind: 'stored' });
-    expect(await fanout.settle()).toMatchObject({ members: [memberKey(ann)] });
+    await fanout.settle();
+    expect(members.takeForLanes()).toEqual([memberKey(ann)]);
     expect(world.copied()).toBe(8);
   },
 );
