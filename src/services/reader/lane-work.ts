@@ -9,6 +9,7 @@ import { type BodyPorts, withPosts } from './bodies.ts';
 import type { MemberState } from './member-state.ts';
 import type { Members } from './members.ts';
 import { Position } from './position.ts';
+import { removeSettled } from './removal.ts';
 import type { ReviewRequests } from './review-requests.ts';
 import type { Scan } from './scan.ts';
 import { withdrawParked } from './withdraw-parked.ts';
@@ -104,10 +105,12 @@ export async function loadPage(ports: LanePorts, state: MemberState) {
 export async function giveUp(ports: LanePorts, state: MemberState, attempts: number) {
   const { entries, rows, clock, journal, tally } = ports;
   const { key, member } = state;
+  // The state is dropped after this lane, so no later removal would find them.
+  await removeSettled(ports, state);
   const counts = await entries.counts({ member });
   if (counts.kind === 'silent') return SILENT;
   const { mark } = state.position;
-  const count = (counts.counts.get(key) ?? 0) - state.copies.size;
+  const count = (counts.counts.get(key) ?? 0) - state.copies.size - state.settled.count;
   const givenUp = { at: clock.now().wallMs, attempts, ...mark.givenUp, upTo: counts.lastSeq, count };
   if ((await rows.writeMark({ member, mark: { ...mark, givenUp } })).kind !== 'stored') return SILENT;
   if (mark.givenUp === undefined) {

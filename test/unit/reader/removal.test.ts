@@ -187,3 +187,13 @@ it('confirmed entries do not count for the quota while they are being removed', 
   await heard;
   expect([purge.mock.calls.length, await fanout.route()]).toMatchObject([1, { posts: 1, entries: 1 }]);
 });
+
+it('a confirmed entry is removed, and not counted as given up, while other entries wait for an ACL row', async () => {
+  const { deleteAcl, store, run, confirm, remove, entries, mark } = await handedOff(2);
+  deleteAcl();
+  await store(3).then(run);
+  confirm(1);
+  await run();
+  await remove();
+  expect([entries(), await mark()]).toMatchObject([[2, 3], { givenUp: { count: 1 } }]);
+});
