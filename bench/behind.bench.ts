@@ -1,6 +1,6 @@
 /**
  * Whether a member that is 50,000 posts behind delays ten others: their latency without it, while it is away, and while it
- * reads its backlog as fast as it can. The turns alternate, and the figures are medians.
+ * reads its backlog as fast as it can. The last two take turns, and the figures are medians.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { connectAgent } from '../src/client/client.ts';
@@ -11,8 +11,10 @@ import { startDaemon } from './child.ts';
 import { median, rounded } from './figures.ts';
 import { Load } from './soak/load.ts';
 import { type Readers, startReaders } from './soak/readers.ts';
-import { openSpace, posts, storeAll } from './space.ts';
+import { openSpace, postAll, posts } from './space.ts';
 
+/** Posts at a time, so that the writer is never further behind than the history reaches. */
+const PART = 1_000;
 const OTHERS = 10;
 const POSTS_PER_SECOND = 12;
 const TURN_MS = 1_500;
@@ -49,9 +51,11 @@ export const bench: Bench = {
       const stored = async (): Promise<number> => (await daemon.ask()).tally['copies.stored'] ?? 0;
       const before = await stored();
       const { credential, principal: from } = await mesh.addAgent({ name: 'filler', post: ['>'] });
-      const messages = posts(mesh.space, { channel: 'backlog', count: backlog, bytes: 200, from });
-      await storeAll(await mesh.connect(credential), messages);
-      await until(async () => (await stored()) >= before + backlog, stored, PATIENCE_MS);
+      const filler = await mesh.connect(credential);
+      for (let count = PART; count <= backlog; count += PART) {
+        await postAll(filler, posts(mesh.space, { channel: 'backlog', count: PART, bytes: 200, from }));
+        await until(async () => (await stored()) >= before + count, stored, PATIENCE_MS);
+      }
       const pairs: { awayMs: number; readingMs: number }[] = [];
       while (pairs.length < turns) {
         await pause(TURN_MS);

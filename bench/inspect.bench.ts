@@ -15,7 +15,7 @@ import { until } from '../test/support/until.ts';
 import type { Bench } from './bench.ts';
 import { type ChildDaemon, startDaemon } from './child.ts';
 import { rounded } from './figures.ts';
-import { addMembers, type BenchSpace, openSpace, posts, storeAll } from './space.ts';
+import { addMembers, type BenchSpace, openSpace, postAll, posts } from './space.ts';
 
 const CHANNEL = 'bench.general';
 const VIEWERS = 2;
@@ -98,7 +98,7 @@ async function openSubject({ members }: Sizes, inspect: boolean): Promise<Subjec
   const about = { channel: CHANNEL, bytes: 200, from: 'local.sender' };
   return {
     measure: (count) =>
-      measure(daemon, members * count, () => storeAll(posting, posts(space.mesh.space, { ...about, count }))),
+      measure(daemon, members * count, () => postAll(posting, posts(space.mesh.space, { ...about, count }))),
     close: async () => {
       for (const viewer of viewers) viewer.terminate();
       await daemon.stop();

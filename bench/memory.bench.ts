@@ -12,7 +12,7 @@ import { median, mib } from './figures.ts';
 import { heldBy } from './processes.ts';
 import { rest } from './scale/copying.ts';
 import { MEMBERS, underLoad } from './soak/under-load.ts';
-import { connectAllowed, posts, storeAll } from './space.ts';
+import { connectAllowed, postAll, posts } from './space.ts';
 
 const POSTS_PER_SECOND = 1_000 / MEMBERS;
 const SAMPLES = 100;
@@ -25,7 +25,7 @@ export const bench: Bench = {
       const sender = await connectAllowed(space, [`cotal.${space.mesh.space}.chat.>`]);
       for (let n = 0; n < (share * POSTS_PER_SECOND * POST_IDS_MS) / 1_000; n += AT_ONCE) {
         const earlier = posts(space.mesh.space, { channel: 'earlier', count: AT_ONCE, bytes: 200 });
-        await storeAll(
+        await postAll(
           sender,
           earlier.map((post) => ({ ...post, msgId: randomBytes(MSG_ID_BYTES).toString('base64url') })),
         );

@@ -11,7 +11,7 @@ import type { Bench } from './bench.ts';
 import { startDaemon } from './child.ts';
 import { median, mib, rounded } from './figures.ts';
 import { heldBy } from './processes.ts';
-import { connectAllowed, openSpace, posts, storeAll, TIMEOUT_MS } from './space.ts';
+import { connectAllowed, openSpace, postAll, posts, TIMEOUT_MS } from './space.ts';
 
 const CALLS = 50;
 const POST_BYTES = 1_000_000;
@@ -36,9 +36,9 @@ export const bench: Bench = {
     };
     try {
       const sender = await connectAllowed(space, [`cotal.${space.mesh.space}.chat.>`]);
-      await storeAll(sender, posts(space.mesh.space, { channel: 'small', count: 20, bytes: 200 }));
+      await postAll(sender, posts(space.mesh.space, { channel: 'small', count: 20, bytes: 200 }));
       for (const post of posts(space.mesh.space, { channel: 'large', count: 40, bytes: POST_BYTES })) {
-        await storeAll(sender, [post]);
+        await postAll(sender, [post]);
       }
       const rss = (): number => mib(heldBy(daemon.process.pid ?? 0).rss);
       const sample = async (): Promise<Times> => {

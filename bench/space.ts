@@ -19,7 +19,7 @@ import {
 import { newUid } from '../src/manager/lifecycle.ts';
 import { credsText, newPair, readCreds } from '../src/services/credential.ts';
 import { planeOf } from '../src/services/local/auth-store.ts';
-import { BATCH_MAX, type Outgoing, publishBatch } from '../src/services/nats/streams/batch.ts';
+import { BATCH_MAX, type Outgoing, publishBatch, publishEach } from '../src/services/nats/streams/batch.ts';
 import { type Mesh, type MeshOptions, startMesh } from '../test/support/mesh.ts';
 import type { MeshSpace } from '../test/support/mesh-space.ts';
 
@@ -65,6 +65,13 @@ export async function storeAll(connection: NatsConnection, messages: readonly Ou
     });
     if (outcome.kind !== 'stored') throw new Error(`a batch of the bench was not stored: ${JSON.stringify(outcome)}`);
   }
+}
+
+/** Stores posts, which CHAT takes only one by one. */
+export async function postAll(connection: NatsConnection, messages: readonly Outgoing[]): Promise<void> {
+  const outcomes = await publishEach({ connection, messages, timeoutMs: TIMEOUT_MS });
+  const failed = outcomes.find(({ kind }) => kind !== 'stored');
+  if (failed !== undefined) throw new Error(`a post of the bench was not stored: ${JSON.stringify(failed)}`);
 }
 
 /** Creates members of a channel by writing only their rows: an ACL row and an active membership. */

@@ -3,7 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { until } from '../../test/support/until.ts';
 import type { ChildDaemon } from '../child.ts';
 import { heldBy } from '../processes.ts';
-import { posts, type SpaceAtHand, storeAll } from '../space.ts';
+import { postAll, posts, type SpaceAtHand } from '../space.ts';
 
 export const CHANNEL = 'bench.general';
 const WAIT_MS = 600_000;
@@ -36,7 +36,7 @@ export async function copying(
   const stored = ({ tally }: { tally: Record<string, number> }) => tally['copies.stored'] ?? 0;
   const broker = () => heldBy(space.mesh.pid()).cpuMs;
   const [before, brokerBefore, began] = [await daemon.ask(), broker(), performance.now()];
-  await storeAll(posting, messages);
+  await postAll(posting, messages);
   const after = await until(
     async () => {
       const now = await daemon.ask();
