@@ -60,3 +60,10 @@ it('posts are counted, saved and purged, and an agent is retired, during electio
   expect(await cotal('usage')).not.toContain('alice');
   expect(await cotal('agent list')).not.toMatch(/alice.*active/);
 });
+
+it('cotal purge does not wait for a daemon that holds no lease', LONG, async () => {
+  await cotal('down delivery');
+  const ran = await ws.run(['purge', '--channel', 'team', '--yes']);
+  expect(ran.code).not.toBe(0);
+  expect(ran.stderr).toContain('none holds the lease');
+});

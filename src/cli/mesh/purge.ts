@@ -5,7 +5,10 @@ import { typedChannel } from '../../domain/names.ts';
 import { sizeText } from '../../domain/sizes.ts';
 import type { UsageTable } from '../../domain/storage/holding.ts';
 import type { Selection } from '../../domain/storage/purge-plan.ts';
-import { untilAnswered } from '../../services/nats/connection/patient.ts';
+import type { ArgsOf } from '../../domain/wire/rail.ts';
+import { buckets, LEASE_KEY } from '../../domain/wire/subjects.ts';
+import { isPatient, untilAnswered } from '../../services/nats/connection/patient.ts';
+import { readRow } from '../../services/nats/rows/rows.ts';
 import { type PurgePorts, planPurge, purge } from '../../services/storage/purge.ts';
 import { limitOnce } from '../../services/storage/store-limit.ts';
 import { askAdmin, gatedBroker, whyNot } from '../shared/admin-rail.ts';
@@ -15,6 +18,9 @@ import { type Opened, principalNamed, withConnection } from '../shared/open-mesh
 import type { Progress } from '../shared/progress.ts';
 import type { Workspace } from '../shared/workspace.ts';
 import { usageText } from './usage-text.ts';
+
+/** About three seconds, in which a standby takes a lease that was released. */
+const LEASE_READS = 12;
 
 const MAY_HOLD_IT = [
   'agents that have read it or are reading now, and replies that quote it',
@@ -86,20 +92,38 @@ async function preview(workspace: Workspace, selection: Selection, progress: Pro
   return plan.usage;
 }
 
+/** An election also interrupts the daemon's service. Its lease outlasts that, so without one there is nobody to wait for. */
+async function askToDrop(
+  manager: Opened & Workspace,
+  args: ArgsOf<'dropEntries'>,
+  timeoutMs: number,
+): Promise<string | undefined> {
+  const { connection, space } = manager;
+  let absences = 0;
+  const attempt = async () => {
+    const answer = await askAdmin(manager, 'dropEntries', args);
+    const lease =
+      answer.kind === 'silent' && isPatient(connection)
+        ? await readRow({ connection, bucket: buckets(space).delivery, key: LEASE_KEY })
+        : undefined;
+    absences = lease?.kind === 'absent' ? absences + 1 : 0;
+    return answer;
+  };
+  const answer = await untilAnswered(
+    connection,
+    timeoutMs,
+    attempt,
+    ({ kind }) => (kind === 'silent' || kind === 'refused') && absences < LEASE_READS,
+  );
+  if (absences === LEASE_READS) return 'no delivery daemon answers, and none holds the lease';
+  return answer.kind === 'answered' ? undefined : whyNot(answer);
+}
+
 const remove = (workspace: Workspace, selection: Selection, progress: Progress['say']): Promise<UsageTable> =>
   withLongCredential(workspace, 'storage', (storage) =>
     withLongCredential(workspace, 'manager', async (manager) => {
       const broker = gatedBroker(storage);
-      const ask: PurgePorts['ask'] = async (args) => {
-        // An election also interrupts the daemon's service.
-        const answer = await untilAnswered(
-          manager.connection,
-          broker.timeoutMs,
-          () => askAdmin({ ...manager, ...workspace }, 'dropEntries', args),
-          ({ kind }) => kind === 'silent' || kind === 'refused',
-        );
-        return answer.kind === 'answered' ? undefined : whyNot(answer);
-      };
+      const ask: PurgePorts['ask'] = (args) => askToDrop({ ...manager, ...workspace }, args, broker.timeoutMs);
       const removed = await purge({ ...workspace, broker, ask, progress }, selection);
       await limitOnce(workspace, broker);
       return removed;
