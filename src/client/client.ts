@@ -36,7 +36,7 @@ import { PlaneRows } from '../services/nats/rows/plane-rows.ts';
 import type { Journal } from '../services/ports.ts';
 import { Tally } from '../services/tally.ts';
 import { OwnCopies } from './copies.ts';
-import { Direct, type DirectRequest, type ReplyRequest } from './direct.ts';
+import { Direct, type DirectRequest, mustBeAddressed, type ReplyRequest } from './direct.ts';
 import { type Batch, Inbox, type OpenRead, type ReadOptions, type TakeOptions } from './inbox.ts';
 import { Link } from './link.ts';
 import { listMemberships } from './list-memberships.ts';
@@ -302,6 +302,7 @@ export class Agent {
    */
   async post(request: PostRequest | DirectRequest): Promise<Posted> {
     this.#mustBeOpen();
+    mustBeAddressed(request);
     return this.#direct.post(request);
   }
 
@@ -351,6 +352,7 @@ export class Agent {
    */
   async ask(request: PostRequest | DirectRequest, options: AskOptions = {}): Promise<Message> {
     this.#mustBeOpen();
+    mustBeAddressed(request);
     return new Question(this, this.#link, this.#direct, request, options).reply();
   }
 

@@ -38,6 +38,17 @@ export interface DirectSetting {
 /** A reply is heard before it is stored and handed off. These are the waits for that. */
 const COPY_WAITS_MS = [0, 10, 30, 100, 300, 1_000];
 
+/** @throws Plane3Error `post.malformed` unless it is an object with a channel or `to`. */
+export function mustBeAddressed(request: PostRequest | DirectRequest): void {
+  const isObject = typeof request === 'object' && request !== null;
+  const { to, channel }: Partial<PostRequest & DirectRequest> = isObject ? request : {};
+  if (to !== undefined || channel !== undefined) return;
+  throw new Plane3Error('post.malformed', {
+    channel: typeof request === 'string' ? request : 'nobody',
+    reason: `${isObject ? 'it has neither a channel nor "to"' : 'it must be one object'}, as in { channel: 'team.logs', text: 'hello' }`,
+  });
+}
+
 /** @throws Plane3Error `post.malformed` if it has a channel too. */
 export function isDirectRequest(request: PostRequest | DirectRequest): request is DirectRequest {
   const { to, channel } = request as Partial<PostRequest & DirectRequest>;

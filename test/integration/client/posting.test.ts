@@ -71,6 +71,17 @@ describe('posting', () => {
     expect((await alice.post({ channel: CHANNEL, text: 'x' })).seq).toBe(1);
   });
 
+  it('post() and ask() say what a request must look like', async () => {
+    const alice = await fixture.connect(await fixture.add('alice'));
+    for (const verb of ['post', 'ask']) {
+      await expect(alice[verb](CHANNEL, 'x')).rejects.toThrow(
+        `to ${CHANNEL} is invalid: it must be one object, as in {`,
+      );
+      await expect(alice[verb]()).rejects.toMatchObject({ code: 'post.malformed' });
+      await expect(alice[verb]({ text: 'x' })).rejects.toThrow('it has neither a channel nor "to"');
+    }
+  });
+
   it('post() rejects a wildcard channel and empty, malformed or oversized content', async () => {
     const alice = await fixture.connect(await fixture.add('alice'));
     await expect(alice.post({ channel: 'team.*', text: 'x' })).rejects.toMatchObject({ code: 'name.channel.wildcard' });
