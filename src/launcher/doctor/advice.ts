@@ -161,7 +161,7 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
     },
     {
       about: /^delivery\.discarded$/,
-      say: 'these posts are lost to members that were offline, because no daemon was running for too long; to keep more posts, create a new mesh with a larger --history',
+      say: 'these posts are lost to members that were offline, because their sender got a whole --history ahead of the daemon, or none was running; to keep more posts, raise it with "cotal up --history N"',
     },
   ];
 };
