@@ -52,8 +52,7 @@ const actionOf = (action: unknown): NamedAction =>
 /**
  * Actions that every machine has, and that are not drawn: turning an effect's result into a fact, and XState's timers.
  */
-const isPlumbing = ({ type }: NamedAction): boolean =>
-  ['xstate.raise', 'xstate.cancel'].includes(type);
+const isPlumbing = ({ type }: NamedAction): boolean => ['xstate.raise', 'xstate.cancel'].includes(type);
 
 const staticReport = ({ params }: NamedAction): string | undefined => {
   const type = typeof params === 'object' && params !== null ? (params as { type?: unknown }).type : undefined;
