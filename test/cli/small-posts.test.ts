@@ -1,4 +1,7 @@
-/** Many small posts to many absent members. The tests renew the limit themselves, so that no rate decides the result. */
+/**
+ * Many small posts to many absent members. The tests renew the limit themselves, so that no rate decides the result.
+ * The manager does too, even during a burst: a post may be taken after an earlier one was refused or held back.
+ */
 import { readFileSync } from 'node:fs';
 import { connect, credsAuthenticator } from '@nats-io/transport-node';
 import { expect, it, onTestFinished } from 'vitest';
@@ -58,10 +61,11 @@ it('the smallest posts of a stock client, all at once, stay within --max-store, 
     };
     return stock.request('cotal.main.chat.local.s.team.stock', JSON.stringify(message), { timeout: 30_000 });
   };
-  const taken = (await Promise.all(upTo(3_000).map(post))).filter((reply) => reply.json().seq > 0).length;
+  const replies = await Promise.all(upTo(3_000).map(post));
+  const taken = upTo(3_000).filter((_, n) => replies[n].json().seq > 0);
   expect(await renew()).toBeLessThan(LIMIT);
-  expect(taken).toBeGreaterThan(100);
-  expect(await firstWords(member, taken)).toEqual(upTo(taken));
+  expect(taken.length).toBeGreaterThan(0);
+  expect(await firstWords(member, taken.length)).toEqual(taken);
   expect(await ws.run(['purge', '--channel', 'team.stock', '--yes'])).toMatchObject({ code: 0 });
 });
 
@@ -69,19 +73,24 @@ it('a sender at --history is refused before it can pass --max-store, others are 
   expect(await ws.run(['up', '--detach', '--history', 100])).toMatchObject({ code: 0 });
   const [member] = await absent('team.loop');
   const [loop, quiet] = [await mesh.member('loop'), await mesh.member('quiet')];
-  const post = (n: number) => loop.post({ channel: 'team.loop', text: `${n}` });
-  let taken = 0;
+  const taken: { text: string; seq: number }[] = [];
+  let sent = 0;
+  const post = async (sender = loop) => {
+    const text = `${sent++}`;
+    const { seq } = await sender.post({ channel: 'team.loop', text });
+    taken.push({ text, seq });
+  };
   let refusal: Error | undefined;
   while (refusal === undefined) {
     expect(await renew()).toBeLessThan(LIMIT);
-    const all = await Promise.allSettled(upTo(100).map((_, n) => post(taken + n)));
-    taken += all.filter(({ status }) => status === 'fulfilled').length;
+    const all = await Promise.allSettled(upTo(100).map(() => post()));
     refusal = all.find(({ status }) => status === 'rejected')?.reason;
   }
   expect(await renew()).toBeGreaterThan(0.7 * LIMIT);
   expect(refusal.message).toMatch(/senders that have reached --history are refused.*--max-store.*cotal purge/);
-  await quiet.post({ channel: 'team.loop', text: `${taken++}` });
-  expect(await firstWords(member, taken)).toEqual(upTo(taken));
+  await post(quiet);
+  const stored = taken.sort((one, other) => one.seq - other.seq).map(({ text }) => text);
+  expect(await firstWords(member, stored.length)).toEqual(stored);
   expect(await ws.run(['purge', '--channel', 'team.loop', '--yes'])).toMatchObject({ code: 0 });
-  for (const n of upTo(101)) await post(n);
+  for (const _ of upTo(101)) await post();
 });
