@@ -83,20 +83,20 @@ async function purgeChannel({ entries, owed }: LanePorts, { key, member }: Membe
   return true;
 }
 
-/** Removes copies: with one purge if no other copy of the channel lies below them, otherwise one by one. */
+/**
+ * Removes copies, with purges only if the member keeps none. After a purge the broker forgets which copies the member has
+ * returned, so those of other channels would come only after their ack wait, behind newer ones.
+ */
 async function takeBack(
   { copies }: LanePorts,
   member: Member,
   held: readonly HeldCopy[],
   refused: readonly HeldCopy[],
 ) {
-  const singly: number[] = [];
-  for (const channel of new Set(refused.map((copy) => copy.channel))) {
-    const ofChannel = refused.filter((copy) => copy.channel === channel);
-    const upTo = Math.max(...ofChannel.map((copy) => copy.seq));
-    const below = held.filter((copy) => copy.channel === channel && copy.seq <= upTo);
-    if (below.length > ofChannel.length || ofChannel.length === 1) singly.push(...ofChannel.map((copy) => copy.seq));
-    else if ((await copies.purge({ member, channel, upTo })).kind !== 'removed') return false;
-  }
-  return singly.length === 0 || (await copies.remove({ seqs: singly })).kind === 'removed';
+  if (refused.length === 0) return true;
+  const seqs = refused.map(({ seq }) => seq);
+  if (seqs.length < held.length || seqs.length === 1) return (await copies.remove({ seqs })).kind === 'removed';
+  for (const channel of new Set(refused.map((copy) => copy.channel)))
+    if ((await copies.purge({ member, channel, upTo: Math.max(...seqs) })).kind !== 'removed') return false;
+  return true;
 }

@@ -34,6 +34,23 @@ describe('read authorization', () => {
     expect(texts(await bob.take(1, 1_000))).toEqual([]);
   });
 
+  it('a copy that a member has returned keeps its place when the copies of another channel are withdrawn', async () => {
+    const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob', { read: ['team.>', 'ops'] })];
+    await bob.join(CHANNEL);
+    await bob.join('ops');
+    for (const text of ['one', 'two']) await alice.post(CHANNEL, { text });
+    await alice.post('ops', { text: 'earlier' });
+    for (const { message } of await bob.take(3)) message.nak();
+    await bob.connection.flush();
+    await changeAcl(suite.mesh, bob.member, (row) => ({ ...row, allowSubscribe: ['ops'], revision: 2 }));
+    await until(
+      async () => (await owedTo(suite.mesh, await delivery(), bob.member)).entries === 1,
+      () => suite.running.state(),
+    );
+    await alice.post('ops', { text: 'later' });
+    expect(texts(await bob.read(2))).toEqual(['earlier', 'later']);
+  });
+
   it('an agent cannot join or read a channel that its stored permissions allow but its credential does not', async () => {
     const [alice, bob] = [await suite.agent('alice'), await suite.agent('bob', { read: ['team.>'] })];
     await changeAcl(suite.mesh, bob.member, (row) => ({ ...row, allowSubscribe: ['team.>', 'secret'], revision: 2 }));
