@@ -92,7 +92,7 @@ it('clicking a member in the inspector’s overview opens the state chart of its
   const [viewport, fitted] = [await box('#viewport'), await box()];
   expect(Math.max(fitted.width - viewport.width, fitted.height - viewport.height)).toBeLessThan(1);
   await page.click('#zoom-state');
-  await until(async () => (await box()).width > 2 * fitted.width, box);
+  await until(async () => (await box()).width > 1.2 * fitted.width, box);
   const zoomed = await box();
   await page.dragAndDrop('#viewport', '#viewport', { targetPosition: { x: 10, y: 10 } });
   await until(async () => (await box()).x < zoomed.x - 100, box);

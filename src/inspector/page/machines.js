@@ -85,7 +85,9 @@ function draw() {
 function chosenActor(now) {
   const chosen = shown.chosen === undefined ? undefined : history.actors.get(shown.chosen);
   if (chosen !== undefined) return chosen;
-  return [...history.actors.values()].find((actor) => isNamed(actor) && history.lives(actor, now));
+  const named = [...history.actors.values()].filter(isNamed);
+  // A lane is over in a moment, so a member's last one is shown.
+  return followsMember() ? named.findLast(({ began }) => began <= now) : named.find((each) => history.lives(each, now));
 }
 
 /** @param {Actor} actor @param {number} now @returns {Step | undefined} */
