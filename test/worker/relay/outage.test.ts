@@ -52,7 +52,8 @@ describe.concurrent.each(['Node.js', 'workerd'])(
         'SELECT status FROM action_invocations WHERE workspace_id = ?',
         site.workspace,
       );
-      expect(invocations).toEqual([{ status: 'cancelled' }]);
+      // If the relay broker was let in before the new worker started, it has carried out the removal.
+      expect(invocations).toEqual([{ status: expect.stringMatching(/^(cancelled|completed)$/) }]);
     });
 
     it('a post left unacknowledged by a worker’s crash is reported as stuck, and later posts arrive once it is skipped', async (test) => {
