@@ -5,7 +5,7 @@
  *   H1  members are authorized after they and their entries were chosen. Their copies are stored right after that, and
  *       then their marks (R3). One step runs at a time
  *   H2  removals run beside the steps
- *   H3  nothing is read from the stores or retried in a step: a member whose work fails leaves it for its lane (R5)
+ *   H3  a step loads no entries and retries nothing: a member whose work fails leaves it for its lane (R5)
  *   H4  after an unexpected failure nothing more is done, and the daemon starts again from the store
  *
  * Who is due, and with what, stays in the services (`src/services/reader/members.ts`).
