@@ -20,6 +20,8 @@ import type { Posted, PostRequest } from './posting.ts';
 export interface DirectRequest extends Omit<PostRequest, 'channel'> {
   /** The name or principal of an agent that takes direct posts. */
   readonly to: string;
+  /** For `post`: the sender is told if the job is parked, but gets no notice of a success, and no output of a worker. */
+  readonly onlyFailures?: boolean;
 }
 export type ReplyRequest = Omit<PostRequest, 'channel' | 'replyTo'>;
 
@@ -111,7 +113,10 @@ export class Direct {
   async post(request: PostRequest | DirectRequest): Promise<Posted> {
     const { replyTo } = request;
     const mark = replyTo ? ({ reply: true } as const) : {};
-    if (isDirectRequest(request)) return this.send(await this.address(request.to), request, mark);
+    if (isDirectRequest(request)) {
+      const quiet = request.onlyFailures === true && ({ onlyFailures: true } as const);
+      return this.send(await this.address(request.to), request, { ...mark, ...quiet });
+    }
     const name = /^to\.([a-z\d_]{1,64})$/.exec(request.channel)?.[1];
     if (name === undefined || !(await this.#isOn())) return this.#setting.publish(request);
     if (request.channel === this.#own && replyTo) return this.#replyById(replyTo, request);
@@ -178,7 +183,7 @@ export class Direct {
     { exitCode, id }: { exitCode?: number | undefined; id?: string | undefined },
   ): Promise<void> {
     const mark = await this.#markOf(message);
-    if (mark === undefined || mark.reply) return;
+    if (mark === undefined || mark.reply || (mark.onlyFailures && outcome === 'no-reply' && !exitCode)) return;
     const identity = JSON.stringify([message.from.id, mark.uid, message.id, message.ts]);
     id ??= `${outcome}-${createHash('sha256').update(identity).digest('base64url').slice(0, 32)}`;
     const what = outcome === 'parked' ? 'has parked this post' : 'is done with this post, and has no reply';

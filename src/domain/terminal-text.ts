@@ -18,3 +18,11 @@ export const terminalText = (text: string): string =>
 
 /** The text as one word of a POSIX shell. */
 export const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
+
+const ID_CHARS = 200;
+
+/** A post's id on one line, as `id review-17`. Senders choose it, so any but a plain word is quoted and cut. */
+export function idText(id: string): string {
+  const shown = id.length > ID_CHARS ? `${id.slice(0, ID_CHARS)}…` : id;
+  return `id ${/^[\w.:@-]+$/.test(shown) ? shown : terminalText(JSON.stringify(shown)).replaceAll('\n', ' ')}`;
+}

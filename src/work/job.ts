@@ -1,8 +1,8 @@
 /** The work on one post. Each method is an effect of the machine `worker`, and returns its fact. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Agent, Plane3Error, type Surfaced } from '../client/client.ts';
-import { whyNoRun } from '../domain/client/direct.ts';
-import { terminalText } from '../domain/terminal-text.ts';
+import { markOf, whyNoRun } from '../domain/client/direct.ts';
+import { idText, terminalText } from '../domain/terminal-text.ts';
 import { STDERR_CHARS } from '../domain/wire/parked.ts';
 import type {
   CheckFact,
@@ -39,6 +39,8 @@ export interface Outcome {
   readonly replySeq?: number | null;
   /** Until the next run. */
   readonly waitMs?: number;
+  /** How long the command ran, in the first outcome after a run. */
+  readonly durationMs?: number;
 }
 
 export interface JobSetting {
@@ -70,6 +72,8 @@ export class Job {
   readonly #chain: Chain;
   #run: Run | undefined;
   #attempt = 1;
+  /** Of the last run, until an outcome has told its duration. */
+  #ran: { readonly from: number; to?: number } | undefined;
   /** What is known about the last run. */
   #result: Pick<Outcome, 'reason' | 'exitCode' | 'replySeq'> = {};
   /** The end of the stdout of a failed run, which no reply shows. */
@@ -152,6 +156,10 @@ export class Job {
     this.#attempt = attempt;
     this.#result = {};
     this.#stdoutEnd = '';
+    const { channel, seq, message } = this.#post;
+    this.#setting.say(`• ${channel} #${seq} of ${message.from.id}: attempt ${attempt} starts (${idText(message.id)})`);
+    const ran: { from: number; to?: number } = { from: performance.now() };
+    this.#ran = ran;
     this.#run = new Run({
       command,
       stdin: stdinOf(this.#post, input),
@@ -161,6 +169,7 @@ export class Job {
     });
     if (this.#run.session !== undefined) this.#unguard = orphans.guard(this.#run.session);
     const end = await this.#run.ended;
+    ran.to = performance.now();
     abort.throwIfAborted();
     if (end.kind === 'overflowed') return { type: 'run.overflowed' };
     const { code, signal } = end;
@@ -200,6 +209,10 @@ export class Job {
     return this.#asking(async (): Promise<ReplyFact> => {
       const channel = await agent.replyChannel(this.#post.message);
       if (reply === undefined && channel === this.#post.channel) return { type: 'reply.settled' };
+      if (channel !== this.#post.channel && markOf(this.#post.message)?.onlyFailures) {
+        if (reply !== undefined) print(String(this.#run?.stdout));
+        return { type: 'reply.settled' };
+      }
       if (reply !== undefined && 'unfit' in reply) {
         this.#result = { reason: reply.unfit, exitCode: 0 };
         return { type: 'reply.unfit' };
@@ -259,7 +272,9 @@ export class Job {
   #tell(outcome: Outcome['outcome'], more: Pick<Outcome, 'waitMs'> = {}): void {
     const { channel, seq, message } = this.#post;
     const post = { channel, seq, id: message.id, from: message.from.id };
-    this.#setting.tell({ outcome, ...post, attempt: this.#attempt, ...this.#result, ...more });
+    const ran = this.#ran && { durationMs: Math.round((this.#ran.to ?? performance.now()) - this.#ran.from) };
+    this.#ran = undefined;
+    this.#setting.tell({ outcome, ...post, attempt: this.#attempt, ...this.#result, ...ran, ...more });
   }
 
   /** Only a closed client is final: a daemon or room on the disk may come back. */

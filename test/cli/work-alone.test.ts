@@ -97,7 +97,7 @@ it('a channel that a replying worker may only read is named at the start, and co
   const worker = start('eve', '--reply --pause 5s --limit 4', 'tr a-z A-Z');
   expect(await worker.outcomes()).toEqual(Array(4).fill('confirmed'));
   expect(textOf(await answer)).toBe('QUESTION');
-  expect(worker.stderr()).toMatch(/^! local.eve may not post to team.news: .*N1\nN2\nN3\n/s);
+  expect(worker.stderr()).toMatch(/^! local.eve may not post to team.news: .*\nN1\n.*\nN2\n.*\nN3\n/s);
 });
 
 it('cotal work --max-deliveries parks a post instead of running it once more', async () => {
@@ -144,7 +144,7 @@ it('a command can open /dev/stdin, /dev/stdout and /dev/stderr, also late and wi
     ['confirmed', 'confirmed'],
     ['6', '300001'],
   ]);
-  expect(worker.stderr()).toContain('a note\na note\n');
+  expect(worker.stderr()).toMatch(/^a note$.*^a note$/ms);
   const plain = await ws.run(['work', '--as', 'jon', '--attempts', 1, '--limit', 1, '--', 'sh', '-c', script], here);
   expect(plain.stdout).toBe('8\n');
 });

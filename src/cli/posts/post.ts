@@ -21,6 +21,7 @@ export interface PostOptions {
   readonly id?: string;
   readonly replyTo?: string;
   readonly contextId?: string;
+  readonly onlyFailures?: true;
 }
 
 /** With `--to`, the first argument is the text. */
@@ -42,16 +43,17 @@ export async function requestOf(
   call: Call,
   command: string,
   [first, second]: PostArguments,
-  { as, to, mention = [], file, id, replyTo, contextId }: PostOptions,
+  { as, to, mention = [], file, id, replyTo, contextId, onlyFailures }: PostOptions,
 ): Promise<PostRequest | DirectRequest> {
   const refuse = (reason: string): never => {
     throw new Plane3Error('cli.usage', { reason, command });
   };
   if (to !== undefined && second !== undefined) refuse('--to takes a text, in quotes, and no channel');
+  if (to === undefined && onlyFailures) refuse('--only-failures needs --to');
   const where =
     to === undefined
       ? { channel: typedChannel(first ?? refuse("missing required argument 'channel', or --to")) }
-      : { to };
+      : { to, ...(onlyFailures && { onlyFailures }) };
   const typed = to === undefined ? second : first;
   const maxPayload = (): Promise<number> => asAgent(call, as, async (agent) => agent.maxPayload);
   const text = await textToPost({ command, typed, file, maxPayload });
@@ -69,6 +71,7 @@ export async function requestOf(
 export const define: Define = (command, frame) => {
   withPostOptions(command)
     .option('--id <id>', 'id of the post; a repeat within two hours is not stored again (default: random)')
+    .option('--only-failures', 'with --to: be told if the job is parked, but get no reply or notice of a success')
     .action(
       frame.action<[...PostArguments, options: PostOptions]>(async (call, first, second, options) => {
         const { out } = call;
@@ -101,6 +104,7 @@ export const define: Define = (command, frame) => {
     command,
     'cotal post team.general "the build is green" --as alice',
     'cotal post --to bob "the key is in the vault" --as alice',
+    'cotal post --to reporter "write the report" --as cron --only-failures',
     'cotal post team.general "look at this" --as alice --mention bob,carol --id build-17',
     'cotal post team.general "yes, merge it" --as bob --reply-to review-17',
     'cotal post team.general --file report.md --as alice',

@@ -2,6 +2,7 @@
 import type { Agent } from '../../client/client.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { coveredByAny } from '../../domain/names.ts';
+import { idText } from '../../domain/terminal-text.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
 import { INPUTS } from '../../work/command-input.ts';
 import { EXIT_LATER, EXIT_PARK, type Outcome } from '../../work/job.ts';
@@ -145,13 +146,16 @@ function workAs({ out }: Call, agent: Agent, command: string[], options: Options
     mostDeliveries: options.maxDeliveries,
     concurrency: options.concurrency,
     limit: options.limit,
-    tell: (outcome) => (out.json ? out.answer(outcome, '') : out.remark(lineOf(outcome))),
+    tell: (outcome) => (out.json ? out.answer(outcome, '') : out.remark(`${lineOf(outcome)} (${detailsOf(outcome)})`)),
     say: (line) => out.remark(line),
     print: (text) => void (out.json ? process.stderr : process.stdout).write(text),
     tellPause: ({ streak, waitMs }) =>
       out.remark(`! ${streak} posts in a row have failed; pausing for ${waitMs / 1_000} s`),
   });
 }
+
+const detailsOf = ({ id, durationMs }: Outcome): string =>
+  durationMs === undefined ? idText(id) : `${idText(id)}, ran ${durationMs / 1_000} s`;
 
 function lineOf({ outcome, channel, seq, from, attempt, reason, replySeq, waitMs = 0 }: Outcome): string {
   const post = `${channel} #${seq} of ${from}`;

@@ -37,17 +37,20 @@ export interface DirectMark {
   readonly reply?: true;
   readonly outcome?: DirectOutcome;
   readonly exitCode?: number;
+  /** Its sender wants no word of a success. */
+  readonly onlyFailures?: true;
 }
 
 /** The field is the sender's own, and may hold anything. */
 export function markOf({ direct }: Message): DirectMark | undefined {
-  const { uid, reply, outcome, exitCode } = Object(direct);
+  const { uid, reply, outcome, exitCode, onlyFailures } = Object(direct);
   if (typeof uid !== 'string') return undefined;
   return {
     uid,
     ...(reply === true && { reply }),
     ...((outcome === 'parked' || outcome === 'no-reply') && { outcome }),
     ...(Number.isSafeInteger(exitCode) && { exitCode }),
+    ...(onlyFailures === true && { onlyFailures }),
   };
 }
 
