@@ -77,7 +77,7 @@ export const groups: readonly Group[] = [
       'cli/work-alone',
       'model/found',
       'cli/hosted-posts',
-      'released/{mesh,unfinished,upgrade}',
+      'released/{mesh,unfinished,upgrade,workspace}',
       'worker/acceptance-in-process',
       'torture/**/*',
       'worker/{backlog,bad-input,faults,hosted-send,interrupted,killed,model,usual-bounds}',

@@ -1,12 +1,14 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { replay } from '../../src/inspector/replay.ts';
-import { RELEASES, samplePath } from './samples.ts';
+import { samplePath } from './samples.ts';
 
 const recording = (name: string) => readFileSync(samplePath(`recording-${name}.jsonl`), 'utf8');
 
+const RECORDINGS = ['2cb570c', '07c95f0', '7a1dfcc', 'manager-07c95f0', 'manager-7a1dfcc'];
+
 // The machines may have changed since, so there may be differences.
-it.each([...RELEASES, 'manager-07c95f0', 'manager-7a1dfcc'])('the recording %s opens with all its steps', (name) => {
+it.each(RECORDINGS)('the recording %s opens with all its steps', (name) => {
   const text = recording(name);
   expect(replay(name, text)).toMatchObject({ steps: text.trim().split('\n').length - 1, unknown: [] });
 });
