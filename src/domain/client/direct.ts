@@ -39,11 +39,13 @@ export interface DirectMark {
   readonly exitCode?: number;
   /** Its sender wants no word of a success. */
   readonly onlyFailures?: true;
+  /** On the sender's own channel, in reply to its own post: it has taken back the post with this sequence. */
+  readonly cancelled?: number;
 }
 
 /** The field is the sender's own, and may hold anything. */
 export function markOf({ direct }: Message): DirectMark | undefined {
-  const { uid, reply, outcome, exitCode, onlyFailures } = Object(direct);
+  const { uid, reply, outcome, exitCode, onlyFailures, cancelled } = Object(direct);
   if (typeof uid !== 'string') return undefined;
   return {
     uid,
@@ -51,6 +53,7 @@ export function markOf({ direct }: Message): DirectMark | undefined {
     ...((outcome === 'parked' || outcome === 'no-reply') && { outcome }),
     ...(Number.isSafeInteger(exitCode) && { exitCode }),
     ...(onlyFailures === true && { onlyFailures }),
+    ...(Number.isSafeInteger(cancelled) && { cancelled }),
   };
 }
 

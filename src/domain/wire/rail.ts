@@ -18,6 +18,8 @@ export const requestSchema = z.looseObject({
   from: z.looseObject({ id: z.string(), name: z.string() }).optional(),
   /** True if the sender announces its reads with `reading`. */
   announces: z.unknown().optional(),
+  /** How many milliseconds the sender waits for the answer. */
+  waitsMs: z.unknown().optional(),
 });
 
 /** An announced read counts for this long. */
@@ -65,6 +67,33 @@ const owedSchema = z.object({
   behind: z.literal(true).optional(),
 });
 
+/** Posts or ids that one request may name. */
+export const NAMED_MAX = 1_000;
+const several = <T extends z.ZodType>(schema: T) => z.array(schema).min(1).max(NAMED_MAX);
+
+/**
+ * What the daemon's record says of a post. `unknown`: ask again. `absent`: it is neither pending nor parked, which proves
+ * nothing, because a reader may confirm first and reply later. `gone`: it was missed at a `quota`, its `recipient` was
+ * retired or has left, or it was `removed` from both history and record.
+ */
+const postStateSchema = z.object({
+  state: z.enum(['unknown', 'pending', 'parked', 'absent', 'gone']),
+  /** Of a pending post, as in `peekPending`. */
+  delivered: z.boolean().optional(),
+  why: z.enum(['quota', 'recipient', 'removed']).optional(),
+});
+export type PostState = z.infer<typeof postStateSchema>;
+const statesSchema = z.object({ states: z.array(postStateSchema) });
+
+const threadSchema = z.object({
+  items: z.array(z.object({ seq: sequenceSchema, msg: messageSchema })),
+  /** Where the next page begins. A page may be empty although there are `more`. */
+  after: sequenceSchema,
+  more: z.boolean(),
+  /** A post that fits into no reply. */
+  omitted: z.array(z.object({ seq: sequenceSchema, bytes: z.int() })).optional(),
+});
+
 /** Arguments and answers of the operations that every agent may use for itself. */
 export const deliveryOps = {
   durableJoin: {
@@ -107,14 +136,36 @@ export const deliveryOps = {
   /** A page of the posts of a channel that have this id or reply to it, oldest first. */
   readThread: {
     args: z.strictObject({ channel: channelSchema, id: z.string(), after: sequenceSchema.optional() }),
-    data: z.object({
-      items: z.array(z.object({ seq: sequenceSchema, msg: messageSchema })),
-      /** Where the next page begins. A page may be empty although there are `more`. */
-      after: sequenceSchema,
-      more: z.boolean(),
-      /** A post that fits into no reply. */
-      omitted: z.array(z.object({ seq: sequenceSchema, bytes: z.int() })).optional(),
+    data: threadSchema,
+  },
+  /** The same for several ids. `pending`: from the caller's pending and parked posts, in place of the history. */
+  readThreads: {
+    args: z.strictObject({
+      channel: channelSchema,
+      ids: several(z.string()),
+      after: sequenceSchema.optional(),
+      pending: z.boolean().optional(),
     }),
+    data: threadSchema,
+  },
+  /** The state of each of the caller's direct posts `to` this name. That of any other sequence is as if it had no post. */
+  postStates: {
+    args: z.strictObject({ to: tokenSchema, seqs: several(sequenceSchema) }),
+    data: statesSchema,
+  },
+  /**
+   * Settles entries, with or without a copy, and answers with the state that each had. With `to`, it takes back the
+   * caller's direct posts, also parked ones. Otherwise it confirms `replies` that the caller has heard.
+   */
+  settlePosts: {
+    args: z
+      .strictObject({
+        to: tokenSchema.optional(),
+        seqs: several(sequenceSchema).optional(),
+        replies: several(z.strictObject({ from: principalSchema, id: z.string(), replyTo: z.string() })).optional(),
+      })
+      .refine(({ to, seqs, replies }) => (replies ? !to && !seqs : to && seqs), 'needs to and seqs, or replies alone'),
+    data: statesSchema,
   },
   /** The agent that takes direct posts under this name. It has no `joinCursor` if it has left its channel. */
   directAddress: {
@@ -183,7 +234,12 @@ export const deliveryOps = {
     args: z.strictObject({ copySeq: z.int().min(1), seq: sequenceSchema }),
     data: z.object({ pending: z.boolean() }),
   },
-  /** Removes the caller's copy of this post, as an acknowledgement would. `again`: it may get one in a moment. */
+  /** The same for several copies. */
+  checkCopies: {
+    args: z.strictObject({ copies: several(z.strictObject({ copySeq: z.int().min(1), seq: sequenceSchema })) }),
+    data: z.object({ pending: z.array(z.boolean()) }),
+  },
+  /** Settles the caller's entry of this post, as an acknowledgement would. `again`: it may get one in a moment. */
   confirmPost: {
     args: z.strictObject({ seq: sequenceSchema }),
     data: z.object({ again: z.boolean() }),
@@ -315,10 +371,14 @@ export type DataOf<O extends DeliveryOp | AdminOp> = O extends DeliveryOp
 const STORE_READS: readonly DeliveryOp[] = [
   'readHistory',
   'readThread',
+  'readThreads',
+  'postStates',
+  'settlePosts',
   'postRecipients',
   'pendingCount',
   'peekPending',
   'checkCopy',
+  'checkCopies',
   'confirmPost',
   'parkPost',
   'listParked',

@@ -21,6 +21,7 @@ import { rankMembers } from '../reader/owed-answers.ts';
 import { ParkedCopies } from '../reader/parked-copies.ts';
 import { PurgedEntries } from '../reader/purged-entries.ts';
 import { ReaderDemand } from '../reader/reader-demand.ts';
+import { PostRecord } from '../reader/record.ts';
 import { ReviewRequests, type ReviewScope } from '../reader/review-requests.ts';
 import { Scan } from '../reader/scan.ts';
 import { Survey } from '../reader/survey.ts';
@@ -68,6 +69,8 @@ export type PeriodEvent = { type: 'membership.asked'; key: string; ask: Ask } | 
 
 /** How long a sender that asks about its post waits for the writer. */
 const ROUTED_MS = 3_000;
+/** The same for a request that may answer `unknown`. */
+const STATE_MS = 1_000;
 const NOT_FOLLOWED: Silent = { kind: 'silent', why: 'no rows are followed' };
 
 export class ServingPeriod {
@@ -89,6 +92,8 @@ export class ServingPeriod {
   readonly #revisions = new RevisionWaiters((channel) => this.index.classRevision(channel));
   readonly #invalid: InvalidPosts;
   readonly #parkedCopies: ParkedCopies;
+  readonly #record: PostRecord;
+  readonly #shortfalls: Shortfalls;
   #watch: FollowedRows | undefined;
   #isOver = false;
 
@@ -121,6 +126,8 @@ export class ServingPeriod {
     this.scan = scan;
     this.members = members;
     this.reader = shared;
+    this.#record = new PostRecord(shared);
+    this.#shortfalls = shortfalls;
     this.handOff = new HandOff(shared);
     this.entryWriter = new EntryWriter({ ...shared, stored: (stored) => members.stored(stored) });
     const grantsIndexed = async () => (await this.#watch?.caughtUp()) ?? NOT_FOLLOWED;
@@ -195,6 +202,10 @@ export class ServingPeriod {
         overQuota: (seq, members) =>
           this.fanout.overQuota(seq, members, () => pause(ROUTED_MS, undefined, { ref: false })),
         isRouted: (seq) => this.fanout.isSettled(seq),
+        routed: (seq) => Promise.race([this.fanout.settledTo(seq), pause(STATE_MS, undefined, { ref: false })]),
+        record: this.#record,
+        shortfalls: this.#shortfalls,
+        settle: (member, settles) => this.#review(memberKey(member), { settles }),
         invalid: () => this.#invalid.records,
         grantsIndexed: async () => (await this.#watch?.caughtUp()) ?? NOT_FOLLOWED,
         ask: (key, ask) => this.#ask(key, ask),

@@ -2,6 +2,7 @@
  * The operations of the rails. A handler returns the operation's data, refuses by throwing a `Plane3Error`, or returns
  * `silent` because the broker did not answer. The caller then gets no reply and may ask again.
  */
+import { nameOf } from '../../domain/client/thread.ts';
 import { describeError, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { type Member, memberKey } from '../../domain/names.ts';
 import type { JoinAnswer, LeaveAnswer } from '../../domain/registry/membership.ts';
@@ -20,15 +21,15 @@ import {
 import { type AclState, type InvalidPost, mayRead } from '../../domain/wire/rows.ts';
 import { memberRowKey } from '../../domain/wire/subjects.ts';
 import type { Posts, RailRequest, StoredPost } from '../ports.ts';
-import { checkCopy } from '../reader/check-copy.ts';
-import { type ConfirmPorts, confirmPost } from '../reader/confirm-post.ts';
-import { owedTo, owedToAll } from '../reader/owed-answers.ts';
+import { checkCopies, checkCopy } from '../reader/check-copy.ts';
+import { type OwedPorts, owedTo, owedToAll } from '../reader/owed-answers.ts';
 import { listParked, type ParkingPorts, parkPost, unparkPost } from '../reader/parking.ts';
 import { peekPending } from '../reader/peek.ts';
 import { channelMembers } from './channel-members.ts';
-import { type DirectPorts, directAddress, viewOf } from './direct.ts';
+import { directAddress, viewOf } from './direct.ts';
 import { readHistory } from './history.ts';
-import { readThread } from './thread.ts';
+import { confirmPost, confirmReplies, type StatePorts, sentStates, takeBack } from './post-states.ts';
+import { readPendingThreads, readThreads } from './thread.ts';
 
 /**
  * Carries out the joins and leaves of each principal in the order in which it asked for them, separately for each
@@ -66,7 +67,7 @@ type Handler<O extends DeliveryOp | AdminOp> = (asked: {
 }) => Promise<DataOf<O> | Silence>;
 export type Handlers = { [O in DeliveryOp | AdminOp]?: Handler<O> };
 
-export interface RailPorts extends ConfirmPorts, ParkingPorts, Pick<DirectPorts, 'grantsIndexed'> {
+export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts {
   readonly space: string;
   readonly posts: Posts;
   maxPayload(): number;
@@ -105,6 +106,9 @@ export async function answerRequest(handlers: Handlers, request: RailRequest): P
 export function deliveryHandlers(ports: RailPorts): Handlers {
   const { rows, posts, index, space } = ports;
   const changes = new InOrder();
+  /** By name: a post must not be parked or retried while its sender takes it back. */
+  const moves = new InOrder();
+  const moving = <T>(agent: string, move: () => Promise<T>): Promise<T> => moves.run(nameOf(agent), '', move);
 
   /** The only live lifecycle of a principal. Callers can never choose one themselves. */
   const lifecycleOf = async (principal: string): Promise<{ member: Member; acl: AclState } | Silence> => {
@@ -123,6 +127,13 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       const lifecycle = await lifecycleOf(principal);
       return lifecycle === 'silent' ? 'silent' : work(ports, lifecycle.member, args);
     };
+
+  const threads: Handler<'readThreads'> = async ({ principal, args }) => {
+    const lifecycle = await lifecycleOf(principal);
+    if (lifecycle === 'silent') return 'silent';
+    const view = viewOf(index, lifecycle, args.channel, true);
+    return args.pending ? readPendingThreads(ports, lifecycle.member, args) : readThreads(ports, args, view);
+  };
 
   /** Refuses to answer while the writer fails to copy posts: the entries then do not show all that is pending. */
   const mustCopy = (): void => {
@@ -183,9 +194,19 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       });
     },
 
-    readThread: async ({ principal, args }) => {
+    readThread: ({ principal, args: { id, ...args } }) => threads({ principal, args: { ...args, ids: [id] } }),
+    readThreads: threads,
+
+    postStates: async ({ principal, args }) => {
       const lifecycle = await lifecycleOf(principal);
-      return lifecycle === 'silent' ? 'silent' : readThread(ports, args, viewOf(index, lifecycle, args.channel, true));
+      return lifecycle === 'silent' ? 'silent' : sentStates(ports, lifecycle, args);
+    },
+
+    settlePosts: async ({ principal, args: { to = '', seqs = [], replies } }) => {
+      const lifecycle = await lifecycleOf(principal);
+      if (lifecycle === 'silent') return 'silent';
+      if (replies !== undefined) return confirmReplies(ports, lifecycle.member, replies);
+      return moving(to, () => takeBack(ports, lifecycle, { to, seqs }));
     },
 
     directAddress: ({ principal, args: { name } }) => directAddress(ports, principal, name),
@@ -238,10 +259,11 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     },
 
     checkCopy: forMember(checkCopy),
+    checkCopies: forMember(checkCopies),
     confirmPost: forMember(confirmPost),
-    parkPost: forMember(parkPost),
+    parkPost: (asked) => moving(asked.principal, () => forMember(parkPost)(asked)),
     listParked: forMember(listParked),
-    unparkPost: forMember(unparkPost),
+    unparkPost: (asked) => moving(asked.principal, () => forMember(unparkPost)(asked)),
 
     channelSeen: async ({ args: { channel, revision } }) => {
       await ports.channelSeen(channel, revision);

@@ -2,7 +2,7 @@
  * Limits how many requests each principal may have in progress. While the broker is silent, a request can wait for a
  * long time, and its sender may ask again. Reads of the store take turns, and are refused above the limit. The other
  * requests are counted apart, so that no number of reads keeps out a join or leave. Above their limit they get no reply,
- * and the sender may repeat them.
+ * and the sender may repeat them. A read is dropped if its turn comes after its sender has stopped waiting.
  */
 import { describeError, Plane3Error } from '../../domain/errors/catalogue.ts';
 import { storeReadOf } from '../../domain/wire/rail.ts';
@@ -17,10 +17,12 @@ export class RequestLimit {
   readonly #tally: Tally;
   readonly #counts = new Map<string, number>();
   readonly #turns: ReadTurns;
+  readonly #clock: Clock;
 
   constructor({ tally, clock }: { tally: Tally; clock: Clock }) {
     this.#turns = new ReadTurns(clock);
     this.#tally = tally;
+    this.#clock = clock;
   }
 
   /** Does the work for this request, unless its sender has too many in progress. */
@@ -36,8 +38,12 @@ export class RequestLimit {
       return reply(read, { ok: false, error: describeError(error) });
     }
     this.#counts.set(key, count + 1);
+    const { waitsMs } = Object(body);
+    const until = this.#clock.now().monotonicMs + (typeof waitsMs === 'number' ? waitsMs : Number.POSITIVE_INFINITY);
+    const ifAwaited = async (): Promise<void> =>
+      this.#clock.now().monotonicMs > until ? this.#tally.add('requests.not-taken', rail) : work();
     try {
-      await (read === undefined ? work() : this.#turns.run(principal, work));
+      await (read === undefined ? work() : this.#turns.run(principal, ifAwaited));
     } finally {
       const left = (this.#counts.get(key) ?? 1) - 1;
       if (left === 0) this.#counts.delete(key);

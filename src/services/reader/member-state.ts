@@ -111,7 +111,7 @@ export class MemberState {
   get upcoming(): Readonly<Pick<Upcoming, 'size' | 'bytes' | 'seqs' | 'isComplete'>> {
     return this.#upcoming;
   }
-  get position(): Readonly<Pick<Position, 'mark' | 'hasPassedStale'>> {
+  get position(): Readonly<Pick<Position, 'mark' | 'handledTo' | 'hasPassedStale'>> {
     return this.#position;
   }
   get copies(): Readonly<Pick<CopyWindow, 'size' | 'seqs' | 'entrySeqs'>> {

@@ -1,4 +1,4 @@
-/** Removes the copies of posts that are parked, or confirmed without a pull. To the reader, each is a copy that its member has confirmed. */
+/** Removes the copies of posts that are parked. To the reader, each is a copy that its member has confirmed. */
 import { type Member, memberKey } from '../../domain/names.ts';
 import type { Copies } from '../ports.ts';
 

@@ -76,7 +76,7 @@ async function copiesOf(
 }
 
 /** The entries that are not confirmed, by sequence, and whether a reader has had each. Confirmed ones stay for a while. */
-async function stillPending(
+export async function stillPending(
   { rows, copies, members }: OwedPorts,
   member: Member,
   entries: readonly HeldEntry[],

@@ -15,6 +15,8 @@ export interface ReviewScope {
   readonly generation?: number;
   readonly again?: boolean;
   readonly purged?: PurgedEntries;
+  /** Entries to settle, with or without a copy: INBOX sequence → sequence of the post. */
+  readonly settles?: ReadonlyMap<number, number>;
 }
 
 export class ReviewRequest {
@@ -23,6 +25,7 @@ export class ReviewRequest {
   /** Whether to hand off copies again that the member's consumer has passed over. */
   readonly again: boolean;
   readonly purged: PurgedEntries | undefined;
+  readonly settles: ReviewScope['settles'];
   /** Entries of the channel that were removed for this request so far. */
   removed = 0;
   /** Entries whose copies were withdrawn for this request so far: INBOX sequence → channel. */
@@ -35,6 +38,7 @@ export class ReviewRequest {
     this.channel = of.channel;
     this.again = of.again ?? false;
     this.purged = of.purged;
+    this.settles = of.settles;
     this.#generation = of.generation ?? 0;
     this.settle = of.settle;
     this.refuse = of.refuse;

@@ -1,4 +1,4 @@
-/** A lane's review: takes back the copies and entries that are no longer covered after a leave, a changed grant or a purge. */
+/** A lane's review: takes back the copies and entries that are no longer covered after a leave, a changed grant or a purge, and settles those that a request names. */
 import type { Member } from '../../domain/names.ts';
 import type { HeldCopy } from '../ports.ts';
 import { loadAuthorizer, postRefOf } from './authorize.ts';
@@ -29,9 +29,12 @@ export async function review(ports: LanePorts, state: MemberState) {
   const authorizer = await loadAuthorizer(rows, member, held.copies.map(postRefOf));
   if (authorizer.kind === 'silent') return SILENT;
   if (authorizer.acl.kind === 'retired') return { type: 'lifecycle.retired' } as const;
+  const settles = new Map(requests.flatMap((request) => [...(request.settles ?? [])]));
+  const isSettled = (copy: HeldCopy): boolean => settles.get(copy.entrySeq) === copy.post;
   const refused = held.copies.filter(
     (copy) =>
       copy.entrySeq === 0 ||
+      isSettled(copy) ||
       authorizer.disposition(postRefOf(copy)).kind === 'refuse' ||
       requests.some((request) => request.closes(copy) || request.purged?.hasCopy(copy)),
   );
@@ -41,7 +44,9 @@ export async function review(ports: LanePorts, state: MemberState) {
   const purges = requests.flatMap((request) => request.purged ?? []);
   for (const each of purges) if (!(await each.eraseCopies(copies, refused))) return SILENT;
   if (!(await takeBack(ports, member, held.copies, refused))) return SILENT;
-  tally.add('copies.withdrawn', '', refused.length);
+  const withdrawn = refused.filter((copy) => !isSettled(copy)).length;
+  tally.add('copies.withdrawn', '', withdrawn);
+  if (settles.size > 0) tally.add('copies.settled', 'confirmed', refused.length - withdrawn);
   // Includes what an earlier attempt has withdrawn.
   const taken = new Map([...requests.flatMap((request) => [...request.taken]), ...mine]);
   // Confirmed entries are removed first, so that a leave counts only what was still pending.
@@ -55,17 +60,19 @@ export async function review(ports: LanePorts, state: MemberState) {
   const left = [...taken]
     .filter(([seq, channel]) => !purged.has(channel) && !purges.some((each) => each.hasEntry(seq, channel)))
     .map(([seq]) => seq);
-  state.entriesSettled([...state.settled.seqs, ...left]);
-  await removeSettled(ports, state);
+  // Only its removal records that an entry which was never handed off is settled.
+  const uncopied = [...settles.keys()].filter((seq) => seq > state.position.handledTo);
+  state.entriesSettled([...new Set([...state.settled.seqs, ...left, ...uncopied])]);
+  if (!(await removeSettled(ports, state)) && uncopied.length > 0) return SILENT;
   if (requests.some((request) => request.again) && !(await handOffAgain(ports, state))) return SILENT;
   for (const request of requests) {
     // Without an ACL row nobody can say what a changed grant still covers. The answer waits until there is one.
-    if (request.channel === undefined && !request.again && !request.purged && authorizer.acl.kind === 'unknown')
-      continue;
+    const isOfGrant = request.channel === undefined && !request.again && !request.purged && !request.settles;
+    if (isOfGrant && authorizer.acl.kind === 'unknown') continue;
     const ofChannel = [...taken.values()].filter((channel) => channel === request.channel).length;
     const counted = request.channel === undefined ? taken.size : Math.max(ofChannel, request.removed);
     const ofParked = parked.filter((channel) => channel === (request.channel ?? channel)).length;
-    reviews.answer(key, request, { withdrawn: refused.length, removed: counted + ofParked });
+    reviews.answer(key, request, { withdrawn, removed: counted + ofParked });
   }
   state.endReview();
   return { type: 'copies.reviewed' } as const;

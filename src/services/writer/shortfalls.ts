@@ -63,6 +63,13 @@ export class Shortfalls {
     return this.#recent.get(seq) ?? 0;
   }
 
+  /** Whether it is certain that this membership did not get the post. `stored`: the shortfall in its row. */
+  hasMissed({ channel, member, generation }: Membership, seq: number, stored: Shortfall | undefined): boolean {
+    const since = this.#records.get(`${channel}/${memberKey(member)}/${generation}`)?.since;
+    const isRecent = this.#recent.has(seq) && since !== undefined && since.firstSeq <= seq && seq <= since.lastSeq;
+    return isRecent || stored?.firstSeq === seq || stored?.lastSeq === seq;
+  }
+
   #add({ channel, member, generation }: Membership, since: Shortfall): void {
     const key = `${channel}/${memberKey(member)}/${generation}`;
     const record = this.#records.get(key);

@@ -31,6 +31,20 @@ describe('the limit on concurrent requests', () => {
     await Promise.all(asked);
   });
 
+  it('a read whose sender has stopped waiting is dropped when its turn comes', async () => {
+    const clock = new ManualClock();
+    const requestLimit = new RequestLimit({ tally: new Tally(), clock });
+    const served: unknown[] = [];
+    const ask = (waitsMs?: number) =>
+      requestLimit.take({ rail: RAIL, principal: 'local.eve', body: { op: 'readThread', waitsMs } }, async () => {
+        await Promise.resolve();
+        served.push(waitsMs);
+        clock.advance(600);
+      });
+    await Promise.all([ask(500), ask(500), ask(1_000), ask()]);
+    expect(served).toEqual([500, 1_000, undefined]);
+  });
+
   it('a request whose handler fails frees its slot in the request limit', async () => {
     const tally = new Tally();
     const requestLimit = new RequestLimit({ tally, clock: new ManualClock() });

@@ -65,7 +65,7 @@ export function requestOnRail(of: {
 }): Promise<Msg> {
   const { connection, subject, principal, op, args, announces, timeoutMs: timeout } = of;
   const from = { id: principal, name: principal.slice(principal.indexOf('.') + 1) };
-  const body = JSON.stringify({ op, args, from, announces });
+  const body = JSON.stringify({ op, args, from, announces, waitsMs: announces && timeout });
   const reply = `${replyPrefix(subject)}${nuid.next()}`;
   return orClosed(connection, connection.request(subject, body, { timeout, noMux: true, reply }));
 }

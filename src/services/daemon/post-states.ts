@@ -1,0 +1,126 @@
+/** Says what the record has of a direct post, and settles posts that nobody is going to pull. */
+import { directChannel } from '../../domain/client/direct.ts';
+import { type Member, principalOf } from '../../domain/names.ts';
+import type { ArgsOf, DataOf, PostState } from '../../domain/wire/rail.ts';
+import type { AclState } from '../../domain/wire/rows.ts';
+import type { Parked, Posts } from '../ports.ts';
+import { memberOf } from '../reader/authorize.ts';
+import { type Found, type Listed, type PostRecord, shortId } from '../reader/record.ts';
+import type { Shortfalls } from '../writer/shortfalls.ts';
+import { type DirectPorts, directAddress, viewOf } from './direct.ts';
+
+export interface StatePorts extends DirectPorts {
+  readonly posts: Posts;
+  readonly parked: Parked;
+  readonly record: PostRecord;
+  readonly shortfalls: Pick<Shortfalls, 'hasMissed'>;
+  /** Whether the writer has stored the entries of this post. */
+  isRouted(seq: number): boolean;
+  /** Waits for that, but not for long. */
+  routed(seq: number): Promise<void>;
+  /** Has the member's lane remove these entries and their copies: INBOX sequence → sequence of the post. */
+  settle(member: Member, entries: ReadonlyMap<number, number>): Promise<unknown>;
+}
+
+type Sender = { member: Member; acl: AclState };
+type States = DataOf<'postStates'> | 'silent';
+type Reply = { from: string; id: string; replyTo?: string | undefined };
+
+/** Waits for the writer to pass this post, or the last one that exists, and returns that sequence. */
+async function untilRouted({ posts, routed }: StatePorts, seq = Number.POSITIVE_INFINITY): Promise<number | 'silent'> {
+  const frontier = await posts.frontier();
+  if (frontier.kind === 'silent') return 'silent';
+  await routed(Math.min(seq, frontier.seq));
+  return frontier.seq;
+}
+
+async function lookAtSent(ports: StatePorts, sender: Sender, { to, seqs }: ArgsOf<'postStates'>) {
+  const { index, record, shortfalls } = ports;
+  const [from, channel] = [principalOf(sender.member), directChannel(to)];
+  const [address, last] = await Promise.all([directAddress(ports, from, to), untilRouted(ports, Math.max(...seqs))]);
+  if (address === 'silent' || last === 'silent') return 'silent';
+  const { principal, lifecycleUid, joinCursor = Number.POSITIVE_INFINITY } = address.agent ?? {};
+  const member = principal === undefined ? undefined : memberOf(`${principal}.${lifecycleUid}`);
+  // Earlier posts are those of another agent that had the sender's name.
+  const { floor } = viewOf(index, sender, directChannel(from));
+  const routed = new Set(seqs.filter((seq) => seq > joinCursor && ports.isRouted(seq)));
+  const isWanted = (post: Listed): boolean =>
+    routed.has(post.seq) && post.seq > floor && post.from === from && post.channel === channel;
+  const found = member === undefined || routed.size === 0 ? [] : await record.find(member, isWanted);
+  if (found === 'silent') return 'silent';
+  if (found === 'unknown') return { states: seqs.map((): PostState => ({ state: 'unknown' })), found: [], member };
+  // A post that is being parked or retried is in both places, and counts as pending.
+  const bySeq = new Map(found.toSorted((a, b) => a.state.localeCompare(b.state)).map((post) => [post.seq, post]));
+  const absent = [...routed].filter((seq) => seq > floor && !bySeq.has(seq));
+  const kept = await inHistory(ports, { channel, sender: from }, absent);
+  if (kept === 'silent') return 'silent';
+  const row = member && index.membership(channel, member);
+  const states = seqs.map((seq): PostState => {
+    const post = bySeq.get(seq);
+    if (post !== undefined) return { state: post.state, delivered: post.delivered };
+    if (seq <= joinCursor) return { state: 'gone', why: 'recipient' };
+    if (!routed.has(seq)) return { state: 'unknown' };
+    if (!kept.has(seq)) return { state: 'gone', why: 'removed' };
+    const isMissed = row && shortfalls.hasMissed({ channel, member, generation: row.generation }, seq, row.shortfall);
+    return isMissed ? { state: 'gone', why: 'quota' } : { state: 'absent' };
+  });
+  return { states, found, member };
+}
+
+/** Has at least those of these sequences that are posts of the sender on the channel. */
+async function inHistory({ posts }: StatePorts, of: { channel: string; sender: string }, seqs: readonly number[]) {
+  const kept = new Set<number>();
+  for (let left = seqs; left.length > 0; ) {
+    const page = await posts.page({ ...of, after: Math.min(...left) - 1 });
+    if (page.kind === 'silent') return 'silent';
+    for (const { seq } of page.posts) kept.add(seq);
+    left = left.filter((seq) => page.more && seq > (page.posts.at(-1)?.seq ?? seq));
+  }
+  return kept;
+}
+
+export async function sentStates(ports: StatePorts, sender: Sender, args: ArgsOf<'postStates'>): Promise<States> {
+  const look = await lookAtSent(ports, sender, args);
+  return look === 'silent' ? look : { states: look.states };
+}
+
+export async function takeBack(ports: StatePorts, sender: Sender, args: ArgsOf<'postStates'>): Promise<States> {
+  const look = await lookAtSent(ports, sender, args);
+  if (look === 'silent') return look;
+  if (look.member !== undefined) await settle(ports, look.member, look.found);
+  for (const { at, state } of look.found) {
+    if (state === 'parked' && (await ports.parked.remove({ key: at })).kind !== 'removed') return 'silent';
+  }
+  return { states: look.states };
+}
+
+export async function confirmReplies(ports: StatePorts, member: Member, replies: readonly Reply[]): Promise<States> {
+  const keyOf = ({ from, id, replyTo }: Reply): string => JSON.stringify([from, id, replyTo]);
+  const keys = replies.map(({ from, id, replyTo = '' }) => keyOf({ from, id: shortId(id), replyTo: shortId(replyTo) }));
+  const [wanted, channel] = [new Set(keys), directChannel(member.actor)];
+  const last = await untilRouted(ports);
+  if (last === 'silent') return last;
+  const isRouted = ports.isRouted(last);
+  const found = await ports.record.pending(member, (post) => post.channel === channel && wanted.has(keyOf(post)));
+  if (found === 'silent') return found;
+  const settled = new Set(found === 'unknown' ? [] : (await settle(ports, member, found)).map(keyOf));
+  const missing = isRouted && found !== 'unknown' ? 'absent' : 'unknown';
+  return { states: keys.map((key) => ({ state: settled.has(key) ? 'pending' : missing })) };
+}
+
+export async function confirmPost(
+  ports: StatePorts,
+  member: Member,
+  { seq }: ArgsOf<'confirmPost'>,
+): Promise<DataOf<'confirmPost'> | 'silent'> {
+  const found = ports.isRouted(seq) ? await ports.record.pending(member, (post) => post.seq === seq) : 'unknown';
+  if (found === 'silent') return found;
+  if (found !== 'unknown') await settle(ports, member, found);
+  return { again: found === 'unknown' };
+}
+
+async function settle(ports: StatePorts, member: Member, found: readonly Found[]): Promise<Found[]> {
+  const pending = found.filter(({ state }) => state === 'pending');
+  if (pending.length > 0) await ports.settle(member, new Map(pending.map(({ at, seq }) => [at, seq])));
+  return pending;
+}
