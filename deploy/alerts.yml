@@ -81,12 +81,20 @@ groups:
           summary: "Parked posts in space {{ $labels.space }}: {{ $value }}"
           runbook_url: file:///opt/plane3/docs/repairing.md#a-member-is-behind
 
-      - alert: Plane3PostPendingLong
-        expr: max by (space) (plane3_owed_oldest_age_seconds) > 3600
+      - alert: Plane3JobsUnattended
+        expr: max by (space, agent) (plane3_unattended_job_age_seconds) > 300
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "A post in space {{ $labels.space }} has been pending for {{ $value | humanizeDuration }}"
+          summary: "Jobs of {{ $labels.agent }} in space {{ $labels.space }} have waited for {{ $value | humanizeDuration }}, and no reader is connected"
+          runbook_url: file:///opt/plane3/docs/repairing.md#a-member-is-behind
+
+      - alert: Plane3PostPendingLong
+        expr: max by (space, agent) (plane3_waiting_post_age_seconds) > 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A post for {{ $labels.agent }} in space {{ $labels.space }} has been pending for {{ $value | humanizeDuration }}"
           runbook_url: file:///opt/plane3/docs/repairing.md#a-member-is-behind
 
       # increase() misses what a daemon counts before its first scrape; the second line of these three rules sees it.

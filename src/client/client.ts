@@ -49,6 +49,7 @@ import { Presence } from './presence.ts';
 import { type AskOptions, Question } from './question.ts';
 import type { Reading } from './read-loop.ts';
 import { Receiver, type Surfaced } from './receiver.ts';
+import { Reporter } from './reporter.ts';
 import { RouteWatch } from './route-watch.ts';
 import { Tiers } from './tiers.ts';
 
@@ -171,7 +172,12 @@ export class Agent {
       thread: (...page) => this.thread(...page),
       confirm: (seq) => this.#ask('confirmPost', { seq }),
     });
+    const reporter = new Reporter({
+      runs: () => this.#receiver.runs,
+      send: (args) => askRail({ broker: link.broker, space, principal: this.principal, op: 'reportReader', args }),
+    });
     this.#receiver = new Receiver({
+      runsChanged: (returned) => reporter.changed(returned),
       remembered: of.remembered ?? REMEMBERED,
       live: queue,
       announced: () => this.#inbox.wake(),
@@ -197,6 +203,7 @@ export class Agent {
       link,
       copies: this.#copies,
       receiver: this.#receiver,
+      reporter,
       member: this.principal,
       space,
       live: queue,
@@ -221,7 +228,10 @@ export class Agent {
           return { stop: async () => this.#presence.stop() };
         }),
         watchRoutes: listen(() => (this.open ? { stop: async () => {} } : routes.start())),
-        disconnect: ask(() => link.close().then(() => ({ type: 'socket.closed' }))),
+        disconnect: ask(() => {
+          reporter.end();
+          return link.close().then(() => ({ type: 'socket.closed' }));
+        }),
       },
       actions: {
         tellClosed: (_, { reason }) => journal.tell('client.closed', { member: memberKey(member), reason }),
@@ -369,6 +379,14 @@ export class Agent {
   /** The other members of the channels that this agent has joined. @throws as `memberships`. */
   async members(): Promise<DataOf<'channelMembers'>['channels']> {
     return (await this.#ask('channelMembers', {})).channels;
+  }
+
+  /**
+   * The agents to which this one may send direct posts: the first 2,000 of `count` principals. Undefined if the daemon is
+   * of an earlier version. @throws as `memberships`.
+   */
+  async directAgents(): Promise<DataOf<'channelMembers'>['direct']> {
+    return (await this.#ask('channelMembers', {})).direct;
   }
 
   /**

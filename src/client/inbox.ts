@@ -14,6 +14,7 @@ import type { LiveQueue } from './live-queue.ts';
 import { Puller } from './puller.ts';
 import { type Reading, ReadLoop } from './read-loop.ts';
 import type { Receiver, Surfaced } from './receiver.ts';
+import type { Reporter } from './reporter.ts';
 import { EVERY_MS } from './route-watch.ts';
 
 export interface ReadOptions {
@@ -59,6 +60,7 @@ export interface InboxSetting {
   /** Undefined in open mode, where only live posts surface. */
   readonly copies: OwnCopies | undefined;
   readonly receiver: Receiver;
+  readonly reporter?: Reporter;
   readonly space: string;
   readonly member: string;
   readonly live: LiveQueue;
@@ -85,9 +87,10 @@ export class Inbox {
   }
 
   machine(): typeof readingMachine {
-    const { copies, receiver } = this.#setting;
+    const { copies, receiver, reporter } = this.#setting;
     const puller = this.#puller;
     const giveBack = (which: 'ahead' | 'all'): Promise<void> => puller?.giveBack(which) ?? receiver.giveBack(which);
+    const endRead = (): Promise<void> => giveBack('all').finally(() => reporter?.end());
     return readingMachine.provide({
       actors: {
         extendCopies: listen(() => {
@@ -95,14 +98,14 @@ export class Inbox {
           return { stop: async () => clearInterval(timer) };
         }),
         returnAhead: ask(() => giveBack('ahead').then(() => SETTLED)),
-        returnAll: ask(() => giveBack('all').then(() => SETTLED)),
+        returnAll: ask(() => endRead().then(() => SETTLED)),
         sortCopies: ask(async () => (await puller?.sort()) ?? SETTLED),
         checkConsumer: ask(async ({ follow }) => {
           const reason = await puller?.checkConsumer(follow);
           return reason === undefined ? { type: 'consumer.checked' } : { type: 'consumer.gone', reason };
         }),
         settleCopies: ask(async () => {
-          await giveBack('all');
+          await endRead();
           await puller?.confirmLateCopies();
           await receiver.answered();
           return SETTLED;
@@ -224,6 +227,7 @@ export class Inbox {
     };
     this.#loop = loop;
     signal?.addEventListener('abort', wake);
+    if (puller !== undefined) this.#setting.reporter?.begin();
     reading.send({ type: 'read.requested', follow });
     let ending: Promise<void> | undefined;
     return { loop, end: () => (ending ??= end()) };

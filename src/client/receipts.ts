@@ -32,6 +32,8 @@ export interface Receipt {
   unseen: number;
   /** Until when it was put off. */
   notBefore: number;
+  /** When it last surfaced. */
+  surfacedAt?: number;
   /** It surfaced without a copy, and one may still come. */
   awaitsCopy: boolean;
   /** The last answered confirmation. */

@@ -68,6 +68,8 @@ export interface ReceiverSetting {
   readonly live: LiveQueue;
   /** Called when a post without a copy was queued. */
   announced(): void;
+  /** Called when `runs` may have changed. `returned`: the sequence of a post whose copy goes back. */
+  runsChanged?(returned?: number): void;
   /** Whether posts of this channel may still be queued. */
   isJoined(channel: string): boolean;
   /** Whether the copy is of a membership whose leave the daemon has not answered yet. */
@@ -112,6 +114,13 @@ export class Receiver {
   /** Whether the broker may have a copy of a post that the caller confirmed without it. */
   get awaitsCopies(): boolean {
     return this.#receipts.awaitsCopies;
+  }
+
+  /** The durable posts that the caller works on, each with its sequence and the time at which it surfaced. */
+  get runs(): [seq: number, since: number][] {
+    return [...this.#open].flatMap(({ state, copies, seq, surfacedAt = 0 }) =>
+      state !== 'passed' && copies.size > 0 && seq !== null ? [[seq, surfacedAt]] : [],
+    );
   }
 
   /** A live post without an id cannot be matched with its copy, so only the copy surfaces if there will be one. */
@@ -162,7 +171,10 @@ export class Receiver {
    */
   take(copies: 'next' | 'unknown' | 'none'): Surfaced | undefined {
     const { live, isLeaving } = this.#setting;
-    if (this.#current?.state === 'current') this.#current.state = 'passed';
+    if (this.#current?.state === 'current') {
+      this.#current.state = 'passed';
+      this.#setting.runsChanged?.();
+    }
     const uncopied = live.take(this.isAhead ? 'next' : copies);
     if (uncopied !== undefined) {
       const { key, message, seq, copy } = uncopied;
@@ -199,6 +211,8 @@ export class Receiver {
     receipt.state = 'current';
     this.#current = receipt;
     this.#open.add(receipt);
+    receipt.surfacedAt = performance.now();
+    this.#setting.runsChanged?.();
     return {
       ...post,
       durable: uncopied === undefined,
@@ -278,6 +292,8 @@ export class Receiver {
     receipt.state = state;
     this.#open.delete(receipt);
     this.#ahead.delete(receipt);
+    const isReturned = state === 'new' && receipt.copies.size > 0;
+    this.#setting.runsChanged?.((isReturned && receipt.seq) || undefined);
   }
 
   /** A post has one copy, unless the daemon handed it off again after a crash. */

@@ -15,6 +15,7 @@ export function daemonExhibit(parts: DaemonParts, alive: () => boolean): Exhibit
     alive,
     stalledMs: () => stalls.totalMs,
     owed: async () => periods.current && readOwed({ broker: periods.broker(), space, wallMs: clock.now().wallMs }),
+    waiting: () => periods.current?.waiting(),
     store: () => periods.current && readStoreSize(periods.broker(), space),
     ranking: (search) => periods.current?.ranking(search),
     expiries: () => expiriesOf(start),

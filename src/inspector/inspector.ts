@@ -5,6 +5,7 @@
  *   /<token>/                the page
  *   /<token>/chart/<name>    the diagram of a machine
  *   /<token>/overview        the state and the counters of the daemon
+ *   /<token>/room            how much room the store has
  *   /<token>/members?search= the members that are furthest behind
  *   /<token>/socket          everything that happens, one message each; with ?batched in arrays, for the page
  *   /<token>/socket?whole    the same with definitions and events, for Stately's inspector
@@ -20,7 +21,7 @@ import type { Duplex } from 'node:stream';
 import { WebSocketServer } from 'ws';
 import { catalogue, chartFile } from '../machines/catalogue.ts';
 import type { Exhibit } from './metrics.ts';
-import { membersOf, overviewOf } from './overview.ts';
+import { membersOf, overviewOf, roomOf } from './overview.ts';
 import { Ring } from './ring.ts';
 import { type Answer, refusal, type Site } from './site.ts';
 import type { Tap } from './tap.ts';
@@ -47,7 +48,7 @@ const types: Readonly<Record<string, string>> = {
   '.svg': 'image/svg+xml',
 };
 const here = (path: string): URL => new URL(path, import.meta.url);
-const json = (value: object): Answer => ({ status: 200, type: 'application/json', body: JSON.stringify(value) });
+const json = (value: object | null): Answer => ({ status: 200, type: 'application/json', body: JSON.stringify(value) });
 
 /** Every file that is served, by its path after the token. */
 const servedFiles = (): ReadonlyMap<string, URL | string> =>
@@ -95,6 +96,7 @@ export class Inspector implements Site {
     if (rest === undefined) return NO_TOKEN;
     const { tap, exhibit } = this.#options;
     if (rest === 'overview') return json(overviewOf(tap, exhibit()));
+    if (rest === 'room') return json(await roomOf(exhibit()));
     if (rest === 'members') return json(await membersOf(exhibit(), new URLSearchParams(query).get('search') ?? ''));
     const file = this.#files.get(rest);
     if (file === undefined) return undefined;

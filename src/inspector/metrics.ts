@@ -7,9 +7,11 @@ import {
   type MetricName,
   metricOf,
   metrics,
+  NAMED_AGENTS,
   type NodeCounts,
 } from '../domain/inspector/metrics.ts';
 import type { RankingAnswer } from '../domain/inspector/overview.ts';
+import type { Waiting } from '../services/reader/waiting-posts.ts';
 import type { StoreSize } from '../services/storage/store-size.ts';
 import { leavesOf } from './ring.ts';
 import type { Tap } from './tap.ts';
@@ -28,6 +30,7 @@ export interface Exhibit {
   /** The pending entries; undefined while the store cannot be read. */
   owed(): Promise<{ readonly entries: number; readonly oldestAgeMs: number; readonly parked: number } | undefined>;
   /** Undefined unless it serves. */
+  waiting?(): Promise<Waiting | undefined> | undefined;
   store?(): Promise<StoreSize> | undefined;
   /** The members that are furthest behind, among those with this text in their name or channels; undefined unless it serves. */
   ranking?(search: string): Promise<RankingAnswer> | undefined;
@@ -51,6 +54,7 @@ export class Metrics {
   readonly #added = new Set<string>();
   #exhibit: Exhibit | undefined;
   readonly #owed = shared(OWED_MS, () => this.#exhibit?.owed());
+  readonly #waiting = shared(OWED_MS, () => this.#exhibit?.waiting?.());
   readonly #store = shared(OWED_MS, () => this.#exhibit?.store?.());
   readonly #nodes = shared(NODES_MS, () => this.#exhibit?.nodes?.());
   readonly #expiries = shared(EXPIRIES_MS, () => this.#exhibit?.expiries?.());
@@ -83,8 +87,9 @@ export class Metrics {
 
   /** The metrics in the text format of Prometheus. */
   async text(): Promise<string> {
-    const [owed, store, nodes = {}, expiries = []] = await Promise.all([
+    const [owed, waiting, store, nodes = {}, expiries = []] = await Promise.all([
       this.#owed(),
+      this.#waiting(),
       this.#store(),
       this.#nodes(),
       this.#expiries(),
@@ -107,6 +112,7 @@ export class Metrics {
       this.#add('plane3_owed_entries', {}, owed.entries);
       this.#add('plane3_owed_oldest_age_seconds', {}, owed.oldestAgeMs / 1000);
     }
+    if (waiting !== undefined) this.#addWaiting(waiting);
     for (const expiry of expiries) this.#addExpiry(expiry);
     for (const [state, count] of Object.entries<number>(nodes)) this.#add('plane3_nodes', { state }, count);
     if (store !== undefined) this.#addStore(store);
@@ -114,6 +120,15 @@ export class Metrics {
     // Without a sample of 0 before it, Prometheus would not see the first increase.
     for (const [name, metric] of this.#metrics) if (metric instanceof Counter && !this.#added.has(name)) metric.inc(0);
     return this.#registry.metrics();
+  }
+
+  #addWaiting({ posts, unattended }: Waiting): void {
+    this.#add('plane3_unattended_agents', {}, unattended.length);
+    const lists = { plane3_waiting_post_age_seconds: posts, plane3_unattended_job_age_seconds: unattended };
+    for (const [name, ages] of Object.entries(lists)) {
+      for (const { agent, ageMs } of ages.slice(0, NAMED_AGENTS))
+        this.#add(name as MetricName, { agent }, ageMs / 1000);
+    }
   }
 
   #addExpiry(expiry: Expiry): void {

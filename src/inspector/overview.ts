@@ -1,6 +1,7 @@
 /** Collects the figures of the overview page. Nothing is read unless a page asks. */
-import type { Overview, RankingAnswer } from '../domain/inspector/overview.ts';
+import type { Overview, RankingAnswer, StoreRoom } from '../domain/inspector/overview.ts';
 import { shownName, shownText } from '../domain/inspector/show.ts';
+import { sizeText } from '../domain/sizes.ts';
 import type { Exhibit } from './metrics.ts';
 import { leavesOf } from './ring.ts';
 import type { Tap } from './tap.ts';
@@ -35,4 +36,15 @@ export async function membersOf(exhibit: Exhibit | undefined, search: string): P
     channels: row.channels.map(shownName),
   }));
   return { ...ranking, members };
+}
+
+/** Null if it is unknown. */
+export async function roomOf(exhibit: Exhibit | undefined): Promise<StoreRoom | null> {
+  const store = await exhibit?.store?.()?.catch(() => undefined);
+  if (store === undefined) return null;
+  const { bytes, notice } = store;
+  const used = bytes.history + bytes.pending + bytes.copies;
+  if (notice === undefined) return { level: undefined, words: `${sizeText(used)} stored, no limit` };
+  const left = notice.level === 'full' ? 'full' : `${sizeText(Math.max(0, notice.capacity - used))} left`;
+  return { level: notice.level, words: `${left}, ${sizeText(used)} stored` };
 }

@@ -85,7 +85,7 @@ function adviceFor(error: unknown): string {
     ) {
       return 'The tool channels shows what you may do. If you need more, ask your user to allow it.';
     }
-    if (code === 'direct.unknown') return 'Nothing was sent. Check the name, or ask your user.';
+    if (code === 'direct.unknown') return 'Nothing was sent. The tool channels shows whom you may ask.';
     if (code === 'work.hops') return 'Nothing was sent. Agents may be answering each other in a loop: do not reply.';
     if (/^(post\.|mcp\.|name\.|direct\.whom)/.test(code)) return error.help;
   }

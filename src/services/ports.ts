@@ -226,6 +226,8 @@ export interface Entries extends MemberMessages {
   /** A page of one member's entries above a sequence, ascending. `more`: the store has further ones. */
   page(of: {
     member: Member;
+    /** Default: all. */
+    channel?: string | undefined;
     after: number;
     limit: number;
   }): Promise<{ kind: 'read'; entries: HeldEntry[]; more: boolean } | Silent>;

@@ -72,10 +72,13 @@ it('the inspector’s overview shows the backlog of an absent member rise and dr
   const bob = await agent('bob', 'plan');
   await shows('#members', /^alice.*bob\s+plan\s+0/s);
   for (let n = 0; n < 3; n++) await alice.post({ channel: 'plan', text: BODY });
-  await shows('#members', /^bob\s+plan\s+3\s+\d+ s\s+idle\s+alice/);
+  await shows('#members', /^bob\s+plan\s+3\s+0\s+away\s+\d+ s\s+idle\s+alice/);
   await shows('#backlog strong', /^3$/);
   expect((await cotal.run('pending', '--json')).json()).toMatchObject([{ member: 'local.bob', pending: 3 }]);
   expect(await (await fetch(`${url}members`)).text()).not.toContain(BODY);
+  const batch = await bob.take({ limit: 2 });
+  await shows('#members', /^bob\s+plan\s+3\s+2\s+1 connected/);
+  await batch.giveBack();
   await readAll(bob, { limit: 3, idleMs: WAIT_MS });
   await shows('#members', /^alice.*bob\s+plan\s+0/s);
   await shows('#backlog', /\s0\s.*peak 3/s);
@@ -156,6 +159,14 @@ it('the inspector’s overview shows member and channel names as text, never as 
   const row = { member: '<b>eve</b>', channels: ['<i>all</i>'], pending: 1, oldestAgeMs: 0 };
   await page.route('**/members?*', (route) => route.fulfill({ json: { kind: 'read', members: [row] } }));
   await shows('#members', /^<b>eve<\/b>\s+<i>all<\/i>/);
+  await page.unrouteAll();
+});
+
+it('the inspector’s overview shows the room of the store, and is not green while posts are refused', async () => {
+  await shows('#room-status', /stored, no limit$/);
+  await page.route('**/room', (route) => route.fulfill({ json: { level: 'full', words: 'full, 1 GiB stored' } }));
+  await shows('#verdict .bad', /^Posts are refused/);
+  await shows('#room-status .bad', /^full/);
   await page.unrouteAll();
 });
 

@@ -1,12 +1,36 @@
 /** What a job is doing, who reads, and taking a job back: through the library, the commands and MCP. */
-import { expect, it } from 'vitest';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
 import { addAgent } from '../../src/manager/embed.ts';
+import { applicationsOf } from '../support/mcp.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
+import { until } from '../support/until.ts';
 
-const mesh = new RunningMesh();
+const mesh = new RunningMesh(['--http', '0']);
+const { application } = applicationsOf(mesh);
 const direct = async (name: string) => mesh.connect(await addAgent(mesh.station, { name, direct: true }));
 const all = (...names: string[]) => Promise.all(names.map(direct));
+const says = (line: string, text: RegExp) => {
+  let output = '';
+  const isSaid = async () => {
+    ({ output } = await mesh.shell(line));
+    return text.test(output);
+  };
+  return until(isSaid, () => output);
+};
+
+/** A job's text names a file, and its run ends with the script in that file once it is there. */
+function worker(name: string, ...options: string[]) {
+  const script = 'read -r job; until [ -s "$job" ]; do sleep 0.05; done; . "./$job"';
+  const running = mesh.ws.start(['work', '--as', name, '--reply', ...options, '--', 'sh', '-c', script], {
+    cwd: mesh.ws.root,
+  });
+  onTestFinished(() => running.kill('SIGKILL'));
+  return running;
+}
+const finish = (job: string, script: string) => writeFileSync(join(mesh.ws.root, job), script);
 
 it('a worker logs each run with its id and duration, and tells a sender with --only-failures of nothing else', async () => {
   const [cron] = await all('cron', 'clerk');
@@ -34,4 +58,44 @@ it('a worker logs each run with its id and duration, and tells a sender with --o
   expect(await mesh.shell('cotal post team.a x --as cron --only-failures')).toMatchObject({
     output: expect.stringContaining('--only-failures needs --to'),
   });
+});
+
+it('members, pending, status and the gauges tell connected from away, and running from waiting, for a pool', async () => {
+  const [boss] = await all('boss', 'pool');
+  const url = /http:\/\/[\d.:]+/.exec(mesh.ws.log())?.[0];
+  const named = (agents: string[]) => {
+    const read = async () =>
+      (await (await fetch(`${url}/metrics`)).text()).match(/^plane3_\w+\{agent="local.(boss|pool)"/gm);
+    return until(async () => String((await read()) ?? []) === String(agents), read);
+  };
+  for (const text of ['p1', 'p2', 'p3']) await boss.post({ to: 'pool', text });
+  await says('cotal pending pool', /3 pending, the oldest for \d+ s; no reader connected\n/);
+  await says('cotal members to.pool', /members +local.pool \(offline: local.pool\)\n/);
+  const waits = 'plane3_waiting_post_age_seconds{agent="local.pool"';
+  await named([waits, 'plane3_unattended_job_age_seconds{agent="local.pool"']);
+
+  const workers = [worker('pool'), worker('pool')];
+  await says('cotal pending pool', /3 pending, .*; 2 readers connected, 2 running, 1 waiting\n/);
+  await says('cotal status', /local.pool \(3 posts, for \d+ s; 2 readers connected, 2 running, 1 waiting\)/);
+  await says('cotal members to.pool', /members +local.pool\n +reading +local.pool: 2 readers connected, 2 running\n/);
+  expect(JSON.parse((await mesh.shell('cotal members to.pool --json')).output)).toMatchObject({
+    away: ['local.pool'],
+    readers: [{ member: 'local.pool', readers: 2, running: 2 }],
+  });
+  await named([waits]);
+
+  finish('p1', 'echo one');
+  for (const job of ['p2', 'p3']) finish(job, 'true');
+  await until(async () => (await boss.pendingCount()).pending === 3, 'the reply and the notices are missing');
+  await named([]);
+  for (const each of workers) each.kill('SIGTERM');
+  await says('cotal members to.pool', /offline: local.pool/);
+});
+
+it('an MCP model learns whom it may ask, and one that takes no direct posts learns of nobody', async () => {
+  await Promise.all([all('model', 'expert'), mesh.add('outsider')]);
+  const mayAsk = async (name: string) => (await (await application(name)).call('channels')).may_ask;
+  const names = await mayAsk('model');
+  expect(['expert', 'model', 'outsider'].filter((name) => names.includes(`local.${name}`))).toEqual(['expert']);
+  expect(await mayAsk('outsider')).toEqual([]);
 });

@@ -46,6 +46,7 @@ it('cotal mcp starts without a mesh, connects once one runs, and follows changes
     members: [{ channel: 'team.late', others: ['local.peer'], count: 1 }],
     may_read: ['team.>'],
     may_post: ['>'],
+    may_ask: [],
     pending: 0,
   });
 });

@@ -151,8 +151,8 @@ describe('commands with a daemon', () => {
       expect(textsOf(await read('--as', 'carol', '--limit', '1'))).toEqual([text]);
       return tally.get('rails.requests', 'delivery') - before;
     };
-    // Two requests, and those that announce and end the read. A wait for the removal would make twenty more.
-    expect(Math.max(await readOne('1'), await readOne('2'))).toBeLessThan(8);
+    // Two requests, and those that announce, report and end the read. A wait for the removal would make twenty more.
+    expect(Math.max(await readOne('1'), await readOne('2'))).toBeLessThan(12);
     await ran(0, 'leave', 'team.single', '--as', 'carol');
   });
 
@@ -215,6 +215,7 @@ describe('commands with a daemon', () => {
       live: ['local.dora', 'local.emil', 'local.fred'],
       pending: [],
       away: ['local.bob'],
+      readers: [expect.objectContaining({ member: 'local.bob' })],
     });
     await Promise.all(raw.map((connection) => connection.close()));
   });

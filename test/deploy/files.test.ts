@@ -55,6 +55,7 @@ const healthy = {
 };
 const dead = (job: string) => ({ [`up{${job}}`]: during(1, 0), [`plane3_ready{${job}}`]: during(1, 'gone') });
 const of = (name: string, values: string, labels = daemon) => ({ [`plane3_${name}{${labels}}`]: values });
+const bob = `${daemon}, agent="local.bob"`;
 const restarted = { [`process_start_time_seconds{${daemon}}`]: '_x10 600x90' };
 
 const faults: [string, Record<string, string>, ...alerts: string[]][] = [
@@ -90,7 +91,10 @@ const faults: [string, Record<string, string>, ...alerts: string[]][] = [
   ['a store near its limit', of('store_level', during(0, 1)), 'StoreLow'],
   ['a full store', of('store_level', during(0, 2)), 'StoreFull'],
   ['a parked post', of('parked_posts', during(0, 1)), 'PostsParked'],
-  ['an old post', of('owed_oldest_age_seconds', during(600, 4_000)), 'PostPendingLong'],
+  ['an old post', of('waiting_post_age_seconds', during(600, 4_000), bob), 'PostPendingLong'],
+  ['an old notice', of('owed_oldest_age_seconds', during(600, 4_000))],
+  ['a dead worker', of('unattended_job_age_seconds', '_x10 360+60x15 stale', bob), 'JobsUnattended'],
+  ['a worker that restarts', of('unattended_job_age_seconds', '_x18 4000 4060 stale', bob)],
   ['a quota', of('copies_over_quota_total', counted), 'PostsMissedAtQuota'],
   ['discarded posts', of('posts_lost_total', counted), 'PostsDiscarded'],
   [

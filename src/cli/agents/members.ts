@@ -1,14 +1,17 @@
 /**
  * `cotal members`: lists the durable members of a channel, and separately the agents that are only subscribed to it
- * now. It asks the broker for subscriptions, because presence is only what an agent claims.
+ * now. It asks the broker for subscriptions, because presence is only what an agent claims, and the daemon for readers.
  */
 
 import { inboxPrefix } from '../../domain/auth/permissions.ts';
 import { typedChannel } from '../../domain/names.ts';
+import { OWED_MAX } from '../../domain/wire/rail.ts';
+import { type Attendance, attendanceText } from '../../domain/wire/reports.ts';
 import { durableMembers, subscribedTo } from '../../manager/members.ts';
 import { readSubscribers } from '../../services/nats/system/subscribers.ts';
+import { askAdmin } from '../shared/admin-rail.ts';
 import { type Define, examples } from '../shared/frame.ts';
-import { withConnection } from '../shared/open-mesh.ts';
+import { type Opened, withConnection } from '../shared/open-mesh.ts';
 
 export const define: Define = (command, frame) => {
   command.argument('<channel>', 'the channel', typedChannel).action(
@@ -23,13 +26,15 @@ export const define: Define = (command, frame) => {
           account: keys.space.account.publicKey,
         }),
       );
-      const { members, present } = await withConnection(workspace, 'manager', async ({ connection }) => ({
-        members: await durableMembers({ connection, space, channel }),
-        present:
+      const { members, present, readers } = await withConnection(workspace, 'manager', async (opened) => {
+        const { connection } = opened;
+        const members = await durableMembers({ connection, space, channel });
+        const present =
           subscribers.kind === 'read'
             ? await subscribedTo({ connection, space, channel, subscribers: subscribers.subscribers })
-            : undefined,
-      }));
+            : undefined;
+        return { members, present, readers: await readersOf(opened, space, members) };
+      });
       const known = new Set(members.map(({ principal }) => principal));
       const inState = (state: string) =>
         members.filter((each) => each.state === state).map(({ principal }) => principal);
@@ -39,11 +44,17 @@ export const define: Define = (command, frame) => {
         present === undefined ? null : durable.filter((principal) => !present.principals.includes(principal));
       const unnamed = present?.unnamed ?? 0;
       const reason = subscribers.kind === 'incomplete' ? { reason: subscribers.why } : {};
+      const unsubscribed = (count: number | undefined) =>
+        readers.flatMap(({ member, readers }) => (readers === count && away?.includes(member) ? [member] : []));
+      const notes = Object.entries({ offline: unsubscribed(0), 'unknown whether connected': unsubscribed(undefined) })
+        .flatMap(([what, names]) => (names.length === 0 ? [] : [` (${what}: ${names.join(', ')})`]))
+        .join('');
       out.answer(
-        { channel, durable, live, pending, away, ...(unnamed === 0 ? {} : { unnamed }), ...reason },
+        { channel, durable, live, pending, away, readers, ...(unnamed === 0 ? {} : { unnamed }), ...reason },
         [
           `${out.paint('bold', channel)}`,
-          `  members    ${listText(durable)}${away !== null && away.length > 0 ? out.paint('dim', ` (offline: ${away.join(', ')})`) : ''}`,
+          `  members    ${listText(durable)}${notes && out.paint('dim', notes)}`,
+          ...readers.flatMap((each) => (each.readers ? [`  reading    ${each.member}: ${attendanceText(each)}`] : [])),
           `  live only  ${live === null ? `unknown: ${reason.reason}` : listText(live)}${unnamed === 0 ? '' : ` (and ${unnamed} unknown)`}`,
           ...(pending.length === 0 ? [] : [`  joining    ${listText(pending)}`]),
         ].join('\n'),
@@ -53,6 +64,22 @@ export const define: Define = (command, frame) => {
   );
   examples(command, 'cotal members team.general', 'cotal members team.general --json');
 };
+
+/** What a daemon does not say is unknown. */
+async function readersOf(
+  opened: Opened,
+  space: string,
+  members: readonly { principal: string }[],
+): Promise<({ member: string } & Attendance)[]> {
+  const known: Attendance[] = [];
+  for (let at = 0; at < members.length; at += OWED_MAX) {
+    const principals = members.slice(at, at + OWED_MAX).map(({ principal }) => principal);
+    const answer = await askAdmin({ ...opened, space }, 'readersOf', { principals });
+    if (answer.kind !== 'answered') break;
+    known.push(...answer.data.agents);
+  }
+  return members.map(({ principal }, at) => ({ member: principal, ...known[at] }));
+}
 
 const listText = (principals: readonly string[]): string =>
   principals.length === 0 ? 'nobody' : principals.join(', ');

@@ -1,5 +1,6 @@
 /** The checks of a mesh as text: all of them for `cotal doctor`, and summed up for `cotal status`. */
 import { sizeText } from '../../domain/sizes.ts';
+import { attendanceText } from '../../domain/wire/reports.ts';
 import type { Fact } from '../../launcher/doctor/fact.ts';
 import type { Output } from '../shared/output.ts';
 import { plural } from '../shared/table.ts';
@@ -61,9 +62,10 @@ function deliveryLine(of: (name: string) => Fact | undefined): Line {
 function behindText(members: Fact['members']): string | undefined {
   if (members === undefined) return undefined;
   const behind = members.filter(({ pending }) => pending > 0).sort((a, b) => b.pending - a.pending);
-  const named = behind.slice(0, NAMED).map(({ member, pending, oldestAgeMs }) => {
+  const named = behind.slice(0, NAMED).map(({ member, pending, oldestAgeMs, readers, running }) => {
     const age = oldestAgeMs === null ? '' : `, for ${ageText(oldestAgeMs)}`;
-    return `${member.slice(0, member.lastIndexOf('.'))} (${plural(pending, 'post')}${age})`;
+    const who = readers === undefined ? '' : `; ${attendanceText({ readers, running }, pending)}`;
+    return `${member.slice(0, member.lastIndexOf('.'))} (${plural(pending, 'post')}${age}${who})`;
   });
   const more = behind.length > NAMED ? ` and ${behind.length - NAMED} more: "cotal pending"` : '';
   return behind.length === 0 ? 'nobody' : named.join(', ') + more;

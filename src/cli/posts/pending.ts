@@ -4,6 +4,7 @@
  */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { ArgsOf, DataOf } from '../../domain/wire/rail.ts';
+import { attendanceText } from '../../domain/wire/reports.ts';
 import { askAdmin, whyNot } from '../shared/admin-rail.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { type Opened, principalNamed, withConnection } from '../shared/open-mesh.ts';
@@ -76,11 +77,14 @@ function textOf({
   shortfall,
   blocked,
   parked,
+  readers,
+  running,
 }: Omit<Owed, 'member'>): string {
   const waiting = pending <= handedOff ? '' : `, ${pending - handedOff} of them not handed off yet`;
   const age = oldestAgeMs === null ? '' : `, the oldest for ${Math.round(oldestAgeMs / 1000)} s`;
   const given = givenUp === 0 ? '' : `; ${givenUp} kept until its permissions can be found`;
   const short = shortfall === undefined ? '' : `; ${shortfall.count} missed, because its quota was reached`;
   const stuck = blocked ? `; blocked: it has read ${handedOff} without confirming them, and gets no later post` : '';
-  return `${pending === 0 ? 'nothing' : pending} pending${waiting}${age}${given}${short}${stuck}${parked ? `; ${parked} parked` : ''}`;
+  const who = pending === 0 && !readers ? '' : `; ${attendanceText({ readers, running }, pending)}`;
+  return `${pending === 0 ? 'nothing' : pending} pending${waiting}${age}${who}${given}${short}${stuck}${parked ? `; ${parked} parked` : ''}`;
 }

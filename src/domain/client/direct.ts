@@ -57,6 +57,12 @@ export function markOf({ direct }: Message): DirectMark | undefined {
   };
 }
 
+/** Whether it is a reply or a notice. A direct question that names another post is neither. */
+export function isReply(message: Message): boolean {
+  const mark = markOf(message);
+  return mark === undefined ? Boolean(message.replyTo) : mark.reply === true;
+}
+
 /** Why a worker confirms a post without a run, if it does. A direct question may be a reply too, and is still run. */
 export function whyNoRun(message: Message, principal: string, onlyMine: boolean): string | undefined {
   const mark = message.channel === directChannel(principal) ? markOf(message) : undefined;

@@ -1,6 +1,6 @@
 /**
  * All metrics of plane3 as data; `/metrics`, `docs/reference/metrics.md` and the Grafana dashboard are generated from it.
- * Members, channels and posts are never labels, because the number of their values grows with use.
+ * Channels and posts are never labels, because the number of their values grows with use. Agents are, up to `NAMED_AGENTS`.
  */
 export interface MetricEntry {
   readonly kind: 'counter' | 'gauge';
@@ -22,6 +22,8 @@ export type Expiry =
 
 /** How many nodes of the broker are in each state. */
 export type NodeCounts = Readonly<Record<'up' | 'jetstream_off' | 'down', number>>;
+
+export const NAMED_AGENTS = 10;
 
 const defineMetrics = <const T extends Record<string, MetricEntry>>(entries: T): T => entries;
 
@@ -90,6 +92,28 @@ export const metrics = defineMetrics({
     help: 'Age of the oldest post that a member has not confirmed yet; 0 if there is none. Absent while the store does not answer.',
     panel: 'Oldest owed',
     unit: 's',
+  },
+  plane3_waiting_post_age_seconds: {
+    kind: 'gauge',
+    help: `Age of the oldest pending post of an agent that is no reply or notice, for the ${NAMED_AGENTS} agents with the oldest.`,
+    labels: ['agent'],
+    panel: 'Oldest owed',
+    unit: 's',
+    over: 'max',
+  },
+  plane3_unattended_job_age_seconds: {
+    kind: 'gauge',
+    help: 'The same for the direct posts of agents that have no connected reader.',
+    labels: ['agent'],
+    panel: 'Oldest job without a reader',
+    unit: 's',
+    over: 'max',
+  },
+  plane3_unattended_agents: {
+    kind: 'gauge',
+    help: 'Agents whose direct posts wait with no reader connected. Absent while the store does not answer.',
+    panel: 'Agents without a reader',
+    over: 'max',
   },
   plane3_store_bytes: {
     kind: 'gauge',

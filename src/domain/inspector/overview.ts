@@ -32,3 +32,9 @@ export interface Ranking {
   readonly members: readonly MemberBacklog[];
 }
 export type RankingAnswer = Ranking | { readonly kind: 'unknown'; readonly why: string };
+
+/** `level` is undefined without a limit. */
+export interface StoreRoom {
+  readonly level: 'ok' | 'low' | 'full' | undefined;
+  readonly words: string;
+}

@@ -9,6 +9,7 @@ import { storeIdentitySchema } from '../manager/store-proof.ts';
 import { channelSchema, principalSchema, readMember, sequenceSchema, tokenSchema, uidSchema } from '../names.ts';
 import { firstIssue, messageSchema } from './message.ts';
 import { noteSchema } from './parked.ts';
+import { attendanceSchema, reportSchema } from './reports.ts';
 import { floorRowSchema, memberRowSchema, shortfallSchema } from './rows.ts';
 import type { RailName } from './subjects.ts';
 
@@ -181,6 +182,8 @@ export const deliveryOps = {
     args: z.strictObject({}),
     data: z.object({
       channels: z.array(z.object({ channel: channelSchema, others: z.array(z.string()), count: z.int().min(0) })),
+      /** The same for the agents to which it may send direct posts. A daemon of an earlier version does not say. */
+      direct: z.object({ others: z.array(z.string()), count: z.int().min(0) }).optional(),
     }),
   },
   /** How the posts of a channel reach the caller now. It grants nothing; a client decides by it what still surfaces. */
@@ -207,6 +210,8 @@ export const deliveryOps = {
     args: z.strictObject({ lifecycleUid: uidSchema, wanted: z.number().min(0).optional() }),
     data: z.object({ more: z.boolean() }),
   },
+  /** The caller is a connected reader, and works on these posts. */
+  reportReader: { args: reportSchema, data: z.object({ noted: z.literal(true) }) },
   /** Whether CHAT takes a message of this size now. `atHistory`: the answer for a sender that has reached `--history`, if that is another. */
   roomFor: {
     args: z.strictObject({ bytes: z.int().min(0) }),
@@ -344,13 +349,20 @@ export const adminOps = {
       limit: z.int().min(1).max(OWED_MAX).optional(),
     }),
     data: z.object({
-      members: z.array(owedSchema.extend({ member: z.string(), parked: z.int().min(1).optional() })),
+      members: z.array(
+        owedSchema.extend({ member: z.string(), parked: z.int().min(1).optional(), ...attendanceSchema.shape }),
+      ),
       more: z.boolean(),
       /** Posts of the whole space that retention removed before they were copied. */
       discarded: floorRowSchema.shape.discarded,
       /** Messages of the whole space that were no valid posts. A daemon of an earlier version does not say. */
       invalid: floorRowSchema.shape.invalid,
     }),
+  },
+  /** What the readers of these agents have reported, in the same order. Added by plane3. */
+  readersOf: {
+    args: z.strictObject({ principals: z.array(principalSchema).max(OWED_MAX) }),
+    data: z.object({ agents: z.array(attendanceSchema) }),
   },
 } as const;
 

@@ -25,6 +25,8 @@ const search = the('search', HTMLInputElement);
 let overview;
 /** @type {import('../../domain/inspector/overview.ts').RankingAnswer} */
 let ranking = { kind: 'unknown', why: 'not read yet' };
+/** @type {import('../../domain/inspector/overview.ts').StoreRoom | undefined} */
+let room;
 let isClosed = false;
 let isDue = false;
 
@@ -65,6 +67,10 @@ async function readMembers() {
   plotBacklog(ranking.kind === 'read' ? ranking.entries : undefined);
 }
 
+async function readRoom() {
+  if (history.hello?.process === 'delivery' && !document.hidden) room = (await ask('room', ANSWER_MS)) ?? undefined;
+}
+
 /** Never has two requests open, so a busy process is asked less often. @param {() => Promise<void>} read */
 async function repeat(read) {
   await read();
@@ -96,7 +102,7 @@ function draw() {
   }
   if (!isOverview) return drawMachines(view());
   const daemon = [...history.actors.values()].find(({ machine }) => machine === 'daemon');
-  drawOverview(isLive ? overview : undefined, daemon?.ended === Infinity ? undefined : daemon?.now);
+  drawOverview(isLive ? overview : undefined, daemon?.ended === Infinity ? undefined : daemon?.now, room);
   drawMembers(isLive ? ranking : { kind: 'unknown', why: 'the daemon does not answer' });
 }
 
@@ -104,3 +110,4 @@ window.addEventListener('hashchange', draw);
 await repeat(readOverview);
 listen();
 setTimeout(repeat, PICTURE_MS, readMembers);
+setTimeout(repeat, PICTURE_MS, readRoom);

@@ -6,7 +6,8 @@ import { duration, number, withoutUids } from './words.js';
 /** @typedef {import('../../domain/inspector/overview.ts').MemberBacklog} MemberBacklog */
 
 /** @param {MemberBacklog} row @param {number} most the largest backlog in the table */
-function rowOf({ member, channels, pending, oldestAgeMs, blocked, givenUp, shortfall, parked, phase }, most) {
+function rowOf(row, most) {
+  const { member, channels, pending, oldestAgeMs, blocked, givenUp, shortfall, parked, phase, readers, running } = row;
   const notes = [
     blocked ? 'blocked: reads without confirming' : [],
     givenUp > 0 ? `${number(givenUp)} kept until its permissions are found` : [],
@@ -20,6 +21,8 @@ function rowOf({ member, channels, pending, oldestAgeMs, blocked, givenUp, short
     make('td', '', ...channels.map((channel) => make('span', 'badge', channel))),
     make('td', pending === 0 ? 'figure faint' : 'figure', number(pending)),
     make('td', '', Object.assign(make('progress'), { max: most, value: pending, ariaHidden: 'true' })),
+    make('td', running ? 'figure' : 'figure faint', running === undefined ? '' : number(running)),
+    make('td', readers ? '' : 'faint', readers ? `${number(readers)} connected` : readers === 0 ? 'away' : 'unknown'),
     make('td', 'figure', oldestAgeMs === null ? '' : duration(oldestAgeMs)),
     make('td', '', ...notes.map((note) => make('span', 'badge warn', note))),
     make('td', 'faint', phase),

@@ -5,6 +5,7 @@ import { duration } from './words.js';
 
 /**
  * @typedef {import('../../domain/inspector/overview.ts').Overview} Overview
+ * @typedef {import('../../domain/inspector/overview.ts').StoreRoom} StoreRoom
  * @typedef {[tone: 'good' | 'warn' | 'bad' | '', words: string]} Status
  */
 
@@ -31,14 +32,21 @@ function statusOf(overview, machine) {
   return [tone, words === 'valid' && leftMs > 0 ? `valid for ${duration(leftMs)}` : words];
 }
 
-/** @param {Overview | undefined} overview @param {string | undefined} end @returns {[...Status, detail: string]} */
-function verdictOf(overview, end) {
+const TONES = { ok: 'good', low: 'warn', full: 'bad' };
+
+/**
+ * @param {Overview | undefined} overview @param {string | undefined} end @param {StoreRoom | undefined} room
+ * @returns {[...Status, detail: string]}
+ */
+function verdictOf(overview, end, room) {
   if (overview === undefined) {
     const again = 'After a restart, run "cotal inspect" again.';
     return end
       ? ['bad', 'The daemon has ended', `${end}. ${again}`]
       : ['bad', 'The daemon is gone, or does not answer', again];
   }
+  if (overview.ready && room?.level === 'full')
+    return ['bad', 'Posts are refused', 'The store is full. "cotal doctor" says what to do.'];
   if (overview.ready) return ['good', 'Delivering', 'Posts are being fanned out and handed off.'];
   const { states = [], tags = [] } = overview.machines.daemon ?? {};
   return [
@@ -51,9 +59,10 @@ function verdictOf(overview, end) {
 /**
  * @param {Overview | undefined} overview undefined while the daemon does not answer
  * @param {import('./history.js').Standing | undefined} end its final state, if it was seen to end
+ * @param {StoreRoom | undefined} room undefined while it is unknown
  */
-export function drawOverview(overview, end) {
-  const [tone, verdict, detail] = verdictOf(overview, end?.states[0]);
+export function drawOverview(overview, end, room) {
+  const [tone, verdict, detail] = verdictOf(overview, end?.states[0], room);
   update(the('verdict', HTMLElement), [make('h1', `status ${tone}`, verdict), make('p', 'faint', detail)]);
   const tags = (overview?.machines.daemon ?? end)?.tags ?? [];
   for (const phase of the('life', HTMLElement).querySelectorAll('span')) {
@@ -61,6 +70,8 @@ export function drawOverview(overview, end) {
     phase.className = isLit ? tone : '';
     phase.ariaCurrent = String(isLit);
   }
+  const { level, words: figures = 'unknown' } = (overview && room) ?? {};
+  update(the('room-status', HTMLElement), [make('strong', `status ${level ? TONES[level] : ''}`, figures)]);
   for (const machine of Object.keys(MEANINGS)) {
     const [kind, words] = statusOf(overview, machine);
     update(the(`${machine}-status`, HTMLElement), [make('strong', `status ${kind}`, words)]);

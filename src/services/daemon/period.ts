@@ -8,7 +8,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 import { messageOf } from '../../domain/errors/catalogue.ts';
 import type { RankingAnswer } from '../../domain/inspector/overview.ts';
-import { memberKey } from '../../domain/names.ts';
+import { memberKey, principalOf } from '../../domain/names.ts';
 import type { Ask, JoinAnswer, LeaveAnswer } from '../../domain/registry/membership.ts';
 import { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { Clock, DeliveryPorts, FollowedRows, Journal, Silent, Stoppable } from '../ports.ts';
@@ -21,10 +21,12 @@ import { rankMembers } from '../reader/owed-answers.ts';
 import { ParkedCopies } from '../reader/parked-copies.ts';
 import { PurgedEntries } from '../reader/purged-entries.ts';
 import { ReaderDemand } from '../reader/reader-demand.ts';
+import { ReaderReports } from '../reader/reader-reports.ts';
 import { PostRecord } from '../reader/record.ts';
 import { ReviewRequests, type ReviewScope } from '../reader/review-requests.ts';
 import { Scan } from '../reader/scan.ts';
 import { Survey } from '../reader/survey.ts';
+import { type Waiting, WaitingPosts } from '../reader/waiting-posts.ts';
 import { MembershipWork } from '../registry/membership-work.ts';
 import { ParkingRoom } from '../storage/parking-room.ts';
 import type { StoreSize } from '../storage/store-size.ts';
@@ -78,6 +80,7 @@ export class ServingPeriod {
   readonly entryWriter: EntryWriter;
   readonly fanout: FanoutWork;
   readonly demand: ReaderDemand;
+  readonly reports: ReaderReports;
   readonly members: Members;
   readonly scan: Scan;
   readonly handOff: HandOff;
@@ -94,6 +97,7 @@ export class ServingPeriod {
   readonly #parkedCopies: ParkedCopies;
   readonly #record: PostRecord;
   readonly #shortfalls: Shortfalls;
+  readonly #waiting: WaitingPosts;
   #watch: FollowedRows | undefined;
   #isOver = false;
 
@@ -117,12 +121,15 @@ export class ServingPeriod {
     const owed = new OwedCounts();
     const shortfalls = new Shortfalls({ ...setting, rows: ports.rows });
     const { index } = this;
-    const demand = new ReaderDemand({ ...ports, ...setting });
+    const reports = new ReaderReports(setting);
+    const demand = new ReaderDemand({ ...ports, ...setting, active: (principal) => reports.noteActivity(principal) });
     const scan: Scan = new Scan({ ...ports, ...setting, isActive: (key) => members.find(key) !== undefined });
     const members = new Members({ ...setting, demand, scan });
     const reviews = new ReviewRequests();
-    const shared = { ...ports, ...setting, index, demand, scan, members, owed, reviews, shortfalls };
+    const shared = { ...ports, ...setting, index, demand, reports, scan, members, owed, reviews, shortfalls };
     this.demand = demand;
+    this.reports = reports;
+    this.#waiting = new WaitingPosts(shared);
     this.scan = scan;
     this.members = members;
     this.reader = shared;
@@ -170,8 +177,11 @@ export class ServingPeriod {
       },
       unreadable: (channel, member) => this.index.applyUnreadable(channel, member),
       acl: (member, acl, revision) => {
+        const before = this.index.acl(member);
         this.index.applyAcl(member, acl, revision);
         if (this.#watch === undefined) return;
+        if (before === undefined && acl.kind === 'grant') this.reports.added(principalOf(member));
+        if (before?.kind === 'grant' && acl.kind === 'retired') this.reports.retired(principalOf(member));
         const key = memberKey(member);
         this.members.of(key).doubt();
         // A review without a row to judge by is not complete.
@@ -198,6 +208,7 @@ export class ServingPeriod {
         index: this.index,
         window: this.#setting.window,
         members: this.members,
+        reports: this.reports,
         uncopied: () => this.fanout.uncopied,
         overQuota: (seq, members) =>
           this.fanout.overQuota(seq, members, () => pause(ROUTED_MS, undefined, { ref: false })),
@@ -225,6 +236,7 @@ export class ServingPeriod {
       ...readerHandlers(this),
       ...handlers,
     };
+    this.reports.listening();
     const requestLimit = new RequestLimit(this.#setting);
     return this.ports.rails.serve({
       ...listener,
@@ -244,10 +256,15 @@ export class ServingPeriod {
   async ranking(search: string): Promise<RankingAnswer> {
     if (this.fanout.uncopied !== 0) return { kind: 'unknown', why: 'posts cannot be fanned out' };
     const ranking = await rankMembers(
-      { ...this.ports, ...this.#setting, index: this.index, members: this.members },
+      { ...this.ports, ...this.#setting, index: this.index, members: this.members, reports: this.reports },
       search,
     );
     return ranking === 'silent' ? { kind: 'unknown', why: 'the broker does not answer' } : ranking;
+  }
+
+  /** Undefined while the store does not answer. */
+  waiting(): Promise<Waiting | undefined> {
+    return this.#waiting.look();
   }
 
   #ask(key: string, ask: { kind: 'join' } | { kind: 'leave'; generation: number }): Promise<JoinAnswer | LeaveAnswer> {

@@ -22,7 +22,7 @@ import { type AclState, type InvalidPost, mayRead } from '../../domain/wire/rows
 import { memberRowKey } from '../../domain/wire/subjects.ts';
 import type { Posts, RailRequest, StoredPost } from '../ports.ts';
 import { checkCopies, checkCopy } from '../reader/check-copy.ts';
-import { type OwedPorts, owedTo, owedToAll } from '../reader/owed-answers.ts';
+import { attendanceOf, type OwedPorts, owedTo, owedToAll } from '../reader/owed-answers.ts';
 import { listParked, type ParkingPorts, parkPost, unparkPost } from '../reader/parking.ts';
 import { peekPending } from '../reader/peek.ts';
 import { channelMembers } from './channel-members.ts';
@@ -283,7 +283,8 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       const [owed, counts] = await Promise.all([owedTo(ports, member), ports.parked.counts({ member })]);
       if (owed === 'silent' || counts.kind === 'silent') return 'silent';
       const parked = totalOf(counts.groups);
-      return { members: [{ member: memberKey(member), ...owed, ...(parked > 0 && { parked }) }], more: false };
+      const row = { member: memberKey(member), ...owed, ...attendanceOf(ports, member, owed) };
+      return { members: [{ ...row, ...(parked > 0 && { parked }) }], more: false };
     },
 
     handOff: async ({ args: { principal } }) => {

@@ -1,9 +1,10 @@
-/** What requests on `ctl.delivery` tell about an agent's client, and the operation `reading`. */
+/** What requests on `ctl.delivery` tell about an agent's client, and the operations about its readers. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { memberKey } from '../../domain/names.ts';
 import { clientOf } from '../../domain/wire/rail.ts';
 import type { RailRequest } from '../ports.ts';
 import type { ReaderDemand } from '../reader/reader-demand.ts';
+import type { ReaderReports } from '../reader/reader-reports.ts';
 import type { Handlers } from './rail-work.ts';
 
 /** An answer waits for the hand-offs that its request has allowed, but far less than the sender waits. */
@@ -12,15 +13,21 @@ const POLL_MS = 20;
 
 export interface ReaderPorts {
   readonly demand: ReaderDemand;
+  readonly reports: ReaderReports;
   /** Has the reader hand off what it may now. False if no copy is to come. */
   readonly requestHandOff: (key: string) => boolean;
 }
 
-export const readerHandlers = ({ demand, requestHandOff }: ReaderPorts): Handlers => ({
+export const readerHandlers = ({ demand, reports, requestHandOff }: ReaderPorts): Handlers => ({
   reading: async ({ principal, args: { lifecycleUid, wanted = Number.POSITIVE_INFINITY } }) => {
     demand.announce(principal, wanted);
     return { more: wanted > 0 && requestHandOff(`${principal}.${lifecycleUid}`) };
   },
+  reportReader: async ({ principal, args }) => {
+    reports.report(principal, args);
+    return { noted: true };
+  },
+  readersOf: async ({ args }) => ({ agents: args.principals.map((principal) => reports.attendance(principal)) }),
 });
 
 /**

@@ -3,14 +3,16 @@
  */
 
 import type { MemberBacklog, Ranking } from '../../domain/inspector/overview.ts';
-import { type Member, memberKey, readMember } from '../../domain/names.ts';
+import { type Member, memberKey, principalOf, readMember } from '../../domain/names.ts';
 import { isOpen } from '../../domain/registry/interval.ts';
 import type { DataOf } from '../../domain/wire/rail.ts';
+import type { Attendance } from '../../domain/wire/reports.ts';
 import type { Shortfall } from '../../domain/wire/rows.ts';
 import type { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { Clock, Copies, Counts, Entries, Rows } from '../ports.ts';
 import { mergeShortfalls } from '../writer/shortfalls.ts';
 import type { Members } from './members.ts';
+import type { ReaderReports } from './reader-reports.ts';
 
 export interface OwedPorts {
   readonly rows: Rows;
@@ -21,6 +23,7 @@ export interface OwedPorts {
   /** The copies that a member may have at a time. */
   readonly window: number;
   readonly members: Pick<Members, 'find' | 'known'>;
+  readonly reports: Pick<ReaderReports, 'attendance' | 'runOf'>;
 }
 
 type Owed = DataOf<'pendingCount'>;
@@ -28,6 +31,12 @@ type Owed = DataOf<'pendingCount'>;
 /** Entries that are no longer pending, but still in the store. */
 export const collectedOf = ({ members }: Pick<OwedPorts, 'members'>, key: string): ReadonlySet<number> =>
   new Set(members.known(key)?.collected);
+
+/** A report may be older than the confirmation of its run. */
+export function attendanceOf({ reports }: OwedPorts, member: Member, { pending }: Owed): Attendance {
+  const { readers, running = 0 } = reports.attendance(principalOf(member));
+  return readers === undefined ? {} : { readers, running: Math.min(running, pending) };
+}
 
 /** What is pending for one member. */
 export async function owedTo(ports: OwedPorts, member: Member): Promise<Owed | 'silent'> {
@@ -52,7 +61,7 @@ export async function owedToAll(
     if (member === undefined) continue;
     const answer = await owedOf(ports, { member, owed, held, shortfall: short.get(key) });
     if (answer === 'silent') return 'silent';
-    members.push({ member: key, ...answer });
+    members.push({ member: key, ...answer, ...attendanceOf(ports, member, answer) });
   }
   return { members, more: all.length > limit };
 }
@@ -82,7 +91,8 @@ export async function rankMembers(ports: OwedPorts, search: string): Promise<Ran
     listed.map(async ({ key, member, channels }): Promise<MemberBacklog | 'silent'> => {
       const answer = await owedOf(ports, { member, owed, held, shortfall: short.get(key) });
       const phase = ports.members.find(key)?.phase ?? 'unknown';
-      return answer === 'silent' ? answer : { member: key, channels, phase, ...answer };
+      if (answer === 'silent') return answer;
+      return { member: key, channels, phase, ...answer, ...attendanceOf(ports, member, answer) };
     }),
   );
   if (!members.every((row) => row !== 'silent')) return 'silent';

@@ -30,6 +30,8 @@ export interface ReaderDemandPorts {
   readonly clock: Clock;
   /** Bytes of copies that a member may have while it reads. Default: any number. */
   readonly readerBytes?: () => number;
+  /** Called when a client of the agent has announced a read, or confirmed a copy. */
+  readonly active?: (principal: string) => void;
 }
 
 /** `key` is `owner.actor.uid`. */
@@ -83,10 +85,12 @@ export class ReaderDemand {
   announce(principal: string, wanted: number): void {
     const now = this.#now();
     Object.assign(this.#of(principal), { wanted, until: now + READING_MS, announcedAt: now });
+    this.#ports.active?.(principal);
   }
 
   /** A confirmation that no announcement went with is that of another client, which then reads. */
   confirmed(key: string): void {
+    this.#ports.active?.(principalIn(key));
     const agent = this.#agents.get(principalIn(key));
     const now = this.#now();
     if (agent === undefined || now - agent.announcedAt < READING_MS / 2) return;

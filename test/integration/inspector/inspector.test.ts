@@ -114,7 +114,7 @@ describe('access to the inspector', () => {
   it('the inspector refuses page, charts and socket without the right token', async () => {
     const { url, address, journal } = await inspectedProcess();
     const other = `http://127.0.0.1:${address.port}/${'A'.repeat(address.token.length)}/`;
-    for (const path of ['', 'chart/lease', 'socket', 'inspector.js', 'panzoom.js', 'overview', 'members']) {
+    for (const path of ['', 'chart/lease', 'socket', 'inspector.js', 'panzoom.js', 'overview', 'members', 'room']) {
       expect((await fetch(`${url}${path}`)).status, path).toBe(path === 'socket' ? 404 : 200);
       for (const refused of [`${other}${path}`, `http://127.0.0.1:${address.port}/${path}`]) {
         const answer = await fetch(refused);

@@ -48,9 +48,10 @@ export function memoryEntries({ wire, incarnation }: { wire: Wire; incarnation: 
       // If the broker refuses all of them, no single entry is at fault.
       return outcome.kind === 'refused' ? { kind: 'silent', why: `refused: ${outcome.code}` } : outcome;
     },
-    page: ({ member, after, limit }) =>
+    page: ({ member, channel, after, limit }) =>
       wire.look('entries.page', () => {
-        const { kept, pending } = inbox.page({ filter: entriesOf(space, member), after, limit });
+        const filter = channel === undefined ? entriesOf(space, member) : entrySubject(space, member, channel);
+        const { kept, pending } = inbox.page({ filter, after, limit });
         return { kind: 'read', entries: kept.map((each) => heldEntry(space, member, each)), more: pending > 0 };
       }),
     at: ({ member, seqs }) =>

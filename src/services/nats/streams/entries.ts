@@ -76,8 +76,9 @@ export function natsEntries({
       }
       return { kind: 'stored', known, refused };
     },
-    async page({ member, after, limit }) {
-      const page = await store.page({ filter: entriesOf(space, member), after, limit });
+    async page({ member, channel, after, limit }) {
+      const filter = channel === undefined ? entriesOf(space, member) : entrySubject(space, member, channel);
+      const page = await store.page({ filter, after, limit });
       return page.kind === 'read'
         ? {
             kind: 'read',

@@ -1,0 +1,35 @@
+/** What readers report of themselves, and what the daemon tells of that. It is in no store. */
+import { z } from 'zod';
+import { sequenceSchema } from '../names.ts';
+
+/** How often a reader reports and how long the daemon believes it, in milliseconds: without runs, and with some. */
+export const REPORT_MS = {
+  idle: { every: 10_000, lasts: 25_000 },
+  busy: { every: 4_000, lasts: 10_000 },
+} as const;
+/** Posts in each list of a report. */
+export const REPORTED_MAX = 1_024;
+
+export const reportSchema = z.strictObject({
+  /** Tells the connections of one agent apart. */
+  reader: z.string().min(1).max(64),
+  /** The posts that it works on, each as its sequence in CHAT and the milliseconds since it got it. */
+  runs: z.array(z.tuple([sequenceSchema, z.int().min(0)])).max(REPORTED_MAX),
+  /** The posts that it has given back or put off since its last report. */
+  returned: z.array(sequenceSchema).max(REPORTED_MAX).optional(),
+  /** It reads no more. */
+  ended: z.literal(true).optional(),
+});
+export type Report = z.infer<typeof reportSchema>;
+
+/** How many readers of an agent are connected, and on how many posts they work. Both are absent if that is unknown. */
+export const attendanceSchema = z.object({ readers: z.int().min(0).optional(), running: z.int().min(0).optional() });
+export type Attendance = z.infer<typeof attendanceSchema>;
+
+/** For people. @param pending Of the agent, to tell how many of them wait. */
+export function attendanceText({ readers, running = 0 }: Attendance, pending = 0): string {
+  if (readers === undefined) return 'unknown whether a reader is connected';
+  if (readers === 0) return 'no reader connected';
+  const waiting = pending > running ? `, ${pending - running} waiting` : '';
+  return `${readers} ${readers === 1 ? 'reader' : 'readers'} connected, ${running} running${waiting}`;
+}

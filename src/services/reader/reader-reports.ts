@@ -1,0 +1,110 @@
+/**
+ * Which readers of each agent are connected, and what they work on, by their own reports. A serving period begins without
+ * any, and a client of an earlier release or of another maker sends none. So "no reader" is said only once every reader
+ * has had the time to report, and while there is no other sign of one.
+ */
+import { type Attendance, REPORT_MS, REPORTED_MAX, type Report } from '../../domain/wire/reports.ts';
+import type { Clock } from '../ports.ts';
+
+/** Of one agent. No more of them can have a post at the same time. */
+const READERS_MAX = 256;
+const FIRST_REPORTS_MS = 1.5 * REPORT_MS.idle.every;
+/** What a reader did last may be heard so long after its last report. */
+const TRAILING_MS = 2_000;
+const NEVER = Number.NEGATIVE_INFINITY;
+
+interface Agent {
+  /** `runs`: since when, by the sequence of the post. All times are monotonic. */
+  readonly readers: Map<string, { readonly until: number; readonly runs: ReadonlyMap<number, number> }>;
+  /** Posts that a reader gave back, and that none has reported since. */
+  readonly returned: Set<number>;
+  reportedAt: number;
+  /** Until when it may have a reader that has not reported. */
+  unknownUntil: number;
+  /** It was added in this period, so it has no reader from before. */
+  isNew: boolean;
+}
+
+export class ReaderReports {
+  readonly #clock: Clock;
+  readonly #agents = new Map<string, Agent>();
+  #completeAt = Number.POSITIVE_INFINITY;
+
+  constructor({ clock }: { clock: Clock }) {
+    this.#clock = clock;
+  }
+
+  /** Reports are heard from now on. */
+  listening(): void {
+    this.#completeAt = this.#now() + FIRST_REPORTS_MS;
+  }
+
+  added(principal: string): void {
+    this.#of(principal).isNew = true;
+  }
+
+  retired(principal: string): void {
+    this.#agents.delete(principal);
+  }
+
+  report(principal: string, { reader, runs, returned = [], ended }: Report): void {
+    const [agent, now] = [this.#of(principal), this.#now()];
+    const earlier = agent.readers.get(reader)?.runs;
+    Object.assign(agent, { reportedAt: now, unknownUntil: NEVER });
+    for (const seq of returned) agent.returned.add(seq);
+    for (const [seq] of runs) agent.returned.delete(seq);
+    for (const seq of agent.returned) if (agent.returned.size > REPORTED_MAX) agent.returned.delete(seq);
+    agent.readers.delete(reader);
+    if (ended || agent.readers.size >= READERS_MAX) return;
+    const since = runs.map(([seq, ms]): [number, number] => [
+      seq,
+      (returned.includes(seq) ? undefined : earlier?.get(seq)) ?? now - ms,
+    ]);
+    const until = now + REPORT_MS[runs.length > 0 ? 'busy' : 'idle'].lasts;
+    agent.readers.set(reader, { until, runs: new Map(since) });
+  }
+
+  /** Some client of the agent has announced a read, or confirmed a copy. */
+  noteActivity(principal: string): void {
+    const [agent, now] = [this.#of(principal), this.#now()];
+    if (agent.readers.size > 0 || now - agent.reportedAt < TRAILING_MS) return;
+    agent.unknownUntil = now + REPORT_MS.idle.lasts;
+    agent.returned.clear();
+  }
+
+  attendance(principal: string): Attendance {
+    const agent = this.#find(principal);
+    const readers = [...(agent?.readers.values() ?? [])];
+    const knownFrom = Math.max(agent?.unknownUntil ?? NEVER, agent?.isNew ? NEVER : this.#completeAt);
+    if (readers.length === 0 && this.#now() < knownFrom) return {};
+    return { readers: readers.length, running: new Set(readers.flatMap(({ runs }) => [...runs.keys()])).size };
+  }
+
+  /** For how many milliseconds a reader has worked on the post, or that it gave it back; undefined if none has said so. */
+  runOf(principal: string, seq: number): number | 'returned' | undefined {
+    const agent = this.#find(principal);
+    const since = [...(agent?.readers.values() ?? [])].flatMap(({ runs }) => runs.get(seq) ?? []);
+    if (since.length > 0) return Math.round(this.#now() - Math.min(...since));
+    return agent?.returned.has(seq) ? 'returned' : undefined;
+  }
+
+  /** Drops the reports that have expired. */
+  #find(principal: string): Agent | undefined {
+    const [agent, now] = [this.#agents.get(principal), this.#now()];
+    for (const [reader, { until }] of agent?.readers ?? []) if (until <= now) agent?.readers.delete(reader);
+    return agent;
+  }
+
+  #of(principal: string): Agent {
+    let agent = this.#find(principal);
+    if (agent === undefined) {
+      agent = { readers: new Map(), returned: new Set(), reportedAt: NEVER, unknownUntil: NEVER, isNew: false };
+      this.#agents.set(principal, agent);
+    }
+    return agent;
+  }
+
+  #now(): number {
+    return this.#clock.now().monotonicMs;
+  }
+}
