@@ -83,7 +83,7 @@ export const groups: readonly Group[] = [
       'worker/{backlog,bad-input,faults,hosted-send,interrupted,killed,model,usual-bounds}',
     ],
   },
-  { name: 'mutants', long: true, commands: [script('mutants.ts --quick')] },
+  { name: 'mutants', long: true, commands: [script('mutants.ts --quick'), script('member-mutants.ts')] },
   { name: 'audit', long: true, advisory: true, commands: [script('audit.ts')] },
 
   { name: 'lint', commands: ['biome check --error-on-warnings .', script('arrows.ts'), script('plots.ts --check')] },

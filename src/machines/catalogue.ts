@@ -38,6 +38,7 @@ import { reaperMachine } from './provider/reaper.machine.ts';
 import { repairRunMachine } from './provider/repair-run.machine.ts';
 import { handOffMachine } from './reader/hand-off.machine.ts';
 import { laneMachine } from './reader/lane.machine.ts';
+import { memberMachine } from './reader/member.machine.ts';
 import { readerMachine } from './reader/reader.machine.ts';
 import { scanMachine } from './reader/scan.machine.ts';
 import { membershipMachine } from './registry/membership.machine.ts';
@@ -61,7 +62,7 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
     nameWaitMachine,
   ],
   writer: [fanoutMachine],
-  reader: [handOffMachine, readerMachine, laneMachine, scanMachine],
+  reader: [handOffMachine, readerMachine, laneMachine, scanMachine, memberMachine],
   registry: [registryMachine, membershipMachine],
   timers: [timerWriterMachine],
   client: [clientMachine, connectionMachine, readingMachine, durableMembershipMachine, questionMachine],

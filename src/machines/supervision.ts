@@ -22,6 +22,8 @@ export interface Supervised {
   readonly about: string;
   /** What an item is, if there is one child for each. */
   readonly per?: string;
+  /** No actor runs it. A class does its work, and a test compares the two. */
+  readonly isChartOnly?: boolean;
   /** In the order in which they start. They stop in reverse order. */
   readonly children?: readonly Supervised[];
 }
@@ -96,6 +98,7 @@ export const supervision: readonly Program[] = [
                     per: 'member',
                     about: 'prepares one member for the hand-off',
                   },
+                  { ...each('member', 'member', 'charts a member’s phases, and needs no actor'), isChartOnly: true },
                 ],
               },
               { name: 'hand-off', restart: 'always', about: 'turns entries into copies, and removes confirmed ones' },

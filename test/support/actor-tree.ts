@@ -8,7 +8,8 @@ import { type Supervised, supervision } from '../../src/machines/supervision.ts'
 const isMachine = (name: string): boolean => catalogue.some((entry) => entry.name === name);
 
 /** What is no machine has no actor, so its children are roots. */
-function linesOf({ name, children = [] }: Supervised, place: string): string[] {
+function linesOf({ name, children = [], isChartOnly }: Supervised, place: string): string[] {
+  if (isChartOnly) return [];
   if (!isMachine(name)) return children.flatMap((child) => linesOf(child, place));
   return [`${place} ${name}`, ...children.flatMap((child) => linesOf(child, `${name} →`))];
 }

@@ -92,6 +92,8 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   areRemovalsDue: 'name',
   collecting: 'name',
   isReviewDue: 'name',
+  isInDoubt: 'name',
+  isRemoving: 'name',
   isGivenUp: 'name',
   inventory: 'name',
   room: 'name',

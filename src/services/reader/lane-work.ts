@@ -5,7 +5,7 @@ import type { Tally } from '../tally.ts';
 import type { OwedCounts } from '../writer/owed.ts';
 import { loadAuthorizer, postRefOf } from './authorize.ts';
 import { countForeign, readBacklog } from './backlog.ts';
-import { type BodyPorts, withPosts } from './bodies.ts';
+import type { BodyPorts } from './bodies.ts';
 import type { MemberState } from './member-state.ts';
 import type { Members } from './members.ts';
 import { Position } from './position.ts';
@@ -28,9 +28,6 @@ export interface LanePorts extends BodyPorts {
   readonly clock: Clock;
   readonly window: number;
 }
-
-/** Posts that a lane loads for one step. */
-const PAGE_BYTES = 4 * 1024 * 1024;
 
 const SILENT = { type: 'broker.silent' } as const;
 const LOADED = { type: 'page.loaded' } as const;
@@ -82,22 +79,11 @@ export async function recover(ports: LanePorts, state: MemberState) {
 
 /** Reads the member's next entries into memory, with their bodies, as far as it has room for their copies. */
 export async function loadPage(ports: LanePorts, state: MemberState) {
-  const { entries, members } = ports;
-  const { member } = state;
-  if (state.needsPage) await members.roomForPage();
-  const wanted = state.beginLoad();
-  if (wanted === undefined) return LOADED;
-  const read = await ('seqs' in wanted ? entries.at({ member, ...wanted }) : entries.page({ member, ...wanted }));
-  if (read.kind === 'silent') return SILENT;
-  if (read.kind === 'given-anew') {
-    state.entriesUnlisted();
-    return LOADED;
-  }
-  const whole = await withPosts(ports, state.admit(read.entries, PAGE_BYTES));
-  if (whole.kind === 'silent') return SILENT;
-  const seqs = read.entries.slice(whole.entries.length).map(({ seq }) => seq);
-  const extent = 'more' in read ? { upTo: read.entries.at(-1)?.seq ?? 0, isEnd: !read.more } : { upTo: read.readTo };
-  state.loaded({ entries: whole.entries, seqs, ...extent });
+  if (state.needsPage) await ports.members.roomForPage();
+  const page = await state.beginLoad()?.read(ports, state);
+  if (page === 'silent') return SILENT;
+  if (page === 'given-anew') state.entriesUnlisted();
+  else if (page !== undefined) state.loaded(page);
   return LOADED;
 }
 

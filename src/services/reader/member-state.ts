@@ -1,27 +1,20 @@
 /**
- * All that the reader knows about one member, and whose turn it is to work for it. Others tell it facts; after each it
- * works out its phase. Everything here can be read from the store again.
+ * What the reader knows about one member's entries and copies, and whose turn it is to work for the member. Others tell
+ * it facts, and after each fact it works out its phase. Everything here can be read from the store again.
  *
- *   unknown  nothing is known or wanted; the state is dropped
- *   idle     there is nothing to hand off
- *   held     there is, but the member has as many copies or bytes as it may, or entries are being removed first
- *   due      the next entries are in memory, so a step takes them
- *   step     a step hands them off
- *   queued   a lane has to recover, review or load first
- *   lane     that lane runs
- *
- * A step and a lane end their phases themselves, so they never work for a member at the same time. Settled entries are
- * removed beside a step, but never beside a lane.
+ * `src/machines/reader/member.machine.ts` describes the phases, and says which cause may lead from which to which.
  */
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 import type { MemberPhase } from '../../domain/inspector/overview.ts';
 import type { Member } from '../../domain/names.ts';
+import type { PhaseCause } from '../../domain/reader/phase-cause.ts';
 import { copySize } from '../../domain/wire/copy.ts';
 import type { LaneMark } from '../../domain/wire/rows.ts';
 import type { Clock, HeldCopy, HeldEntry, Journal } from '../ports.ts';
 import { memberOf } from './authorize.ts';
 import { postBytes } from './bodies.ts';
 import { CopyWindow, type HowSettled } from './copy-window.ts';
+import { type Admitted, type Page, PageLoad } from './page-load.ts';
 import { type Batch, Position } from './position.ts';
 import type { ReaderDemand } from './reader-demand.ts';
 import { type RemovalNumbers, SettledEntries } from './settled-entries.ts';
@@ -37,7 +30,7 @@ export interface MemberPorts {
   readonly journal: Journal;
   readonly demand: Pick<ReaderDemand, 'allows'>;
   /** Called after every fact. */
-  changed(state: MemberState, before: MemberPhase): void;
+  changed(state: MemberState, before: MemberPhase, cause: PhaseCause): void;
 }
 
 /** What a lane has found in the stores. */
@@ -50,15 +43,6 @@ export interface Recovered {
   readonly isListProven: boolean;
 }
 
-/** A page as a lane has read it: entries with their posts, further ones by sequence, and how far that covers the store. */
-export interface Page {
-  readonly entries: readonly HeldEntry[];
-  readonly seqs: readonly number[];
-  readonly upTo: number;
-  /** Only after a search: whether it has reached the member's last entry. */
-  readonly isEnd?: boolean;
-}
-
 export class MemberState {
   readonly key: string;
   readonly member: Member;
@@ -69,8 +53,7 @@ export class MemberState {
   #review: 'wanted' | 'running' | 'done' = 'done';
   /** Before a recovery this is only what the writer has told lately. The lane uses it if the store has no more. */
   #upcoming = new Upcoming('none');
-  /** The list for which a lane reads a page. */
-  #loading: Upcoming | undefined;
+  #loading: PageLoad | undefined;
   #position = new Position();
   #copies = new CopyWindow();
   #settled: SettledEntries;
@@ -153,31 +136,37 @@ export class MemberState {
       (size < window && this.#now() - this.#settled.confirmedAt < numbers.laneRestMs);
     if (room === 'nothing' || size >= MAX_WINDOWS * window) this.#upcoming.close();
     else this.#upcoming.add(room === 'post' && isWanted && !this.isHeldBack ? entry : entry.seq);
-    this.#wantRecovery();
+    this.#wantRecovery('entries.stored');
   }
 
   /** The member may have got entries, at unknown sequences. */
   entriesUnlisted(): void {
     this.#upcoming = new Upcoming('some');
-    this.#wantRecovery();
+    this.#wantRecovery('entries.stored');
   }
 
   /** INBOX may have got entries of this member. They are searched for when the next one arrives. */
   listInvalid(): void {
     this.#forgetUpcoming();
-    this.#advance();
+    this.#advance('list.dropped');
   }
 
   memoryShort(): void {
     if (this.#phase !== 'held') return;
     this.#upcoming.unload();
-    this.#advance();
+    this.#advance('list.dropped');
+  }
+
+  /** Only for a member at rest: its next post or confirmation recovers the state. */
+  drop(): void {
+    this.#recovery = 'unwanted';
+    this.#advance('state.dropped');
   }
 
   /** Returns whether the copy was known. */
   copySettled(seq: number, how: HowSettled): boolean {
     const isKnown = this.#settle(seq, how);
-    if (isKnown) this.#advance();
+    if (isKnown) this.#advance('copy.settled');
     else if (this.#phase === 'step' || this.#phase === 'lane') this.#early.set(seq, how);
     else if (this.#recovery !== 'wanted') this.doubt();
     return isKnown;
@@ -186,19 +175,19 @@ export class MemberState {
   /** A readable membership row was written, or one was deleted. */
   rowChanged(): void {
     this.#hasRowChanged = true;
-    this.#advance();
+    this.#advance('list.dropped');
   }
 
   /** What is known may be out of date. */
   doubt(): void {
     this.#recovery = 'wanted';
     this.#upcoming = new Upcoming('none');
-    this.#advance();
+    this.#advance('state.doubted');
   }
 
   reviewAsked(): void {
     this.#review = 'wanted';
-    this.#wantRecovery();
+    this.#wantRecovery('state.doubted');
   }
 
   /** The member reads now. `owed`: its entries, as the writer counts them. Returns whether a copy is to come. */
@@ -207,8 +196,8 @@ export class MemberState {
     const handled = this.isKnown ? this.#copies.size + this.#settled.seqs.length : 0;
     const isComing = !isDone && !(this.#isRefused && this.#failures > 0) && (this.isHeldBack || owed > handled);
     if (isComing && !this.#upcoming.isComplete) this.#upcoming.close();
-    if (isComing) this.#wantRecovery();
-    else this.#advance();
+    if (isComing) this.#wantRecovery('read.announced');
+    else this.#advance('read.announced');
     return isComing;
   }
 
@@ -217,26 +206,25 @@ export class MemberState {
   /** The member's share of a step: at most so many entries and bytes. None if the next one has to be held back. */
   beginStep(most: number, bytes: number): readonly LoadedEntry[] {
     const loaded = this.#upcoming.loaded(Math.min(most, this.#room));
-    const entries = this.admit(loaded, bytes);
+    const { entries, heldBackBytes } = this.admit(loaded, bytes);
+    this.#heldBackBytes = heldBackBytes ?? this.#heldBackBytes;
     this.#upcoming.replaceUpTo(entries.at(-1)?.seq ?? 0);
     if (entries.length < loaded.length && this.isHeldBack) this.#upcoming.unload();
-    this.#advance(entries.length > 0 ? 'step' : this.#next());
+    this.#advance('step.began', entries.length > 0 ? 'step' : this.#next());
     return entries;
   }
 
-  /** The first entries, as many as the member may have; the next is held back. A member without a copy always gets one. */
-  admit<T extends HeldEntry>(entries: readonly T[], mostBytes: number): readonly T[] {
+  /** Which of these entries the member may have; changes nothing. A member without a copy may always have one. */
+  admit<T extends HeldEntry>(entries: readonly T[], mostBytes: number): Admitted<T> {
     let bytes = 0;
     for (const [i, held] of entries.entries()) {
-      if (bytes >= mostBytes) return entries.slice(0, i);
+      if (bytes >= mostBytes) return { entries: entries.slice(0, i) };
       const size = copySize(postBytes(held), held.entry?.channel ?? '');
       bytes += size;
-      if (this.#copies.size + i === 0 || this.#ports.demand.allows(this.key, this.#copies.bytes + bytes, i + 1))
-        continue;
-      this.#heldBackBytes = size;
-      return entries.slice(0, i);
+      if (this.#copies.size + i > 0 && !this.#ports.demand.allows(this.key, this.#copies.bytes + bytes, i + 1))
+        return { entries: entries.slice(0, i), heldBackBytes: size };
     }
-    return entries;
+    return { entries };
   }
 
   /** Returns the mark that has to be stored now. */
@@ -254,7 +242,7 @@ export class MemberState {
     if (end === 'marked') this.#failures = 0;
     if (end === 'refused' || end === 'failed') this.#fail();
     this.#isRefused = end === 'refused';
-    this.#endTurn();
+    this.#endTurn('step.ended');
   }
 
   // Removals.
@@ -263,15 +251,15 @@ export class MemberState {
   beginRemoval(kept: Iterable<number> = []): { seqs: number[]; upTo: number } {
     const upTo = Math.min(this.#position.handledTo + 1, ...this.#copies.entrySeqs, ...kept) - 1;
     const seqs = this.#settled.beginRemoval(this.#now());
-    this.#advance();
+    this.#advance('removal.began');
     return { seqs, upTo };
   }
 
   /** `left`: those that may not be gone. A refusal is retried; without an answer, a lane has to find out what happened. */
   endRemoval(left: readonly number[], isAnswered = true): void {
+    if (!isAnswered) this.#fail();
     this.#settled.endRemoval(left);
-    if (isAnswered) this.#advance();
-    else this.#fail();
+    this.#advance('removal.ended');
   }
 
   // The lane.
@@ -279,7 +267,7 @@ export class MemberState {
   /** False if a lane had begun already: it tries again, or has failed. */
   beginLane(): boolean {
     const isFirst = this.#phase !== 'lane';
-    this.#advance('lane');
+    this.#advance('lane.began', 'lane');
     return isFirst;
   }
 
@@ -340,43 +328,33 @@ export class MemberState {
     if (this.#review === 'running') this.#review = 'done';
   }
 
-  /** What to read for the next step: known sequences, or else a search. Undefined: nothing. */
-  beginLoad(): { seqs: number[] } | { after: number; limit: number } | undefined {
+  /** Undefined: the next step needs no page. */
+  beginLoad(): PageLoad | undefined {
     if (!this.needsPage) return undefined;
     this.#heldBackBytes = undefined;
-    const seqs = this.#upcoming.unloaded(this.#room);
-    const after = Math.max(this.#position.after, this.#upcoming.last);
-    // If the search reaches the end, what the writer tells meanwhile is all that follows.
-    if (seqs.length === 0) this.#upcoming = new Upcoming('none', after);
-    this.#loading = this.#upcoming;
-    return seqs.length > 0 ? { seqs } : { after, limit: this.#room };
+    this.#loading = new PageLoad(this.#upcoming, this.#position.after, this.#room);
+    this.#upcoming = this.#loading.list;
+    return this.#loading;
   }
 
-  loaded({ entries, seqs, upTo, isEnd }: Page): void {
-    const isListValid = this.#loading === this.#upcoming;
-    this.#loading = undefined;
-    if (!this.isKnown || (!isListValid && isEnd === undefined)) return;
-    if (!isListValid || isEnd === false) this.#upcoming = new Upcoming('some');
-    // No removal runs now. By the time of the step, one may have hidden that an entry was settled.
+  loaded(page: Page): void {
     const handled = new Set([...this.#copies.entrySeqs, ...this.#settled.seqs]);
-    if (this.isHeldBack) this.#upcoming.unload();
-    this.#upcoming.replaceUpTo(upTo, [
-      ...entries.map((held) => ({ ...held, isHandled: handled.has(held.seq) })),
-      ...seqs,
-    ]);
+    if (this.isKnown) this.#upcoming = this.#loading?.merge(this.#upcoming, page, handled) ?? this.#upcoming;
+    this.#heldBackBytes = page.heldBackBytes;
+    this.#loading = undefined;
   }
 
   endLane(): void {
     this.#loading = undefined;
     this.endReview();
-    this.#endTurn();
+    this.#endTurn('lane.ended');
   }
 
   // The phase.
 
-  #endTurn(): void {
+  #endTurn(cause: PhaseCause): void {
     this.#early.clear();
-    this.#advance(this.#next());
+    this.#advance(cause, this.#next());
   }
 
   #fail(): void {
@@ -384,15 +362,15 @@ export class MemberState {
     this.doubt();
   }
 
-  #wantRecovery(): void {
+  #wantRecovery(cause: PhaseCause): void {
     if (this.#recovery === 'unwanted') this.#recovery = 'wanted';
-    this.#advance();
+    this.#advance(cause);
   }
 
-  #advance(phase = this.#phase === 'step' || this.#isWithLane ? this.#phase : this.#next()): void {
+  #advance(cause: PhaseCause, phase = this.#phase === 'step' || this.#isWithLane ? this.#phase : this.#next()): void {
     const before = this.#phase;
     this.#phase = phase;
-    this.#ports.changed(this, before);
+    this.#ports.changed(this, before, cause);
   }
 
   #next(): MemberPhase {

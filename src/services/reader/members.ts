@@ -74,6 +74,8 @@ export class Members {
   readonly forStep: Queue = new Queue();
   readonly forRemoval: Queue = new Queue();
   readonly forLane: Queue = new Queue();
+  /** Hears every fact of every member. The tests compare them with the member's chart. */
+  watch: MemberPorts['changed'] | undefined;
   readonly #ports: MembersPorts & MemberPorts;
   readonly #most: Usage;
   readonly #states = new Map<string, Usage & { readonly state: MemberState }>();
@@ -83,7 +85,11 @@ export class Members {
   readonly #waitingForRoom: (() => void)[] = [];
 
   constructor(ports: MembersPorts) {
-    this.#ports = { ...ports, changed: (state, before) => this.#changed(state, before) };
+    const changed: MemberPorts['changed'] = (state, before, cause) => {
+      this.watch?.(state, before, cause);
+      this.#changed(state, before);
+    };
+    this.#ports = { ...ports, changed };
     this.#most = { ...MOST, ...ports.most };
   }
 
@@ -165,7 +171,7 @@ export class Members {
     if (this.#surplus.size <= this.#ports.numbers.restingLimit) return;
     this.#surplus.delete(oldest);
     const state = this.find(oldest);
-    if (state !== undefined && isAtRest(state)) this.#count(state, false);
+    if (state !== undefined && isAtRest(state)) state.drop();
   }
 
   #count(state: MemberState, isKept: boolean): void {

@@ -1,12 +1,14 @@
 /**
  * Lanes, steps, removals and the writer run side by side. Every request and every answer waits until it is drawn, so facts
  * arrive in the middle of every effect. Work begins only when the reader has announced it, as under its machines.
+ * Every change of a member's phase is compared with `member.machine.ts`.
  */
 import fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { numbers } from '../../../src/domain/daemon/numbers.ts';
 import { type Member, memberKey } from '../../../src/domain/names.ts';
 import { memberOf } from '../../../src/services/reader/authorize.ts';
+import { memberChart } from '../../support/member-chart.ts';
 import { ann, bob, range, startReader } from '../../support/reader.ts';
 
 const MEMBERS = [ann, bob];
@@ -26,6 +28,8 @@ const REPEATING = ['silent rows.writeMark', 'loseAnswer copies.storeAll'];
 
 type Act = readonly [what: (typeof FACTS | typeof TROUBLE)[number], pick: number, legs: readonly number[]];
 
+const chart = memberChart();
+
 /** Lets all work go on until it waits for the broker. */
 async function settle() {
   for (let ticks = 0; ticks < 40; ticks++) await undefined;
@@ -39,6 +43,7 @@ async function play(of: Parameters<typeof startReader>[0] & { copyBytes: number 
   isPaced = true;
   const { serving, broker, state, clock, faults } = reader;
   const { members } = serving;
+  const offChart = chart.follow(members);
   vi.spyOn(serving.demand, 'allows').mockImplementation((_, bytes) => bytes <= of.copyBytes);
   const errors: unknown[] = [];
   /** Work that runs one at a time, and again if it is asked for meanwhile. */
@@ -104,6 +109,7 @@ async function play(of: Parameters<typeof startReader>[0] & { copyBytes: number 
   const pass = async (pick: number) => {
     legs.splice(pick % legs.length, 1)[0]?.();
     await settle();
+    if (offChart.length > 0) throw new Error(offChart[0]);
   };
 
   for (const [what, pick, picks] of acts) {
@@ -143,7 +149,8 @@ async function play(of: Parameters<typeof startReader>[0] & { copyBytes: number 
       quiet = 0;
     }
   }
-  expect({ errors, reviews, faults: reader.journal.told('daemon.fault') }).toEqual({
+  expect({ offChart, errors, reviews, faults: reader.journal.told('daemon.fault') }).toEqual({
+    offChart: [],
     errors: [],
     reviews: 0,
     faults: [],
@@ -155,7 +162,40 @@ async function play(of: Parameters<typeof startReader>[0] & { copyBytes: number 
   }
 }
 
-it('in any interleaving, every post is handed off once and in order, and no member is left with work', async () => {
+/** Changes of phase that need more steps in one order than chance brings together. Each begins with one copy out. */
+const RARE = [
+  // A read finds posts that the reader had lost track of, once at rest and once during a removal.
+  ...[false, true].map((isRemoving) => async ({ state, confirm, removeNow }) => {
+    confirm();
+    const removal = isRemoving && removeNow();
+    state().listInvalid();
+    state().readAnnounced(2);
+    expect(state().phase).toBe(isRemoving ? 'held' : 'queued');
+    await removal;
+  }),
+  // The list of a due member is dropped during a removal.
+  async ({ state, store, confirm, removeNow }) => {
+    confirm();
+    await store(2);
+    const removal = removeNow();
+    state().listInvalid();
+    expect(state().phase).toBe('held');
+    await removal;
+  },
+  // Entries whose removal was given up leave the window. The next confirmation brings them back.
+  async ({ state, store, run, confirm, remove, faults }) => {
+    await store(2).then(run);
+    confirm(1);
+    faults.deny('entries.remove', 1);
+    await remove();
+    await store(3);
+    expect(state().phase).toBe('due');
+    confirm(1);
+    expect(state().phase).toBe('held');
+  },
+];
+
+it('in any interleaving, every post is handed off once and in order, no member is left with work, and members take all transitions of their chart and no others', async () => {
   const pick = fc.nat(99);
   const what = fc.constantFrom(...FACTS, ...FACTS, ...TROUBLE);
   const acts = fc.array(fc.tuple(what, pick, fc.array(pick, { maxLength: 8 })), { maxLength: 80, size: 'max' });
@@ -166,5 +206,15 @@ it('in any interleaving, every post is handed off once and in order, and no memb
     most: fc.constantFrom({}, { bytes: 300 }, { entries: 3 }, { copies: 1 }),
     numbers: fc.record({ restingLimit: fc.nat(1), removalBatch: fc.constantFrom(2, 64) }),
   });
-  await fc.assert(fc.asyncProperty(setting, acts, play), { numRuns: 100 });
+  // scripts/member-mutants.ts expects a failure, and has no use for a shorter one.
+  const endOnFailure = 'MEMBER_MUTANT' in process.env;
+  await fc.assert(fc.asyncProperty(setting, acts, play), { numRuns: 100, endOnFailure });
+  for (const story of RARE) {
+    const reader = await startReader({ window: 2, numbers: { giveUpRetries: 0 } });
+    const offChart = chart.follow(reader.serving.members);
+    await reader.store(1).then(reader.run);
+    await story(reader);
+    expect(offChart).toEqual([]);
+  }
+  expect(chart.untaken()).toEqual([]);
 });
