@@ -15,7 +15,8 @@ function errorsPage(): string {
 
 A failed command prints the message and the advice on stderr, and with \`--json\` also one line
 \`{"error": {"code", "message", "help"}}\` on stdout. The libraries throw a \`Plane3Error\` with the same fields; its
-\`facts\` are the values of the names in braces. Programs should go by the code. The code \`unexpected\` is an internal error.
+\`facts\` are the values of the names in braces, and have their types after \`error.is(code)\`.
+Programs should go by the code. The code \`unexpected\` is an internal error.
 
 - **retry:** the same call may succeed later.
 - **refuse:** the input or the state forbids it.

@@ -41,16 +41,19 @@ import { type Batch, Inbox, type OpenRead, type ReadOptions, type TakeOptions } 
 import { Link } from './link.ts';
 import { listMemberships } from './list-memberships.ts';
 import { LiveQueue } from './live-queue.ts';
+import { Lookups } from './lookups.ts';
 import { type Left, Memberships, type Standing } from './memberships.ts';
 import { type AgentOptions, whoIs } from './options.ts';
 import { PlaneWatch } from './plane-watch.ts';
 import { type Posted, type PostRequest, post } from './posting.ts';
 import { Presence } from './presence.ts';
-import { type AskOptions, Question } from './question.ts';
+import { type Asker, type AskOptions, Question } from './question.ts';
 import type { Reading } from './read-loop.ts';
 import { Receiver, type Surfaced } from './receiver.ts';
 import { Reporter } from './reporter.ts';
+import { ReplyListeners } from './reply-listeners.ts';
 import { RouteWatch } from './route-watch.ts';
+import { TakenReplies } from './taken-replies.ts';
 import { Tiers } from './tiers.ts';
 
 export { Plane3Error } from '../domain/errors/catalogue.ts';
@@ -140,6 +143,7 @@ export class Agent {
   readonly #actor: ActorRefFrom<typeof clientMachine>;
   readonly #presence: Presence;
   readonly #direct: Direct;
+  readonly #asker: Asker;
 
   /** @internal Use `connectAgent`. */
   constructor(of: Parts) {
@@ -164,18 +168,20 @@ export class Agent {
         if (this.tally.get('client.live-dropped') === 1) journal.tell('client.live-dropped', { count: 1 });
       },
     });
+    const lookups = new Lookups((op, args) => this.#ask(op, args));
+    const taken = new TakenReplies((op, args) => this.#request(op, args), journal);
+    const listeners = new ReplyListeners({ link, space, member: this.principal, open: this.open });
     this.#direct = new Direct({
       link,
       member,
       publish: (request, mark) => this.#publish(request, mark),
-      lookUp: (name) => this.#ask('directAddress', { name }),
-      thread: (...page) => this.thread(...page),
-      confirm: (seq) => this.#ask('confirmPost', { seq }),
+      lookups,
     });
     const reporter = new Reporter({
       runs: () => this.#receiver.runs,
       send: (args) => askRail({ broker: link.broker, space, principal: this.principal, op: 'reportReader', args }),
     });
+    this.#asker = { agent: this, link, direct: this.#direct, lookups, listeners, taken };
     this.#receiver = new Receiver({
       runsChanged: (returned) => reporter.changed(returned),
       remembered: of.remembered ?? REMEMBERED,
@@ -183,7 +189,12 @@ export class Agent {
       announced: () => this.#inbox.wake(),
       isJoined: (channel) => this.#memberships.isJoined(channel),
       isLeaving: (copy) => this.#memberships.isLeaving(copy),
-      isPending: async ({ copySeq, seq }) => (await this.#ask('checkCopy', { copySeq, seq })).pending,
+      isPending: ({ copySeq, seq }) => lookups.isPending('', { copySeq, seq }),
+      isTaken: (message, seq, isCopy) => {
+        if (message.replyTo === undefined) return false;
+        for (const listener of listeners.of(message)) listener.offered(message, seq);
+        return taken.has(message, isCopy);
+      },
       park: async ({ copySeq, seq }, note) => (await this.#ask('parkPost', { copySeq, seq, ...note })).parked,
       beforePark: (post, { exitCode }) => this.#direct.tell(post, 'parked', { exitCode }),
     });
@@ -228,9 +239,10 @@ export class Agent {
           return { stop: async () => this.#presence.stop() };
         }),
         watchRoutes: listen(() => (this.open ? { stop: async () => {} } : routes.start())),
-        disconnect: ask(() => {
+        disconnect: ask(async () => {
           reporter.end();
-          return link.close().then(() => ({ type: 'socket.closed' }));
+          await taken.close().finally(() => link.close());
+          return { type: 'socket.closed' };
         }),
       },
       actions: {
@@ -355,7 +367,8 @@ export class Agent {
    * Posts a question and returns the first post of another agent on that channel whose `replyTo` is its id. It needs no
    * membership and pulls nothing, so it works inside a handler, and a member still gets the reply in its inbox. With the
    * same `id` it waits again without asking twice. With `to` it is a direct post, and only that agent's reply counts;
-   * that reply or outcome is confirmed, unless `keepPending` is set.
+   * that reply or outcome is confirmed and not read again, unless `keepPending` is set. That is done a moment later, and
+   * before `close`, `pendingCount` or `peek` return.
    * @throws Plane3Error `ask.timeout`, whose `facts.id` is that id; `ask.denied` if the agent may not read the channel;
    *   `ask.unanswered` if a direct post gets no reply, with `facts.outcome` (`parked`, `no-reply` or `gone`) and
    *   `facts.exitCode`; `ask.deaf`, `ask.wait`, and as `post`.
@@ -363,7 +376,7 @@ export class Agent {
   async ask(request: PostRequest | DirectRequest, options: AskOptions = {}): Promise<Message> {
     this.#mustBeOpen();
     mustBeAddressed(request);
-    return new Question(this, this.#link, this.#direct, request, options).reply();
+    return new Question(this.#asker, request, options).reply();
   }
 
   /**
@@ -423,7 +436,8 @@ export class Agent {
    * @throws Plane3Error `rail.silent` without a daemon; `rail.refused` while the daemon cannot copy new posts,
    *   because the number is unknown then, not zero; `client.closed`.
    */
-  pendingCount(): Promise<DataOf<'pendingCount'>> {
+  async pendingCount(): Promise<DataOf<'pendingCount'>> {
+    await this.#asker.taken.confirm();
     return this.#ask('pendingCount', {});
   }
 
@@ -434,6 +448,7 @@ export class Agent {
    */
   async deliveredCount(): Promise<number | undefined> {
     this.#mustBeOpen();
+    await this.#asker.taken.confirm();
     return this.#copies === undefined ? 0 : this.#copies.unconfirmed();
   }
 
@@ -443,7 +458,8 @@ export class Agent {
    * @param page `after`: as the last page answered. `limit`: default 100, at most 200.
    * @throws Plane3Error `rail.silent` without a daemon, `rail.refused` by one of an earlier version, `client.closed`.
    */
-  peek(page: ArgsOf<'peekPending'> = {}): Promise<DataOf<'peekPending'>> {
+  async peek(page: ArgsOf<'peekPending'> = {}): Promise<DataOf<'peekPending'>> {
+    await this.#asker.taken.confirm();
     return this.#ask('peekPending', page);
   }
 
@@ -489,6 +505,14 @@ export class Agent {
 
   async #ask<O extends DeliveryOp>(op: O, args: ArgsOf<O>, ask = askRail<O>): Promise<DataOf<O>> {
     this.#mustBeOpen();
+    return this.#request(op, args, ask).catch((error: unknown) => {
+      if (error instanceof Plane3Error && error.is('rail.silent')) this.#mustBeOpen();
+      throw error;
+    });
+  }
+
+  /** Also while the client closes. */
+  async #request<O extends DeliveryOp>(op: O, args: ArgsOf<O>, ask = askRail<O>): Promise<DataOf<O>> {
     const { broker } = this.#link;
     const answer = await ask({ broker, space: this.space, principal: this.principal, op, args });
     const rail = 'ctl.delivery';
@@ -500,7 +524,6 @@ export class Agent {
       case 'denied':
         throw new Plane3Error('rail.refused', { op, reason: `the broker denied ${answer.subject}`, code: 'denied' });
       case 'silent':
-        this.#mustBeOpen();
         throw new Plane3Error('rail.silent', { op, rail, reason: answer.why });
       case 'unreadable':
         throw new Plane3Error('rail.unreadable', { op, rail });

@@ -1,6 +1,5 @@
 /** Direct posts, and where replies and outcomes go. */
 import { createHash } from 'node:crypto';
-import { setTimeout as pause } from 'node:timers/promises';
 import {
   type DirectMark,
   type DirectOutcome,
@@ -15,6 +14,7 @@ import { type Member, principalOf } from '../domain/names.ts';
 import type { Message } from '../domain/wire/message.ts';
 import type { DataOf } from '../domain/wire/rail.ts';
 import type { Link } from './link.ts';
+import type { Lookups } from './lookups.ts';
 import type { Posted, PostRequest } from './posting.ts';
 
 export interface DirectRequest extends Omit<PostRequest, 'channel'> {
@@ -32,13 +32,13 @@ export interface DirectSetting {
   readonly link: Link;
   readonly member: Member;
   publish(request: PostRequest, mark?: DirectMark): Promise<Posted>;
-  lookUp(name: string): Promise<DataOf<'directAddress'>>;
-  thread(channel: string, id: string, page: { after: number }): Promise<DataOf<'readThread'>>;
-  confirm(seq: number): Promise<DataOf<'confirmPost'>>;
+  readonly lookups: Lookups;
 }
 
-/** A reply is heard before it is stored and handed off. These are the waits for that. */
-const COPY_WAITS_MS = [0, 10, 30, 100, 300, 1_000];
+/** For how long questions use an address again. If its agent is gone meanwhile, they end as `gone`. */
+const CACHED_MS = 1_000;
+/** Questions that are being stored at a time. More would only wait in the broker until they time out. */
+const STORING = 64;
 
 /** @throws Plane3Error `post.malformed` unless it is an object with a channel or `to`. */
 export function mustBeAddressed(request: PostRequest | DirectRequest): void {
@@ -62,6 +62,9 @@ export class Direct {
   readonly #setting: DirectSetting;
   readonly #principal: string;
   readonly #own: string;
+  readonly #cached = new Map<string, Promise<Address>>();
+  #storing = 0;
+  readonly #turns: (() => void)[] = [];
 
   constructor(setting: DirectSetting) {
     this.#setting = setting;
@@ -83,7 +86,7 @@ export class Direct {
       throw new Plane3Error('direct.unknown', { name, reason });
     };
     if (isNamed(this.#principal, name)) refuse('it is the sender, which gets no copy of its own posts');
-    const found = await this.#setting.lookUp(nameOf(name)).catch((error: unknown) => {
+    const found = await this.#setting.lookups.address(nameOf(name)).catch((error: unknown) => {
       if (!(error instanceof Plane3Error)) throw error;
       if (Object(error.facts).code === 'direct.off')
         throw new Plane3Error('direct.off', { principal: this.#principal });
@@ -94,6 +97,53 @@ export class Direct {
     if (!isNamed(agent.principal, name)) refuse(`${channel} is the channel of ${agent.principal}`);
     if (agent.joinCursor === undefined) refuse(`it has left ${channel}`);
     return { channel, name, ...agent };
+  }
+
+  /** @throws as `address`; `direct.unknown` also for a reply to a question of an earlier agent of that name. */
+  async addressOf(
+    { to, replyTo }: Pick<DirectRequest, 'to' | 'replyTo'>,
+    { mayBeCached = false } = {},
+  ): Promise<Address> {
+    if (replyTo) return this.#ofAsker(await this.address(to), replyTo);
+    const cached = mayBeCached ? this.#cached.get(to) : undefined;
+    const address = cached ?? this.address(to);
+    if (mayBeCached && cached === undefined) {
+      const forget = (): void => void this.#cached.delete(to);
+      this.#cached.set(to, address);
+      address.then(({ principal }) => (principal ? setTimeout(forget, CACHED_MS).unref() : forget()), forget);
+    }
+    return address;
+  }
+
+  async #ofAsker(address: Address, replyTo: string): Promise<Address> {
+    if (address.lifecycleUid === undefined) return address;
+    const isOfName = ({ from }: Message): boolean => nameOf(from.id) === nameOf(address.name);
+    const isOfAgent = (question: Message): boolean => markOf(question)?.uid === address.lifecycleUid;
+    const questions = (await this.#questions(replyTo, isOfAgent)).filter(isOfName);
+    if (questions.length === 0 || questions.some(isOfAgent)) return address;
+    throw new Plane3Error('direct.unknown', { name: address.name, reason: ASKER_GONE });
+  }
+
+  /** The direct posts with this id that the agent has got, the latest last. A pending one may be enough. */
+  async #questions(id: string, isEnough: (question: Message) => boolean = () => false): Promise<Message[]> {
+    let found: { seq: number; msg: Message }[] = [];
+    for (const source of ['pending', 'history'] as const) {
+      const { items } = await this.#setting.lookups[source](this.#own, { id, after: 0 });
+      found = [...found, ...items.filter(({ msg }) => msg.id === id && markOf(msg) !== undefined)];
+      if (found.some(({ msg }) => isEnough(msg))) break;
+    }
+    return found.sort((a, b) => a.seq - b.seq).map(({ msg }) => msg);
+  }
+
+  /** Stores a question, in the order of the calls. */
+  async inTurn(store: () => Promise<Posted>): Promise<Posted> {
+    if (this.#storing++ >= STORING) await new Promise<void>((start) => this.#turns.push(start));
+    try {
+      return await store();
+    } finally {
+      this.#storing--;
+      this.#turns.shift()?.();
+    }
   }
 
   /** The mention keeps the post for its recipient if the channel is live. */
@@ -115,7 +165,7 @@ export class Direct {
     const mark = replyTo ? ({ reply: true } as const) : {};
     if (isDirectRequest(request)) {
       const quiet = request.onlyFailures === true && ({ onlyFailures: true } as const);
-      return this.send(await this.address(request.to), request, { ...mark, ...quiet });
+      return this.send(await this.addressOf(request), request, { ...mark, ...quiet });
     }
     const name = /^to\.([a-z\d_]{1,64})$/.exec(request.channel)?.[1];
     if (name === undefined || !(await this.#isOn())) return this.#setting.publish(request);
@@ -123,15 +173,13 @@ export class Direct {
     const address = await this.address(name).catch((error: unknown) => {
       if (!(error instanceof Plane3Error && error.code.startsWith('direct.'))) throw error;
     });
-    return address ? this.send(address, request, mark) : this.#setting.publish(request);
+    if (address === undefined) return this.#setting.publish(request);
+    return this.send(replyTo ? await this.#ofAsker(address, replyTo) : address, request, mark);
   }
 
   /** On the agent's own channel a reply would reach nobody, so it goes to the sender of that post. */
   async #replyById(replyTo: string, request: PostRequest): Promise<Posted> {
-    const bySender = new Map<string, Message>();
-    for await (const { msg: each } of this.#thread(this.#own, replyTo, 0)) {
-      if (each.id === replyTo && markOf(each) !== undefined) bySender.set(each.from.id, each);
-    }
+    const bySender = new Map((await this.#questions(replyTo)).map((each) => [each.from.id, each]));
     const all = [...bySender.values()];
     const [question, ...others] =
       all.length > 1 ? all.filter(({ from }) => request.mentions?.some((name) => isNamed(from.id, name))) : all;
@@ -163,12 +211,9 @@ export class Direct {
     };
     const mark = await this.#markOf(message);
     if (mark === undefined) return this.#setting.publish({ ...request, channel });
-    const { agent } = await this.#setting.lookUp(nameOf(from.id));
+    const { agent } = await this.#setting.lookups.address(nameOf(from.id));
     if (agent?.principal !== from.id || agent.lifecycleUid !== mark.uid) {
-      throw new Plane3Error('direct.unknown', {
-        name: from.id,
-        reason: 'the agent that asked no longer takes direct posts',
-      });
+      throw new Plane3Error('direct.unknown', { name: from.id, reason: ASKER_GONE });
     }
     return this.send({ channel: directChannel(from.id), name: from.id, ...agent }, request, {
       ...outcome,
@@ -198,43 +243,15 @@ export class Direct {
   }
 
   async #hasReplied({ id, from }: Message, seq: number | null): Promise<boolean> {
-    for await (const { msg: each } of this.#thread(directChannel(from.id), id, seq ?? 0)) {
-      if (each.from.id === this.#principal && each.replyTo === id && !markOf(each)?.outcome) return true;
-    }
-    return false;
-  }
-
-  /**
-   * Confirms what has ended a question, and the outcomes before it. A further question in reply is left to a reader, and
-   * so is everything while the daemon cannot do this.
-   * @param after The sequence of the question.
-   */
-  async confirmReply(last: Message, after: number): Promise<void> {
-    if (!markOf(last)?.reply) return;
-    try {
-      for (const waitMs of COPY_WAITS_MS) {
-        await pause(waitMs);
-        for await (const { msg, seq } of this.#thread(this.#own, last.replyTo ?? '', after)) {
-          const isLast = msg.id === last.id && msg.ts === last.ts;
-          if (msg.from.id !== last.from.id || !(isLast || markOf(msg)?.outcome)) continue;
-          const { again } = await this.#setting.confirm(seq);
-          if (isLast && !again) return;
-        }
-      }
-    } catch (error) {
-      if (!(error instanceof Plane3Error)) throw error;
-    }
-  }
-
-  async *#thread(channel: string, id: string, after: number): AsyncGenerator<{ seq: number; msg: Message }> {
-    for (let page = { after, more: true }; page.more; ) {
-      const next = await this.#setting.thread(channel, id, { after: page.after });
-      yield* next.items;
-      page = next;
-    }
+    const { items } = await this.#setting.lookups.history(directChannel(from.id), { id, after: seq ?? 0 });
+    // A question in return is no reply.
+    const isReply = (mark: DirectMark | undefined): boolean =>
+      mark === undefined || (mark.reply === true && !mark.outcome);
+    return items.some(({ msg }) => msg.from.id === this.#principal && msg.replyTo === id && isReply(markOf(msg)));
   }
 }
 
+const ASKER_GONE = 'the agent that asked no longer takes direct posts';
 const UNREACHABLE = ['direct.unknown', 'direct.off', 'post.denied', 'rail.not-readable'];
 
 /** Trying again does not help. A notice repeats the ids of its post, which may leave it no room. */

@@ -119,7 +119,8 @@ export class ReadLoop {
     const { puller, receiver, turn } = this.#setting;
     const now = performance.now();
     const isCopiesTurn = now - (turn.liveSince ?? now) > TURN_MS && now - askedAt < TURN_MS;
-    const post = receiver.take(puller === undefined || puller.isDry ? 'none' : isCopiesTurn ? 'next' : 'unknown');
+    const copies = puller === undefined || puller.isDry ? 'none' : isCopiesTurn ? 'next' : 'unknown';
+    const post = receiver.take(copies, () => this.#setting.demand?.tookCopy());
     if (post === undefined) return undefined;
     if (post.durable) this.#setting.demand?.tookCopy();
     else turn.liveSince ??= now;

@@ -75,6 +75,8 @@ export interface ReceiverSetting {
   /** Whether the copy is of a membership whose leave the daemon has not answered yet. */
   isLeaving(copy: PulledCopy): boolean;
   isPending(copy: PulledCopy): Promise<boolean>;
+  /** Whether a question of this client takes the post as its reply. It is then confirmed without surfacing. */
+  isTaken?(message: Message, seq: number | null, isCopy: boolean): boolean;
   /** Has the daemon keep the post of this copy. False if the copy is gone. */
   park(copy: PulledCopy, note: Note): Promise<boolean>;
   /** Called first: a park removes the copy, so nothing would repeat what a crash leaves undone after it. */
@@ -168,9 +170,10 @@ export class Receiver {
   /**
    * The next post to surface, or undefined.
    * @param copies What is known about the copies at the broker; see `LiveQueue.take`.
+   * @param skipped Called for a copy that is confirmed without surfacing.
    */
-  take(copies: 'next' | 'unknown' | 'none'): Surfaced | undefined {
-    const { live, isLeaving } = this.#setting;
+  take(copies: 'next' | 'unknown' | 'none', skipped?: () => void): Surfaced | undefined {
+    const { live, isLeaving, isTaken } = this.#setting;
     if (this.#current?.state === 'current') {
       this.#current.state = 'passed';
       this.#setting.runsChanged?.();
@@ -179,7 +182,8 @@ export class Receiver {
     if (uncopied !== undefined) {
       const { key, message, seq, copy } = uncopied;
       const receipt = this.#receipts.open(key, { seq, awaitsCopy: copy === 'expected' || copy === 'possible' });
-      if (receipt.state === 'confirmed') return this.take(copies);
+      if (receipt.state !== 'confirmed' && isTaken?.(message, seq, false)) void this.#confirm(receipt);
+      if (receipt.state === 'confirmed') return this.take(copies, skipped);
       receipt.attempt++;
       const source = seq === null ? 'live' : 'backfill';
       return this.#surface(receipt, { message, channel: message.channel, seq, source, redelivered: false }, uncopied);
@@ -192,6 +196,11 @@ export class Receiver {
         continue;
       }
       const { channel, seq } = copy;
+      if (isTaken?.(message, seq, true)) {
+        void this.#confirm(receipt);
+        skipped?.();
+        continue;
+      }
       const deliveries = copy.deliveries - receipt.unseen;
       receipt.attempt = Math.max(receipt.attempt + 1, deliveries);
       return this.#surface(receipt, { message, channel, seq, source: 'durable', redelivered: deliveries > 1 });

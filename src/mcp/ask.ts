@@ -1,58 +1,134 @@
 /** The tool `ask`. It hears the reply itself, so the agent need not be a member of the channel. */
+import { randomUUID } from 'node:crypto';
 import { z } from 'zod';
-import { type Agent, Plane3Error, type Posted } from '../client/client.ts';
+import { type Agent, type Message, Plane3Error, type Posted, textOf } from '../client/client.ts';
 import { postWarnings } from '../client/post-warnings.ts';
 import { mentionsIn } from '../domain/client/mentions.ts';
+import type { WithAgent } from './connection.ts';
 import { parameters, WRITES, within } from './parameters.ts';
 import { destination, destinationOf } from './post.ts';
 import { fitting, LONGEST_ID, pageOf, shownSchema, shownTo } from './shown.ts';
 
 export const askTool = {
   description:
-    'Ask one agent (to) or a channel, and wait for the first reply. If none comes in time, call it again with the id: the question is not asked twice.',
+    'Ask one agent (to) or a channel, and wait for the first reply. If none comes in time, call it again with the id alone: the question is not asked twice.',
   inputSchema: parameters({
     ...destination,
-    text: z.string().describe('Not empty'),
+    text: z.string().optional().describe('Not empty; not needed with id'),
     from: z.string().optional().describe('With channel: take only the reply of this agent'),
     context_id: z.string().optional().describe('Names a conversation'),
     id: z.string().max(LONGEST_ID).optional().describe('Only for waiting again: the id of the earlier call'),
     wait_seconds: within(z.number(), 0, 40, 40, 'How long to wait for the reply'),
   }),
   outputSchema: z.object({
+    note: z.string().optional(),
     id: z.string(),
     outcome: z
       .enum(['answered', 'waiting', 'parked', 'no-reply', 'gone'])
       .describe('waiting: a reply may still come. After parked, no-reply or gone, none will'),
     reply: shownSchema.optional(),
-    note: z.string().optional(),
+    question: shownSchema
+      .optional()
+      .describe('The agent that you asked asks back. Answer it with post, then wait again'),
     warnings: z.array(z.string()).optional(),
   }),
   annotations: WRITES,
 };
 type Answer = z.infer<typeof askTool.outputSchema>;
 
-export async function ask(
-  agent: Agent,
-  input: z.infer<typeof askTool.inputSchema>,
-  signal: AbortSignal,
-): Promise<Answer> {
-  const { text, from, context_id: contextId } = input;
-  const where = destinationOf(input);
-  const request = { ...where, text, mentions: mentionsIn(text), ...(contextId && { contextId }) };
-  let id = input.id ?? '';
-  let warnings = Promise.resolve<string[]>([]);
-  const onAsked = (posted: Posted): void => {
-    id = posted.id;
-    if (!posted.duplicate) warnings = postWarnings(agent, 'channel' in where ? where.channel : '', posted);
-  };
-  try {
-    // The application may miss this result, and a long reply is cut.
-    const options = { waitMs: input.wait_seconds * 1_000, signal, onAsked, keepPending: true, ...(from && { from }) };
-    const reply = await agent.ask({ ...request, ...(id && { id }) }, options);
-    return { id, outcome: 'answered', reply: pageOf(shownTo(agent, reply, null), 0, 3 / 4) };
-  } catch (error) {
-    if (!(error instanceof Plane3Error && ['ask.timeout', 'ask.unanswered'].includes(error.code))) throw error;
-    const [{ outcome = 'waiting' }, told] = [Object(error.facts), fitting(await warnings, 1 / 2)];
-    return { id, outcome, note: error.message.slice(0, 1_000), ...(told.length > 0 && { warnings: told }) };
+type Input = z.infer<typeof askTool.inputSchema>;
+
+/** Applications end a call after a minute. */
+const CALL_MS = 50_000;
+/** Questions of which the id is enough. */
+const REMEMBERED = 100;
+const QUOTED_CHARS = 300;
+
+export class McpAsk {
+  readonly #withAgent: WithAgent;
+  readonly #callMs: number;
+  readonly #asked = new Map<string, { input: Input; readonly shown: Set<string> }>();
+
+  constructor(withAgent: WithAgent, callMs = CALL_MS) {
+    this.#withAgent = withAgent;
+    this.#callMs = callMs;
   }
+
+  async ask(given: Input, signal: AbortSignal): Promise<Answer> {
+    const id = given.id || randomUUID();
+    const known = this.#asked.get(id)?.input;
+    const input = given.to || given.channel ? given : { ...known, wait_seconds: given.wait_seconds, text: given.text };
+    const { from, context_id: contextId } = input;
+    if (given.id && !input.to && !input.channel) throw new Plane3Error('mcp.which-question', { id });
+    const where = destinationOf(input);
+    const before = known !== undefined && known.to === input.to && known.channel === input.channel ? known : undefined;
+    const text = input.text || before?.text || '';
+    const request = { ...where, id, text, mentions: mentionsIn(text), ...(contextId && { contextId }) };
+    const memory = (before && this.#asked.get(id)) ?? this.#remember(id, input);
+
+    const ended = new AbortController();
+    let endEarly = (_: Omit<Answer, 'id'>): void => {};
+    const early = new Promise<Omit<Answer, 'id'>>((resolve) => {
+      endEarly = resolve;
+    });
+    let [isAsked, unsent] = [false, ''];
+    const warnings: string[] = [];
+    const asking = async (agent: Agent): Promise<Omit<Answer, 'id'>> => {
+      let warned: Promise<unknown> | undefined;
+      const onAsked = (posted: Posted, earlier?: Message): void => {
+        isAsked = true;
+        const stored = !posted.duplicate ? text : earlier ? textOf(earlier) : before?.text;
+        memory.input = { ...input, text: stored };
+        if (posted.duplicate) unsent = unsentNote(input.text, stored);
+        else
+          warned = postWarnings(agent, 'channel' in where ? where.channel : '', posted).then((all) =>
+            warnings.push(...all),
+          );
+      };
+      const onQuestion = (question: Message): void => {
+        if (memory.shown.has(question.id)) return;
+        memory.shown.add(question.id);
+        endEarly({ outcome: 'waiting', question: pageOf(shownTo(agent, question, null), 0, 1 / 2) });
+      };
+      // The application may miss this result, and a long reply is cut, so it stays pending.
+      const options = { onAsked, onQuestion, keepPending: true, isNewId: !given.id, ...(from && { from }) };
+      const wait = { waitMs: input.wait_seconds * 1_000, signal: AbortSignal.any([signal, ended.signal]) };
+      try {
+        const reply = await agent.ask(request, { ...options, ...wait });
+        return { outcome: 'answered', reply: pageOf(shownTo(agent, reply, null), 0, 2 / 3) };
+      } catch (error) {
+        if (!(error instanceof Plane3Error && (error.is('ask.timeout') || error.is('ask.unanswered')))) throw error;
+        await warned;
+        return { outcome: error.is('ask.unanswered') ? error.facts.outcome : 'waiting', note: error.message };
+      }
+    };
+    const late = setTimeout(() => {
+      const what = isAsked ? 'no reply has come yet' : 'the question may not have been sent yet';
+      endEarly({ outcome: 'waiting', note: `The mesh is slow to answer, and ${what}. Call ask again with this id.` });
+    }, this.#callMs);
+    try {
+      const { note = '', ...answer } = await Promise.race([this.#withAgent(asking), early]);
+      const [said, told] = [`${unsent} ${note}`.trim().slice(0, 1_000), answer.reply ? [] : fitting(warnings, 1 / 4)];
+      return { ...(said && { note: said }), id, ...answer, ...(told.length > 0 && { warnings: told }) };
+    } finally {
+      clearTimeout(late);
+      ended.abort();
+    }
+  }
+
+  /** `shown`: the questions in return that have ended a call. */
+  #remember(id: string, input: Input): { input: Input; readonly shown: Set<string> } {
+    const memory = { input, shown: new Set<string>() };
+    const [oldest = id] = this.#asked.set(id, memory).keys();
+    if (this.#asked.size > REMEMBERED) this.#asked.delete(oldest);
+    return memory;
+  }
+}
+
+/** What a call is told whose id was used before. Nothing if it only waits again. */
+function unsentNote(text: string | undefined, earlier: string | undefined): string {
+  if (!text || text === earlier) return '';
+  const what =
+    earlier === undefined ? 'an earlier question' : `the question ${JSON.stringify(earlier.slice(0, QUOTED_CHARS))}`;
+  return `This text was NOT sent: its id was used for ${what}, and this result is about that one. Ask without an id to send it.`;
 }

@@ -5,7 +5,7 @@
 import { type CallToolResult, McpServer } from '@modelcontextprotocol/server';
 import { serveStdio } from '@modelcontextprotocol/server/stdio';
 import { describeError, Plane3Error } from '../domain/errors/catalogue.ts';
-import { ask, askTool } from './ask.ts';
+import { askTool, McpAsk } from './ask.ts';
 import type { WithAgent } from './connection.ts';
 import { confirmTool, explicitInboxTool, inboxTool, McpInbox } from './inbox.ts';
 import { LongPosts } from './long-posts.ts';
@@ -37,6 +37,7 @@ export async function serveMcp(
   const [transport, longPosts] = [new WatchedStdio(warn), new LongPosts(warn)];
   const inbox = new McpInbox({ withAgent, transport, longPosts, isExplicit });
   const { explicit } = inbox;
+  const questions = new McpAsk(withAgent);
   const create = (): McpServer => {
     const instructions = isExplicit ? INSTRUCTIONS + CONFIRMING : INSTRUCTIONS;
     const server = new McpServer({ name: 'plane3', version }, { instructions });
@@ -48,9 +49,7 @@ export async function serveMcp(
       );
     }
     server.registerTool('post', postTool, (input) => resultOf(withAgent((agent) => post(agent, inbox, input))));
-    server.registerTool('ask', askTool, (input, { mcpReq }) =>
-      resultOf(withAgent((agent) => ask(agent, input, mcpReq.signal))),
-    );
+    server.registerTool('ask', askTool, (input, { mcpReq }) => resultOf(questions.ask(input, mcpReq.signal)));
     server.registerTool('channels', channelsTool, () => resultOf(inbox.lastAnswered.then(() => withAgent(channels))));
     server.registerTool('history', historyTool, (input) =>
       resultOf(withAgent((agent) => history(agent, longPosts, input))),

@@ -47,12 +47,15 @@ it('ask confirms its reply or outcome, and leaves every other post as it is', as
   const parked = failure(cy.ask({ to: 'di', text: 'well?' }));
   await handle(di, (post) => post.park('no'));
   await parked;
-  const asked = Promise.all(['a', 'b', 'c'].map((text) => cy.ask({ to: 'di', text })));
+  const stop = new AbortController();
+  const options = { signal: stop.signal, onQuestion: () => stop.abort() };
+  const asked = Promise.all(['a', 'b'].map((text) => cy.ask({ to: 'di', text })));
+  const askedBack = failure(cy.ask({ to: 'di', text: 'c' }, options));
   for (const text of ['x', 'y']) await answer(di, text);
   await handle(di, ({ message }) =>
     di.ask({ to: 'cy', text: 'why?', replyTo: message.id }, { waitMs: 0 }).catch(() => {}),
   );
-  await asked;
+  await Promise.all([asked, askedBack]);
   await di.post({ to: 'cy', text: 'last' });
   const left = [];
   for await (const { message, attempt } of cy.read({ follow: true, limit: 3 })) left.push([textOf(message), attempt]);

@@ -19,8 +19,8 @@ const REPLIES = `
 A reply is a post of another agent whose replyTo is the id of the question. Its
 text goes to stdout. The exit code is 124 if none comes in time; the same --id
 then waits again without asking twice. With --to it is 69 if none will come: the
-question was parked, or its run had no output. Such a reply or outcome is
-confirmed; no other pending post is used up.`;
+question was parked or is gone, or its run had no output. Such a reply or outcome
+is confirmed; no other pending post is used up.`;
 
 const AWAY = {
   broker: '! the mesh does not answer; still waiting',
@@ -47,6 +47,10 @@ export const define: Define = (command, frame) => {
             waitMs,
             ...(from && { from }),
             onAsked: (posted) => void printQuestionId(out, agent, 'to' in request ? '' : request.channel, posted),
+            onQuestion: ({ from, id }) =>
+              out.remark(
+                `! ${from.id} asks back, as ${terminalText(id)}; "cotal inbox" has that question; still waiting`,
+              ),
             onAway: (what) => out.remark(what === undefined ? '• the mesh is back' : AWAY[what]),
           });
         const reply = await asAgent(call, options.as, ask, { journal: warningsBesidesDaemon(out) });

@@ -5,8 +5,6 @@
 import { mentionName, parsePrincipal, parseToken } from '../names.ts';
 import { type Message, mentionsOf } from '../wire/message.ts';
 
-export const isInThread = ({ id, replyTo }: Message, of: string): boolean => id === of || replyTo === of;
-
 /** The name by which a principal is mentioned. */
 export const nameOf = (principal: string): string => mentionName(principal.slice(principal.indexOf('.') + 1));
 
@@ -20,9 +18,14 @@ export function agentNamed(typed: string): string {
 export const isNamed = (principal: string, name: string): boolean =>
   [mentionName(principal), nameOf(principal)].includes(mentionName(name).replace(/^@/, ''));
 
+/** In place of the sequence of a post that was only heard. */
+const LIVE = Number.MAX_SAFE_INTEGER;
+
 export class Thread {
   /** Sequence of the asker's question; null on an open mesh, and undefined while none is known. */
   seq: number | null | undefined;
+  /** That question, if the history has it. */
+  question: Message | undefined;
   readonly #id: string;
   readonly #asker: string;
   readonly #rivals = new Set<string>();
@@ -37,9 +40,16 @@ export class Thread {
   add(message: Message, seq?: number): void {
     const isOwn = message.from.id === this.#asker;
     if (message.replyTo === this.#id) {
-      if (!isOwn) this.#replies.push({ message, seq: seq ?? Number.MAX_SAFE_INTEGER });
+      const isKnown = seq !== undefined && this.#replies.some((reply) => reply.seq === seq);
+      if (!isOwn && !isKnown) this.#replies.push({ message, seq: seq ?? LIVE });
     } else if (message.id === this.#id && !isOwn) this.#rivals.add(nameOf(message.from.id));
-    if (message.id === this.#id && isOwn) this.seq ??= seq;
+    if (message.id !== this.#id || !isOwn || seq === undefined) return;
+    this.seq ??= seq;
+    this.question ??= message;
+  }
+
+  isStored(reply: Message): boolean {
+    return this.#replies.some(({ message, seq }) => message === reply && seq !== LIVE);
   }
 
   /** Oldest first. */

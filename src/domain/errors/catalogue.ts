@@ -6,6 +6,7 @@ import { clientErrors } from './client.ts';
 import { clusterErrors } from './cluster.ts';
 import { type ErrorEntry, fill, type Placeholders } from './define.ts';
 import { deliveryErrors } from './delivery.ts';
+import type { FactsOf } from './facts.ts';
 import { inspectorErrors } from './inspector.ts';
 import { keyErrors } from './keys.ts';
 import { launcherErrors } from './launcher.ts';
@@ -44,10 +45,10 @@ export const errorCatalogue = {
 
 export type ErrorCode = keyof typeof errorCatalogue;
 
-/** The facts that an error needs: one for each placeholder of its template. */
-export type ErrorFacts<C extends ErrorCode> = {
-  readonly [K in Placeholders<(typeof errorCatalogue)[C]['template']>]: unknown;
-};
+type Names<C extends ErrorCode> = Placeholders<(typeof errorCatalogue)[C]['template' | 'help']>;
+
+/** The facts that an error has: one for each placeholder of its template and help. */
+export type ErrorFacts<C extends ErrorCode> = C extends ErrorCode ? FactsOf<C, Names<C>> : never;
 
 /** The only error class. `message` is the filled template; `help` says what was left unchanged and what to do next. */
 export class Plane3Error<C extends ErrorCode = ErrorCode> extends Error {

@@ -12,6 +12,11 @@ export const mcpErrors = defineErrors({
     template: '{count} of your unconfirmed posts have the receipt or id {name}',
     help: 'Nothing was confirmed. Call inbox with again to see them, and give the receipt of each.',
   },
+  'mcp.which-question': {
+    kind: 'refuse',
+    template: 'this server does not remember whom the question {id} was for',
+    help: 'Nothing was sent. Give "to" or "channel" with the id.',
+  },
   'mcp.which-post': {
     kind: 'refuse',
     template: '{count} posts of this channel have the id {id}',

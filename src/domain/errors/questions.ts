@@ -12,7 +12,7 @@ export const questionErrors = defineErrors({
     kind: 'refuse',
     exit: 69,
     template: '{id} gets no reply: {name} {what}',
-    help: 'If it is parked, "cotal parked" shows why, and can retry it. The same id gives this outcome until there is a reply, so ask anew with another.',
+    help: '{advice} To have it run anew, ask with another id.',
   },
   'direct.off': {
     kind: 'refuse',

@@ -43,5 +43,10 @@ export const clientEvents = defineEvents({
     line: '! client: dropped the oldest {count} live posts, because nobody reads the inbox',
     meaning: 'Live delivery is at-most-once. Posts on durable channels are still pending.',
   },
+  'client.unconfirmed-replies': {
+    level: 'warn',
+    line: '! client: {count} replies that ask has returned may stay pending: {reason}',
+    meaning: 'The client was closed before the daemon had confirmed them. A reader of the agent gets them again.',
+  },
   'client.closed': { level: 'error', meaning: 'The connection was closed for good, and why.' },
 });

@@ -1,6 +1,7 @@
 /** Says what the record has of a direct post, and settles posts that nobody is going to pull. */
-import { directChannel } from '../../domain/client/direct.ts';
+import { directChannel, markOf } from '../../domain/client/direct.ts';
 import { type Member, principalOf } from '../../domain/names.ts';
+import { readJson } from '../../domain/wire/message.ts';
 import type { ArgsOf, DataOf, PostState } from '../../domain/wire/rail.ts';
 import type { AclState } from '../../domain/wire/rows.ts';
 import type { Parked, Posts } from '../ports.ts';
@@ -41,17 +42,18 @@ async function lookAtSent(ports: StatePorts, sender: Sender, { to, seqs }: ArgsO
   if (address === 'silent' || last === 'silent') return 'silent';
   const { principal, lifecycleUid, joinCursor = Number.POSITIVE_INFINITY } = address.agent ?? {};
   const member = principal === undefined ? undefined : memberOf(`${principal}.${lifecycleUid}`);
-  // Earlier posts are those of another agent that had the sender's name.
   const { floor } = viewOf(index, sender, directChannel(from));
+  // Another agent may have had the sender's name before.
+  const isOwn = (seq: number, uid: string | undefined): boolean => (uid ? uid === sender.member.uid : seq > floor);
   const routed = new Set(seqs.filter((seq) => seq > joinCursor && ports.isRouted(seq)));
   const isWanted = (post: Listed): boolean =>
-    routed.has(post.seq) && post.seq > floor && post.from === from && post.channel === channel;
+    routed.has(post.seq) && isOwn(post.seq, post.uid) && post.from === from && post.channel === channel;
   const found = member === undefined || routed.size === 0 ? [] : await record.find(member, isWanted);
   if (found === 'silent') return 'silent';
   if (found === 'unknown') return { states: seqs.map((): PostState => ({ state: 'unknown' })), found: [], member };
   // A post that is being parked or retried is in both places, and counts as pending.
   const bySeq = new Map(found.toSorted((a, b) => a.state.localeCompare(b.state)).map((post) => [post.seq, post]));
-  const absent = [...routed].filter((seq) => seq > floor && !bySeq.has(seq));
+  const absent = [...routed].filter((seq) => !bySeq.has(seq));
   const kept = await inHistory(ports, { channel, sender: from }, absent);
   if (kept === 'silent') return 'silent';
   const row = member && index.membership(channel, member);
@@ -60,20 +62,20 @@ async function lookAtSent(ports: StatePorts, sender: Sender, { to, seqs }: ArgsO
     if (post !== undefined) return { state: post.state, delivered: post.delivered };
     if (seq <= joinCursor) return { state: 'gone', why: 'recipient' };
     if (!routed.has(seq)) return { state: 'unknown' };
-    if (!kept.has(seq)) return { state: 'gone', why: 'removed' };
+    if (!kept.has(seq) || !isOwn(seq, kept.get(seq))) return { state: 'gone', why: 'removed' };
     const isMissed = row && shortfalls.hasMissed({ channel, member, generation: row.generation }, seq, row.shortfall);
     return isMissed ? { state: 'gone', why: 'quota' } : { state: 'absent' };
   });
   return { states, found, member };
 }
 
-/** Has at least those of these sequences that are posts of the sender on the channel. */
+/** Those of these sequences that are posts of the sender on the channel, each with the lifecycle in its mark. */
 async function inHistory({ posts }: StatePorts, of: { channel: string; sender: string }, seqs: readonly number[]) {
-  const kept = new Set<number>();
+  const kept = new Map<number, string | undefined>();
   for (let left = seqs; left.length > 0; ) {
     const page = await posts.page({ ...of, after: Math.min(...left) - 1 });
     if (page.kind === 'silent') return 'silent';
-    for (const { seq } of page.posts) kept.add(seq);
+    for (const { seq, data } of page.posts) if (left.includes(seq)) kept.set(seq, markOf(Object(readJson(data)))?.uid);
     left = left.filter((seq) => page.more && seq > (page.posts.at(-1)?.seq ?? seq));
   }
   return kept;

@@ -2,6 +2,7 @@
  * Finds a member's pending and parked posts by what the posts say. INBOX can only be read in order, so each message is
  * read once into a list. The list says where to look: whether a post is still there is asked of the store every time.
  */
+import { markOf } from '../../domain/client/direct.ts';
 import { type Member, memberKey } from '../../domain/names.ts';
 import { BATCH_BYTES } from '../../domain/wire/batches.ts';
 import type { Entry } from '../../domain/wire/entry.ts';
@@ -24,6 +25,8 @@ export interface RecordPorts extends Omit<OwedPorts, 'entries'>, Omit<BodyPorts,
 export interface Listed extends Entry {
   readonly at: number;
   readonly from: string;
+  /** The sender's lifecycle, if it is a direct post. */
+  readonly uid: string | undefined;
   readonly id: string;
   readonly replyTo: string | undefined;
 }
@@ -162,7 +165,9 @@ function fitting(entries: readonly HeldEntry[]): HeldEntry[] {
 
 function add(list: List, at: number, { entry, post }: Pick<HeldEntry, 'entry' | 'post'>): void {
   list.after = Math.max(list.after, at);
-  const { from, id, replyTo }: Partial<Message> = Object(readJson(post));
-  if (entry === undefined || from === undefined || id === undefined) return;
-  list.posts.set(at, { ...entry, at, from: from.id, id: shortId(id), replyTo: replyTo ? shortId(replyTo) : undefined });
+  const message: Message = Object(readJson(post));
+  const { from, id, replyTo } = message;
+  if (entry === undefined || from === undefined) return;
+  const [uid, named] = [markOf(message)?.uid, replyTo ? shortId(replyTo) : undefined];
+  list.posts.set(at, { ...entry, at, from: from.id, uid: uid && shortId(uid), id: shortId(id), replyTo: named });
 }

@@ -7,14 +7,14 @@ export const samples = samplesOf(questionMachine, {
   inputs: { random: { named: false, waitMs: 60_000 }, named: { named: true, waitMs: 60_000 } },
   events: [{ type: 'live.bound' }, { type: 'live.lost' }, { type: 'reply.found' }],
   answers: {
-    recallQuestion: [{ type: 'question.stored' }, { type: 'question.missing' }],
-    postQuestion: [{ type: 'question.stored' }],
+    recallQuestion: [{ type: 'question.known' }, { type: 'question.missing' }],
+    postQuestion: [{ type: 'question.stored' }, { type: 'question.known' }],
     findReply: looks,
     lastLook: looks,
   },
   clamp: ({ named }) => ({ named }),
   bounded: { 'Open.Subscribing': 'the subscription is confirmed or lost with the next ping' },
-  happy: ['Open.Subscribing', 'Open.Posting', 'Open.Waiting.Looking', 'Open.Waiting.Resting', 'Answered'],
+  happy: ['Open.Subscribing', 'Open.Posting', 'Open.Waiting.Resting', 'Answered'],
   promises: [
     {
       clause: 'K1',
@@ -39,9 +39,13 @@ export const samples = samplesOf(questionMachine, {
     },
     {
       clause: 'K3',
-      says: 'once the question is stored, the deadline starts and the history is searched for a reply',
-      when: (step) => step.heard('question.stored'),
-      holds: (step) => (step.armed('deadline') && step.started('findReply') !== undefined) || 'it does not wait',
+      says: 'once the question is stored the deadline starts, and only one that is not new looks for its reply at once',
+      when: (step) => step.heard('question.stored', 'question.known'),
+      holds: (step) =>
+        (step.armed('deadline') &&
+          (step.started('findReply') !== undefined) === step.heard('question.known') &&
+          step.armed('lookAgain') === step.heard('question.stored')) ||
+        'it does not wait, or reads the history for nothing',
     },
     {
       clause: 'K3',

@@ -1,0 +1,93 @@
+/**
+ * What a client asks the daemon about its questions and runs. The daemon serves an agent's reads one at a time, so they
+ * go in batches. A daemon of an earlier release lacks those operations, and is asked for one thing after the other.
+ */
+import { Plane3Error } from '../domain/errors/catalogue.ts';
+import type { Message } from '../domain/wire/message.ts';
+import type { ArgsOf, DataOf, DeliveryOp, PostState } from '../domain/wire/rail.ts';
+import { batched } from './batches.ts';
+
+export type AskDaemon = <O extends DeliveryOp>(op: O, args: ArgsOf<O>) => Promise<DataOf<O>>;
+
+/** The posts that have an id or reply to it. `after`: up to where they were read. `isCut`: one was too large. */
+export interface ThreadRead {
+  readonly items: { seq: number; msg: Message }[];
+  after: number;
+  isCut: boolean;
+}
+type Wanted = { id: string; after: number };
+
+/** Undefined if the daemon does not know the operation. */
+export const ifKnown = <T>(asking: Promise<T>): Promise<T | undefined> =>
+  asking.catch((error: unknown) => {
+    if (error instanceof Plane3Error && error.is('rail.refused') && error.facts.code === 'rail.unknown-op')
+      return undefined;
+    throw error;
+  });
+
+export class Lookups {
+  readonly #ask: AskDaemon;
+
+  constructor(ask: AskDaemon) {
+    this.#ask = ask;
+  }
+
+  /** Who takes direct posts under this name. */
+  readonly address = batched<void, DataOf<'directAddress'>>(async (name, calls) =>
+    Array(calls.length).fill(await this.#ask('directAddress', { name })),
+  );
+
+  /** The state of a direct post to this name. An earlier daemon knows only whether its recipient is gone. */
+  readonly state = batched<number, PostState>(async (to, seqs) => {
+    const answer = await ifKnown(this.#ask('postStates', { to, seqs }));
+    if (answer !== undefined) return answer.states;
+    const { joinCursor = Number.POSITIVE_INFINITY } = (await this.address(to)).agent ?? {};
+    return seqs.map((seq) => (seq <= joinCursor ? { state: 'gone', why: 'recipient' } : { state: 'absent' }));
+  });
+
+  /** Reads the history of a channel to its end. */
+  readonly history = batched<Wanted, ThreadRead>((...batch) => this.#threads(false, ...batch));
+
+  /** The same among the agent's pending and parked posts. An earlier daemon shows none. */
+  readonly pending = batched<Wanted, ThreadRead>((...batch) => this.#threads(true, ...batch));
+
+  /** Whether a copy is still there. */
+  readonly isPending = batched<ArgsOf<'checkCopy'>, boolean>(async (_, copies) => {
+    const answer = copies.length > 1 ? await ifKnown(this.#ask('checkCopies', { copies })) : undefined;
+    const pending = answer?.pending ?? [];
+    for (const copy of copies.slice(pending.length)) pending.push((await this.#ask('checkCopy', copy)).pending);
+    return pending;
+  });
+
+  async #threads(pending: boolean, channel: string, wanted: Wanted[], isAwaited: (at: number) => boolean) {
+    const reads = wanted.map(({ after }): ThreadRead => ({ items: [], after, isCut: false }));
+    /** Pages on while any of these is awaited. False if the daemon does not know the operation. */
+    const read = async (ats: number[], pageAfter: (after: number) => Promise<DataOf<'readThread'> | undefined>) => {
+      const byId = new Map<string | undefined, ThreadRead[]>();
+      for (const at of ats) byId.set(wanted[at]?.id, [...(byId.get(wanted[at]?.id) ?? []), reads[at] as ThreadRead]);
+      const all = [...byId.values()].flat();
+      for (let more = true; more && ats.some(isAwaited); ) {
+        const page = await pageAfter(Math.min(...all.map(({ after }) => after)));
+        if (page === undefined) return false;
+        for (const item of page.items) {
+          const readers = [...new Set([item.msg.id, item.msg.replyTo])].flatMap((id) => byId.get(id) ?? []);
+          for (const { items, after } of readers) if (item.seq > after) items.push(item);
+        }
+        for (const each of all) {
+          each.isCut ||= page.omitted?.some(({ seq }) => seq > each.after) === true;
+          each.after = Math.max(each.after, page.after);
+        }
+        more = page.more;
+      }
+      return true;
+    };
+    const ids = wanted.map(({ id }) => id);
+    const isRead = await read([...ids.keys()], (after) =>
+      ifKnown(this.#ask('readThreads', { channel, ids, after, pending })),
+    );
+    for (const [at, id] of isRead || pending ? [] : ids.entries()) {
+      await read([at], (after) => this.#ask('readThread', { channel, id, after }));
+    }
+    return reads;
+  }
+}
