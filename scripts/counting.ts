@@ -14,6 +14,8 @@ interface Report {
     readonly name: string;
     readonly status: string;
     readonly message: string;
+    readonly startTime: number;
+    readonly endTime: number;
     readonly assertionResults: readonly {
       readonly fullName: string;
       readonly status: string;
@@ -72,6 +74,19 @@ export function countRun(name: string, reportFile: string, ended: string | undef
   if (ended !== undefined && failed === 0)
     return { passed, failed: 1, notes: [...notes, `${name}: the runner ended with ${ended}`] };
   return { passed, failed, notes };
+}
+
+/** The ten files of a report that took longest from their first test to their last, under a heading. */
+export function slowestFiles(reportFile: string): string[] {
+  const files = (readReport(reportFile)?.testResults ?? [])
+    .map(({ name, startTime, endTime }) => ({ name: relative('.', name), seconds: (endTime - startTime) / 1_000 }))
+    .sort((a, b) => b.seconds - a.seconds);
+  if (files.length === 0) return [];
+  const total = files.reduce((all, { seconds }) => all + seconds, 0);
+  return [
+    `the slowest test files, of ${files.length} that took ${total.toFixed(1)} s together:`,
+    ...files.slice(0, 10).map(({ name, seconds }) => `${seconds.toFixed(1).padStart(8)} s  ${name}`),
+  ];
 }
 
 /** Counts a program as one test, which passes if it exits with 0. */

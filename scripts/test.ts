@@ -8,7 +8,8 @@
  *
  * The test files of all groups share one run of vitest, so that no core idles while a group waits for its last file.
  * Their commands run beside it, with the processor time that it leaves. A group whose needs are not met
- * counts as failed. The last line is `N passed, N failed`. The exit code is 1 if something failed or nothing ran.
+ * counts as failed. The summary lists the ten slowest files, and its last line is `N passed, N failed`. The exit code is 1
+ * if something failed or nothing ran.
  */
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -17,7 +18,7 @@ import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import type { Group } from '../test/groups.ts';
-import { type Count, countProgram, countRun, sum } from './counting.ts';
+import { type Count, countProgram, countRun, slowestFiles, sum } from './counting.ts';
 
 const say = (line: string): void => void process.stdout.write(`${line}\n`);
 
@@ -30,14 +31,15 @@ function ended([command = '', ...args]: readonly string[]): Promise<string | und
   });
 }
 
-async function runFiles(groups: readonly Group[]): Promise<Count[]> {
+async function runFiles(groups: readonly Group[]): Promise<{ counts: Count[]; slowest: string[] }> {
   const projects = groups.flatMap(({ name, files }) => (files === undefined ? [] : ['--project', name]));
-  if (projects.length === 0) return [];
+  if (projects.length === 0) return { counts: [], slowest: [] };
   const folder = mkdtempSync(join(tmpdir(), 'plane3-test-'));
   try {
     const report = join(folder, 'report.json');
     const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`];
-    return [countRun('vitest', report, await ended(['vitest', 'run', ...projects, '--allowOnly=false', ...reporters]))];
+    const end = await ended(['vitest', 'run', ...projects, '--allowOnly=false', ...reporters]);
+    return { counts: [countRun('vitest', report, end)], slowest: slowestFiles(report) };
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
@@ -90,11 +92,14 @@ function choose(groups: readonly Group[]): Group[] {
 const { groups } = (await import(pathToFileURL(resolve('test/groups.ts')).href)) as { groups: readonly Group[] };
 const checked = choose(groups).map((group) => ({ group, notes: lacksOf(group) }));
 const ready = checked.flatMap(({ group, notes }) => (notes.length === 0 ? [group] : []));
+const [files, commands] = await Promise.all([runFiles(ready), runCommands(ready)]);
 const { passed, failed, notes } = sum([
   ...checked.map(({ notes }) => ({ passed: 0, failed: Math.min(1, notes.length), notes })),
-  ...(await Promise.all([runFiles(ready), runCommands(ready)])).flat(),
+  ...files.counts,
+  ...commands,
 ]);
 say('');
+for (const line of files.slowest) say(line);
 for (const note of notes) say(`✗ ${note}`);
 const isEmpty = passed + failed === 0 && !(ready.length > 0 && ready.every(({ advisory }) => advisory));
 if (isEmpty) say('✗ no test was run');

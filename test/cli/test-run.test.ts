@@ -51,7 +51,10 @@ describe('the test run', () => {
     tests('test/one/a.test.ts', "it('a', () => {}); it('b', () => {});");
     tests('test/two/c.test.ts', "it('c', () => {});");
     groups("{ name: 'lint', commands: ['true'] }", "{ name: 'long', long: true, commands: ['true', 'true'] }");
-    expect(run()).toMatchObject({ status: 0, last: '4 passed, 0 failed', plain: 1 });
+    const stdout = expect.stringMatching(
+      /the slowest test files, of 2 .*(\n +\d+\.\d s {2}test\/\w+\/\w\.test\.ts){2}\n/,
+    );
+    expect(run()).toMatchObject({ status: 0, last: '4 passed, 0 failed', plain: 1, stdout });
     expect(run('--full', '--rest')).toMatchObject({ status: 0, last: '2 passed, 0 failed' });
     expect(run('--full')).toMatchObject({ status: 0, last: '6 passed, 0 failed' });
     expect(run('--group', 'long', '--group', 'lint')).toMatchObject({ status: 0, last: '3 passed, 0 failed' });

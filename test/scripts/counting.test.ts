@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { countProgram, countRun, sum } from '../../scripts/counting.ts';
+import { countProgram, countRun, slowestFiles, sum } from '../../scripts/counting.ts';
 
 describe('the result count of a test run', () => {
   let file: string;
@@ -19,6 +19,21 @@ describe('the result count of a test run', () => {
   it('the test summary counts passes and failures from the report, and names each failed test', () => {
     report('failed', ['passed', 'failed', 'passed']);
     expect(countRun('unit', file, 'exit 1')).toEqual({ passed: 2, failed: 1, notes: ['unit: a.test.ts: test 1'] });
+  });
+
+  it('the test summary lists the ten slowest files, the slowest first, and none without a report', () => {
+    expect(slowestFiles(file)).toEqual([]);
+    const testResults = [3, 12, 1, 7, 2, 11, 5, 9, 4, 10, 6, 8].map((n) => ({
+      name: join(process.cwd(), `test/${n}.test.ts`),
+      startTime: 500,
+      endTime: 500 + n * 1_000,
+    }));
+    writeFileSync(file, JSON.stringify({ testResults }));
+    const [heading, ...lines] = slowestFiles(file);
+    expect(heading).toBe('the slowest test files, of 12 that took 78.0 s together:');
+    expect(lines.map((line) => line.trim())).toEqual(
+      [12, 11, 10, 9, 8, 7, 6, 5, 4, 3].map((n) => `${n}.0 s  test/${n}.test.ts`),
+    );
   });
 
   it('the test summary shows at most 20 lines of a failed test’s message', () => {
