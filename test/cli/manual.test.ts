@@ -71,6 +71,20 @@ it('the example manager in manager.md adds, grants, lists and retires an agent',
   expect(await ended).toEqual([0, expect.stringMatching(/local\.scout may read team\.>\n.*retired\n$/s)]);
 });
 
+it('the README’s embedded daemon stands by, takes over from the mesh’s own, and ends on Ctrl-C', async () => {
+  const [sender, member] = [await mesh.member('author'), await mesh.member('audience', 'team.news')];
+  const daemon = start('README.md', 'plane3', mesh.ws.root);
+  for (const line of ['standing by', 'a daemon answers'])
+    await until(() => daemon.output().includes(line), daemon.output);
+  expect(await mesh.shell('cotal down delivery')).toMatchObject({ code: 0 });
+  await sender.post({ channel: 'team.news', text: 'embedded' });
+  const read = await readAll(member, { limit: 1, idleMs: 60_000 });
+  expect(read.map(textOf)).toEqual(['embedded']);
+  daemon.child.kill('SIGINT');
+  expect(await daemon.ended).toEqual([0, expect.any(String)]);
+  expect(await mesh.shell('cotal up --detach')).toMatchObject({ code: 0 });
+});
+
 it('the example daemon in manager.md runs from an injected secret store and delivers to a waiting agent', async () => {
   const [sender, added] = [await mesh.member('sender'), await mesh.add('early')];
   const prepare = blocksOf('docs/manager.md', 'sh').join('');
