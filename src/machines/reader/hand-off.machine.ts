@@ -1,6 +1,6 @@
 /**
- * hand-off: the one way from an entry to a copy, and from a settled copy to the removal of its entry. Each step serves all
- * members that are due, side by side, so that their reads and writes share requests.
+ * hand-off: the way from an entry to its first copy, and from a settled copy to the removal of its entry. Each step serves
+ * all members that are due, side by side, so that their reads and writes share requests.
  *
  *   H1  members are authorized after they and their entries were chosen. Their copies are stored right after that, and
  *       then their marks (R3). One step runs at a time

@@ -1,6 +1,6 @@
 /**
  * lane: does for one member what a step cannot wait for, and then hands the member back. It starts once the member has
- * left the step, and hands nothing off itself.
+ * left the step. It hands off only to replace copies that the member's consumer has passed over (`passed-over.ts`).
  *
  *   R1  the member's state is recovered first, and again after every failure
  *   R3  existing copies are reviewed before a page of new entries is loaded
