@@ -74,7 +74,7 @@ export const groups: readonly Group[] = [
       'integration/timers/timers',
       'integration/writer/{ids,watch-lost}',
       'cli/remembered',
-      'cli/work-alone',
+      'cli/work-{alone,extremes,output}',
       'model/found',
       'cli/hosted-posts',
       'released/{mesh,unfinished,upgrade,workspace}',

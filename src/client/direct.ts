@@ -10,6 +10,7 @@ import {
 import { hopsOf } from '../domain/client/reply.ts';
 import { agentNamed, isNamed, nameOf } from '../domain/client/thread.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
+import { lastingAs } from '../domain/errors/passing.ts';
 import { type Member, principalOf } from '../domain/names.ts';
 import type { Message } from '../domain/wire/message.ts';
 import type { DataOf } from '../domain/wire/rail.ts';
@@ -238,7 +239,9 @@ export class Direct {
       if (outcome === 'parked' && (await isPending?.()) === false) return;
       await this.reply(message, { id, text }, { outcome, ...(exitCode !== undefined && { exitCode }) });
     } catch (error) {
-      if (!(error instanceof Plane3Error && isUnreachable(error))) throw error;
+      // The ids of its post may leave a notice no room. Only a malformed one is the caller's fault.
+      if (!(error instanceof Plane3Error) || (outcome === 'no-reply' && error.is('post.malformed'))) throw error;
+      lastingAs(undefined)(error);
     }
   }
 
@@ -252,10 +255,3 @@ export class Direct {
 }
 
 const ASKER_GONE = 'the agent that asked no longer takes direct posts';
-const UNREACHABLE = ['direct.unknown', 'direct.off', 'post.denied', 'rail.not-readable'];
-
-/** Trying again does not help. A notice repeats the ids of its post, which may leave it no room. */
-function isUnreachable(error: Plane3Error): boolean {
-  if (error.is('post.refused')) return String(error.facts.reason).includes('max_payload');
-  return [error.code, Object(error.facts).code].some((code) => UNREACHABLE.includes(code));
-}

@@ -2,9 +2,9 @@
 import { z } from 'zod';
 import { type Agent, Plane3Error } from '../client/client.ts';
 import { postWarnings } from '../client/post-warnings.ts';
-import { directChannel } from '../domain/client/direct.ts';
+import { directChannel, markOf } from '../domain/client/direct.ts';
 import { mentionsIn } from '../domain/client/mentions.ts';
-import { hopsInRun } from '../domain/client/reply.ts';
+import { hopsInRun, idInRun } from '../domain/client/reply.ts';
 import { isNamed, nameOf } from '../domain/client/thread.ts';
 import { messageOf } from '../domain/errors/catalogue.ts';
 import { typedChannel } from '../domain/names.ts';
@@ -63,7 +63,10 @@ export async function post(
   inbox: McpInbox,
   input: z.infer<typeof postTool.inputSchema>,
 ): Promise<z.infer<typeof postTool.outputSchema>> {
-  const { text, mention = [], id, reply_to: replyTo, context_id: contextId } = input;
+  const { text, mention = [], id } = input;
+  const [replyTo, contextId] = [input.reply_to, input.context_id].map(
+    (typed) => typed && (idInRun(process.env, typed) ?? typed),
+  );
   const where = destinationOf(input);
   const channel = 'to' in where ? directChannel(agent.principal) : where.channel;
   const question = replyTo ? questionOf(inbox, channel, replyTo, input.to) : undefined;
@@ -78,6 +81,9 @@ export async function post(
     ? agent.reply(question.head, request)
     : agent.post({ ...where, ...request, ...(replyTo && { replyTo, ...hopsInRun(process.env) }) }));
   const warnings = await postWarnings(agent, channel, posted, asker);
+  if (posted.direct && question && markOf(question.head)?.reply) {
+    warnings.push('a worker confirms a reply without a run; for a follow-up, give context_id in place of reply_to');
+  }
   const mayConfirm = inbox.explicit !== undefined && Boolean(replyTo);
   // A duplicate may be another text under an id that was used before, and then the question has no reply.
   let confirmed = mayConfirm && question !== undefined && !posted.duplicate;

@@ -6,6 +6,8 @@ import { hopsOf } from '../domain/client/reply.ts';
 export const INPUTS = ['text', 'json'] as const;
 
 const LONGEST_VALUE = 200;
+/** As JSON. Linux takes 128 KiB for a variable. */
+const LONGEST_ID_BYTES = 40_000;
 
 /** The text with a line end; a part that is no text is a line of JSON. */
 export function stdinOf({ message, channel, seq }: Surfaced, input: (typeof INPUTS)[number]): string {
@@ -24,6 +26,12 @@ function safeWord(text: string): string {
   return word.length <= LONGEST_VALUE ? word : `sha256:${createHash('sha256').update(text).digest('hex')}`;
 }
 
+/** What the words stand for, as JSON; null for an id that is too long. */
+function idsOf({ id, replyTo = '', contextId = '' }: Surfaced['message']): string {
+  const fits = (text: string): boolean => Buffer.byteLength(JSON.stringify(text)) <= LONGEST_ID_BYTES;
+  return JSON.stringify([id, replyTo, contextId].map((text) => [safeWord(text), fits(text) ? text : null]));
+}
+
 /** Every variable is set, so that none is inherited from a worker further up. */
 export const variablesOf = (
   { message, channel, seq }: Surfaced,
@@ -36,6 +44,7 @@ export const variablesOf = (
   COTAL_ID: safeWord(message.id),
   COTAL_REPLY_TO: safeWord(message.replyTo ?? ''),
   COTAL_CONTEXT_ID: safeWord(message.contextId ?? ''),
+  COTAL_IDS: idsOf(message),
   COTAL_HOPS: String(hopsOf(message)),
   COTAL_MAX_HOPS: String(mostHops),
   COTAL_ATTEMPT: String(attempt),

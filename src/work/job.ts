@@ -2,6 +2,8 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Agent, Plane3Error, type Surfaced } from '../client/client.ts';
 import { markOf, whyNoRun } from '../domain/client/direct.ts';
+import { messageOf } from '../domain/errors/catalogue.ts';
+import { lastingAs, mayPass } from '../domain/errors/passing.ts';
 import { idText, terminalText } from '../domain/terminal-text.ts';
 import { STDERR_CHARS } from '../domain/wire/parked.ts';
 import type {
@@ -16,6 +18,7 @@ import type {
 import type { Chain } from './chains.ts';
 import { type INPUTS, stdinOf, variablesOf } from './command-input.ts';
 import type { Orphans } from './orphans.ts';
+import type { Outlet } from './outlet.ts';
 import type { Pipes } from './pipes.ts';
 import { REPLY_BYTES, replyId, replyOf, tooLargeReason } from './reply.ts';
 import { Run } from './run.ts';
@@ -47,8 +50,13 @@ export interface JobSetting {
   readonly agent: Agent;
   readonly command: readonly string[];
   readonly input: (typeof INPUTS)[number];
-  /** Where the command's stdout goes: into a reply, or to a file descriptor. */
-  readonly stdout: 'reply' | number;
+  /** The command's stdout goes into a reply. */
+  readonly replies: boolean;
+  /** Where it goes otherwise, or if it cannot be posted. */
+  readonly output: Outlet;
+  readonly stderr: Outlet;
+  /** Aborted at the latest when `output` is closed. */
+  readonly stop: AbortSignal;
   readonly onlyMine?: boolean | undefined;
   readonly mostHops: number;
   readonly mostDeliveries?: number | undefined;
@@ -58,8 +66,6 @@ export interface JobSetting {
   tell(outcome: Outcome): void;
   /** Prints a line for people. */
   say(line: string): void;
-  /** Prints the output of a run that cannot be posted. */
-  print(text: string): void;
 }
 
 const SETTLED = { type: 'post.settled' } as const;
@@ -94,7 +100,7 @@ export class Job {
 
   /** A post that was kept through a wait may have been withdrawn since, and one that came before may have its reply. */
   check(retries: number): Promise<CheckFact> {
-    const { agent, onlyMine = false, stdout, mostDeliveries = Number.POSITIVE_INFINITY } = this.#setting;
+    const { agent, onlyMine = false, replies, mostDeliveries = Number.POSITIVE_INFINITY } = this.#setting;
     const wasKept = retries > 0 || this.#stalledBy !== undefined;
     return this.#asking(async () => {
       const reason = whyNoRun(this.#post.message, agent.principal, onlyMine);
@@ -103,8 +109,8 @@ export class Job {
         return { type: 'post.answered' };
       }
       if (wasKept && (await this.#isWithdrawn('wait'))) return this.#withdrawn();
-      const mayHaveReply = stdout === 'reply' && (wasKept || this.#post.redelivered);
-      if (mayHaveReply && (await this.#isAnswered())) {
+      const mayHaveReply = replies && (wasKept || this.#post.redelivered);
+      if (mayHaveReply && (await this.#isAnswered().catch(lastingAs(false)))) {
         this.#result = { reason: 'it was answered before' };
         return { type: 'post.answered' };
       }
@@ -130,7 +136,7 @@ export class Job {
       if (!(error instanceof Plane3Error) || error.is('client.closed')) throw error;
       const refusal = error.is('rail.refused') ? error.facts.code : undefined;
       if (refusal === 'rail.no-lifecycle') return true;
-      if (unknown === 'go on' || refusal === 'rail.unknown-op') return false;
+      if (unknown === 'go on' || refusal === 'rail.unknown-op' || !mayPass(error)) return false;
       throw error;
     }
   }
@@ -152,7 +158,7 @@ export class Job {
   }
 
   async run(attempt: number, abort: AbortSignal): Promise<RunFact> {
-    const { command, input, stdout, mostHops, orphans, openPipes } = this.#setting;
+    const { command, input, replies, output, stderr, mostHops, orphans, openPipes } = this.#setting;
     this.#attempt = attempt;
     this.#result = {};
     this.#stdoutEnd = '';
@@ -164,12 +170,15 @@ export class Job {
       command,
       stdin: stdinOf(this.#post, input),
       variables: variablesOf(this.#post, attempt, mostHops),
-      stdout: stdout === 'reply' ? { most: REPLY_BYTES } : stdout,
+      stdout: replies ? { most: REPLY_BYTES } : output,
+      stderr,
       pipes: openPipes(),
     });
     if (this.#run.session !== undefined) this.#unguard = orphans.guard(this.#run.session);
     const end = await this.#run.ended;
     ran.to = performance.now();
+    if (!replies) await this.#print('');
+    await stderr.write();
     abort.throwIfAborted();
     if (end.kind === 'overflowed') return { type: 'run.overflowed' };
     const { code, signal } = end;
@@ -179,6 +188,16 @@ export class Job {
     }
     this.#result = code === null ? { reason: `ended by ${signal}` } : { reason: `exit code ${code}`, exitCode: code };
     return { type: code === EXIT_PARK ? 'run.rejected' : code === EXIT_LATER ? 'run.deferred' : 'run.failed' };
+  }
+
+  async time(signal: AbortSignal): Promise<{ type: 'run.overdue' }> {
+    await this.#run?.outlasts(this.#setting.timeoutMs, signal);
+    return { type: 'run.overdue' };
+  }
+
+  /** Waits for the earlier output too: a post whose output is lost is not confirmed. */
+  async #print(text: string): Promise<void> {
+    if (!(await this.#setting.output.write(text))) throw this.#setting.stop.reason;
   }
 
   async terminate(cause: WorkerContext['cause'], abort: AbortSignal): Promise<void> {
@@ -203,14 +222,14 @@ export class Job {
   }
 
   reply(): Promise<ReplyFact> {
-    const { agent, mostHops, print } = this.#setting;
+    const { agent, mostHops } = this.#setting;
     const bounds = { mostHops, earlier: this.#chain.replies, maxPayload: agent.maxPayload };
     const reply = this.#run && replyOf(this.#post, this.#run.stdout, bounds);
     return this.#asking(async (): Promise<ReplyFact> => {
       const channel = await agent.replyChannel(this.#post.message);
       if (reply === undefined && channel === this.#post.channel) return { type: 'reply.settled' };
       if (channel !== this.#post.channel && markOf(this.#post.message)?.onlyFailures) {
-        if (reply !== undefined) print(String(this.#run?.stdout));
+        if (reply !== undefined) await this.#print(String(this.#run?.stdout));
         return { type: 'reply.settled' };
       }
       if (reply !== undefined && 'unfit' in reply) {
@@ -219,7 +238,7 @@ export class Job {
       }
       if (await this.#isWithdrawn('go on')) return this.#withdrawn();
       if (reply === undefined) {
-        await agent.noReply(this.#post, { exitCode: 0, id: replyId(this.#post) });
+        await agent.noReply(this.#post, { exitCode: 0, id: replyId(this.#post) }).catch(lastingAs(undefined));
         return { type: 'reply.settled' };
       }
       try {
@@ -232,8 +251,11 @@ export class Job {
           'post.one-way': 'the link is one-way',
         };
         const why = error instanceof Plane3Error ? reasons[error.code] : undefined;
-        if (why === undefined) throw error;
-        print(`${reply.text}\n`);
+        if (why === undefined) {
+          this.#result = { reason: `its reply cannot be posted: ${lastingAs(messageOf(error))(error)}`, exitCode: 0 };
+          return { type: 'reply.unfit' };
+        }
+        await this.#print(`${reply.text}\n`);
         this.#result = { reason: `done, but not answered: ${why}` };
       }
       return { type: 'reply.settled' };
@@ -277,14 +299,14 @@ export class Job {
     this.#setting.tell({ outcome, ...post, attempt: this.#attempt, ...this.#result, ...ran, ...more });
   }
 
-  /** Only a closed client is final: a daemon or room on the disk may come back. */
+  /** A daemon or room on the disk may come back. Any other error is one of the worker, and ends it. */
   async #asking<Fact>(work: () => Promise<Fact>): Promise<Fact | Stalled> {
     try {
       const fact = await work();
       this.#stalledBy = undefined;
       return fact;
     } catch (error) {
-      if (!(error instanceof Plane3Error) || error.code === 'client.closed') throw error;
+      if (!(error instanceof Plane3Error && mayPass(error))) throw error;
       return this.#stalled(troubleOf(error));
     }
   }

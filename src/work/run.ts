@@ -1,20 +1,24 @@
 /** One run of a command, in a session of its own. It is over when the command exits, whoever holds its pipes. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { accessSync, constants, fstatSync, statSync } from 'node:fs';
+import { accessSync, constants, statSync } from 'node:fs';
 import { delimiter, resolve } from 'node:path';
 import type { Readable } from 'node:stream';
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
+import { isatty } from 'node:tty';
 import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
+import type { Outlet } from './outlet.ts';
 import type { Pipes } from './pipes.ts';
+import { Relay } from './relay.ts';
 import { killSession, terminateSession } from './session.ts';
 
 export interface RunSetting {
   readonly command: readonly string[];
   readonly stdin: string;
   readonly variables: Readonly<Record<string, string>>;
-  /** A file descriptor of ours, or how many bytes of it to keep. */
-  readonly stdout: number | { readonly most: number };
+  /** Where it goes, or how many bytes of it to keep. */
+  readonly stdout: Outlet | { readonly most: number };
+  readonly stderr: Outlet;
   /** Without them, the command gets sockets. */
   readonly pipes: Pipes | undefined;
 }
@@ -24,6 +28,7 @@ export type RunEnd = { kind: 'exited'; code: number | null; signal: string | nul
 const STDERR_BYTES = 2_000;
 /** What the command wrote before its exit is read within one turn. Pipes that stay open are those of its children. */
 const PIPES_MS = 100;
+const HUNG_UP = Object.assign(new Error('the terminal is closed'), { code: 'EIO' });
 
 function isProgram(path: string): boolean {
   try {
@@ -42,9 +47,6 @@ export function mustExist(name: string): void {
   throw new Plane3Error('work.command', { name, reason: isPath ? 'it is no executable file' : 'it is not on PATH' });
 }
 
-/** Where output goes that is not kept. A socket, as from a service manager, cannot be opened as `/dev/stdout`. */
-const isRelayed = (fd: number): boolean => fstatSync(fd).isSocket();
-
 export class Run {
   /** Rejects with `work.command` if the command could not be started. */
   readonly ended: Promise<RunEnd>;
@@ -52,40 +54,56 @@ export class Run {
   readonly session: number | undefined;
   readonly #exited: Promise<RunEnd>;
   readonly #stdout: Buffer[] = [];
+  readonly #relay = new Relay();
   #stderr = Buffer.alloc(0);
+  #hasExited = false;
 
-  constructor({ command: [name = '', ...args], stdin, variables, stdout, pipes }: RunSetting) {
+  constructor({ command: [name = '', ...args], stdin, variables, stdout, stderr, pipes }: RunSetting) {
+    // A command prints differently to a terminal, so it gets that itself.
+    const terminal = 'fd' in stdout && !stdout.isLog && isatty(stdout.fd) ? stdout : undefined;
     const [input, output, errors] = pipes?.theirs ?? (['pipe', 'pipe', 'pipe'] as const);
     const child = spawn(name, args, {
       detached: true,
       env: { ...process.env, ...variables },
-      stdio: [input, typeof stdout === 'number' && !isRelayed(stdout) ? stdout : output, errors],
+      stdio: [input, terminal?.fd ?? output, errors],
     });
     pipes?.handedOver();
     this.session = child.pid;
     const streams = pipes ?? child;
     // A command need not read its input.
     streams.stdin?.on('error', () => {}).end(stdin, () => streams.stdin?.destroy());
+    if (streams.stdout && 'fd' in stdout) this.#relay.pass(streams.stdout, stdout);
+    if (streams.stderr) this.#relay.pass(streams.stderr, stderr);
     streams.stderr?.on('data', (chunk: Buffer) => {
-      process.stderr.write(chunk);
       this.#stderr = Buffer.concat([this.#stderr, chunk]).subarray(-STDERR_BYTES);
     });
     const overflowed = new Promise<RunEnd>((end) => {
+      if ('fd' in stdout) return;
       let bytes = 0;
       streams.stdout?.on('data', (chunk: Buffer) => {
         bytes += chunk.length;
-        if (typeof stdout === 'number') (stdout === process.stdout.fd ? process.stdout : process.stderr).write(chunk);
-        else if (bytes <= stdout.most) this.#stdout.push(chunk);
+        if (bytes <= stdout.most) this.#stdout.push(chunk);
         else end({ kind: 'overflowed' });
       });
+    });
+    child.once('exit', (code) => {
+      this.#hasExited = true;
+      this.#relay.readRest();
+      if (code !== 0 && terminal && !isatty(terminal.fd)) terminal.close(HUNG_UP);
     });
     const outputs = [streams.stdout, streams.stderr].flatMap((stream) => stream ?? []);
     this.#exited = exitOf(child, name, outputs).finally(() => {
       pipes?.close();
       // What its children write to the worker's own output still gets there.
-      if (typeof stdout !== 'number') streams.stdout?.destroy();
+      if (!('fd' in stdout)) streams.stdout?.destroy();
     });
     this.ended = Promise.race([overflowed, this.#exited]);
+  }
+
+  /** Resolves when the command has run for so long. Its waits for the worker's own output do not count. */
+  async outlasts(ms: number, signal: AbortSignal): Promise<void> {
+    do await pause(Math.max(ms - this.#relay.ranMs, Math.min(ms, PIPES_MS)), undefined, { signal });
+    while (this.#hasExited || this.#relay.ranMs < ms);
   }
 
   get stdout(): Buffer {

@@ -6,6 +6,7 @@ import { Chains } from './chains.ts';
 import { Intake } from './intake.ts';
 import { Job, type JobSetting } from './job.ts';
 import { Orphans } from './orphans.ts';
+import type { Outlet } from './outlet.ts';
 import { pipesOrSockets } from './pipes.ts';
 import { watchMesh } from './trouble.ts';
 
@@ -17,7 +18,7 @@ export interface WorkerSetting extends Omit<JobSetting, 'orphans' | 'openPipes'>
   readonly limit?: number | undefined;
   /** No further run begins. */
   readonly drain?: AbortSignal;
-  readonly stop: AbortSignal;
+  readonly stdout: Outlet;
   tellPause(pause: { waitMs: number; streak: number }): void;
 }
 
@@ -26,7 +27,7 @@ export interface WorkerSetting extends Omit<JobSetting, 'orphans' | 'openPipes'>
  * @throws Plane3Error `work.command`, or what ends a read: `client.closed`, `client.no-durable`.
  */
 export async function work(setting: WorkerSetting): Promise<void> {
-  const { agent, stop, drain, concurrency = 1, attempts, timeoutMs, graceMs, backOffMs, pauseMs } = setting;
+  const { agent, stop, drain, concurrency = 1, attempts, graceMs, backOffMs, pauseMs } = setting;
   for (const signal of [stop, drain]) signal?.throwIfAborted();
   const intake = new Intake(agent, setting.limit);
   const chains = new Chains();
@@ -41,7 +42,7 @@ export async function work(setting: WorkerSetting): Promise<void> {
   ) =>
     ask<Fact, Input>((input, signal) =>
       run(input, signal).catch((error: unknown) => {
-        if (!signal.aborted) {
+        if (!signal.aborted && error !== stop.reason) {
           fault ??= error;
           tellAll({ type: 'drain.requested' });
         }
@@ -53,6 +54,8 @@ export async function work(setting: WorkerSetting): Promise<void> {
     const machine = workerMachine.provide({
       actors: {
         takePost: effect(async (_, signal) => {
+          await Promise.all([setting.stdout.write(), setting.stderr.write()]);
+          signal.throwIfAborted();
           const post = await intake.take(signal);
           if (post === undefined) return { type: 'limit.reached' };
           job = new Job(shared, post, chains.of(post));
@@ -60,6 +63,7 @@ export async function work(setting: WorkerSetting): Promise<void> {
         }),
         checkPost: effect(({ retries }) => job.check(retries)),
         runCommand: effect(({ attempts: attempt }, signal) => job.run(attempt, signal)),
+        timeRun: effect((_, signal) => job.time(signal)),
         watchPost: effect((_, signal) => job.watch(signal)),
         terminateRun: effect(({ cause }, signal) => job.terminate(cause, signal).then(() => GONE)),
         killRun: effect(() => job.kill().then(() => GONE)),
@@ -74,7 +78,7 @@ export async function work(setting: WorkerSetting): Promise<void> {
         tellPause: (_, pause) => setting.tellPause(pause),
       },
     });
-    return createActor(machine, { input: { attempts, timeoutMs, graceMs, backOffMs, pauseMs } });
+    return createActor(machine, { input: { attempts, graceMs, backOffMs, pauseMs } });
   });
   drain?.addEventListener('abort', () => tellAll({ type: 'drain.requested' }));
   stop.addEventListener('abort', () => tellAll({ type: 'stop.requested' }));

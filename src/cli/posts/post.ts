@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import type { DeliveryTier, DirectRequest, PostRequest } from '../../client/client.ts';
 import { postWarnings } from '../../client/post-warnings.ts';
 import { mentionsIn } from '../../domain/client/mentions.ts';
-import { hopsInRun } from '../../domain/client/reply.ts';
+import { hopsInRun, idInRun } from '../../domain/client/reply.ts';
 import { agentNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { typedChannel } from '../../domain/names.ts';
@@ -27,6 +27,8 @@ export interface PostOptions {
 /** With `--to`, the first argument is the text. */
 export type PostArguments = [first: string | undefined, second: string | undefined];
 
+const postId = (flag: string) => (typed: string) => idInRun(process.env, typed) ?? nonEmpty(flag)(typed);
+
 /** The arguments and options that `cotal ask` has too. */
 export const withPostOptions = (command: Command): Command =>
   command
@@ -36,8 +38,8 @@ export const withPostOptions = (command: Command): Command =>
     .option('--to <name>', 'send it to this agent alone; both need "agent add --direct"', agentNamed)
     .option('--mention <names>', 'agents to mention, separated by commas; @name in the text does the same', names)
     .option('--file <file>', 'post the text of this file')
-    .option('--reply-to <id>', 'id of the post that this one answers', nonEmpty('--reply-to'))
-    .option('--context-id <id>', 'a name that the posts of one conversation share', nonEmpty('--context-id'));
+    .option('--reply-to <id>', 'id of the post that this one answers', postId('--reply-to'))
+    .option('--context-id <id>', 'a name that the posts of one conversation share', postId('--context-id'));
 
 export async function requestOf(
   call: Call,
@@ -63,7 +65,8 @@ export async function requestOf(
     text,
     mentions,
     ...(id !== undefined && { id }),
-    ...(replyTo && { replyTo, ...hopsInRun(process.env) }),
+    ...(replyTo && { replyTo }),
+    ...(replyTo !== undefined && hopsInRun(process.env)),
     ...(contextId && { contextId }),
   };
 }
@@ -96,6 +99,9 @@ export const define: Define = (command, frame) => {
             ? `${out.paint('yellow', '!')} ${what} was already stored with this id, so this text was not stored`
             : `${out.paint('green', '✓')} ${what}: ${meaning}`,
         );
+        if (posted.direct && options.replyTo && process.env.COTAL_ID === undefined) {
+          out.remark(`• ${FOLLOW_UP}`);
+        }
         for (const warning of posted.duplicate ? [] : warnings) out.remark(`! ${warning}`);
         return 0;
       }),
@@ -111,6 +117,9 @@ export const define: Define = (command, frame) => {
     'cotal post team.general --as alice -- "- a text that starts with a dash"',
   );
 };
+
+const FOLLOW_UP =
+  'this is a reply, which a worker confirms without a run; for a follow-up, use --context-id in place of --reply-to, or "cotal ask"';
 
 /**
  * What each delivery tier means. It only promises what is known: a stored post is not copied yet, and a copied one is

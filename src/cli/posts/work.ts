@@ -35,7 +35,6 @@ interface Options {
 const DAY_MS = 86_400_000;
 /** So many posts can be unconfirmed at a time. */
 const WINDOW = 256;
-const [STDOUT, STDERR] = [1, 2];
 
 const RULES = `
 The command gets the post on stdin, and COTAL_FROM, COTAL_CHANNEL, COTAL_ID and
@@ -99,7 +98,7 @@ export const define: Define = (command, frame) => {
           { journal },
         );
         const more = { journal, presence: { kind: 'agent' } };
-        await asAgent(call, options.as, (agent) => workAs(call, agent, words, options, stops), more);
+        await asAgent(call, options.as, (agent) => workAs(call, agent, words, options, stops).finally(stops.end), more);
         return 0;
       }),
     );
@@ -129,13 +128,15 @@ async function checkRights(out: Output, agent: Agent, { reply }: Options): Promi
 }
 
 function workAs({ out }: Call, agent: Agent, command: string[], options: Options, stops: Stops) {
-  out.remark(`• working as ${agent.principal}; Ctrl-C stops it`);
+  const { stdout, stderr, say } = stops;
+  say(`• working as ${agent.principal}; Ctrl-C stops it`);
   return work({
     agent,
     command,
     ...stops,
     input: options.input ?? 'text',
-    stdout: options.reply ? 'reply' : out.json ? STDERR : STDOUT,
+    replies: options.reply === true,
+    output: out.json ? stderr : stdout,
     attempts: options.attempts ?? 3,
     timeoutMs: options.timeout ?? 30 * 60_000,
     graceMs: options.grace ?? 5_000,
@@ -146,11 +147,9 @@ function workAs({ out }: Call, agent: Agent, command: string[], options: Options
     mostDeliveries: options.maxDeliveries,
     concurrency: options.concurrency,
     limit: options.limit,
-    tell: (outcome) => (out.json ? out.answer(outcome, '') : out.remark(`${lineOf(outcome)} (${detailsOf(outcome)})`)),
-    say: (line) => out.remark(line),
-    print: (text) => void (out.json ? process.stderr : process.stdout).write(text),
-    tellPause: ({ streak, waitMs }) =>
-      out.remark(`! ${streak} posts in a row have failed; pausing for ${waitMs / 1_000} s`),
+    tell: (outcome) =>
+      out.json ? void stdout.write(`${JSON.stringify(outcome)}\n`) : say(`${lineOf(outcome)} (${detailsOf(outcome)})`),
+    tellPause: ({ streak, waitMs }) => say(`! ${streak} posts in a row have failed; pausing for ${waitMs / 1_000} s`),
   });
 }
 

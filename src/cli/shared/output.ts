@@ -63,8 +63,13 @@ export class Output {
 
   /** Prints a remark on stderr. Prefixes: ! warning, • note, ✓ success, ✗ failure. */
   remark(line: string): void {
+    process.stderr.write(this.remarkText(line));
+  }
+
+  /** What `remark` prints. */
+  remarkText(line: string): string {
     const colour: Paint | undefined = line.startsWith('✗') ? 'red' : line.startsWith('!') ? 'yellow' : undefined;
-    process.stderr.write(`${colour === undefined ? line : styleText(colour, line, { stream: process.stderr })}\n`);
+    return `${colour === undefined ? line : styleText(colour, line, { stream: process.stderr })}\n`;
   }
 
   /** Colours text if stdout is a terminal. */

@@ -1,10 +1,11 @@
 /** Replies of workers count their hops, so that two workers do not answer each other for ever. */
+import { z } from 'zod';
 import { Plane3Error } from '../errors/catalogue.ts';
-import type { Message } from '../wire/message.ts';
+import { type Message, readJson, shaped } from '../wire/message.ts';
 
-/** How many replies of workers led to this post. The field is the sender's own, and may hold anything. */
+/** How many replies of workers led to this post. The field is the sender's own, and may hold anything: one more has to be valid too. */
 export const hopsOf = ({ hops }: Message): number =>
-  typeof hops === 'number' && Number.isSafeInteger(hops) && hops > 0 ? hops : 0;
+  typeof hops === 'number' && Number.isSafeInteger(hops) && hops > 0 ? Math.min(hops, Number.MAX_SAFE_INTEGER - 1) : 0;
 
 /**
  * The hops of a reply that a worker's command posts itself; nothing outside of a run.
@@ -15,4 +16,18 @@ export function hopsInRun(env: Readonly<Record<string, string | undefined>>): { 
   const [hops, most] = [Number(env.COTAL_HOPS) + 1, Number(env.COTAL_MAX_HOPS || Number.NaN)];
   if (hops > most) throw new Plane3Error('work.hops', { hops, most });
   return { hops };
+}
+
+const idsSchema = z.array(z.tuple([z.string(), z.string().nullable()]));
+
+/**
+ * The id that is meant by `typed`. Inside a run, the variables have the post's ids in an encoded form, which stands for
+ * them. Undefined outside of a run, and for any other word.
+ * @throws Plane3Error `work.long-id`.
+ */
+export function idInRun(env: Readonly<Record<string, string | undefined>>, typed: string): string | undefined {
+  const ids = shaped(idsSchema, readJson(new TextEncoder().encode(env.COTAL_IDS)));
+  const [, id] = ids?.find(([word]) => word === typed) ?? [];
+  if (id === null) throw new Plane3Error('work.long-id', { word: typed });
+  return id;
 }

@@ -13,6 +13,12 @@ export const workErrors = defineErrors({
     help: 'Nothing was posted. Workers may be answering each other in a loop; "cotal work --max-hops" sets the limit.',
     exit: 65,
   },
+  'work.long-id': {
+    kind: 'refuse',
+    template: 'the id that {word} stands for is too long for a variable',
+    help: 'Nothing was posted. "cotal work --reply" can answer such a post.',
+    exit: 65,
+  },
   'park.no-copy': {
     kind: 'refuse',
     template: 'the post {id} of {channel} arrived without a durable copy, so it cannot be parked',

@@ -8,7 +8,7 @@
  *   J4  after three posts in a row have failed, every run waits for a pause that grows, until one succeeds
  *   J5  a run that has failed or is cut short ends with all of its processes: TERM, then KILL
  *   J6  a stop or a fault starts no run and gives the post back. What a finished run has earned is still tried once
- *   J7  what the mesh does not answer is asked again, without another run
+ *   J7  what the mesh does not answer, or refuses for now, is asked again, without another run
  *   J8  a run ends when its post is no longer pending, and nothing follows from it
  *   J9  a drain starts no run. The one that has begun may finish, and is not counted if it fails
  */
@@ -49,6 +49,7 @@ export type SettleFact = { type: 'post.settled' } | Stalled;
 export type WorkerEvent =
   | CheckFact
   | RunFact
+  | { type: 'run.overdue' }
   | ReplyFact
   | SettleFact
   | EffectFailed
@@ -60,7 +61,6 @@ export type WorkerEvent =
 
 export interface WorkerInput {
   readonly attempts: number;
-  readonly timeoutMs: number;
   /** Between TERM and KILL. */
   readonly graceMs: number;
   /** The first wait before a repeated run, and the first pause. */
@@ -106,6 +106,7 @@ const worker = setup({
     takePost: promiseEffect<TakeFact, undefined>('takePost'),
     checkPost: promiseEffect<CheckFact, { retries: number }>('checkPost'),
     runCommand: promiseEffect<RunFact, { attempts: number }>('runCommand'),
+    timeRun: promiseEffect<{ type: 'run.overdue' }, undefined>('timeRun'),
     watchPost: promiseEffect<Withdrawn, undefined>('watchPost'),
     terminateRun: promiseEffect<{ type: 'processes.gone' }, Pick<WorkerContext, 'cause'>>('terminateRun'),
     killRun: promiseEffect<{ type: 'processes.gone' }, undefined>('killRun'),
@@ -139,7 +140,6 @@ const worker = setup({
     isDeferred: ({ context }) => context.cause === 'deferral',
   },
   delays: {
-    timeout: ({ context }) => context.timeoutMs,
     grace: ({ context }) => context.graceMs,
     rest: ({ context }) => restMs(context),
     askAgain: 1_000,
@@ -209,11 +209,15 @@ export const workerMachine = worker.createMachine({
     },
 
     Running: {
-      invoke: [effect('runCommand', ({ context }) => ({ attempts: context.failures + 1 })), effect('watchPost')],
-      after: { timeout: endRun('timeout') },
+      invoke: [
+        effect('runCommand', ({ context }) => ({ attempts: context.failures + 1 })),
+        effect('timeRun'),
+        effect('watchPost'),
+      ],
       on: {
         'run.succeeded': 'Replying',
         'run.failed': endRun('failure'),
+        'run.overdue': endRun('timeout'),
         'run.deferred': endRun('deferral'),
         'run.rejected': endRun('rejection'),
         'run.overflowed': endRun('overflow'),

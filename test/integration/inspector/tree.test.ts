@@ -16,6 +16,7 @@ import { managerIdentity } from '../../../src/services/local/manager-identity.ts
 import { findMesh } from '../../../src/services/local/mesh-registry.ts';
 import { credsPath, keepCreds, mint, openCreds } from '../../../src/services/local/mint.ts';
 import { markStopped } from '../../../src/services/local/process-record.ts';
+import { Outlet } from '../../../src/work/outlet.ts';
 import { work } from '../../../src/work/worker.ts';
 import { drawnTree, watchRunningTree } from '../../support/actor-tree.ts';
 import { joinDurably } from '../../support/agents.ts';
@@ -82,7 +83,8 @@ async function runAgents(mesh: Mesh): Promise<void> {
   });
   await tree.during('cotal work, beside its agent', async () => {
     const stop = new AbortController();
-    const working = work({ agent: ann, command: ['true'], stop: stop.signal });
+    const outlet = new Outlet({ fd: 2, stop: stop.signal });
+    const working = work({ agent: ann, command: ['true'], stop: stop.signal, stdout: outlet, stderr: outlet });
     stop.abort();
     await working;
   });

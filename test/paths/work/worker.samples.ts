@@ -6,7 +6,7 @@ import type { Step } from '../../support/paths/seen.ts';
 type WorkerStep = Step<ContextFrom<typeof workerMachine>>;
 
 const facts = (...types: string[]) => types.map((type) => ({ type }));
-const times = { timeoutMs: 60_000, graceMs: 5_000, backOffMs: 1_000, pauseMs: 60_000 };
+const times = { graceMs: 5_000, backOffMs: 1_000, pauseMs: 60_000 };
 const ASKED = { Checking: 'checkPost', Replying: 'postReply', Confirming: 'confirmPost', Parking: 'parkPost' };
 
 const starts = (step: WorkerStep, id: string): boolean => step.started(id) !== undefined;
@@ -21,6 +21,7 @@ const hasFailed = (step: WorkerStep): boolean =>
 const isUnfit = (step: WorkerStep): boolean => hasEnded(step, 'rejection', 'overflow');
 const CAUSES = {
   'run.failed': 'failure',
+  'run.overdue': 'timeout',
   'run.deferred': 'deferral',
   'run.rejected': 'rejection',
   'run.overflowed': 'overflow',
@@ -45,6 +46,7 @@ export const samples = samplesOf(workerMachine, {
     takePost: facts('post.taken', 'limit.reached'),
     checkPost: facts('post.due', 'post.answered', 'post.exhausted', 'post.withdrawn', 'mesh.stalled'),
     runCommand: facts('run.succeeded', 'run.failed', 'run.deferred', 'run.rejected', 'run.overflowed'),
+    timeRun: facts('run.overdue'),
     watchPost: facts('post.withdrawn'),
     terminateRun: facts('processes.gone'),
     killRun: facts('processes.gone'),
@@ -187,16 +189,16 @@ export const samples = samplesOf(workerMachine, {
     {
       clause: 'J5',
       says: 'when a run fails, times out, prints too much, loses its post or is stopped, its processes get SIGTERM and a deadline',
-      when: (step) => step.before.is('Running') && (step.elapsed === 'timeout' || step.heard(...Object.keys(CAUSES))),
+      when: (step) => step.before.is('Running') && step.heard(...Object.keys(CAUSES)),
       holds: (step) =>
-        (step.started('terminateRun')?.cause === (step.elapsed ?? CAUSES[step.fact.type]) && step.armed('grace')) ||
+        (step.started('terminateRun')?.cause === CAUSES[step.fact.type] && step.armed('grace')) ||
         'the command goes on',
     },
     {
       clause: 'J5',
       says: 'every run of the command has a time-out',
       when: (step) => starts(step, 'runCommand'),
-      holds: (step) => step.armed('timeout') || 'it may hang for ever',
+      holds: (step) => starts(step, 'timeRun') || 'it may hang for ever',
     },
     {
       clause: 'J5',

@@ -1,0 +1,88 @@
+/**
+ * The worker's own stdout or stderr. A command's output goes through it, so that a reader that is gone or slow, or a full
+ * disk, never looks like a fault of the command.
+ */
+import { writeSync } from 'node:fs';
+import { setTimeout as pause } from 'node:timers/promises';
+
+export interface OutletSetting {
+  readonly fd: number;
+  /** After it, nothing waits for an outlet that is stalled. */
+  readonly stop: AbortSignal;
+  /** With it, a stalled outlet is waited for. Without, it is a log: what it does not take is dropped. */
+  readonly owner?: { stalled(why: string): void; closed(error: NodeJS.ErrnoException): void };
+}
+
+const NO_ROOM: Readonly<Record<string, string>> = {
+  EAGAIN: 'its reader takes nothing',
+  ENOSPC: 'its disk is full',
+  EDQUOT: 'its disk quota is used up',
+};
+/** An outlet that has taken nothing for so long is stalled. */
+const STALLED_MS = 3_000;
+const LONGEST_WAIT_MS = 100;
+
+export class Outlet {
+  readonly #setting: OutletSetting;
+  #last: Promise<boolean> = Promise.resolve(true);
+  #isStalled = false;
+  #isClosed = false;
+  #droppedBytes = 0;
+
+  constructor(setting: OutletSetting) {
+    this.#setting = setting;
+  }
+
+  get fd(): number {
+    return this.#setting.fd;
+  }
+
+  get isLog(): boolean {
+    return this.#setting.owner === undefined;
+  }
+
+  /** Resolves when this and all before it is written or dropped. False if the outlet is closed. */
+  write(data: string | Buffer = ''): Promise<boolean> {
+    this.#last = this.#last.then(async () => {
+      if (data.length === 0 || this.#isClosed) return !this.#isClosed;
+      const note = this.#droppedBytes > 0 ? `\n! ${this.#droppedBytes} bytes of this log were dropped\n` : '';
+      const isNoted = (await this.#writeSome(Buffer.from(note))) === 0;
+      if (isNoted) this.#droppedBytes = 0;
+      const bytes = typeof data === 'string' ? Buffer.from(data) : data;
+      this.#droppedBytes += isNoted ? await this.#writeSome(bytes) : bytes.length;
+      return !this.#isClosed;
+    });
+    return this.#last;
+  }
+
+  close(error: NodeJS.ErrnoException): void {
+    if (this.isLog || this.#isClosed) return;
+    this.#isClosed = true;
+    this.#setting.owner?.closed(error);
+  }
+
+  /** Resolves with the number of bytes that it has given up. */
+  async #writeSome(bytes: Buffer): Promise<number> {
+    const { fd, stop, owner } = this.#setting;
+    let [at, since] = [0, performance.now()];
+    while (at < bytes.length) {
+      try {
+        at += writeSync(fd, bytes, at);
+        [since, this.#isStalled] = [performance.now(), false];
+      } catch (thrown) {
+        const error = thrown as NodeJS.ErrnoException;
+        const [why, waitedMs] = [NO_ROOM[error.code ?? ''], performance.now() - since];
+        if (why !== undefined && !this.#isStalled && waitedMs > STALLED_MS) {
+          this.#isStalled = true;
+          owner?.stalled(why);
+        }
+        if (why === undefined || (this.#isStalled && (this.isLog || stop.aborted))) {
+          this.close(error);
+          break;
+        }
+        await pause(Math.min(waitedMs / 4, LONGEST_WAIT_MS));
+      }
+    }
+    return bytes.length - at;
+  }
+}
