@@ -73,6 +73,22 @@ groups:
           summary: "The store of space {{ $labels.space }} is full, and posts are refused"
           runbook_url: file:///opt/plane3/docs/repairing.md#the-disk-is-full
 
+      - alert: Plane3PostsWaiting
+        expr: max by (space) (plane3_posts_waiting) > 5000
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Posts in space {{ $labels.space }} that wait for the daemon: {{ $value }}"
+          runbook_url: file:///opt/plane3/docs/repairing.md#posts-wait-or-are-refused
+
+      - alert: Plane3PostsRefused
+        expr: max by (space) (plane3_posts_refused) == 1 unless max by (space) (plane3_store_level) == 2
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "Posts in space {{ $labels.space }} are held back or refused, although its store is not full"
+          runbook_url: file:///opt/plane3/docs/repairing.md#posts-wait-or-are-refused
+
       - alert: Plane3PostsParked
         expr: max by (space) (plane3_parked_posts) > 0
         for: 5m

@@ -36,7 +36,7 @@ export const groups: readonly Group[] = [
     needs: [programs('git')],
     files: [
       '**/cluster',
-      'cli/{adoption,backup,elections}',
+      'cli/{adoption,backup,elections,outrun-nodes}',
       'integration/daemon/late-commit',
       'integration/nats/replicas',
     ],
@@ -73,7 +73,7 @@ export const groups: readonly Group[] = [
       'integration/nats/{broker-protocol,contract,damaged-store}',
       'integration/timers/timers',
       'integration/writer/{ids,watch-lost}',
-      'cli/remembered',
+      'cli/{outrun,remembered}',
       'cli/work-{alone,extremes,output}',
       'model/found',
       'cli/hosted-posts',

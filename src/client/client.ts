@@ -43,6 +43,7 @@ import { listMemberships } from './list-memberships.ts';
 import { LiveQueue } from './live-queue.ts';
 import { Lookups } from './lookups.ts';
 import { type Left, Memberships, type Standing } from './memberships.ts';
+import { RoomLines } from './no-room.ts';
 import { type AgentOptions, whoIs } from './options.ts';
 import { PlaneWatch } from './plane-watch.ts';
 import { type Posted, type PostRequest, post } from './posting.ts';
@@ -135,6 +136,7 @@ export class Agent {
   readonly #journal: Journal;
   readonly #rows: PlaneRows;
   readonly #tiers: Tiers;
+  readonly #lines: RoomLines;
   /** Undefined in open mode. */
   readonly #copies: OwnCopies | undefined;
   readonly #receiver: Receiver;
@@ -158,6 +160,7 @@ export class Agent {
     this.#journal = journal;
     this.#rows = new PlaneRows(link.broker, space);
     this.#tiers = new Tiers(this.#rows);
+    this.#lines = new RoomLines({ broker: link.broker, space, principal: this.principal });
     const watch = new PlaneWatch(this.#rows, of.watch ?? { urgentMs: 1_000, calmMs: 10_000 });
     const shared = { broker: link.broker, space, member, journal, tally: this.tally };
     this.#copies = this.open ? undefined : new OwnCopies(shared);
@@ -360,7 +363,8 @@ export class Agent {
     const { space, principal, name, open } = this;
     const renewing = this.#link.renewFor('pub', chatSubject(space, principal, request.channel));
     if (renewing !== undefined) await renewing;
-    return post({ secret, patienceMs, broker, space, principal, name, tiers: this.#tiers, open }, request, mark);
+    const shared = { tiers: this.#tiers, lines: this.#lines };
+    return post({ secret, patienceMs, broker, space, principal, name, open, ...shared }, request, mark);
   }
 
   /**

@@ -23,7 +23,7 @@ import { whyOf } from '../services/nats/connection/driver-errors.ts';
 import { patiently } from '../services/nats/connection/elections.ts';
 import type { GatedBroker } from '../services/nats/connection/gated-broker.ts';
 import { publishOne } from '../services/nats/streams/batch.ts';
-import { withRoom } from './no-room.ts';
+import type { RoomLines } from './no-room.ts';
 import { postRequest } from './post-request.ts';
 import type { DeliveryTier, Tiers } from './tiers.ts';
 
@@ -81,6 +81,7 @@ export interface PostingSetting {
   /** How long an unanswered post is sent again with its id. Default: 0. */
   readonly patienceMs?: number;
   readonly tiers: Tiers;
+  readonly lines: RoomLines;
   /** Open mode: the broker stores nothing and does not acknowledge posts. */
   readonly open: boolean;
 }
@@ -128,7 +129,7 @@ async function publish(setting: PostingSetting, message: Message): Promise<Poste
     throw new Plane3Error('post.refused', { channel, reason });
   }
   const [outcome, delivery] = await Promise.all([
-    withRoom({ broker, space, principal, bytes: data.length + channel.length, mayRepeat: id !== '' }, () =>
+    setting.lines.send({ channel, bytes: data.length + channel.length, mayRepeat: id !== '' }, () =>
       publishOne({
         connection: broker.connection,
         message: { subject, data, ...(msgId === undefined ? {} : { msgId }) },

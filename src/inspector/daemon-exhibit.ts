@@ -3,7 +3,7 @@ import { asObserver, expiriesOf } from '../services/daemon/expiries.ts';
 import type { DaemonParts } from '../services/daemon/system-services.ts';
 import { readOwed } from '../services/nats/streams/entries.ts';
 import { countNodes } from '../services/nats/system/expiry.ts';
-import { readStoreSize } from '../services/storage/store-size.ts';
+import { readIntake, readStoreSize } from '../services/storage/store-size.ts';
 import type { Exhibit } from './metrics.ts';
 
 export function daemonExhibit(parts: DaemonParts, alive: () => boolean): Exhibit {
@@ -17,6 +17,7 @@ export function daemonExhibit(parts: DaemonParts, alive: () => boolean): Exhibit
     owed: async () => periods.current && readOwed({ broker: periods.broker(), space, wallMs: clock.now().wallMs }),
     waiting: () => periods.current?.waiting(),
     store: () => periods.current && readStoreSize(periods.broker(), space),
+    intake: () => periods.current && readIntake(periods.broker(), space),
     ranking: (search) => periods.current?.ranking(search),
     expiries: () => expiriesOf(start),
     nodes: () => asObserver(start, countNodes),

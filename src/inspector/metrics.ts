@@ -12,7 +12,7 @@ import {
 } from '../domain/inspector/metrics.ts';
 import type { RankingAnswer } from '../domain/inspector/overview.ts';
 import type { Waiting } from '../services/reader/waiting-posts.ts';
-import type { StoreSize } from '../services/storage/store-size.ts';
+import type { Intake, StoreSize } from '../services/storage/store-size.ts';
 import { leavesOf } from './ring.ts';
 import type { Tap } from './tap.ts';
 
@@ -32,6 +32,7 @@ export interface Exhibit {
   /** Undefined unless it serves. */
   waiting?(): Promise<Waiting | undefined> | undefined;
   store?(): Promise<StoreSize> | undefined;
+  intake?(): Promise<Intake | undefined> | undefined;
   /** The members that are furthest behind, among those with this text in their name or channels; undefined unless it serves. */
   ranking?(search: string): Promise<RankingAnswer> | undefined;
   /** Milliseconds since the epoch. */
@@ -56,6 +57,7 @@ export class Metrics {
   readonly #owed = shared(OWED_MS, () => this.#exhibit?.owed());
   readonly #waiting = shared(OWED_MS, () => this.#exhibit?.waiting?.());
   readonly #store = shared(OWED_MS, () => this.#exhibit?.store?.());
+  readonly #intake = shared(OWED_MS, () => this.#exhibit?.intake?.());
   readonly #nodes = shared(NODES_MS, () => this.#exhibit?.nodes?.());
   readonly #expiries = shared(EXPIRIES_MS, () => this.#exhibit?.expiries?.());
   readonly #metrics: ReadonlyMap<string, Counter | Gauge>;
@@ -87,10 +89,11 @@ export class Metrics {
 
   /** The metrics in the text format of Prometheus. */
   async text(): Promise<string> {
-    const [owed, waiting, store, nodes = {}, expiries = []] = await Promise.all([
+    const [owed, waiting, store, intake, nodes = {}, expiries = []] = await Promise.all([
       this.#owed(),
       this.#waiting(),
       this.#store(),
+      this.#intake(),
       this.#nodes(),
       this.#expiries(),
     ]);
@@ -116,6 +119,8 @@ export class Metrics {
     for (const expiry of expiries) this.#addExpiry(expiry);
     for (const [state, count] of Object.entries<number>(nodes)) this.#add('plane3_nodes', { state }, count);
     if (store !== undefined) this.#addStore(store);
+    if (intake !== undefined) this.#add('plane3_posts_waiting', {}, intake.waiting);
+    if (intake?.isRefusing !== undefined) this.#add('plane3_posts_refused', {}, Number(intake.isRefusing));
     this.#addMachines();
     // Without a sample of 0 before it, Prometheus would not see the first increase.
     for (const [name, metric] of this.#metrics) if (metric instanceof Counter && !this.#added.has(name)) metric.inc(0);

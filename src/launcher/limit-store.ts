@@ -6,11 +6,18 @@ import type { Journal } from '../services/ports.ts';
 import { type StorageAccess, withStorage } from '../services/storage/link.ts';
 import { limitOnce } from '../services/storage/store-limit.ts';
 
-/** Puts the saved limits into effect. A store without room is no reason not to start: it can only be freed then. */
-export async function limitStore(access: StorageAccess & { root: string }, journal: Journal): Promise<void> {
+/**
+ * Puts the saved limits into effect. A store without room is no reason not to start: it can only be freed then.
+ * @param hasManager Given by `up`, which decides whether CHAT is guarded.
+ */
+export async function limitStore(
+  access: StorageAccess & { root: string },
+  journal: Journal,
+  hasManager?: boolean,
+): Promise<void> {
   const workspace = { root: access.root, space: access.keys.space.space };
   try {
-    const { room } = await withStorage(access, (broker) => limitOnce(workspace, broker));
+    const { room } = await withStorage(access, (broker) => limitOnce(workspace, broker, hasManager));
     if (room === undefined && namedServers(workspace)) journal.tell('up.no-room', { message: NO_LIMIT });
     if (room !== undefined && room.level !== 'ok') journal.tell('up.no-room', { message: describeRoom(room) });
   } catch (error) {

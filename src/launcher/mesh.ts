@@ -274,7 +274,7 @@ export class Mesh {
       });
     }
     saveSettings(root, this.settings);
-    if (keys !== undefined) await limitStore(this.#access(keys), journal);
+    if (keys !== undefined) await limitStore(this.#access(keys), journal, this.settings.managers?.[space]);
   }
 
   #access(keys: MeshKeys): StoreAccess {

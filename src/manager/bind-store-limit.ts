@@ -12,6 +12,7 @@ import type { GatedBroker } from '../services/nats/connection/gated-broker.ts';
 import type { Journal } from '../services/ports.ts';
 import { openStorage } from '../services/storage/link.ts';
 import { type Measurement, StoreLimit } from '../services/storage/store-limit.ts';
+import type { Intake } from '../services/storage/store-size.ts';
 import type { Workstation } from './workstation.ts';
 
 /** About what a broker stores in a second. */
@@ -22,9 +23,10 @@ export function bindStoreLimit(of: { station: Workstation; journal: Journal; gat
   const { station, journal, gate } = of;
   const { space, numbers, clock } = station.ports;
   const workspace = { root: station.root, space };
-  const limit = new StoreLimit(workspace);
+  const limit = new StoreLimit(workspace, numbers.historySlack);
   let link: Promise<GatedBroker | undefined> = Promise.resolve(undefined);
   let measured: Measurement;
+  let intake: Intake | undefined;
 
   const open = async (): Promise<GatedBroker> =>
     openStorage(
@@ -45,6 +47,7 @@ export function bindStoreLimit(of: { station: Workstation; journal: Journal; gat
     try {
       return await work(await opening);
     } catch (error) {
+      intake = undefined;
       return { type: 'store.failed', message: error instanceof Plane3Error ? messageOf(error) : whyOf(error) };
     }
   };
@@ -53,14 +56,21 @@ export function bindStoreLimit(of: { station: Workstation; journal: Journal; gat
     actors: {
       measureStore: ask(() =>
         linked(async (broker) => {
+          const before = intake && measured.chat.state.last_seq;
           measured = await limit.measure(broker, true);
-          const { room, isDue } = measured;
+          const { room, isDue, chat, writer } = measured;
+          intake = { waiting: writer.posts };
           const message = room === undefined ? 'the store has no limit' : describeRoom(room);
-          const isTight = room !== undefined && room.allowance < TIGHT_BYTES;
+          const posted = chat.state.last_seq - (before ?? chat.state.last_seq);
+          const isBurst = Math.max(posted * 20, writer.posts * 2) > numbers.historySlack;
+          const isTight = isBurst || (room !== undefined && room.allowance < TIGHT_BYTES);
           return { type: 'store.measured', level: room?.level ?? 'ok', message, isDue, isTight } as const;
         }),
       ),
       setLimit: ask(() => linked((broker) => limit.set(broker, measured).then(() => ({ type: 'limit.set' }) as const))),
+      trimHistory: ask(() =>
+        linked((broker) => limit.trim(broker, measured).then(() => ({ type: 'history.trimmed' }) as const)),
+      ),
       ageHistory: ask(() =>
         linked(async (broker) => {
           const aged = await limit.age(broker, measured, clock.now().wallMs);
@@ -74,5 +84,9 @@ export function bindStoreLimit(of: { station: Workstation; journal: Journal; gat
       tellFailure: (_, { message }) => journal.tell('store.unlimited', { message }),
     },
   });
-  return { machine, close: async (): Promise<void> => (await link)?.connection.close() };
+  return {
+    machine,
+    intake: (): Intake | undefined => intake,
+    close: async (): Promise<void> => (await link)?.connection.close(),
+  };
 }

@@ -22,6 +22,7 @@ import { unresolvedName, whyOf } from '../services/nats/connection/driver-errors
 import { GatedBroker } from '../services/nats/connection/gated-broker.ts';
 import { natsLeaseRows } from '../services/nats/rows/lease-rows.ts';
 import type { Journal, WritableStore } from '../services/ports.ts';
+import type { Intake } from '../services/storage/store-size.ts';
 import { bindGateRepair, bindRegistration } from './bind-gate.ts';
 import { bindStoreProof } from './bind-rail.ts';
 import { bindRenewal } from './bind-renewal.ts';
@@ -66,6 +67,8 @@ export interface ManagerProcess {
   readonly actor: Actor<typeof managerMachine>;
   /** Of its own credentials. */
   expiries(): Expiry[];
+  /** As it last measured the store; undefined unless it serves. */
+  intake(): Intake | undefined;
   run(): Promise<ManagerEnded>;
   stop(signal: string): void;
 }
@@ -245,6 +248,7 @@ export async function openManager(options: ManagerOptions): Promise<ManagerProce
   });
   return {
     actor,
+    intake: () => (actor.getSnapshot().hasTag('serving') ? storeLimit.intake() : undefined),
     expiries: () => [
       ...credentialExpiry('manager', station.credential()),
       ...KEPT_IDENTITIES.flatMap((name) => credentialExpiry(name, kept.get(name)?.presents.credential)),

@@ -130,6 +130,8 @@ export interface Posts {
   }): Promise<{ kind: 'read'; posts: StoredPost[]; more: boolean } | Silent>;
   /** Subjects that are at their message limit, so that retention may have removed posts. */
   fullSubjects(): Promise<{ kind: 'read'; subjects: string[] } | Silent>;
+  /** The range in which a post that is missing was a live one that nobody was owed. */
+  trimmed(): Promise<{ kind: 'read'; after: number; upTo: number } | Silent>;
 }
 
 /** An entry to be stored for a member. */

@@ -8,7 +8,8 @@ import { expect, it, onTestFinished } from 'vitest';
 import { MIB } from '../../src/domain/sizes.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { withStorage } from '../../src/services/storage/link.ts';
-import { StoreLimit, writerBacklog } from '../../src/services/storage/store-limit.ts';
+import { StoreLimit } from '../../src/services/storage/store-limit.ts';
+import { writerBacklog } from '../../src/services/storage/store-size.ts';
 import { firstWords, upTo } from '../support/flood.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
@@ -33,6 +34,7 @@ const renew = () =>
       const limit = new StoreLimit({ root: ws.root, space: 'main' });
       const measured = await limit.measure(broker, true);
       await limit.set(broker, measured);
+      await limit.trim(broker, measured);
       return measured.use.used;
     },
   );
@@ -69,26 +71,25 @@ it('the smallest posts of a stock client, all at once, stay within --max-store, 
   expect(await ws.run(['purge', '--channel', 'team.stock', '--yes'])).toMatchObject({ code: 0 });
 });
 
-it('a sender at --history is refused before it can pass --max-store, others are not, and a purge ends that', async () => {
+it('a sender at --history is refused only once the store is full, within --max-store, and a purge ends that', async () => {
   expect(await ws.run(['up', '--detach', '--history', 100])).toMatchObject({ code: 0 });
   const [member] = await absent('team.loop');
-  const [loop, quiet] = [await mesh.member('loop'), await mesh.member('quiet')];
+  const loop = await mesh.connect(await mesh.add('loop'), { timeoutMs: 5_000 });
   const taken: { text: string; seq: number }[] = [];
   let sent = 0;
-  const post = async (sender = loop) => {
+  const post = async () => {
     const text = `${sent++}`;
-    const { seq } = await sender.post({ channel: 'team.loop', text });
+    const { seq } = await loop.post({ channel: 'team.loop', text });
     taken.push({ text, seq });
   };
-  let refusal: Error | undefined;
-  while (refusal === undefined) {
+  let refusal = '';
+  while (!refusal.includes('the store is full')) {
     expect(await renew()).toBeLessThan(LIMIT);
     const all = await Promise.allSettled(upTo(100).map(() => post()));
-    refusal = all.find(({ status }) => status === 'rejected')?.reason;
+    refusal = all.find(({ status }) => status === 'rejected')?.reason.message ?? '';
   }
-  expect(await renew()).toBeGreaterThan(0.7 * LIMIT);
-  expect(refusal.message).toMatch(/senders that have reached --history are refused.*--max-store.*cotal purge/);
-  await post(quiet);
+  expect(await renew()).toBeGreaterThan(0.9 * LIMIT);
+  expect(refusal).toMatch(/all posts are refused.*--max-store.*cotal purge/);
   const stored = taken.sort((one, other) => one.seq - other.seq).map(({ text }) => text);
   expect(await firstWords(member, stored.length)).toEqual(stored);
   expect(await ws.run(['purge', '--channel', 'team.loop', '--yes'])).toMatchObject({ code: 0 });

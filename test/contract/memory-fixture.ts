@@ -18,6 +18,7 @@ const API = [
   'posts.consumerInfo',
   'posts.open',
   'posts.fullSubjects',
+  'posts.trimmed',
   'entries.remove',
   'entries.purge',
   'entries.counts',

@@ -45,6 +45,7 @@ const calls: readonly Call[] = [
   ),
   read('reading all posts between two sequences', ({ posts }) => posts.between({ after: 0, upTo: 9 })),
   read('reading a channel’s newest posts', ({ posts }) => posts.newest({ channel, limit: 3 }, () => true)),
+  read('reading which live posts may have been trimmed', ({ posts }) => posts.trimmed()),
   read('listing the CHAT subjects that are at their retention limit', ({ posts }) => posts.fullSubjects()),
   {
     verb: 'storing a batch of entries',

@@ -90,6 +90,13 @@ const faults: [string, Record<string, string>, ...alerts: string[]][] = [
   ['a node without JetStream', of('nodes', during(0, 1), `${daemon}, state="jetstream_off"`), 'JetStreamOff'],
   ['a store near its limit', of('store_level', during(0, 1)), 'StoreLow'],
   ['a full store', of('store_level', during(0, 2)), 'StoreFull'],
+  [
+    'a full store that refuses',
+    { ...of('store_level', during(0, 2)), ...of('posts_refused', during(0, 1)) },
+    'StoreFull',
+  ],
+  ['a sender that stays refused', of('posts_refused', during(0, 1)), 'PostsRefused'],
+  ['posts that wait for the daemon', of('posts_waiting', during(200, 6_000), manager), 'PostsWaiting'],
   ['a parked post', of('parked_posts', during(0, 1)), 'PostsParked'],
   ['an old post', of('waiting_post_age_seconds', during(600, 4_000), bob), 'PostPendingLong'],
   ['an old notice', of('owed_oldest_age_seconds', during(600, 4_000))],

@@ -17,6 +17,14 @@ const FOUND: Record<string, Step[]> = {
     ['rebuild', 'CHAT_main'],
     ['mention', 'a', 'quick'],
   ],
+  'senders that outrun the writer lose nothing, with and without daemon and manager': [
+    ['limit', ['history']],
+    ['burst', 'a'],
+    ['kill', 'delivery'],
+    ['burst', 'a'],
+    ['up'],
+    ['burst', 'b'],
+  ],
 };
 
 it.each(Object.entries(FOUND))('%s', (_, steps) => expect(runSteps(steps)).resolves.toBeUndefined());

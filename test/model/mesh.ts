@@ -8,7 +8,7 @@ import { readProcess } from '../../src/services/local/process-record.ts';
 import { connectAsAnybody } from '../support/lease-history.ts';
 import { until } from '../support/until.ts';
 import { type Ran, runs, Workstation } from '../support/workstation.ts';
-import type { AgentModel, Name, Sender } from './model.ts';
+import { type AgentModel, type Name, type Sender, SMALL } from './model.ts';
 import { COTAL, client, manager } from './product.ts';
 import { RunningAgent } from './running-agent.ts';
 
@@ -18,7 +18,10 @@ const TIMEOUT_MS = 15_000;
 const ACK_WAIT = 60e9;
 
 export class Mesh {
-  readonly ws = new Workstation({}, { manager: true, scaled: false, cotal: COTAL });
+  readonly ws = new Workstation(
+    { COTAL_MANAGER_HISTORY_SLACK: `${SMALL.slack}` },
+    { manager: true, scaled: false, cotal: COTAL },
+  );
   readonly running = new Map<Name, RunningAgent>();
   /** What the agents have seen and should not have. */
   readonly faults: string[] = [];
@@ -100,7 +103,7 @@ export class Mesh {
   }
 
   /** Posts as docs/reference/protocol.md describes, without a message id: as if every earlier post was hours ago. */
-  async postStock(post: { channel: string; [field: string]: unknown }): Promise<void> {
+  async postStock(post: { channel: string; [field: string]: unknown }): Promise<boolean> {
     const authenticator = credsAuthenticator(readFileSync(this.#creds.get('sender') ?? ''));
     const { nkey } = authenticator() as { nkey: string };
     const nats = await connect({ servers: this.#url, authenticator, inboxPrefix: `_INBOX_${nkey}` });
@@ -111,7 +114,8 @@ export class Mesh {
       ...post,
     });
     const subject = `cotal.main.chat.local.sender.${post.channel}`;
-    await nats.request(subject, body, { timeout: TIMEOUT_MS }).finally(() => nats.close());
+    const answer = await nats.request(subject, body, { timeout: TIMEOUT_MS }).finally(() => nats.close());
+    return answer.json<{ error?: unknown }>().error === undefined;
   }
 
   /** Not the product's interface, but what befalls it: a part of the store is lost, or time passes. */

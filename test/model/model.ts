@@ -9,7 +9,7 @@ export const NAMES: readonly Name[] = ['quick', 'slow', 'throwing'];
 export const SENDERS = ['sender', 'quiet', 'sync'] as const;
 export type Sender = (typeof SENDERS)[number];
 /** The small limits that a mesh may get. Each sender's allowance beyond this quota is one post. */
-export const SMALL = { quota: 4, history: 8, retainMs: 3_000 };
+export const SMALL = { quota: 4, history: 8, slack: 24, retainMs: 3_000 };
 export type Limit = 'quota' | 'history' | 'retain';
 
 /** What a post is to one agent. A post without a claim must never surface for it. */
@@ -112,15 +112,19 @@ export class Model {
     return this.classes[channel] ?? this.classes['=defaults'] ?? 'durable';
   }
 
-  /** A post that newer ones push out of the history before it is fanned out is lost. */
+  /** A post that newer ones push out of the history is still owed. */
   trimHistory(): void {
     if (!this.limits.has('history')) return;
-    this.history = this.history.filter(({ text, channel, sender, isFannedOut }, nth, all) => {
+    this.history = this.history.filter(({ channel, sender }, nth, all) => {
       const newer = all.slice(nth + 1).filter((each) => each.channel === channel && each.sender === sender);
-      if (newer.length < SMALL.history) return true;
-      if (!isFannedOut) for (const agent of this.all) agent.change(['owed'], 'allowed', (_, each) => each === text);
-      return false;
+      return newer.length < SMALL.history;
     });
+  }
+
+  /** Subscribers may have seen it. */
+  refuse(text: string): void {
+    for (const agent of this.all) agent.mayLose((_, each) => each === text);
+    this.history = this.history.filter((post) => post.text !== text);
   }
 
   /** A post is made. The class, the memberships and the grants of this moment decide. */

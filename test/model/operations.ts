@@ -96,6 +96,15 @@ const LIMIT_FLAGS: Record<Limit, string> = {
   retain: `--retain=${SMALL.retainMs / 1_000}s`,
 };
 
+/** While daemon or manager are down, a sender that gets too far ahead is refused. Otherwise it only has to wait. */
+async function posting(model: Model, text: string, send: () => Promise<unknown>): Promise<void> {
+  await send().catch((error) => {
+    const mayRefuse = model.limits.has('history') && model.stopped.size > 0;
+    if (!mayRefuse || error.code !== 'post.refused') throw error;
+    model.refuse(text);
+  });
+}
+
 export const operations = {
   /** The last but four of the posts is hard. */
   post: operation({
@@ -106,8 +115,26 @@ export const operations = {
         for (let left: number = count; left > 0; left--) {
           const text = `${nextText(model, channel)}${left === 5 ? HARD : ''}`;
           model.post(text, channel);
-          await sender.post({ channel, text: padded(model, text) });
+          await posting(model, text, () => sender.post({ channel, text: padded(model, text) }));
         }
+      }),
+  }),
+
+  /** More posts at once than a small history and its slack hold. Those that have to wait can be overtaken. */
+  burst: operation({
+    weight: 4,
+    args: fc.tuple(anyChannel),
+    when: (model) => model.limits.has('history'),
+    run: (model, mesh, channel) =>
+      mesh.as('sender', async (sender) => {
+        const posts = Array.from({ length: 2 * (SMALL.history + SMALL.slack) }, () => {
+          const text = nextText(model, channel);
+          model.post(text, channel);
+          for (const { claims } of model.all) Object.assign(claims.get(text) ?? {}, { isExact: false });
+          if (model.limits.has('quota')) for (const agent of model.all) agent.mayLose((_, each) => each === text);
+          return posting(model, text, () => sender.post({ channel, text }));
+        });
+        await Promise.all(posts);
       }),
   }),
 
@@ -117,7 +144,8 @@ export const operations = {
     async run(model, mesh, channel, name) {
       const text = `${nextText(model, channel)}${HARD}`;
       model.post(text, channel, { mention: name });
-      await mesh.as('sender', (sender) => sender.post({ channel, text: padded(model, text), mentions: [name] }));
+      const post = { channel, text: padded(model, text), mentions: [name] };
+      await posting(model, text, () => mesh.as('sender', (sender) => sender.post(post)));
     },
   }),
 
@@ -128,7 +156,7 @@ export const operations = {
     async run(model, mesh, channel) {
       const text = nextText(model, channel);
       model.post(text, channel, { sender: 'quiet' });
-      await mesh.as('quiet', (sender) => sender.post({ channel, text }));
+      await posting(model, text, () => mesh.as('quiet', (sender) => sender.post({ channel, text })));
     },
   }),
 
@@ -138,7 +166,7 @@ export const operations = {
     async run(model, mesh, channel) {
       const text = `${nextText(model, channel)}${HOPELESS}`;
       model.post(text, channel);
-      await mesh.as('sender', (sender) => sender.post({ channel, text: padded(model, text) }));
+      await posting(model, text, () => mesh.as('sender', (each) => each.post({ channel, text: padded(model, text) })));
     },
   }),
 
@@ -199,11 +227,13 @@ export const operations = {
       const text = nextText(model, channel);
       const nulls = { id: text, ts: new Date().toISOString(), replyTo: null, mentions: null };
       model.post(text, channel);
-      await mesh.postStock({
+      const isStored = await mesh.postStock({
         channel,
         parts: [{ kind: 'text', text }],
         ...(how === 'nulls' ? nulls : { id: 'nightly' }),
       });
+      if (!isStored && !model.limits.has('history')) throw new Error(`${text} was refused`);
+      if (!isStored) model.refuse(text);
     },
   }),
 

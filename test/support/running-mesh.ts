@@ -14,8 +14,8 @@ export class RunningMesh {
   url = '';
   station!: Station;
 
-  constructor(upOptions: readonly string[] = [], env: Record<string, string> = {}) {
-    this.ws = new Workstation(env, { scaled: false });
+  constructor(upOptions: readonly string[] = [], env: Record<string, string> = {}, { manager = false } = {}) {
+    this.ws = new Workstation(env, { manager, scaled: false });
     beforeAll(async () => {
       const up = await this.ws.run(['up', '--detach', '--port', 0, '--durability', 'relaxed', '--json', ...upOptions]);
       this.url = up.json<{ broker: { url: string } }>().broker.url;

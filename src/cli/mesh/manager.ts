@@ -83,6 +83,7 @@ export const define: Define = (command, frame) => {
           alive: () => manager.actor.getSnapshot().status === 'active',
           stalledMs: () => 0,
           owed: async () => undefined,
+          intake: async () => manager.intake(),
           expiries: async () => manager.expiries(),
         });
         const stop = () => manager.stop(String(stopped.reason));

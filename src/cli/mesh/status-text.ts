@@ -10,6 +10,8 @@ type Painter = Pick<Output, 'paint'>;
 
 /** Members that are named; `cotal pending` has them all. */
 const NAMED = 3;
+/** So many posts wait for a daemon that is merely busy. */
+const UNDER_WAY = 100;
 
 export function checksText(out: Painter, lines: readonly Line[]): string {
   const width = Math.max(...lines.map(({ name }) => name.length));
@@ -30,6 +32,9 @@ export function statusText(out: Painter, facts: readonly Fact[]): string {
   };
   if (of('mode')?.value === 'standby') sumUp('delivery.process', 'standby');
   sumUp('delivery.owed', 'behind', () => behindText(facts.find(({ members }) => members)?.members));
+  const delivery = deliveryLine(of);
+  const { posts: waiting = 0 } = (of('delivery.waiting')?.value ?? {}) as { posts?: number };
+  if (waiting > (delivery.ok ? UNDER_WAY : 0)) sumUp('delivery.waiting', 'waiting');
   sumUp('delivery.parked', 'parked');
   sumUp('store.space', 'room', roomText);
   sumUp('cluster.nodes', 'nodes');
@@ -38,7 +43,7 @@ export function statusText(out: Painter, facts: readonly Fact[]): string {
   const rest = facts.filter(({ name }) => !summed.has(name));
   const unknown = rest.filter(({ ok }) => ok === null);
   const shown = rest.filter(({ ok, words }) => ok === false || (ok === null ? !isFailing : words.includes('\n!')));
-  const text = checksText(out, [deliveryLine(of), ...summed.values(), ...shown]);
+  const text = checksText(out, [delivery, ...summed.values(), ...shown]);
   if (!isFailing && unknown.length === 0) return text;
   const more = isFailing && unknown.length > 0 ? `${plural(unknown.length, 'check')} could not be made. ` : '';
   return `${text}\n${more}"cotal doctor" says what to do.`;

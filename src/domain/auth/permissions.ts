@@ -281,7 +281,7 @@ function storage(space: string): Permissions {
   const { chat, inbox, dlv } = streams(space);
   return {
     publish: [
-      ...[chat, inbox, dlv].flatMap((name) => [streamInfo(name), ...read(name)]),
+      ...[chat, inbox, dlv, bucketStream(buckets(space).channels)].flatMap((name) => [streamInfo(name), ...read(name)]),
       streamInfo(bucketStream(buckets(space).members)),
       consumer('INFO', chat, FANOUT_CONSUMER),
       ...['UPDATE', 'PURGE', 'MSG.DELETE'].map((verb) => `${API}.STREAM.${verb}.${chat}`),

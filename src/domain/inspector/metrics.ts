@@ -133,6 +133,17 @@ export const metrics = defineMetrics({
     help: '0: the store has room. 1: it is close to its limit. 2: posts are refused. Absent without a limit.',
     panel: 'Store level',
   },
+  plane3_posts_waiting: {
+    kind: 'gauge',
+    help: 'Posts that wait for the daemon to fan them out. The manager reports it too, also while no daemon runs.',
+    panel: 'Waiting for the daemon',
+    over: 'max',
+  },
+  plane3_posts_refused: {
+    kind: 'gauge',
+    help: "1 while the broker refuses some posts: a sender's history is full, or the room that was set aside is used up.",
+    panel: 'Store level',
+  },
   plane3_link_stuck_seconds: {
     kind: 'gauge',
     help: 'Of a provider link: the longest time for which an agent has been seen not to acknowledge its next delivery.',

@@ -12,6 +12,9 @@ export const TELLS_STOPPED_STORES = '2.14.0';
 /** Oldest nats-server that was seen to keep the messages of a stream whose `max_bytes` is lowered below its size. */
 export const KEEPS_ABOVE_MAX_BYTES = '2.15.1';
 
+/** Oldest nats-server that was seen to count its own store into the size that it takes at a start. */
+export const COUNTS_OWN_STORE = '2.15.1';
+
 const numbersOf = (version: string): number[] => version.split('.').map(Number);
 
 /** Whether `version` is at least `need`. A pre-release suffix after `-` is ignored. */

@@ -33,6 +33,8 @@ export const managerNumbers = {
   nameWaitMs: 60_000,
   /** Longest time for a request to the broker before it counts as unanswered. */
   effectTimeoutMs: 5_000,
+  /** Posts beyond `--history` that CHAT takes of a sender on a channel before it refuses; at least `--history`. */
+  historySlack: 50_000,
   /** Interval of pings on the rail's connection, and how many of them may be unanswered. */
   pingIntervalMs: 2_500,
   maxPingOut: 2,

@@ -8,28 +8,26 @@ export interface ChatLimit {
   readonly max_bytes: number;
   readonly max_msgs: number;
   readonly max_msg_size: number;
-  readonly discard_new_per_subject: boolean;
   readonly notice: RoomNotice | undefined;
 }
 
-export const UNLIMITED = { max_bytes: -1, max_msgs: -1, max_msg_size: -1, discard_new_per_subject: false } as const;
+export const UNLIMITED = { max_bytes: -1, max_msgs: -1, max_msg_size: -1 } as const;
 
 type Size = Pick<StreamRoom['state'], 'bytes' | 'messages'>;
 
 /**
- * `max_bytes` and `max_msgs` let a post pass that replaces an older one at the limit of the history. Near the limit
- * `discard_new_per_subject` refuses those, and with no room at all `max_msg_size` refuses everything.
+ * `max_bytes` and `max_msgs` let a post pass that replaces an older one, as it does where CHAT is not guarded. With no
+ * room at all, `max_msg_size` refuses everything.
  * @param chat `mayLimitBytes`: false for a broker that may delete posts when `max_bytes` or `max_msgs` is lowered.
  */
 export function limitOf(room: Room | undefined, chat: Size & { mayLimitBytes: boolean }): ChatLimit {
   if (room === undefined) return { ...UNLIMITED, notice: undefined };
-  const { allowance, posts, mayReplace, ...notice } = room;
+  const { allowance, posts, ...notice } = room;
   const isShut = allowance === 0 || (!chat.mayLimitBytes && room.level === 'full');
   return {
     max_bytes: chat.mayLimitBytes ? Math.max(1, chat.bytes + allowance) : -1,
     max_msgs: chat.mayLimitBytes && Number.isFinite(posts) ? Math.max(1, chat.messages + posts) : -1,
     max_msg_size: isShut ? Math.max(1, Math.min(allowance, room.largest)) : -1,
-    discard_new_per_subject: !mayReplace,
     notice,
   };
 }
@@ -47,8 +45,6 @@ export function isCloseEnough(have: ChatLimit, wanted: ChatLimit, { bytes, messa
     near(left(have), left(wanted)) &&
     near(postsLeft(have), postsLeft(wanted)) &&
     near(have.max_msg_size, wanted.max_msg_size) &&
-    have.discard_new_per_subject === wanted.discard_new_per_subject &&
-    is?.refusesAtHistory === should?.refusesAtHistory &&
     is?.level === should?.level &&
     is?.by === should?.by &&
     JSON.stringify(is?.cause) === JSON.stringify(should?.cause) &&
@@ -82,7 +78,6 @@ export const limitIn = ({ config }: StreamRoom): ChatLimit => ({
   max_bytes: config.max_bytes,
   max_msgs: config.max_msgs,
   max_msg_size: config.max_msg_size,
-  discard_new_per_subject: config.discard_new_per_subject,
   notice: shaped(noticeSchema, readJson(new TextEncoder().encode(config.metadata[ROOM_METADATA] ?? ''))),
 });
 

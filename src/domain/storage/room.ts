@@ -18,6 +18,8 @@ export interface StoreLimits {
 export interface Disk {
   readonly free: number;
   readonly size: number;
+  /** On a cluster: the node that has the least room, and the size that it tells. */
+  readonly node?: { readonly name: string; readonly size: number };
 }
 
 /** A tenth of the disk, from 64 MiB to 1 GiB, but at most a quarter. */
@@ -60,8 +62,6 @@ export const noticeSchema = z.object({
   largest: z.number(),
   /** Bytes of copies that each member can have at the same time. */
   copiesEach: z.number(),
-  /** Present if senders that have reached `--history` are refused even once every earlier post is copied. */
-  refusesAtHistory: z.literal(true).optional(),
   /** Why room is short, if a purge is not the remedy. */
   cause: z
     .discriminatedUnion('kind', [
@@ -80,15 +80,11 @@ export interface Room extends RoomNotice {
   readonly allowance: number;
   /** By how many posts. */
   readonly posts: number;
-  /** Whether a post may replace an older one of a sender that has reached `--history`. */
-  readonly mayReplace: boolean;
 }
 
 const LOW_SHARE = 0.75;
 /** What an entry or a copy adds to its post, without the names. */
 const ENVELOPE_BYTES = 320;
-/** About what a broker stores between two measurements near the limit, as history and as bodies. */
-const UNMEASURED_BYTES = 32 * MIB;
 
 /** A byte is stored in the history and as a body, and for each member as an entry and as a copy. */
 const growthOf = ({ members }: StoreUse): number => 2 + 2 * members;
@@ -115,10 +111,7 @@ export function roomOf(use: StoreUse, limits: StoreLimits): Room | undefined {
   if (room === undefined || room.level === 'ok') return room;
   const { used, disk, removed = 0 } = use;
   const later = roomNow({ ...use, disk: disk && { ...disk, free: disk.free + removed } }, limits) ?? room;
-  const isBetter =
-    later.level !== room.level ||
-    later.refusesAtHistory !== room.refusesAtHistory ||
-    later.largest - room.largest > use.maxPayload / 4;
+  const isBetter = later.level !== room.level || later.largest - room.largest > use.maxPayload / 4;
   if (isBetter) return { ...room, cause: { kind: 'removed' } };
   const kept = keptFree(use);
   const isMostlyEmpty = room.largest * growthOf(use) > used && kept > 3 * room.capacity;
@@ -141,8 +134,6 @@ function roomNow(use: StoreUse, { maxStore = 0, reserve }: StoreLimits): Room | 
   const owed = Math.max(uncopied.bytes, Math.min(uncopied.posts * first, window + uncopied.posts * later));
   const left = room - owed * (growth - 1);
   const allowance = Math.max(0, Math.floor(left / growth));
-  // The broker does not count a post that replaces another, so there has to be room for all until the next measurement.
-  const margin = Math.min(keptFree(use) + UNMEASURED_BYTES, (1 - LOW_SHARE) * (used + room));
   return {
     level: largest < maxPayload ? 'full' : isLow ? 'low' : 'ok',
     by: room === onDisk ? 'disk' : 'max-store',
@@ -150,10 +141,8 @@ function roomNow(use: StoreUse, { maxStore = 0, reserve }: StoreLimits): Room | 
     limit: Math.max(0, used + room),
     largest,
     copiesEach: Math.max(0, Math.floor((copies + room) / Math.max(1, readers))),
-    ...(room < margin && { refusesAtHistory: true }),
     allowance,
     posts:
       first === 0 ? Number.POSITIVE_INFINITY : Math.ceil(Math.max(allowance / first, (allowance - window) / later)),
-    mayReplace: left >= margin,
   };
 }

@@ -1,5 +1,5 @@
 /**
- * Estimates the number and the bytes of the posts that the writer has not copied yet. The broker only counts them, so this remembers
+ * Estimates the bytes of the posts that the writer has not copied yet. The broker only counts them, so this remembers
  * how large CHAT was at earlier sequences.
  */
 interface Size {
@@ -12,6 +12,8 @@ interface Size {
 export interface Backlog {
   readonly floor: number;
   readonly posts: number;
+  /** How many deliveries it has taken so far. */
+  readonly taken?: number;
 }
 
 const MAX_SIZES = 256;
@@ -19,22 +21,8 @@ const MAX_SIZES = 256;
 export class UncopiedPosts {
   /** Ascending. The first one is the latest at which everything is copied, if there was one. */
   readonly #sizes: Size[] = [];
-  /** The last floor at which the broker knew every post of the writer. */
-  #floor = Number.POSITIVE_INFINITY;
 
-  /**
-   * A writer that is behind by a whole `history` may have posts in memory that CHAT has dropped, and that the broker no
-   * longer counts. Until it has caught up, every post since it fell behind counts.
-   */
-  estimate(chat: Size, writer: Backlog, history: number): { posts: number; bytes: number } {
-    const isBehind = history > 0 && writer.posts >= history;
-    const floor = isBehind ? Math.min(this.#floor, writer.floor) : writer.floor;
-    this.#floor = floor;
-    const posts = isBehind ? Math.max(writer.posts, chat.last_seq - floor) : writer.posts;
-    return { posts, bytes: this.#bytesOf(chat, { floor, posts }) };
-  }
-
-  #bytesOf(chat: Size, writer: Backlog): number {
+  bytesOf(chat: Size, writer: Backlog): number {
     const sizes = this.#sizes;
     // A CHAT that was lost begins at 1 again.
     if ((sizes.at(-1)?.last_seq ?? 0) > chat.last_seq) sizes.length = 0;

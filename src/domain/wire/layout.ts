@@ -23,7 +23,7 @@ export interface LayoutOptions {
   readonly space: string;
   /** Replicas of each message in a cluster, 1 to 5. */
   readonly replicas?: number;
-  /** Posts kept for each subject of CHAT. A daemon that was away can still copy these. */
+  /** Posts kept for each subject of CHAT. A manager adds a slack to it (`domain/storage/history-limit.ts`). */
   readonly history?: number;
   /** Most pending entries of a member. The writer enforces it; the store keeps the value for later daemons. */
   readonly quota?: number;

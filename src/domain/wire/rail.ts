@@ -212,10 +212,17 @@ export const deliveryOps = {
   },
   /** The caller is a connected reader, and works on these posts. */
   reportReader: { args: reportSchema, data: z.object({ noted: z.literal(true) }) },
-  /** Whether CHAT takes a message of this size now. `atHistory`: the answer for a sender that has reached `--history`, if that is another. */
+  /** Whether CHAT takes a message of this size now. */
   roomFor: {
     args: z.strictObject({ bytes: z.int().min(0) }),
-    data: roomSchema.extend({ atHistory: roomSchema.optional() }),
+    data: roomSchema.extend({
+      /** The answer on a channel where the caller's history is full, if there is one. */
+      atHistory: roomSchema.optional(),
+      /** Where the caller has reached `--history`, and how many more posts are taken there. */
+      nearlyFull: z.array(z.object({ channel: z.string(), free: z.int().min(0) })).optional(),
+      /** The writer has fanned out the posts up to `floor`, and has to get to `end`. */
+      writer: z.object({ floor: z.int().min(0), end: z.int().min(0) }).optional(),
+    }),
   },
   pendingCount: {
     args: z.strictObject({}),

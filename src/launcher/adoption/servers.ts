@@ -1,6 +1,7 @@
 /** Asks servers about a space, with the keys of its backup. The workspace is not touched. */
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { MeshSettings } from '../../domain/launcher/mesh-settings.ts';
+import { historyIn } from '../../domain/storage/history-limit.ts';
 import { quotaIn } from '../../domain/wire/layout.ts';
 import { streams } from '../../domain/wire/subjects.ts';
 import { DIAL_MS, nodesOf, type Servers } from '../../services/keys/system.ts';
@@ -62,7 +63,7 @@ export const livingSettings = (manifest: Manifest, asked: MeshSettings): Promise
       const quota = quotaIn(entries?.metadata ?? {});
       return {
         replicas: (posts ?? entries)?.num_replicas ?? nodes.streams[0]?.replicas.length ?? 1,
-        ...(posts && { history: posts.max_msgs_per_subject }),
+        ...(posts && { history: historyIn(posts) }),
         ...(quota && { quota: quota.most }),
       };
     });

@@ -4,6 +4,7 @@ import { logPath } from '../../services/local/process-record.ts';
 import { isStandby } from '../../services/local/saved-settings.ts';
 import { lossesPath } from '../rebuild/losses.ts';
 import type { Fact, FactOptions } from './fact.ts';
+import { historyAdvice } from './history-facts.ts';
 import { roomAdvice } from './room-fact.ts';
 
 interface Advice {
@@ -76,6 +77,7 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
       after: /^broker\.(process|answers)$/,
       say: roomAdvice(facts),
     },
+    { about: /^store\.history$/, after: /^(broker\.|(delivery|manager)\.process$)/, say: historyAdvice(facts) },
     {
       about: /^revocations\.room$/,
       after: /^broker\./,
@@ -161,7 +163,7 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
     },
     {
       about: /^delivery\.discarded$/,
-      say: 'these posts are lost to members that were offline, because their sender got a whole --history ahead of the daemon, or none was running; to keep more posts, raise it with "cotal up --history N"',
+      say: 'these posts are lost to members that were offline, because their sender got a whole --history ahead of the daemon while no manager of this version kept them; send them again, and run a manager ("cotal up"), or raise --history',
     },
   ];
 };

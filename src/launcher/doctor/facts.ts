@@ -39,7 +39,7 @@ import { leaseFact } from './lease-fact.ts';
 import { linkFacts } from './link-fact.ts';
 import { parkedFact } from './parked-fact.ts';
 import { recordFact } from './record-fact.ts';
-import { roomFact } from './room-fact.ts';
+import { roomFacts } from './room-fact.ts';
 import { standbyFacts } from './standby-facts.ts';
 import { layoutFact, shortfallFacts, writesFact } from './store-facts.ts';
 
@@ -87,7 +87,8 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
     const canAsk = typeof opened !== 'string' && opened.publicKey !== undefined;
     const reach = { url: address ?? '', timeoutMs: ASK_MS, ...(tls && { tls }) };
     const ofKeys = keyFacts(canAsk ? { root, space, dial: reach, connection: opened.connection } : undefined);
-    if (isManaged(options, settings)) {
+    const hasManager = isManaged(options, settings);
+    if (hasManager) {
       const operator = () => open({ address: address ?? '', tls, keys, space, profile: 'operator' });
       facts.push(...processFacts(options, 'manager').slice(0, 1));
       facts.push(...(canAsk ? await managerFacts(options, opened, operator) : unknownFacts(MANAGER_FACTS)));
@@ -101,7 +102,7 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
         account: keys && accountsOf(keys.space).plane,
         health: () => open({ address: address ?? '', tls, keys, space, profile: 'health' }),
       }),
-      await roomFact(options, canAsk && keys ? { keys, dial, timeoutMs: ASK_MS } : undefined),
+      ...(await roomFacts(options, canAsk && keys ? { keys, dial, timeoutMs: ASK_MS } : undefined, hasManager)),
       await layoutFact({
         options,
         settings,

@@ -6,30 +6,51 @@ import { defaultReserve, keptFree } from '../../domain/storage/room.ts';
 import { describeRoom } from '../../domain/storage/room-words.ts';
 import { type StorageAccess, withStorage } from '../../services/storage/link.ts';
 import { diskOf, type Measurement, StoreLimit } from '../../services/storage/store-limit.ts';
+import { sendersAbove } from '../../services/storage/store-size.ts';
 import { type Fact, type FactOptions, fact } from './fact.ts';
+import { HISTORY_FACTS, historyFacts } from './history-facts.ts';
 
 const NAME = 'store.space';
 
-/** @param access Undefined if the broker does not answer. */
-export async function roomFact(workspace: FactOptions, access: StorageAccess | undefined): Promise<Fact> {
-  if (access === undefined) return fact(NAME, null, null, 'unknown: the broker does not answer');
+/**
+ * `store.space`, and the checks of the history, from one measurement.
+ * @param access Undefined if the broker does not answer.
+ */
+export async function roomFacts(
+  workspace: FactOptions,
+  access: StorageAccess | undefined,
+  hasManager: boolean,
+): Promise<Fact[]> {
+  const unknown = (why: string, value: object | null = null): Fact[] =>
+    [NAME, ...HISTORY_FACTS].map((name) => fact(name, null, name === NAME ? value : null, `unknown: ${why}`));
+  if (access === undefined) return unknown('the broker does not answer');
   try {
-    const { ok, value, words } = judgeRoom(
-      await withStorage(access, (link) => new StoreLimit(workspace).measure(link)),
-    );
-    return fact(NAME, ok, value, words);
+    return await withStorage(access, async (link) => {
+      const measured = await new StoreLimit(workspace).measure(link);
+      const full = await sendersAbove(link, { space: workspace.space, chat: measured.chat });
+      const { ok, value, words } = judgeRoom(measured);
+      return [fact(NAME, ok, value, words), ...historyFacts(measured, full, hasManager)];
+    });
   } catch (error) {
     const disk = diskOf(workspace.root);
-    const value = disk === undefined ? null : { freeBytes: disk.free };
-    return fact(NAME, null, value, `unknown: ${describeError(error).message}`);
+    return unknown(describeError(error).message, disk && { freeBytes: disk.free });
   }
+}
+
+/** What gives the limit that binds more room. */
+function remedyOf({ by, node }: Partial<ReturnType<typeof judgeRoom>['value']>): string {
+  if (by === 'max-store') return 'raise --max-store';
+  if (!node) return 'free some space on the disk of .cotal/broker/store';
+  const size = `${node.name}, whose size is ${sizeText(node.size)}`;
+  return `give node ${size}, a larger disk or max_file_store and restart it, and likewise the others (docs/running.md#cluster)`;
 }
 
 /** What to do about the failed check. */
 export function roomAdvice(facts: readonly Fact[]): string {
-  const { cause } = (facts.find(({ name }) => name === NAME)?.value ?? {}) as { cause?: string | null };
+  const value = (facts.find(({ name }) => name === NAME)?.value ?? {}) as Parameters<typeof remedyOf>[0];
+  const { cause } = value;
   if (cause === 'removed') return 'wait two minutes, and check again';
-  const raise = 'raise --max-store, or free some space on the disk of .cotal/broker/store';
+  const raise = remedyOf(value);
   if (cause === 'members')
     return `${raise}: each member of the largest channel needs room for two posts of the largest size`;
   const { entries = 0 } = (facts.find(({ name }) => name === 'delivery.owed')?.value ?? {}) as { entries?: number };
@@ -48,6 +69,8 @@ export function judgeRoom({ use, room, limits, chat }: Measurement) {
   const value = {
     level: room?.level ?? 'ok',
     cause: room?.cause?.kind ?? null,
+    by: room?.by ?? null,
+    node: disk?.node ?? null,
     usedBytes: used,
     capacityBytes: room?.capacity ?? null,
     maxStoreBytes: limits.maxStore || null,
@@ -58,12 +81,12 @@ export function judgeRoom({ use, room, limits, chat }: Measurement) {
   const figures =
     disk === undefined
       ? `${stored}; the broker's disks cannot be seen from here${room === undefined ? ', and no --max-store is set' : ''}`
-      : `${stored}; ${sizeText(disk.free)} free, ${sizeText(reserve ?? 0)} of it in reserve`;
+      : `${stored}; ${sizeText(disk.free)} free${disk.node ? ` on ${disk.node.name}` : ''}, ${sizeText(reserve ?? 0)} of it in reserve`;
   if (room === undefined) return { ok: true, value, words: figures };
   const kept = room.cause === undefined ? `; ${sizeText(keptFree(use))} are kept free for the next post` : '';
   if (room.level !== 'ok') return { ok: false, value, words: `${describeRoom(room)} (${figures}${kept})` };
   // While posts are being copied, the room is renewed in a moment.
-  const isRefusing = takenNow(chat) < use.maxPayload || chat.config.discard_new_per_subject;
+  const isRefusing = takenNow(chat) < use.maxPayload;
   const isStuck = isRefusing && Date.now() - Date.parse(chat.state.last_ts) > 5_000;
   const stuck = `posts are refused until a delivery daemon has fanned out the earlier ones and a manager, or "cotal doctor --fix", has renewed the limit (${figures})`;
   return { ok: !isStuck, value, words: isStuck ? stuck : figures };

@@ -1,8 +1,8 @@
 /**
- * store-limit: keeps the limit of CHAT at the room that is left, and ages out the history.
+ * store-limit: keeps the limit of CHAT at the room that is left, and trims and ages out the history.
  *
  *   SL1  it measures again and again, and changes the store only on the word of the measurement just before
- *   SL2  the limit comes before the history: an ageing that fails never keeps a limit from being set
+ *   SL2  the limit comes before the history: a trim or an ageing that fails never keeps a limit from being set
  *   SL3  it measures more often while the room could be used up between two measurements
  *   SL4  a change of the level is logged once, and so is each reason for a failure; no failure ends it
  */
@@ -10,12 +10,13 @@ import { assign, setup } from 'xstate';
 import type { RoomLevel } from '../../domain/storage/room.ts';
 import { type EffectFailed, effect, fact, ignoreLateErrors, promiseEffect } from '../effects.ts';
 
-/** `isDue`: the limit of CHAT has to change. `isTight`: posts could use up the room within a second. */
+/** `isDue`: the limit of CHAT has to change. `isTight`: posts could use up the room or the history's slack within a second. */
 export type Measured = { type: 'store.measured'; level: RoomLevel; message: string; isDue: boolean; isTight: boolean };
 export type StoreFailed = { type: 'store.failed'; message: string };
 export type LimitFact = { type: 'limit.set' } | StoreFailed;
+export type TrimFact = { type: 'history.trimmed' } | StoreFailed;
 export type AgeFact = { type: 'history.aged' } | StoreFailed;
-export type StoreLimitEvent = Measured | LimitFact | AgeFact | EffectFailed;
+export type StoreLimitEvent = Measured | LimitFact | TrimFact | AgeFact | EffectFailed;
 
 export interface StoreLimitContext {
   readonly level: RoomLevel;
@@ -29,6 +30,7 @@ const storeLimit = setup({
   actors: {
     measureStore: promiseEffect<Measured | StoreFailed, undefined>('measureStore'),
     setLimit: promiseEffect<LimitFact, undefined>('setLimit'),
+    trimHistory: promiseEffect<TrimFact, undefined>('trimHistory'),
     ageHistory: promiseEffect<AgeFact, undefined>('ageHistory'),
   },
   actions: {
@@ -81,13 +83,18 @@ export const storeLimitMachine = storeLimit.createMachine({
                 actions: [kept, { type: 'tellLevel', params: fact }],
               },
               { guard: due, target: 'Limiting', actions: kept },
-              { target: 'Ageing', actions: kept },
+              { target: 'Trimming', actions: kept },
             ],
           },
         },
         Limiting: {
           invoke: effect('setLimit'),
-          on: { 'limit.set': 'Ageing' },
+          on: { 'limit.set': 'Trimming' },
+        },
+        Trimming: {
+          description: 'Removes posts beyond --history that the writer does not have to see any more.',
+          invoke: effect('trimHistory'),
+          on: { 'history.trimmed': 'Ageing' },
         },
         Ageing: {
           description: 'Removes posts that are older than --retain and copied, if there are any.',

@@ -1,10 +1,26 @@
 /** The operation `roomFor`. Agents may not ask for the info of CHAT themselves: it names all channels and senders. */
+import { historyIn } from '../../domain/storage/history-limit.ts';
 import { roomFor } from '../../domain/storage/room-words.ts';
-import { streams } from '../../domain/wire/subjects.ts';
+import { chatSubject, streams } from '../../domain/wire/subjects.ts';
 import type { GatedBroker } from '../nats/connection/gated-broker.ts';
-import { readStreamRoom } from '../storage/store-size.ts';
+import { readStreamRoom, sendersAbove, writerBacklog } from '../storage/store-size.ts';
 import type { Handlers } from './rail-work.ts';
 
 export const roomHandlers = (broker: () => GatedBroker, space: string): Handlers => ({
-  roomFor: async ({ args }) => roomFor(await readStreamRoom(broker(), streams(space).chat), args.bytes),
+  roomFor: async ({ principal, args }) => {
+    const chat = await readStreamRoom(broker(), streams(space).chat);
+    const filter = chatSubject(space, principal, '>');
+    const [{ floor, posts }, senders] = await Promise.all([
+      writerBacklog(broker(), space),
+      sendersAbove(broker(), { space, chat, filter }, historyIn(chat.config)),
+    ]);
+    const nearlyFull = senders.map(({ channel, free }) => ({ channel, free }));
+    const answer = roomFor(chat, args.bytes);
+    return {
+      ...answer,
+      ...(nearlyFull.some(({ free }) => free === 0) && { atHistory: { ...answer, fits: false } }),
+      nearlyFull,
+      writer: { floor, end: posts === 0 ? floor : chat.state.last_seq },
+    };
+  },
 });

@@ -29,7 +29,7 @@ export class NodeDisks {
       this.refresh(servers).catch(() => {});
     }
     const [least] = [...this.#nodes.values()].sort((a, b) => a.free - b.free);
-    return least && { size: least.size, free: Math.max(0, least.free - used) };
+    return least && { ...least, free: Math.max(0, least.free - used) };
   }
 
   /** @throws Plane3Error `cluster.unready`, and those of `nodesOf` */
@@ -40,12 +40,13 @@ export class NodeDisks {
     for (const node of leader === null ? [] : this.#nodes.keys()) {
       if (replicas.every((peer) => peer.node !== node)) this.#nodes.delete(node);
     }
-    for (const { node, size, used, streams: bytes } of stores) {
+    for (const { node, version, size, used, streams: bytes } of stores) {
       const others = Math.max(
         0,
         [chat, inbox, dlv].reduce((rest, name) => rest - (bytes[name] ?? 0), used),
       );
-      if (isSized(size)) this.#nodes.set(node, { size: usableOf(size), free: usableOf(size) - others });
+      const usable = usableOf(size ?? 0, version);
+      if (isSized(size)) this.#nodes.set(node, { size: usable, free: usable - others, node: { name: node, size } });
       else this.#nodes.delete(node);
     }
     this.#askedAt = performance.now();

@@ -11,7 +11,7 @@ import { streams } from '../../domain/wire/subjects.ts';
 import { StreamStore } from '../nats/streams/stream-store.ts';
 import { must } from './must.ts';
 import { frontierOf, type ScanPorts, scanStore } from './scan.ts';
-import { writerBacklog } from './store-limit.ts';
+import { writerBacklog } from './store-size.ts';
 
 /** `broker` has the permissions of the profile `storage`. */
 export interface PurgePorts extends ScanPorts {

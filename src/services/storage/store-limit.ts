@@ -1,16 +1,12 @@
 /** Measures the store of a space, sets the limit of CHAT, and removes old history. */
 import { statfsSync } from 'node:fs';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
+import { readManagerNumbers } from '../../domain/config.ts';
 import { isAtLeast, KEEPS_ABOVE_MAX_BYTES } from '../../domain/launcher/versions.ts';
-import {
-  type ChatLimit,
-  isCloseEnough,
-  limitIn,
-  limitOf,
-  type StreamRoom,
-  streamRoomSchema,
-} from '../../domain/storage/chat-limit.ts';
+import { type ChatLimit, isCloseEnough, limitIn, limitOf, type StreamRoom } from '../../domain/storage/chat-limit.ts';
+import { type Guarding, withGuard, withTrimmedTo } from '../../domain/storage/history-limit.ts';
 import { shareOf } from '../../domain/storage/node-room.ts';
 import {
   type Disk,
@@ -21,14 +17,17 @@ import {
   type StoreUse,
 } from '../../domain/storage/room.ts';
 import { type Backlog, UncopiedPosts } from '../../domain/storage/uncopied.ts';
-import { bucketStream, buckets, FANOUT_CONSUMER, keySubject, streams } from '../../domain/wire/subjects.ts';
+import { bucketStream, buckets, keySubject, streams } from '../../domain/wire/subjects.ts';
 import { readSettings } from '../local/saved-settings.ts';
 import { brokerFolder } from '../local/workspace.ts';
 import type { GatedBroker } from '../nats/connection/gated-broker.ts';
 import { StreamStore } from '../nats/streams/stream-store.ts';
+import { OwedPosts } from './live-posts.ts';
 import { must } from './must.ts';
 import { NodeDisks } from './node-disks.ts';
 import { removedBytes } from './removed-bytes.ts';
+import { readStreamRoom, writerBacklog } from './store-size.ts';
+import { Trimmer } from './trim.ts';
 
 export interface Measurement {
   readonly limits: StoreLimits;
@@ -36,8 +35,8 @@ export interface Measurement {
   readonly room: Room | undefined;
   readonly chat: StreamRoom;
   readonly bytes: { readonly history: number; readonly pending: number; readonly copies: number };
-  /** Every post up to this sequence is copied. */
-  readonly floor: number;
+  readonly writer: Backlog;
+  readonly guarding: Guarding;
   readonly wanted: ChatLimit;
   /** Whether the limit of CHAT is too far from the wanted one. */
   readonly isDue: boolean;
@@ -46,11 +45,6 @@ export interface Measurement {
 /** `count` posts, up to the sequence `upTo`, were stored before the time `before`. */
 export type Aged = { count: number; upTo: number; before: string };
 
-const writerSchema = z.object({
-  ack_floor: z.object({ stream_seq: z.number() }),
-  num_pending: z.number(),
-  num_ack_pending: z.number(),
-});
 const purgedSchema = z.object({ purged: z.number().default(0) });
 /** The broker has promised all its space (`max_file_store`) to the limits of streams. */
 const INSUFFICIENT_STORAGE = '10047';
@@ -61,35 +55,43 @@ export class StoreLimit {
   readonly #space: string;
   readonly #uncopied = new UncopiedPosts();
   readonly #nodes = new NodeDisks();
+  readonly #owed = new OwedPosts();
+  readonly #trimmer: Trimmer;
+  readonly #slack: number;
   #members = { revision: -1, most: 0, all: 0, nameBytes: 0 };
 
-  constructor({ root, space }: { root: string; space: string }) {
+  constructor({ root, space }: { root: string; space: string }, slack = readManagerNumbers(process.env).historySlack) {
     this.#root = root;
     this.#space = space;
+    this.#slack = slack;
+    this.#trimmer = new Trimmer(space);
   }
 
   /**
    * Reads the settings anew, then the store in the order in which posts move: what is posted or copied meanwhile counts
    * twice rather than not at all.
    * @param isKept Whether a manager measures again soon. If none does, a limit for the worst case would refuse posts
-   *   long before the store is full, so it leaves room only for history and bodies.
+   *   long before the store is full, so it leaves room only for history and bodies, and nobody trims the history. If that
+   *   is not known, the settings decide the room, and CHAT stays guarded or not.
    */
   async measure(broker: GatedBroker, isKept?: boolean): Promise<Measurement> {
     const settings = readSettings(this.#root);
     const limits = settings?.spaces[this.#space] ?? {};
     const name = streams(this.#space);
-    const chat = await this.#info(broker, name.chat);
+    const chat = await readStreamRoom(broker, name.chat);
     const writer = await writerBacklog(broker, this.#space);
-    const [inbox, dlv] = await Promise.all([this.#info(broker, name.inbox), this.#info(broker, name.dlv)]);
+    const [inbox, dlv] = await Promise.all([readStreamRoom(broker, name.inbox), readStreamRoom(broker, name.dlv)]);
     const counts = isKept ?? settings?.managers?.[this.#space] !== false;
     const bytes = { history: chat.state.bytes, pending: inbox.state.bytes, copies: dlv.state.bytes };
     const { most, all, nameBytes } = await this.#countMembers(broker);
     const used = bytes.history + bytes.pending + bytes.copies;
     const servers = settings?.servers && { root: this.#root, space: this.#space, settings };
+    const lastSeq = chat.state.last_seq;
+    const estimate = { posts: writer.posts, bytes: this.#uncopied.bytesOf(chat.state, writer) };
     const use: StoreUse = {
       used,
       copies: bytes.copies,
-      uncopied: this.#uncopied.estimate(chat.state, writer, chat.config.max_msgs_per_subject),
+      uncopied: (await this.#owed.count(broker, this.#space, writer, lastSeq)) ?? estimate,
       members: counts ? Math.min(dlv.state.consumer_count, most) : 0,
       nameBytes,
       readers: Math.min(dlv.state.consumer_count, all),
@@ -104,15 +106,19 @@ export class StoreLimit {
     }
     const mayLimitBytes = isAtLeast(broker.connection.info?.version ?? '', KEEPS_ABOVE_MAX_BYTES);
     const wanted = limitOf(room, { ...chat.state, mayLimitBytes });
-    const isDue = !isCloseEnough(limitIn(chat), wanted, chat.state);
-    return { limits, use, room, chat, bytes, floor: writer.floor, wanted, isDue };
+    const guarding = { isTrimmed: isKept, slack: this.#slack, lastSeq, writer };
+    const isDue =
+      !isCloseEnough(limitIn(chat), wanted, chat.state) ||
+      !isDeepStrictEqual(withGuard(chat.config, guarding), chat.config);
+    return { limits, use, room, chat, bytes, writer, guarding, wanted, isDue };
   }
 
   /** An update replaces the whole configuration, so that is read again just before. */
-  async set(broker: GatedBroker, { wanted: { notice, ...limit }, isDue, bytes }: Measurement): Promise<void> {
+  async set(broker: GatedBroker, { wanted, guarding, isDue, bytes }: Measurement): Promise<void> {
     if (!isDue) return;
+    const { notice, ...limit } = wanted;
     const { chat } = streams(this.#space);
-    const { config } = await this.#info(broker, chat);
+    const config = withGuard((await readStreamRoom(broker, chat)).config, guarding);
     const metadata = { ...config.metadata, [ROOM_METADATA]: notice && JSON.stringify(notice) };
     for (let { max_bytes } = limit; ; max_bytes = bytes.history + Math.floor((max_bytes - bytes.history) / 2)) {
       const next = { ...config, ...limit, max_bytes, discard: 'new', metadata };
@@ -122,31 +128,41 @@ export class StoreLimit {
     }
   }
 
+  /** Removes what exceeds `--history`, if CHAT is guarded. */
+  trim(broker: GatedBroker, { chat, writer }: Measurement): Promise<void> {
+    const stream = streams(this.#space).chat;
+    const announce = async (): Promise<void> => {
+      const config = withTrimmedTo((await readStreamRoom(broker, stream)).config, chat.state.last_seq);
+      must(await broker.api(`STREAM.UPDATE.${stream}`, config, z.object({})), 'reply');
+    };
+    return this.#trimmer.trim({ broker, chat, floor: writer.floor, announce });
+  }
+
   /**
    * Removes the posts that are older than `--retain` and copied, and returns what it removed. The stream's own `max_age`
    * would also remove posts that no daemon has copied yet.
    */
-  async age(broker: GatedBroker, { limits, chat, floor }: Measurement, nowMs: number): Promise<Aged | undefined> {
+  async age(broker: GatedBroker, { limits, chat, writer }: Measurement, nowMs: number): Promise<Aged | undefined> {
     const { retainMs = 0 } = limits;
     const { messages, first_seq, first_ts } = chat.state;
     const before = nowMs - retainMs;
     // Removing a hundredth of the history at a time spares the broker a write for every post.
     if (retainMs === 0 || messages === 0 || Date.parse(first_ts) > before - retainMs / 100) return undefined;
     const stream = streams(this.#space).chat;
-    const upTo = await lastBefore(new StreamStore(broker, stream), { after: first_seq - 1, upTo: floor }, before);
+    const upTo = await lastBefore(
+      new StreamStore(broker, stream),
+      { after: first_seq - 1, upTo: writer.floor },
+      before,
+    );
     if (upTo === undefined) return undefined;
     const { purged } = must(await broker.api(`STREAM.PURGE.${stream}`, { seq: upTo + 1 }, purgedSchema), 'reply').value;
     return { count: purged, upTo, before: new Date(before).toISOString() };
   }
 
-  async #info(broker: GatedBroker, stream: string): Promise<StreamRoom> {
-    return must(await broker.api(`STREAM.INFO.${stream}`, {}, streamRoomSchema), 'reply').value;
-  }
-
   /** The members of the largest channel, and of all channels, including those that have left. */
   async #countMembers(broker: GatedBroker): Promise<{ most: number; all: number; nameBytes: number }> {
     const { members } = buckets(this.#space);
-    const revision = (await this.#info(broker, bucketStream(members))).state.last_seq;
+    const revision = (await readStreamRoom(broker, bucketStream(members))).state.last_seq;
     if (revision === this.#members.revision) return this.#members;
     const listed = await new StreamStore(broker, bucketStream(members)).subjects(keySubject(members, '>'));
     const rows = new Map<string, number>();
@@ -181,12 +197,6 @@ async function lastBefore(store: StreamStore, range: { after: number; upTo: numb
   return last;
 }
 
-export async function writerBacklog(broker: GatedBroker, space: string): Promise<Backlog> {
-  const asked = await broker.api(`CONSUMER.INFO.${streams(space).chat}.${FANOUT_CONSUMER}`, {}, writerSchema);
-  const { ack_floor, num_pending, num_ack_pending } = must(asked, 'reply').value;
-  return { floor: ack_floor.stream_seq, posts: num_pending + num_ack_pending };
-}
-
 /** The disk of the workspace's own broker; undefined if it has none. */
 export function diskOf(root: string): Disk | undefined {
   try {
@@ -198,10 +208,15 @@ export function diskOf(root: string): Disk | undefined {
   }
 }
 
-/** Sets the limit once, for a command that has changed the settings or the store. A manager keeps it from then on. */
-export async function limitOnce(workspace: { root: string; space: string }, broker: GatedBroker): Promise<Measurement> {
+/** Sets the limit and trims once, for a command that has changed the settings or the store. A manager goes on from there. */
+export async function limitOnce(
+  workspace: { root: string; space: string },
+  broker: GatedBroker,
+  isKept?: boolean,
+): Promise<Measurement> {
   const limit = new StoreLimit(workspace);
-  const measured = await limit.measure(broker);
+  const measured = await limit.measure(broker, isKept);
   await limit.set(broker, measured);
+  await limit.trim(broker, measured);
   return measured;
 }

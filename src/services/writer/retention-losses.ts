@@ -50,17 +50,21 @@ export class RetentionLosses {
 
   /**
    * The posts of the gaps that retention removed before they were copied. Those that CHAT still has were delivered
-   * to somebody else, and will be taken over.
+   * to somebody else, and will be taken over. Live posts that the manager has trimmed are no loss.
    */
   async #lostInGaps(): Promise<Shortfall | undefined> {
     const { posts, clock } = this.#ports;
     const gaps = [...this.gaps];
     const reads = await Promise.all(gaps.map(({ from, to }) => posts.between({ after: from - 1, upTo: to })));
+    const trimmed = gaps.length === 0 ? undefined : await posts.trimmed();
+    if (trimmed?.kind !== 'read') return undefined;
+    const { after, upTo } = trimmed;
     let lost: Shortfall | undefined;
     for (const [i, gap] of gaps.entries()) {
       const left = reads[i];
       if (left?.kind !== 'read' || !this.gaps.delete(gap)) continue;
-      const count = gap.to - gap.from + 1 - left.posts.length;
+      const excused = Math.max(0, Math.min(gap.to, upTo) - Math.max(gap.from - 1, after));
+      const count = gap.to - gap.from + 1 - excused - left.posts.filter(({ seq }) => seq <= after || seq > upTo).length;
       if (count === 0) continue;
       lost = mergeShortfalls(lost, { since: clock.now().wallMs, count, firstSeq: gap.from, lastSeq: gap.to });
     }

@@ -23,10 +23,11 @@ export const samples = samplesOf(storeLimitMachine, {
   answers: {
     measureStore: [measured('ok', false, false), measured('ok', true, true), measured('full', false, true), failed],
     setLimit: [{ type: 'limit.set' }, failed],
+    trimHistory: [{ type: 'history.trimmed' }, failed],
     ageHistory: [{ type: 'history.aged' }, failed],
   },
   clamp: (context) => context,
-  happy: ['Working.Measuring', 'Working.Limiting', 'Working.Ageing', 'Resting'],
+  happy: ['Working.Measuring', 'Working.Limiting', 'Working.Trimming', 'Working.Ageing', 'Resting'],
   promises: [
     {
       clause: 'SL1',
@@ -42,13 +43,19 @@ export const samples = samplesOf(storeLimitMachine, {
         const { level, isTight } = step.after.context;
         if (level !== step.fact.level || isTight !== step.fact.isTight) return 'it is not kept';
         const isDue = step.fact.isDue || level !== step.before.context.level;
-        return step.started(isDue ? 'setLimit' : 'ageHistory') !== undefined || 'something else follows';
+        return step.started(isDue ? 'setLimit' : 'trimHistory') !== undefined || 'something else follows';
       },
     },
     {
       clause: 'SL2',
-      says: 'after the size limit of the stream CHAT was updated, posts past their maximum age are removed',
+      says: "after the size limit of the stream CHAT was updated, each sender's history is trimmed",
       when: (step) => step.heard('limit.set'),
+      holds: (step) => step.started('trimHistory') !== undefined || 'it is not',
+    },
+    {
+      clause: 'SL2',
+      says: 'after the history was trimmed, posts past their maximum age are removed',
+      when: (step) => step.heard('history.trimmed'),
       holds: (step) => step.started('ageHistory') !== undefined || 'it is not',
     },
     {

@@ -111,6 +111,8 @@ export function memoryPosts(wire: Wire): Posts {
         return { kind: 'read', posts: kept.map(asPost), more: pending > 0 };
       }),
 
+    trimmed: () => wire.look('posts.trimmed', () => ({ kind: 'read', after: 0, upTo: 0 })),
+
     fullSubjects: () =>
       wire.look('posts.fullSubjects', () => {
         const full = [...chat.subjects('>')].filter(([, count]) => chat.perSubject > 0 && count >= chat.perSubject);

@@ -2,6 +2,7 @@
 
 import type { Msg } from '@nats-io/nats-core';
 import { z } from 'zod';
+import { trimmedIn } from '../../../domain/storage/history-limit.ts';
 import type { StoredMessage } from '../../../domain/wire/stored.ts';
 import { chatOfChannel, chatSubject, FANOUT_CONSUMER, streams } from '../../../domain/wire/subjects.ts';
 import type { ConsumerInfo, DeliveredPost, Posts, Silent, StoredPost } from '../../ports.ts';
@@ -146,6 +147,11 @@ export function natsPosts({ broker, space }: { broker: GatedBroker; space: strin
       const page = await store.page({ filter: chatSubject(space, sender, channel), after, limit: PAGE });
       if (page.kind !== 'read') return page;
       return { kind: 'read', posts: page.messages.map(asPost), more: page.pending > 0 && page.messages.length > 0 };
+    },
+
+    async trimmed() {
+      const info = await store.info();
+      return info.kind === 'reply' ? { kind: 'read', ...trimmedIn(info.value.config) } : silence(info);
     },
 
     async fullSubjects() {

@@ -4,12 +4,14 @@
  */
 import { type JetStreamManager, jetstreamManager } from '@nats-io/jetstream';
 import type { NatsConnection } from '@nats-io/nats-core';
+import { historyIn, withHistory } from '../../../domain/storage/history-limit.ts';
 import { type Difference, differencesOf } from '../../../domain/wire/differences.ts';
 import {
   type ConsumerLayout,
   isOutdated,
   isQuotaStart,
   type LayoutOptions,
+  limitOf,
   standingConsumers,
   streamLayouts,
 } from '../../../domain/wire/layout.ts';
@@ -73,14 +75,15 @@ export async function updateStore(
     // In one update: a subject of the lease must never be open without its transform.
     const name = of.replace('stream ', '');
     try {
-      const { config } = await streams.info(name);
-      const changes: Record<string, unknown> = {};
-      const metadata: Record<string, unknown> = { ...config.metadata };
-      for (const { field, wanted } of outdated.filter((each) => each.of === of)) {
-        if (field.startsWith('metadata ')) metadata[field.slice('metadata '.length)] = wanted;
-        else changes[field] = wanted;
+      let { config } = await streams.info(name);
+      for (const difference of outdated.filter((each) => each.of === of)) {
+        const { field, wanted } = difference;
+        const key = field.startsWith('metadata ') ? field.slice('metadata '.length) : undefined;
+        if (limitOf(difference) === 'history') config = withHistory(config, Number(wanted));
+        else if (key === undefined) config = { ...config, [field]: wanted };
+        else config = { ...config, metadata: { ...config.metadata, [key]: String(wanted) } };
       }
-      await streams.update(name, { metadata: metadata as Record<string, string>, ...changes });
+      await streams.update(name, config);
     } catch (error) {
       const failure = parseDriverError(error);
       // While a node is away, presence may have no leader. It then takes the update, but does not answer.
@@ -99,7 +102,10 @@ async function piecesOf(asked: Asked, timeoutMs: number): Promise<Piece[][]> {
       what: `stream ${wanted.name}`,
       wanted,
       mayBeSilent: isPresence(wanted.name) && connection.info?.cluster !== undefined,
-      look: async () => (await unless([STREAM_NOT_FOUND], () => manager.streams.info(wanted.name)))?.config,
+      look: async () => {
+        const config = (await unless([STREAM_NOT_FOUND], () => manager.streams.info(wanted.name)))?.config;
+        return config && { ...config, max_msgs_per_subject: historyIn(config) };
+      },
       make: async () => (await manager.streams.add(wanted)).config,
     }),
   );

@@ -3,6 +3,7 @@
  * counts come from stream info. No consumer is created.
  */
 import { z } from 'zod';
+import { historyIn } from '../../../domain/storage/history-limit.ts';
 import type { StoredMessage } from '../../../domain/wire/stored.ts';
 import type { Denied, Refused, Silent } from '../../ports.ts';
 import { type GatedBroker, silence } from '../connection/gated-broker.ts';
@@ -42,6 +43,7 @@ const infoSchema = z.object({
   }),
   config: z.looseObject({
     max_msgs_per_subject: z.number(),
+    discard_new_per_subject: z.boolean().default(false),
     num_replicas: z.int().default(1),
     metadata: z.record(z.string(), z.string()).default({}),
   }),
@@ -90,7 +92,7 @@ export class StreamStore {
     return info;
   }
 
-  /** The number of messages on each subject, in as many requests as needed. */
+  /** The number of messages on each subject, in as many requests as needed. `perSubject`: beyond it, the oldest go. */
   async subjects(
     filter: string,
   ): Promise<
@@ -105,7 +107,7 @@ export class StreamStore {
       for (const [subject, count] of page) subjects.set(subject, count);
       if (page.length === 0 || subjects.size >= (reply.value.total ?? 0)) {
         const { state, config } = reply.value;
-        return { kind: 'read', subjects, lastSeq: state.last_seq, perSubject: config.max_msgs_per_subject };
+        return { kind: 'read', subjects, lastSeq: state.last_seq, perSubject: historyIn(config) };
       }
     }
   }

@@ -18,7 +18,7 @@ const streamSchema = assetSchema.extend({
     .optional(),
 });
 const reportSchema = z.object({
-  server: z.object({ name: z.string(), id: z.string() }),
+  server: z.object({ name: z.string(), id: z.string(), ver: z.string().optional() }),
   data: z.object({
     disabled: z.boolean().optional(),
     config: z.object({ sync_always: z.boolean().optional(), max_storage: z.number().optional() }).default({}),
@@ -45,6 +45,7 @@ type NodeName = { readonly name: string; readonly id: string };
 
 export interface NodeStore {
   readonly node: string;
+  readonly version?: string | undefined;
   /** Its `max_file_store`, at which it refuses every write. */
   readonly size: number | undefined;
   /** Bytes of all its streams, without their Raft logs. */
@@ -106,7 +107,7 @@ export function readNodes(replies: readonly unknown[], names: readonly string[] 
     .flatMap((reply) => shaped(reportSchema, reply) ?? [])
     .sort((a, b) => a.server.name.localeCompare(b.server.name));
   const reports = all.filter(({ data }) => !data.disabled);
-  const answering = reports.map(({ server }) => server);
+  const answering = reports.map(({ server: { name, id } }) => ({ name, id }));
   const named = new Map(names.map((name) => [peerIdOf(name), name]));
   const streamsOf = ({ data }: Report) => data.account_details.flatMap(({ stream_detail }) => stream_detail);
   const replicated = (groupOf: (report: Report) => z.infer<typeof groupSchema> | undefined): Replicated => {
@@ -145,9 +146,10 @@ export function readNodes(replies: readonly unknown[], names: readonly string[] 
       ...reports.map(({ data }) => data.meta_cluster?.cluster_size ?? 1),
     ),
     answering,
-    off: all.flatMap(({ server, data }) => (data.disabled ? server : [])),
+    off: all.flatMap(({ server: { name, id }, data }) => (data.disabled ? { name, id } : [])),
     stores: reports.map((report) => ({
       node: report.server.name,
+      version: report.server.ver,
       size: report.data.config.max_storage,
       used: report.data.storage,
       streams: Object.fromEntries(streamsOf(report).map(({ name, state }) => [name, state?.bytes ?? 0])),

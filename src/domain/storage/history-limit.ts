@@ -1,0 +1,87 @@
+/**
+ * `--history` as the configuration of CHAT. Where a manager trims the history, CHAT is *guarded*: the broker allows a
+ * slack beyond `--history`, and then refuses posts instead of evicting older ones (docs/decisions/history.md).
+ */
+import { z } from 'zod';
+import { readJson, shaped } from '../wire/message.ts';
+import type { Backlog } from './uncopied.ts';
+
+export const HISTORY_METADATA = 'plane3-history';
+
+const noteSchema = z.object({
+  history: z.int().min(1),
+  /** The broker's limit that this note belongs to. An earlier release changes the limit without the note. */
+  limit: z.int().min(1),
+  /** The broker has evicted no post above this sequence. */
+  since: z.int().min(0),
+  /** Live posts up to this sequence may have been trimmed before the writer saw them. */
+  trimmedTo: z.int().min(0),
+});
+type Note = z.infer<typeof noteSchema>;
+
+export interface HistoryConfig {
+  readonly max_msgs_per_subject: number;
+  readonly discard_new_per_subject?: boolean;
+  readonly metadata?: Record<string, string>;
+}
+
+function noteIn({ metadata, max_msgs_per_subject }: HistoryConfig): Note | undefined {
+  const note = shaped(noteSchema, readJson(new TextEncoder().encode(metadata?.[HISTORY_METADATA] ?? '')));
+  return note?.limit === max_msgs_per_subject ? note : undefined;
+}
+
+function withNote<Config extends HistoryConfig>(config: Config, note: Note): Config {
+  const metadata = { ...config.metadata, [HISTORY_METADATA]: JSON.stringify(note) };
+  return { ...config, max_msgs_per_subject: note.limit, metadata };
+}
+
+function withoutNote<Config extends HistoryConfig>(config: Config, history: number): Config {
+  const { [HISTORY_METADATA]: _note, ...metadata } = config.metadata ?? {};
+  return { ...config, max_msgs_per_subject: history, discard_new_per_subject: false, metadata };
+}
+
+/** `--history`. For another stream than CHAT, the broker's limit for each subject. */
+export const historyIn = (config: HistoryConfig): number => noteIn(config)?.history ?? config.max_msgs_per_subject;
+
+export const isGuarded = (config: HistoryConfig): boolean =>
+  config.discard_new_per_subject === true && noteIn(config) !== undefined;
+
+/** With another `--history`. A limit that has a slack is not lowered here, because that could remove posts that wait. */
+export function withHistory<Config extends HistoryConfig>(config: Config, history: number): Config {
+  const note = noteIn(config);
+  if (note === undefined) return withoutNote(config, history);
+  return withNote(config, { ...note, history, limit: Math.max(note.limit, 2 * history) });
+}
+
+export interface Guarding {
+  /** Whether somebody trims the history. Undefined if that is not known: CHAT then stays as it is. */
+  readonly isTrimmed: boolean | undefined;
+  readonly slack: number;
+  readonly lastSeq: number;
+  readonly writer: Backlog;
+}
+
+/** Sets or lifts the guard. The broker's limit falls only while no post waits for the writer. */
+export function withGuard<Config extends HistoryConfig>(config: Config, wish: Guarding): Config {
+  const { isTrimmed, slack, lastSeq, writer } = wish;
+  const [note, history] = [noteIn(config), historyIn(config)];
+  if (isTrimmed === undefined || history < 1) return config;
+  if (!isTrimmed)
+    return { ...(writer.posts === 0 ? withoutNote(config, history) : config), discard_new_per_subject: false };
+  // A sender gets at least `--history` ahead, even if nobody trims what was fanned out before.
+  const limit = Math.max(history + Math.max(history, slack), writer.posts === 0 ? 0 : config.max_msgs_per_subject);
+  const isWhole = lastSeq - writer.floor <= writer.posts;
+  const { since, trimmedTo } = (isGuarded(config) && note) || { since: isWhole ? writer.floor : lastSeq, trimmedTo: 0 };
+  return withNote({ ...config, discard_new_per_subject: true }, { history, limit, since, trimmedTo });
+}
+
+export function withTrimmedTo<Config extends HistoryConfig>(config: Config, trimmedTo: number): Config {
+  const note = noteIn(config);
+  return note === undefined ? config : withNote(config, { ...note, trimmedTo });
+}
+
+/** A post in this range that the writer never saw was a live one that nobody was owed. */
+export function trimmedIn(config: HistoryConfig): { after: number; upTo: number } {
+  const note = isGuarded(config) ? noteIn(config) : undefined;
+  return { after: note?.since ?? 0, upTo: note?.trimmedTo ?? 0 };
+}
