@@ -73,8 +73,8 @@ groups:
           summary: "The store of space {{ $labels.space }} is full, and posts are refused"
           runbook_url: file:///opt/plane3/docs/repairing.md#the-disk-is-full
 
-      - alert: Plane3PostsWaiting
-        expr: max by (space) (plane3_posts_waiting) > 5000
+      - alert: Plane3FanoutBehind
+        expr: max by (space) (plane3_posts_awaiting_fanout) > 5000
         for: 1m
         labels: { severity: warning }
         annotations:

@@ -119,7 +119,7 @@ export class Metrics {
     for (const expiry of expiries) this.#addExpiry(expiry);
     for (const [state, count] of Object.entries<number>(nodes)) this.#add('plane3_nodes', { state }, count);
     if (store !== undefined) this.#addStore(store);
-    if (intake !== undefined) this.#add('plane3_posts_waiting', {}, intake.waiting);
+    if (intake !== undefined) this.#add('plane3_posts_awaiting_fanout', {}, intake.waiting);
     if (intake?.isRefusing !== undefined) this.#add('plane3_posts_refused', {}, Number(intake.isRefusing));
     this.#addMachines();
     // Without a sample of 0 before it, Prometheus would not see the first increase.

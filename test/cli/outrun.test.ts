@@ -47,8 +47,8 @@ it('without a daemon a sender gets 100 ahead, is then refused on that channel al
   const [cid, dan, eve] = [await sender('cid'), await sender('dan'), await mesh.member('eve', 'team.b')];
   await cotal('down delivery');
   expect([...(await burst(cid, 'team.b', upTo(100), 1))]).toEqual([]);
-  expect(await said('status')).toMatch(/waiting +100 posts wait for the daemon; a sender that is 100 ahead/);
-  await metric(managerPort, 'plane3_posts_waiting 100');
+  expect(await said('status')).toMatch(/fan-out +100 posts wait for the daemon; a sender that is 100 ahead/);
+  await metric(managerPort, 'plane3_posts_awaiting_fanout 100');
   const refused = await ws.run(['post', 'team.b', 'more', '--as', 'cid']);
   expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('as far ahead of the delivery daemon') });
   expect(await said('doctor')).toMatch(/✗ store\.history +full, .*: local\.cid on team\.b\n/);

@@ -34,7 +34,7 @@ export function statusText(out: Painter, facts: readonly Fact[]): string {
   sumUp('delivery.owed', 'behind', () => behindText(facts.find(({ members }) => members)?.members));
   const delivery = deliveryLine(of);
   const { posts: waiting = 0 } = (of('delivery.waiting')?.value ?? {}) as { posts?: number };
-  if (waiting > (delivery.ok ? UNDER_WAY : 0)) sumUp('delivery.waiting', 'waiting');
+  if (waiting > (delivery.ok ? UNDER_WAY : 0)) sumUp('delivery.waiting', 'fan-out');
   sumUp('delivery.parked', 'parked');
   sumUp('store.space', 'room', roomText);
   sumUp('cluster.nodes', 'nodes');

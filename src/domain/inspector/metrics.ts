@@ -133,7 +133,7 @@ export const metrics = defineMetrics({
     help: '0: the store has room. 1: it is close to its limit. 2: posts are refused. Absent without a limit.',
     panel: 'Store level',
   },
-  plane3_posts_waiting: {
+  plane3_posts_awaiting_fanout: {
     kind: 'gauge',
     help: 'Posts that wait for the daemon to fan them out. The manager reports it too, also while no daemon runs.',
     panel: 'Waiting for the daemon',

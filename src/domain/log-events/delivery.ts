@@ -68,7 +68,7 @@ export const deliveryEvents = defineEvents({
     level: 'error',
     line: '✗ delivery: {count} posts from {from} to {to} were discarded by retention before they were fanned out; subjects at their limit: {subjects}',
     meaning:
-      'The channel reached its limit (--history) while no daemon was running, or in a burst that outran it. "cotal status" and "cotal doctor" keep reporting the loss. Not counted are posts that a daemon had received but not fanned out when it ended, at most 1,000: the broker does not say whether they were fanned out.',
+      'A sender got a whole --history ahead of the daemon while no manager kept its posts. "cotal status" and "cotal doctor" keep reporting the loss. Not counted are posts that a daemon had received but not fanned out when it ended, at most 1,000: the broker does not say whether they were fanned out.',
   },
   'post.poison': {
     level: 'warn',

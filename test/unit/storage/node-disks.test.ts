@@ -4,6 +4,7 @@ import { NO_SIZE, shareOf } from '../../../src/domain/storage/node-room.ts';
 import { streams } from '../../../src/domain/wire/subjects.ts';
 import { adviceFor } from '../../../src/launcher/doctor/advice.ts';
 import { disksFact, nodesFact } from '../../../src/launcher/doctor/cluster-facts.ts';
+import { roomAdvice } from '../../../src/launcher/doctor/room-fact.ts';
 import { readNodes } from '../../../src/services/nats/system/nodes.ts';
 import { NodeDisks } from '../../../src/services/storage/node-disks.ts';
 
@@ -41,13 +42,13 @@ it('doctor fails on a node that holds more than its size, and advises nothing el
 it('the fullest node limits a space, also while it is away, and until it is replaced', async () => {
   let replies = [node('a', 800), node('b', NO_SIZE), node('c', 400, { storage: 70, chat: 50 })];
   const disks = new NodeDisks(async () => readNodes(replies));
-  expect(await disks.smallest(servers, 60)).toEqual({ size: 300, free: 220 });
+  expect(await disks.smallest(servers, 60)).toMatchObject({ size: 300, free: 220 });
   replies = [node('a', 800), node('b', NO_SIZE)];
   await disks.refresh(servers);
-  expect(await disks.smallest(servers, 60)).toEqual({ size: 300, free: 220 });
+  expect(await disks.smallest(servers, 60)).toMatchObject({ size: 300, free: 220 });
   replies = [node('a', 800, { peers: ['b', 'd'] }), node('b', NO_SIZE), node('d', 1200)];
   await disks.refresh(servers);
-  expect(await disks.smallest(servers, 60)).toEqual({ size: 600, free: 540 });
+  expect(await disks.smallest(servers, 60)).toMatchObject({ size: 600, free: 540 });
 });
 
 it('no answer is not taken for no limit', async () => {
@@ -59,4 +60,23 @@ it('no answer is not taken for no limit', async () => {
 it('the spaces of a cluster share what its nodes reserve, but each can take a large post', () => {
   const share = (allowance) => shareOf({ allowance }, 10).allowance;
   expect([share(1000 * MIB), share(20 * MIB), share(MIB)]).toEqual([100 * MIB, 16 * MIB, MIB]);
+});
+
+it('a node that leaves its own store out of its size is used only so far that it can start again', async () => {
+  const [disk, old] = [1_600, node('a', 1_200)];
+  const disks = new NodeDisks(async () => readNodes([{ ...old, server: { ...old.server, ver: '2.14.3' } }]));
+  const { size } = await disks.smallest(servers, 0);
+  expect(size).toBeLessThan(0.75 * (disk - size));
+});
+
+it('doctor advises what helps against the limit that binds', async () => {
+  const disk = await new NodeDisks(async () => readNodes([node('a', 800 * MIB), node('c', 400 * MIB)])).smallest(
+    servers,
+    0,
+  );
+  const advice = (value) => roomAdvice([{ name: 'store.space', value }]);
+  expect(advice({ by: 'disk', node: disk.node })).toMatch(/node c, whose size is 400.* MiB, a larger disk/);
+  expect(advice({ by: 'disk', node: disk.node })).not.toMatch(/--max-store|\.cotal/);
+  expect(advice({ by: 'disk', node: null })).toMatch(/or free some space on the disk of/);
+  expect(advice({ by: 'max-store', node: disk.node })).toMatch(/or raise --max-store$/);
 });

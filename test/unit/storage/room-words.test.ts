@@ -63,22 +63,6 @@ it.each([0, 1.7, 3, 9])('the limit that is named for the members leaves room in 
   expect([at(needed).level, at(needed - 2).level === 'ok']).toEqual(['ok', false]);
 });
 
-it.each([
-  [
-    'waits while earlier posts are fanned out',
-    { uncopied: { posts: 3_000, bytes: MIB } },
-    { maxStore: 90 * MIB },
-    /^$/,
-  ],
-  ['is refused near the limit', { used: 930 * MIB }, { maxStore: 1_000 * MIB }, /reached --history.*cotal purge/],
-  ['is told that room is coming back', { used: 900 * MIB, ...onDisk(70, 20) }, {}, /coming back[^;]*$/],
-])('while other senders have room, one that has reached --history %s', (_, use, limits, words) => {
-  const { notice, ...limit } = limitFor(roomOf({ ...base, ...use }, limits));
-  const config = { ...limit, metadata: { [ROOM_METADATA]: JSON.stringify(notice) } };
-  const { fits, atHistory } = roomFor({ config, state: { bytes: 0, messages: 0 } }, 300);
-  expect([fits, atHistory.fits, atHistory.refusal ?? '']).toEqual([true, false, expect.stringMatching(words)]);
-});
-
 it('what senders are told is renewed when only the cause changes', () => {
   const at = (removed: number) => limitFor(roomOf({ ...base, ...onDisk(0, removed) }, {}));
   expect([150, 0].map((removed) => isCloseEnough(at(140), at(removed), { bytes: 0, messages: 0 }))).toEqual([

@@ -77,9 +77,9 @@ describe('the free space of a store', () => {
     },
   );
 
-  it('a store with much room takes a million small posts before its limit has to be renewed, also in place of older ones', () => {
+  it('a store with much room takes a million small posts before its limit has to be renewed', () => {
     const room = roomOf({ ...use, members: 21 }, { maxStore: 20 * GIB });
-    expect([room.posts > 1e6, room.mayReplace]).toEqual([true, true]);
+    expect(room.posts).toBeGreaterThan(1e6);
   });
 
   it('each reading member gets an equal share of the store for its copies, however many copies are already stored', () => {
@@ -125,24 +125,13 @@ describe('the free space of a store', () => {
 describe('the size of the posts that the writer has not fanned out yet', () => {
   it('it is estimated from how much CHAT has grown since the writer’s floor', () => {
     const uncopied = new UncopiedPosts();
-    const bytes = (chat, writer) => uncopied.estimate(chat, writer, 100).bytes;
+    const bytes = (chat, writer) => uncopied.bytesOf(chat, writer);
     expect(bytes({ last_seq: 10, messages: 10, bytes: 10_000 }, { floor: 10, posts: 0 })).toBe(0);
     expect(bytes({ last_seq: 15, messages: 15, bytes: 10_050 }, { floor: 10, posts: 5 })).toBe(50);
     expect(bytes({ last_seq: 17, messages: 17, bytes: 10_070 }, { floor: 15, posts: 2 })).toBe(20);
   });
 
   it('it is estimated from the average post size when there is no earlier measurement', () => {
-    expect(
-      new UncopiedPosts().estimate({ last_seq: 9, messages: 4, bytes: 400 }, { floor: 6, posts: 3 }, 100).bytes,
-    ).toBe(300);
-  });
-
-  it('it includes posts that have left the history while the writer may still have them, until it has caught up', () => {
-    const uncopied = new UncopiedPosts();
-    const at = (last_seq, floor) =>
-      uncopied.estimate({ last_seq, messages: 20, bytes: 200 }, { floor, posts: last_seq - floor }, 20);
-    expect([at(50, 50), at(500, 480), at(900, 880), at(900, 895)].map(({ bytes }) => bytes)).toEqual([
-      0, 4_500, 8_500, 50,
-    ]);
+    expect(new UncopiedPosts().bytesOf({ last_seq: 9, messages: 4, bytes: 400 }, { floor: 6, posts: 3 })).toBe(300);
   });
 });
