@@ -26,19 +26,12 @@ const FRAME_BYTES = 256;
 
 /** Who has to act before the post fits. `nobody`: no daemon tells. */
 type Awaited = 'nobody' | 'writer' | 'manager';
-const AHEAD = 'this sender is as far ahead of the delivery daemon on this channel as it may be';
-const CAUSES: Record<'history' | 'store', Record<Awaited, string>> = {
-  history: {
-    nobody: `${AHEAD}, and no daemon says that it fans out the earlier posts, or no manager trims them`,
-    writer: `${AHEAD}, and its earlier posts are not fanned out yet`,
-    manager: "this sender's history on this channel is full, and no manager trims it",
-  },
-  store: {
-    nobody: 'the store has no room for it, and no delivery daemon says for how long',
-    writer: 'earlier posts have used up the room that the store had set aside, and are not fanned out yet',
-    manager: 'earlier posts have used up the room that the store had set aside, and no manager has renewed it',
-  },
+const CAUSES: Record<Awaited, string> = {
+  nobody: 'no delivery daemon says for how long',
+  writer: 'the earlier posts are not fanned out yet',
+  manager: 'no manager has made room since',
 };
+const AHEAD = 'this sender is as far ahead on this channel as it may be';
 
 type Refusal = Extract<EachOutcome, { kind: 'refused' }>;
 interface Post {
@@ -54,7 +47,8 @@ interface Line {
   waiting: number;
   /** Posts that may be sent without asking again. */
   free: number;
-  isBlind?: boolean;
+  /** When it last learnt that no daemon tells; undefined if one does. */
+  silentAt?: number | undefined;
   triedAt: number;
   advancedAt: number;
   /** The writer's floor, and the end of CHAT that it has to reach. */
@@ -84,7 +78,7 @@ export class RoomLines {
       line = this.#lines.get(channel);
       const now = performance.now();
       if (outcome.kind === 'stored' && line !== undefined) {
-        Object.assign(line, { free: line.isBlind ? BLIND_POSTS : line.free, advancedAt: now, writer: undefined });
+        Object.assign(line, { free: line.silentAt ? BLIND_POSTS : line.free, advancedAt: now, writer: undefined });
         if (line.waiting === 0) this.#lines.delete(channel);
       }
       if (outcome.kind !== 'refused' || !NO_ROOM.includes(outcome.code) || !outcome.message.includes('maximum')) {
@@ -107,31 +101,32 @@ export class RoomLines {
     const { broker } = this.#of;
     for (;;) {
       const isOver = performance.now() > deadline || broker.connection.isClosed();
-      if (line.free > 0 && !isOver) {
-        line.free -= 1;
-        return undefined;
-      }
-      const { refusal, free = 0, awaited } = await this.#look(line, post);
+      // The post that was sent last has to be answered first.
+      if (!isOver && line.free === 0 && performance.now() - line.triedAt < ASK_AGAIN_MS) await pause(ASK_AGAIN_MS);
+      if (!isOver && line.free > 0) return void line.free--;
+      const { refusal, free = 0, awaited = 'nobody' } = await this.#look(line, post);
       if (refusal !== undefined) return refusal;
-      const now = performance.now();
+      const [now, isTold] = [performance.now(), awaited !== 'nobody'];
       const patientUntil = line.advancedAt + Math.max(LEAST_WAIT_MS, broker.timeoutMs);
-      if (isOver || (free === 0 ? now : line.triedAt) > patientUntil) {
-        return `${CAUSES[line.refusal.message.includes(AT_HISTORY) ? 'history' : 'store'][awaited]}; "cotal doctor" says why`;
+      if (isOver || (isTold && free === 0 ? now : line.triedAt) > patientUntil) {
+        const what = line.refusal.message.includes(AT_HISTORY) ? AHEAD : 'the store has no room set aside for it';
+        return `${what}, and ${CAUSES[awaited]}; "cotal doctor" says why`;
       }
-      line.isBlind = awaited === 'nobody';
-      if (free === 0 || now - line.triedAt < ASK_AGAIN_MS) await pause(ASK_AGAIN_MS);
-      const mayTry = free > 0 || (line.isBlind && now - line.triedAt > TRY_AGAIN_MS);
-      if (mayTry) Object.assign(line, { triedAt: performance.now(), free: Math.max(free, 1) });
+      const mayTry = isTold ? free > 0 : now - line.triedAt > TRY_AGAIN_MS;
+      if (mayTry) Object.assign(line, { triedAt: now, free: Math.max(free, 1) });
+      else await pause(ASK_AGAIN_MS);
     }
   }
 
-  async #look(line: Line, { channel, bytes }: Post): Promise<{ refusal?: string; free?: number; awaited: Awaited }> {
+  async #look(line: Line, { channel, bytes }: Post): Promise<{ refusal?: string; free?: number; awaited?: Awaited }> {
+    // Otherwise each post of the line would wait for a daemon that hangs.
+    if (line.silentAt && performance.now() - line.silentAt < ASK_AGAIN_MS) return {};
     const asked = await askRail({ ...this.#of, op: 'roomFor', args: { bytes: bytes + FRAME_BYTES } });
-    if (asked.kind !== 'answered') return { awaited: 'nobody' };
-    const { fits, refusal, writer, nearlyFull = [] } = asked.data;
-    if (refusal !== undefined) return { refusal, awaited: 'nobody' };
-    // A daemon of an earlier version does not know when the history has room.
-    if (writer === undefined) return { awaited: 'nobody' };
+    const { fits, refusal, writer, nearlyFull = [] } = asked.kind === 'answered' ? asked.data : {};
+    if (refusal !== undefined) return { refusal };
+    // A daemon of an earlier version does not tell of its writer, nor when the history has room.
+    line.silentAt = writer === undefined ? performance.now() : undefined;
+    if (writer === undefined) return {};
     const { floor, end } = line.writer ?? writer;
     if (line.writer === undefined || (writer.floor > floor && floor < end)) line.advancedAt = performance.now();
     line.writer = { floor: writer.floor, end };

@@ -50,7 +50,7 @@ it('without a daemon a sender gets 100 ahead, is then refused on that channel al
   expect(await said('status')).toMatch(/fan-out +100 posts wait for the daemon; a sender that is 100 ahead/);
   await metric(managerPort, 'plane3_posts_awaiting_fanout 100');
   const refused = await ws.run(['post', 'team.b', 'more', '--as', 'cid']);
-  expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('as far ahead of the delivery daemon') });
+  expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('as far ahead on this channel') });
   expect(await said('doctor')).toMatch(/✗ store\.history +full, .*: local\.cid on team\.b\n/);
   await cid.post({ channel: 'team.other', text: 'elsewhere' });
   await dan.post({ channel: 'team.b', text: 'another' });
@@ -91,7 +91,7 @@ it('without the manager a sender is refused after the slack, which a metric show
   const gus = await sender('gus');
   await cotal('down manager');
   const refused = await burst(gus, 'team.d', upTo(101), 1);
-  expect([...refused]).toEqual([['100', expect.stringContaining('no manager trims it')]]);
+  expect([...refused]).toEqual([['100', expect.stringContaining('no manager has made room')]]);
   await metric(daemonPort, 'plane3_posts_refused 1');
   await cotal('up --detach');
   await gus.post({ channel: 'team.d', text: 'again' });

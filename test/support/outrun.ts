@@ -62,8 +62,7 @@ export async function outrunsThroughKills({ ws, url }, sender: Agent, members: A
   await Promise.all([kill(ws, url, 'delivery'), kill(ws, url, 'manager')]);
   const refused = await posting;
   expect(refused.size).toBeGreaterThan(0);
-  for (const message of refused.values())
-    expect(message).toMatch(/as far ahead of the delivery daemon|no manager trims/);
+  for (const message of refused.values()) expect(message).toMatch(/as far ahead on this channel/);
   expect(await ws.run(['up', '--detach'])).toMatchObject({ code: 0 });
   expect([...(await burst(sender, channel, [...refused.keys()]))]).toEqual([]);
   await Promise.all(members.map((member) => receives(member, texts)));

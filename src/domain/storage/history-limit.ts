@@ -4,7 +4,6 @@
  */
 import { z } from 'zod';
 import { readJson, shaped } from '../wire/message.ts';
-import type { Backlog } from './uncopied.ts';
 
 export const HISTORY_METADATA = 'plane3-history';
 
@@ -53,12 +52,17 @@ export function withHistory<Config extends HistoryConfig>(config: Config, histor
   return withNote(config, { ...note, history, limit: Math.max(note.limit, 2 * history) });
 }
 
+/** `floor`: every post up to this sequence is fanned out. `posts`: how many are not. */
+export type Backlog = { readonly floor: number; readonly posts: number };
+
 export interface Guarding {
   /** Whether somebody trims the history. Undefined if that is not known: CHAT then stays as it is. */
   readonly isTrimmed: boolean | undefined;
   readonly slack: number;
   readonly lastSeq: number;
   readonly writer: Backlog;
+  /** If posts above the writer's floor are about to be trimmed, a sequence that none of them exceeds; otherwise 0. */
+  readonly trimmedTo: number;
 }
 
 /** Sets or lifts the guard. The broker's limit falls only while no post waits for the writer. */
@@ -71,13 +75,10 @@ export function withGuard<Config extends HistoryConfig>(config: Config, wish: Gu
   // A sender gets at least `--history` ahead, even if nobody trims what was fanned out before.
   const limit = Math.max(history + Math.max(history, slack), writer.posts === 0 ? 0 : config.max_msgs_per_subject);
   const isWhole = lastSeq - writer.floor <= writer.posts;
-  const { since, trimmedTo } = (isGuarded(config) && note) || { since: isWhole ? writer.floor : lastSeq, trimmedTo: 0 };
+  const before = isGuarded(config) ? note : undefined;
+  const since = before?.since ?? (isWhole ? writer.floor : lastSeq);
+  const trimmedTo = Math.max(before?.trimmedTo ?? 0, wish.trimmedTo);
   return withNote({ ...config, discard_new_per_subject: true }, { history, limit, since, trimmedTo });
-}
-
-export function withTrimmedTo<Config extends HistoryConfig>(config: Config, trimmedTo: number): Config {
-  const note = noteIn(config);
-  return note === undefined ? config : withNote(config, { ...note, trimmedTo });
 }
 
 /** A post in this range that the writer never saw was a live one that nobody was owed. */

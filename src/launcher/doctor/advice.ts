@@ -4,7 +4,6 @@ import { logPath } from '../../services/local/process-record.ts';
 import { isStandby } from '../../services/local/saved-settings.ts';
 import { lossesPath } from '../rebuild/losses.ts';
 import type { Fact, FactOptions } from './fact.ts';
-import { historyAdvice } from './history-facts.ts';
 import { roomAdvice } from './room-fact.ts';
 
 interface Advice {
@@ -77,7 +76,11 @@ const adviceAt = ({ root, space }: FactOptions, facts: readonly Fact[]): readonl
       after: /^broker\.(process|answers)$/,
       say: roomAdvice(facts),
     },
-    { about: /^store\.history$/, after: /^(broker\.|(delivery|manager)\.process$)/, say: historyAdvice(facts) },
+    {
+      about: /^store\.history$/,
+      after: /^(broker\.|(delivery|manager)\.process$)/,
+      say: 'unless the daemon is still fanning out a burst, restart the manager with this version: "cotal down manager", then "cotal up"',
+    },
     {
       about: /^revocations\.room$/,
       after: /^broker\./,

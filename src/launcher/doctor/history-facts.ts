@@ -28,11 +28,3 @@ export function historyFacts({ chat, writer }: Measurement, full: readonly Sende
     ),
   ];
 }
-
-/** What to do about the failed check `store.history`. */
-export function historyAdvice(facts: readonly Fact[]): string {
-  const { guarded } = (facts.find(({ name }) => name === HISTORY_FACTS[1])?.value ?? {}) as { guarded?: boolean };
-  return guarded
-    ? 'these senders go on once the daemon has fanned out their posts and a manager has trimmed their history: if this stays, start both with "cotal up"'
-    : 'restart the manager with this version: "cotal down manager", then "cotal up"';
-}

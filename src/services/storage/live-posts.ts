@@ -1,5 +1,7 @@
 /** Tells the posts that the writer has to see from those that it need not: live ones that mention nobody. */
-import type { Backlog } from '../../domain/storage/uncopied.ts';
+import type { StreamRoom } from '../../domain/storage/chat-limit.ts';
+import type { Backlog } from '../../domain/storage/history-limit.ts';
+import type { StoreUse } from '../../domain/storage/room.ts';
 import { readJson, readPost, shaped } from '../../domain/wire/message.ts';
 import { CHANNEL_DEFAULTS, type ChannelRow, channelRowSchema, isMarker } from '../../domain/wire/rows.ts';
 import type { StoredMessage } from '../../domain/wire/stored.ts';
@@ -12,6 +14,9 @@ import { must } from './must.ts';
 const PAGE = 1_000;
 const PAGES_AT_A_TIME = 20;
 
+/** About what a post takes in CHAT, with its headers and frame. */
+export const storedBytes = ({ subject, data }: StoredMessage): number => subject.length + data.length + 128;
+
 /** Reads each channel's row once, so it knows only posts that were stored before it was made. */
 export class LivePosts {
   readonly #space: string;
@@ -23,24 +28,17 @@ export class LivePosts {
     this.#store = new StreamStore(broker, bucketStream(buckets(space).channels));
   }
 
-  /** Whether a post of this subject at this sequence or a later one can be live. */
-  async mayFollow(subject: string, seq: number): Promise<boolean> {
-    const [own, defaults] = await this.#rowsOf(subject);
-    const changes = [own, defaults].flatMap((row) => row?.earlier ?? []).map(({ upTo }) => upTo + 1);
-    return [seq, ...changes].some((at) => at >= seq && classAt(own, defaults, at) === 'live');
+  async isLive(subject: string, seq: number): Promise<boolean> {
+    const channel = readChatSubject(this.#space, subject)?.channel;
+    return (
+      channel !== undefined && classAt(await this.#row(channel), await this.#row(CHANNEL_DEFAULTS), seq) === 'live'
+    );
   }
 
   async isOwed({ subject, seq, data }: StoredMessage): Promise<boolean> {
-    if (classAt(...(await this.#rowsOf(subject)), seq) === 'durable') return true;
+    if (!(await this.isLive(subject, seq))) return true;
     const post = readPost(this.#space, subject, data);
     return post.kind === 'post' && (post.message.mentions?.length ?? 0) > 0;
-  }
-
-  async #rowsOf(subject: string): Promise<[ChannelRow | undefined, ChannelRow | undefined]> {
-    const channel = readChatSubject(this.#space, subject)?.channel;
-    return channel === undefined
-      ? [undefined, undefined]
-      : [await this.#row(channel), await this.#row(CHANNEL_DEFAULTS)];
   }
 
   async #row(key: string): Promise<ChannelRow | undefined> {
@@ -55,31 +53,34 @@ export class LivePosts {
   }
 }
 
-/** Counts the posts that need room for entries, while the writer stands still. Each is read once. */
+/** Counts the posts that wait for the writer and need room for entries. Each is read once. */
 export class OwedPosts {
-  #taken: number | undefined;
-  #counted = { to: 0, posts: 0, bytes: 0 };
+  #posts: { seq: number; bytes: number }[] = [];
+  #readTo = 0;
 
-  /** Undefined while the writer advances, or some posts are not read yet. */
-  async count(broker: GatedBroker, space: string, writer: Backlog, lastSeq: number) {
-    const isStill = writer.taken === this.#taken && writer.posts > 0 && lastSeq >= this.#counted.to;
-    this.#taken = writer.taken;
-    if (!isStill) this.#counted = { to: 0, posts: 0, bytes: 0 };
-    const counted = this.#counted;
-    counted.to = Math.max(counted.to, writer.floor);
+  async count(
+    broker: GatedBroker,
+    space: string,
+    { state }: StreamRoom,
+    writer: Backlog,
+  ): Promise<StoreUse['uncopied']> {
+    // A CHAT that was lost begins at 1 again.
+    if (state.last_seq < this.#readTo) [this.#posts, this.#readTo] = [[], 0];
+    this.#posts = this.#posts.filter(({ seq }) => seq > writer.floor);
+    this.#readTo = Math.max(this.#readTo, writer.posts === 0 ? state.last_seq : Math.min(writer.floor, state.last_seq));
     const [chat, live] = [new StreamStore(broker, streams(space).chat), new LivePosts(broker, space)];
-    for (let pages = 0; isStill && counted.to < lastSeq && pages < PAGES_AT_A_TIME; pages++) {
-      const page = await chat.page({ filter: '>', after: counted.to, limit: Math.min(PAGE, lastSeq - counted.to) });
-      if (page.kind !== 'read') return undefined;
-      for (const post of page.messages) {
-        if (post.seq > lastSeq || (await live.isOwed(post))) {
-          counted.posts += 1;
-          counted.bytes += post.subject.length + post.data.length;
-        }
-        counted.to = post.seq;
+    for (let pages = 0; this.#readTo < state.last_seq && pages < PAGES_AT_A_TIME; pages++) {
+      const page = await chat.page({ filter: '>', after: this.#readTo, limit: PAGE });
+      if (page.kind !== 'read') break;
+      for (const post of page.messages.filter(({ seq }) => seq <= state.last_seq)) {
+        if (await live.isOwed(post)) this.#posts.push({ seq: post.seq, bytes: storedBytes(post) });
+        this.#readTo = post.seq;
       }
-      if (page.pending === 0) counted.to = Math.max(counted.to, lastSeq);
+      if (page.pending === 0 || this.#readTo !== page.messages.at(-1)?.seq) this.#readTo = state.last_seq;
     }
-    return isStill && counted.to >= lastSeq ? { posts: counted.posts, bytes: counted.bytes } : undefined;
+    const bytes = this.#posts.reduce((sum, post) => sum + post.bytes, 0);
+    const unread = Math.min(writer.posts, state.last_seq - this.#readTo);
+    const average = Math.max(bytes / Math.max(1, this.#posts.length), state.bytes / Math.max(1, state.messages));
+    return { posts: this.#posts.length + unread, bytes: Math.ceil(bytes + unread * average) };
   }
 }

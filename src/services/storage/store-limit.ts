@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { readManagerNumbers } from '../../domain/config.ts';
 import { isAtLeast, KEEPS_ABOVE_MAX_BYTES } from '../../domain/launcher/versions.ts';
 import { type ChatLimit, isCloseEnough, limitIn, limitOf, type StreamRoom } from '../../domain/storage/chat-limit.ts';
-import { type Guarding, withGuard, withTrimmedTo } from '../../domain/storage/history-limit.ts';
+import { type Backlog, type Guarding, withGuard } from '../../domain/storage/history-limit.ts';
 import { shareOf } from '../../domain/storage/node-room.ts';
 import {
   type Disk,
@@ -16,7 +16,6 @@ import {
   type StoreLimits,
   type StoreUse,
 } from '../../domain/storage/room.ts';
-import { type Backlog, UncopiedPosts } from '../../domain/storage/uncopied.ts';
 import { bucketStream, buckets, keySubject, streams } from '../../domain/wire/subjects.ts';
 import { readSettings } from '../local/saved-settings.ts';
 import { brokerFolder } from '../local/workspace.ts';
@@ -27,7 +26,7 @@ import { must } from './must.ts';
 import { NodeDisks } from './node-disks.ts';
 import { removedBytes } from './removed-bytes.ts';
 import { readStreamRoom, writerBacklog } from './store-size.ts';
-import { Trimmer } from './trim.ts';
+import { type Cut, Trimmer } from './trim.ts';
 
 export interface Measurement {
   readonly limits: StoreLimits;
@@ -37,6 +36,8 @@ export interface Measurement {
   readonly bytes: { readonly history: number; readonly pending: number; readonly copies: number };
   readonly writer: Backlog;
   readonly guarding: Guarding;
+  /** What exceeds `--history`. The wanted limit counts it as gone already, so that removing it makes no room. */
+  readonly cuts: readonly Cut[];
   readonly wanted: ChatLimit;
   /** Whether the limit of CHAT is too far from the wanted one. */
   readonly isDue: boolean;
@@ -44,6 +45,8 @@ export interface Measurement {
 
 /** `count` posts, up to the sequence `upTo`, were stored before the time `before`. */
 export type Aged = { count: number; upTo: number; before: string };
+
+type Workspace = { root: string; space: string };
 
 const purgedSchema = z.object({ purged: z.number().default(0) });
 /** The broker has promised all its space (`max_file_store`) to the limits of streams. */
@@ -53,14 +56,13 @@ const INSUFFICIENT_STORAGE = '10047';
 export class StoreLimit {
   readonly #root: string;
   readonly #space: string;
-  readonly #uncopied = new UncopiedPosts();
   readonly #nodes = new NodeDisks();
   readonly #owed = new OwedPosts();
   readonly #trimmer: Trimmer;
   readonly #slack: number;
   #members = { revision: -1, most: 0, all: 0, nameBytes: 0 };
 
-  constructor({ root, space }: { root: string; space: string }, slack = readManagerNumbers(process.env).historySlack) {
+  constructor({ root, space }: Workspace, slack = readManagerNumbers(process.env).historySlack) {
     this.#root = root;
     this.#space = space;
     this.#slack = slack;
@@ -87,11 +89,10 @@ export class StoreLimit {
     const used = bytes.history + bytes.pending + bytes.copies;
     const servers = settings?.servers && { root: this.#root, space: this.#space, settings };
     const lastSeq = chat.state.last_seq;
-    const estimate = { posts: writer.posts, bytes: this.#uncopied.bytesOf(chat.state, writer) };
     const use: StoreUse = {
       used,
       copies: bytes.copies,
-      uncopied: (await this.#owed.count(broker, this.#space, writer, lastSeq)) ?? estimate,
+      uncopied: await this.#owed.count(broker, this.#space, chat, writer),
       members: counts ? Math.min(dlv.state.consumer_count, most) : 0,
       nameBytes,
       readers: Math.min(dlv.state.consumer_count, all),
@@ -105,12 +106,19 @@ export class StoreLimit {
       room = roomOf({ ...use, removed: of(name.chat, chat) + of(name.inbox, inbox) + of(name.dlv, dlv) }, limits);
     }
     const mayLimitBytes = isAtLeast(broker.connection.info?.version ?? '', KEEPS_ABOVE_MAX_BYTES);
-    const wanted = limitOf(room, { ...chat.state, mayLimitBytes });
-    const guarding = { isTrimmed: isKept, slack: this.#slack, lastSeq, writer };
+    const cuts = isKept ? await this.#trimmer.plan(broker, chat, writer.floor) : [];
+    const left = { bytes: chat.state.bytes, messages: chat.state.messages, mayLimitBytes };
+    let trimmedTo = 0;
+    for (const cut of cuts) {
+      left.bytes -= cut.bytes;
+      left.messages -= cut.posts;
+      if ((cut.later.at(-1) ?? cut.upTo) > writer.floor) trimmedTo = lastSeq;
+    }
+    const wanted = limitOf(room, left);
+    const guarding = { isTrimmed: isKept, slack: this.#slack, lastSeq, writer, trimmedTo };
     const isDue =
-      !isCloseEnough(limitIn(chat), wanted, chat.state) ||
-      !isDeepStrictEqual(withGuard(chat.config, guarding), chat.config);
-    return { limits, use, room, chat, bytes, writer, guarding, wanted, isDue };
+      !isCloseEnough(limitIn(chat), wanted, left) || !isDeepStrictEqual(withGuard(chat.config, guarding), chat.config);
+    return { limits, use, room, chat, bytes, writer, guarding, cuts, wanted, isDue };
   }
 
   /** An update replaces the whole configuration, so that is read again just before. */
@@ -128,14 +136,13 @@ export class StoreLimit {
     }
   }
 
-  /** Removes what exceeds `--history`, if CHAT is guarded. */
-  trim(broker: GatedBroker, { chat, writer }: Measurement): Promise<void> {
-    const stream = streams(this.#space).chat;
-    const announce = async (): Promise<void> => {
-      const config = withTrimmedTo((await readStreamRoom(broker, stream)).config, chat.state.last_seq);
-      must(await broker.api(`STREAM.UPDATE.${stream}`, config, z.object({})), 'reply');
-    };
-    return this.#trimmer.trim({ broker, chat, floor: writer.floor, announce });
+  /** By sequence: a purge that keeps a number of posts would count them when it runs, and could reach posts that wait. */
+  async trim(broker: GatedBroker, { cuts }: Measurement): Promise<void> {
+    const chat = new StreamStore(broker, streams(this.#space).chat);
+    for (const { subject, upTo, later } of cuts) {
+      must(await chat.purge({ filter: subject, upTo }), 'removed');
+      must(await chat.remove(later), 'removed');
+    }
   }
 
   /**
@@ -208,12 +215,8 @@ export function diskOf(root: string): Disk | undefined {
   }
 }
 
-/** Sets the limit and trims once, for a command that has changed the settings or the store. A manager goes on from there. */
-export async function limitOnce(
-  workspace: { root: string; space: string },
-  broker: GatedBroker,
-  isKept?: boolean,
-): Promise<Measurement> {
+/** Sets the limit once, for a command that has changed the settings or the store. A manager goes on from there. */
+export async function limitOnce(workspace: Workspace, broker: GatedBroker, isKept?: boolean): Promise<Measurement> {
   const limit = new StoreLimit(workspace);
   const measured = await limit.measure(broker, isKept);
   await limit.set(broker, measured);

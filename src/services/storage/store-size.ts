@@ -1,8 +1,8 @@
 /** The size of the store as a daemon sees it, for its metrics, its readers and senders that were refused. */
 import { z } from 'zod';
 import { limitIn, type StreamRoom, streamRoomSchema, takenNow } from '../../domain/storage/chat-limit.ts';
+import type { Backlog } from '../../domain/storage/history-limit.ts';
 import type { RoomNotice } from '../../domain/storage/room.ts';
-import type { Backlog } from '../../domain/storage/uncopied.ts';
 import { FANOUT_CONSUMER, readChatSubject, streams } from '../../domain/wire/subjects.ts';
 import type { GatedBroker } from '../nats/connection/gated-broker.ts';
 import { StreamStore } from '../nats/streams/stream-store.ts';
@@ -29,7 +29,6 @@ export async function readStoreSize(broker: GatedBroker, space: string): Promise
 
 const writerSchema = z.object({
   ack_floor: z.object({ stream_seq: z.number() }),
-  delivered: z.object({ consumer_seq: z.number() }),
   num_pending: z.number(),
   num_ack_pending: z.number(),
 });
@@ -37,8 +36,8 @@ const writerSchema = z.object({
 /** @throws Plane3Error `store.unanswered` */
 export async function writerBacklog(broker: GatedBroker, space: string): Promise<Backlog> {
   const asked = await broker.api(`CONSUMER.INFO.${streams(space).chat}.${FANOUT_CONSUMER}`, {}, writerSchema);
-  const { ack_floor, delivered, num_pending, num_ack_pending } = must(asked, 'reply').value;
-  return { floor: ack_floor.stream_seq, posts: num_pending + num_ack_pending, taken: delivered.consumer_seq };
+  const { ack_floor, num_pending, num_ack_pending } = must(asked, 'reply').value;
+  return { floor: ack_floor.stream_seq, posts: num_pending + num_ack_pending };
 }
 
 /** `free`: how many more posts the broker takes of this sender on this channel. */

@@ -1,79 +1,72 @@
-/** Trims the posts of each sender and channel to `--history`, without removing one that the writer has to see. */
+/** Chooses the posts of each sender and channel beyond `--history`, but none that the writer has to see. */
 import type { StreamRoom } from '../../domain/storage/chat-limit.ts';
 import { historyIn, isGuarded } from '../../domain/storage/history-limit.ts';
 import { streams } from '../../domain/wire/subjects.ts';
 import type { GatedBroker } from '../nats/connection/gated-broker.ts';
 import { StreamStore } from '../nats/streams/stream-store.ts';
-import { LivePosts } from './live-posts.ts';
+import { LivePosts, storedBytes } from './live-posts.ts';
 import { must } from './must.ts';
 
 const PAGE = 1_000;
 
-export interface Trimming {
-  readonly broker: GatedBroker;
-  readonly chat: StreamRoom;
-  /** Every post up to this sequence is fanned out. */
-  readonly floor: number;
-  /** Is awaited before posts above the floor are removed, so that the writer does not report them as lost. */
-  announce(): Promise<void>;
-}
+/** Of one subject: all posts up to `upTo`, and `later` ones behind a post that stays. */
+export type Cut = { subject: string; upTo: number; later: number[]; posts: number; bytes: number };
 
 export class Trimmer {
   readonly #space: string;
-  /** At the last listing: the end of CHAT, the floor, `--history`, and the most posts that a subject kept. */
-  #listed = { lastSeq: 0, floor: -1, history: 0, most: Number.POSITIVE_INFINITY };
+  /** At the last listing: the end of CHAT, the floor, `--history`, and the most posts that a subject had. */
+  #listed = { lastSeq: 0, floor: -1, history: 0, most: Number.POSITIVE_INFINITY, isCut: false };
 
   constructor(space: string) {
     this.#space = space;
   }
 
-  async trim({ broker, chat, floor, announce }: Trimming): Promise<void> {
-    const history = historyIn(chat.config);
+  /** @param floor Every post up to this sequence is fanned out. */
+  async plan(broker: GatedBroker, { config, state }: StreamRoom, floor: number): Promise<Cut[]> {
+    const [history, lastSeq, before] = [historyIn(config), state.last_seq, this.#listed];
     // Removing a hundredth at a time spares the broker a write for every post.
     const allowed = history + Math.floor(history / 100);
-    const { last_seq: lastSeq, messages } = chat.state;
-    const before = this.#listed;
-    const added = lastSeq < before.lastSeq ? messages : lastSeq - before.lastSeq;
-    const isSame = added === 0 && floor === before.floor && history === before.history;
-    if (!isGuarded(chat.config) || isSame || Math.min(messages, before.most + added) <= allowed) return;
-    const store = new StreamStore(broker, streams(this.#space).chat);
-    const live = new LivePosts(broker, this.#space);
-    let announced: Promise<void> | undefined;
+    const added = lastSeq < before.lastSeq ? state.messages : lastSeq - before.lastSeq;
+    const isSame = added === 0 && floor === before.floor && history === before.history && !before.isCut;
+    if (!isGuarded(config) || isSame || Math.min(state.messages, before.most + added) <= allowed) return [];
+    const [store, live] = [new StreamStore(broker, streams(this.#space).chat), new LivePosts(broker, this.#space)];
+    const cuts: Cut[] = [];
     let most = 0;
     for (const [subject, count] of must(await store.subjects('>'), 'read').subjects) {
-      const excess = count > allowed ? count - history : 0;
-      const { upTo, later } = await choose({ store, live, subject, floor, lastSeq }, excess);
-      if (Math.max(upTo, later.at(-1) ?? 0) > floor) announced ??= announce();
-      await announced;
-      // A purge that keeps a number of posts would count them when it runs, and could reach posts that wait.
-      const purged = must(await store.purge({ filter: subject, upTo }), 'removed').count;
-      must(await store.remove(later), 'removed');
-      most = Math.max(most, count - purged - later.length);
+      most = Math.max(most, count);
+      if (count <= allowed) continue;
+      const end = (await live.isLive(subject, lastSeq)) ? lastSeq : floor;
+      const cut = await choose({ store, live, subject, floor, end }, count - history);
+      if (cut.posts > 0) cuts.push(cut);
     }
-    this.#listed = { lastSeq, floor, history, most };
+    this.#listed = { lastSeq, floor, history, most, isCut: cuts.length > 0 };
+    return cuts;
   }
 }
 
-/** Of a subject's oldest `excess` posts, those that may go: all up to `upTo`, and `later` ones behind a post that stays. */
+/** Those of a subject's oldest `excess` posts that may go, up to the sequence `end`. */
 async function choose(
-  of: { store: StreamStore; live: LivePosts; subject: string; floor: number; lastSeq: number },
+  of: { store: StreamStore; live: LivePosts; subject: string; floor: number; end: number },
   excess: number,
-): Promise<{ upTo: number; later: number[] }> {
-  const { store, live, subject, floor, lastSeq } = of;
-  const chosen = { upTo: 0, later: [] as number[] };
-  const end = excess > 0 && (await live.mayFollow(subject, floor + 1)) ? lastSeq : floor;
+): Promise<Cut> {
+  const { store, live, subject, floor, end } = of;
+  const cut: Cut = { subject, upTo: 0, later: [], posts: 0, bytes: 0 };
   let isBehindOwed = false;
   for (let [after, left] = [0, excess]; left > 0 && after < end; ) {
     const page = await store.page({ filter: subject, after, limit: Math.min(PAGE, left) });
     if (page.kind === 'silent' && page.damaged) break;
     const { messages, pending } = must(page, 'read');
     for (const post of messages.filter(({ seq }) => seq <= end)) {
-      if (post.seq > floor && (await live.isOwed(post))) isBehindOwed = true;
-      else if (isBehindOwed) chosen.later.push(post.seq);
-      else chosen.upTo = post.seq;
+      const isOwed = post.seq > floor && (await live.isOwed(post));
+      isBehindOwed ||= isOwed;
+      if (isOwed) continue;
+      if (isBehindOwed) cut.later.push(post.seq);
+      else cut.upTo = post.seq;
+      cut.posts += 1;
+      cut.bytes += storedBytes(post);
     }
     left -= messages.length;
     after = (pending > 0 ? messages.at(-1)?.seq : undefined) ?? end;
   }
-  return chosen;
+  return cut;
 }

@@ -1,17 +1,11 @@
 import { expect, it } from 'vitest';
-import {
-  historyIn,
-  isGuarded,
-  trimmedIn,
-  withGuard,
-  withHistory,
-  withTrimmedTo,
-} from '../../../src/domain/storage/history-limit.ts';
+import { historyIn, isGuarded, trimmedIn, withGuard, withHistory } from '../../../src/domain/storage/history-limit.ts';
 
 const plain = { max_msgs_per_subject: 10, discard_new_per_subject: false, metadata: {} };
 const wish = (isTrimmed, posts = 0, lastSeq = 100 + posts) => ({
   isTrimmed,
   slack: 50,
+  trimmedTo: 0,
   lastSeq,
   writer: { floor: 100, posts },
 });
@@ -44,9 +38,9 @@ it('a --history that an earlier release has set counts', () => {
 });
 
 it('trimmed live posts excuse no post that may have been evicted', () => {
-  const trimmed = withTrimmedTo(guarded, 900);
+  const trimmed = withGuard(guarded, { ...wish(true), trimmedTo: 900 });
   expect(trimmedIn(trimmed)).toEqual({ after: 100, upTo: 900 });
   const lifted = { ...trimmed, discard_new_per_subject: false };
   expect(trimmedIn(lifted)).toEqual({ after: 0, upTo: 0 });
-  expect(trimmedIn(withTrimmedTo(withGuard(lifted, wish(true, 60, 950)), 990))).toEqual({ after: 950, upTo: 990 });
+  expect(trimmedIn(withGuard(lifted, { ...wish(true, 60, 950), trimmedTo: 990 }))).toEqual({ after: 950, upTo: 990 });
 });

@@ -2,7 +2,6 @@ import { describe, expect, it } from 'vitest';
 import { GIB, MIB, readSize, sizeText } from '../../../src/domain/sizes.ts';
 import { isCloseEnough, limitOf, UNLIMITED } from '../../../src/domain/storage/chat-limit.ts';
 import { defaultReserve, roomOf } from '../../../src/domain/storage/room.ts';
-import { UncopiedPosts } from '../../../src/domain/storage/uncopied.ts';
 
 const use = {
   used: 0,
@@ -119,19 +118,5 @@ describe('the free space of a store', () => {
       true,
       false,
     ]);
-  });
-});
-
-describe('the size of the posts that the writer has not fanned out yet', () => {
-  it('it is estimated from how much CHAT has grown since the writer’s floor', () => {
-    const uncopied = new UncopiedPosts();
-    const bytes = (chat, writer) => uncopied.bytesOf(chat, writer);
-    expect(bytes({ last_seq: 10, messages: 10, bytes: 10_000 }, { floor: 10, posts: 0 })).toBe(0);
-    expect(bytes({ last_seq: 15, messages: 15, bytes: 10_050 }, { floor: 10, posts: 5 })).toBe(50);
-    expect(bytes({ last_seq: 17, messages: 17, bytes: 10_070 }, { floor: 15, posts: 2 })).toBe(20);
-  });
-
-  it('it is estimated from the average post size when there is no earlier measurement', () => {
-    expect(new UncopiedPosts().bytesOf({ last_seq: 9, messages: 4, bytes: 400 }, { floor: 6, posts: 3 })).toBe(300);
   });
 });
