@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 import { connect, credsAuthenticator } from '@nats-io/transport-node';
 import { expect, it, onTestFinished } from 'vitest';
 import { MIB } from '../../src/domain/sizes.ts';
+import { keepStoreLimit } from '../../src/manager/embed.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
 import { withStorage } from '../../src/services/storage/link.ts';
 import { StoreLimit } from '../../src/services/storage/store-limit.ts';
@@ -34,7 +35,6 @@ const renew = () =>
       const limit = new StoreLimit({ root: ws.root, space: 'main' });
       const measured = await limit.measure(broker, true);
       await limit.set(broker, measured);
-      await limit.trim(broker, measured);
       return measured.use.used;
     },
   );
@@ -74,7 +74,13 @@ it('the smallest posts of a stock client, all at once, stay within --max-store, 
 it('a sender at --history is refused only once the store is full, within --max-store, and a purge ends that', async () => {
   expect(await ws.run(['up', '--detach', '--history', 100])).toMatchObject({ code: 0 });
   const [member] = await absent('team.loop');
-  const loop = await mesh.connect(await mesh.add('loop'), { timeoutMs: 5_000 });
+  const loop = await mesh.member('loop');
+  const stop = new AbortController();
+  const kept = keepStoreLimit(mesh.station, { journal: { tell() {} } }, stop).catch(() => {});
+  onTestFinished(() => {
+    stop.abort();
+    return kept;
+  });
   const taken: { text: string; seq: number }[] = [];
   let sent = 0;
   const post = async () => {
@@ -82,14 +88,14 @@ it('a sender at --history is refused only once the store is full, within --max-s
     const { seq } = await loop.post({ channel: 'team.loop', text });
     taken.push({ text, seq });
   };
-  let refusal = '';
-  while (!refusal.includes('the store is full')) {
-    expect(await renew()).toBeLessThan(LIMIT);
+  let refusal: Error | undefined;
+  while (refusal === undefined) {
     const all = await Promise.allSettled(upTo(100).map(() => post()));
-    refusal = all.find(({ status }) => status === 'rejected')?.reason.message ?? '';
+    refusal = all.find(({ status }) => status === 'rejected')?.reason;
   }
-  expect(await renew()).toBeGreaterThan(0.9 * LIMIT);
-  expect(refusal).toMatch(/all posts are refused.*--max-store.*cotal purge/);
+  const used = await renew();
+  expect([used > 0.9 * LIMIT, used < LIMIT], `${used} bytes`).toEqual([true, true]);
+  expect(refusal.message).toMatch(/the store is full.*--max-store.*cotal purge/);
   const stored = taken.sort((one, other) => one.seq - other.seq).map(({ text }) => text);
   expect(await firstWords(member, stored.length)).toEqual(stored);
   expect(await ws.run(['purge', '--channel', 'team.loop', '--yes'])).toMatchObject({ code: 0 });

@@ -67,7 +67,7 @@ export class OwedPosts {
     // A CHAT that was lost begins at 1 again.
     if (state.last_seq < this.#readTo) [this.#posts, this.#readTo] = [[], 0];
     this.#posts = this.#posts.filter(({ seq }) => seq > writer.floor);
-    this.#readTo = Math.max(this.#readTo, writer.posts === 0 ? state.last_seq : Math.min(writer.floor, state.last_seq));
+    this.#readTo = Math.max(this.#readTo, Math.min(writer.floor, state.last_seq));
     const [chat, live] = [new StreamStore(broker, streams(space).chat), new LivePosts(broker, space)];
     for (let pages = 0; this.#readTo < state.last_seq && pages < PAGES_AT_A_TIME; pages++) {
       const page = await chat.page({ filter: '>', after: this.#readTo, limit: PAGE });
