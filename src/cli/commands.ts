@@ -123,6 +123,7 @@ const agents: readonly CommandEntry[] = [
 const posts: readonly CommandEntry[] = [
   { name: 'post', summary: 'post to a channel', load: () => import('./posts/post.ts') },
   { name: 'ask', summary: 'post a question and print the first reply', load: () => import('./posts/ask.ts') },
+  { name: 'job', summary: 'show the state of a direct post, or cancel it', load: () => import('./posts/job.ts') },
   {
     name: 'inbox',
     summary: 'print the pending posts of an agent and confirm them',

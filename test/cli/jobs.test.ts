@@ -1,17 +1,14 @@
-/** What a job is doing, who reads, and taking a job back: through the library, the commands and MCP. */
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+/** Who reads, and what runs: as the operator, a worker's log and an MCP model see it. */
+import { expect, it } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
-import { addAgent } from '../../src/manager/embed.ts';
+import { jobsOf } from '../support/jobs.ts';
 import { applicationsOf } from '../support/mcp.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
 
 const mesh = new RunningMesh(['--http', '0']);
 const { application } = applicationsOf(mesh);
-const direct = async (name: string) => mesh.connect(await addAgent(mesh.station, { name, direct: true }));
-const all = (...names: string[]) => Promise.all(names.map(direct));
+const { all, worker, finish } = jobsOf(mesh);
 const says = (line: string, text: RegExp) => {
   let output = '';
   const isSaid = async () => {
@@ -20,17 +17,6 @@ const says = (line: string, text: RegExp) => {
   };
   return until(isSaid, () => output);
 };
-
-/** A job's text names a file, and its run ends with the script in that file once it is there. */
-function worker(name: string, ...options: string[]) {
-  const script = 'read -r job; until [ -s "$job" ]; do sleep 0.05; done; . "./$job"';
-  const running = mesh.ws.start(['work', '--as', name, '--reply', ...options, '--', 'sh', '-c', script], {
-    cwd: mesh.ws.root,
-  });
-  onTestFinished(() => running.kill('SIGKILL'));
-  return running;
-}
-const finish = (job: string, script: string) => writeFileSync(join(mesh.ws.root, job), script);
 
 it('a worker logs each run with its id and duration, and tells a sender with --only-failures of nothing else', async () => {
   const [cron] = await all('cron', 'clerk');

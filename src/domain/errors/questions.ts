@@ -14,6 +14,11 @@ export const questionErrors = defineErrors({
     template: '{id} gets no reply: {name} {what}',
     help: '{advice} To have it run anew, ask with another id.',
   },
+  'job.malformed': {
+    kind: 'refuse',
+    template: 'a job is named by its recipient ("to") and an id that is not empty',
+    help: 'Nothing was changed. Give the id that the post or the question has.',
+  },
   'direct.off': {
     kind: 'refuse',
     template: '{principal} may not use direct posts',

@@ -81,6 +81,11 @@ const postStateSchema = z.object({
   state: z.enum(['unknown', 'pending', 'parked', 'absent', 'gone']),
   /** Of a pending post, as in `peekPending`. */
   delivered: z.boolean().optional(),
+  /** A reader has reported that it has worked on the pending post for so long, or that it has `returned` it. */
+  runningMs: z.int().optional(),
+  returned: z.literal(true).optional(),
+  /** Of a pending post: the recipient's connected readers, if that is known. */
+  readers: attendanceSchema.shape.readers,
   why: z.enum(['quota', 'recipient', 'removed']).optional(),
 });
 export type PostState = z.infer<typeof postStateSchema>;
@@ -153,6 +158,11 @@ export const deliveryOps = {
   postStates: {
     args: z.strictObject({ to: tokenSchema, seqs: several(sequenceSchema) }),
     data: statesSchema,
+  },
+  /** The sequence of the caller's latest pending or parked direct post with this id. `again`: it is not known yet. */
+  findSent: {
+    args: z.strictObject({ to: tokenSchema, id: z.string() }),
+    data: z.object({ seq: sequenceSchema.optional(), again: z.boolean() }),
   },
   /**
    * Settles entries, with or without a copy, and answers with the state that each had. With `to`, it takes back the
@@ -392,6 +402,7 @@ const STORE_READS: readonly DeliveryOp[] = [
   'readThread',
   'readThreads',
   'postStates',
+  'findSent',
   'settlePosts',
   'postRecipients',
   'pendingCount',

@@ -6,6 +6,7 @@ import type { ArgsOf, DataOf, PostState } from '../../domain/wire/rail.ts';
 import type { AclState } from '../../domain/wire/rows.ts';
 import type { Parked, Posts } from '../ports.ts';
 import { memberOf } from '../reader/authorize.ts';
+import type { ReaderReports } from '../reader/reader-reports.ts';
 import { type Found, type Listed, type PostRecord, shortId } from '../reader/record.ts';
 import type { Shortfalls } from '../writer/shortfalls.ts';
 import { type DirectPorts, directAddress, viewOf } from './direct.ts';
@@ -14,6 +15,7 @@ export interface StatePorts extends DirectPorts {
   readonly posts: Posts;
   readonly parked: Parked;
   readonly record: PostRecord;
+  readonly reports: Pick<ReaderReports, 'attendance' | 'runOf'>;
   readonly shortfalls: Pick<Shortfalls, 'hasMissed'>;
   /** Whether the writer has stored the entries of this post. */
   isRouted(seq: number): boolean;
@@ -35,6 +37,12 @@ async function untilRouted({ posts, routed }: StatePorts, seq = Number.POSITIVE_
   return frontier.seq;
 }
 
+/** Another agent may have had the sender's name before. */
+function ownPosts({ index }: StatePorts, sender: Sender): (seq: number, uid: string | undefined) => boolean {
+  const { floor } = viewOf(index, sender, directChannel(sender.member.actor));
+  return (seq, uid) => (uid ? uid === sender.member.uid : seq > floor);
+}
+
 async function lookAtSent(ports: StatePorts, sender: Sender, { to, seqs }: ArgsOf<'postStates'>) {
   const { index, record, shortfalls } = ports;
   const [from, channel] = [principalOf(sender.member), directChannel(to)];
@@ -42,9 +50,7 @@ async function lookAtSent(ports: StatePorts, sender: Sender, { to, seqs }: ArgsO
   if (address === 'silent' || last === 'silent') return 'silent';
   const { principal, lifecycleUid, joinCursor = Number.POSITIVE_INFINITY } = address.agent ?? {};
   const member = principal === undefined ? undefined : memberOf(`${principal}.${lifecycleUid}`);
-  const { floor } = viewOf(index, sender, directChannel(from));
-  // Another agent may have had the sender's name before.
-  const isOwn = (seq: number, uid: string | undefined): boolean => (uid ? uid === sender.member.uid : seq > floor);
+  const isOwn = ownPosts(ports, sender);
   const routed = new Set(seqs.filter((seq) => seq > joinCursor && ports.isRouted(seq)));
   const isWanted = (post: Listed): boolean =>
     routed.has(post.seq) && isOwn(post.seq, post.uid) && post.from === from && post.channel === channel;
@@ -59,7 +65,8 @@ async function lookAtSent(ports: StatePorts, sender: Sender, { to, seqs }: ArgsO
   const row = member && index.membership(channel, member);
   const states = seqs.map((seq): PostState => {
     const post = bySeq.get(seq);
-    if (post !== undefined) return { state: post.state, delivered: post.delivered };
+    if (post?.state === 'parked') return { state: 'parked' };
+    if (post !== undefined) return { state: 'pending', delivered: post.delivered, ...reported(ports, principal, seq) };
     if (seq <= joinCursor) return { state: 'gone', why: 'recipient' };
     if (!routed.has(seq)) return { state: 'unknown' };
     if (!kept.has(seq) || !isOwn(seq, kept.get(seq))) return { state: 'gone', why: 'removed' };
@@ -67,6 +74,30 @@ async function lookAtSent(ports: StatePorts, sender: Sender, { to, seqs }: ArgsO
     return isMissed ? { state: 'gone', why: 'quota' } : { state: 'absent' };
   });
   return { states, found, member };
+}
+
+function reported({ reports }: StatePorts, principal = '', seq: number): Partial<PostState> {
+  const [{ readers }, run] = [reports.attendance(principal), reports.runOf(principal, seq)];
+  return { readers, ...(run === 'returned' ? { returned: true } : { runningMs: run }) };
+}
+
+/** A post may be pending for longer than the history has it. */
+export async function findSent(
+  ports: StatePorts,
+  sender: Sender,
+  { to, id }: ArgsOf<'findSent'>,
+): Promise<DataOf<'findSent'> | 'silent'> {
+  const [from, channel, wanted] = [principalOf(sender.member), directChannel(to), shortId(id)];
+  const address = await directAddress(ports, from, to);
+  if (address === 'silent') return address;
+  if (address.agent === undefined) return { again: false };
+  const isOwn = ownPosts(ports, sender);
+  const found = await ports.record.find(
+    memberOf(`${address.agent.principal}.${address.agent.lifecycleUid}`),
+    (post) => post.id === wanted && post.from === from && post.channel === channel && isOwn(post.seq, post.uid),
+  );
+  if (typeof found === 'string') return found === 'silent' ? found : { again: true };
+  return { seq: found.sort((a, b) => b.seq - a.seq)[0]?.seq, again: false };
 }
 
 /** Those of these sequences that are posts of the sender on the channel, each with the lifecycle in its mark. */

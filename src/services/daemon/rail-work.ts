@@ -28,7 +28,7 @@ import { peekPending } from '../reader/peek.ts';
 import { channelMembers } from './channel-members.ts';
 import { directAddress, viewOf } from './direct.ts';
 import { readHistory } from './history.ts';
-import { confirmPost, confirmReplies, type StatePorts, sentStates, takeBack } from './post-states.ts';
+import { confirmPost, confirmReplies, findSent, type StatePorts, sentStates, takeBack } from './post-states.ts';
 import { readPendingThreads, readThreads } from './thread.ts';
 
 /**
@@ -200,6 +200,11 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
     postStates: async ({ principal, args }) => {
       const lifecycle = await lifecycleOf(principal);
       return lifecycle === 'silent' ? 'silent' : sentStates(ports, lifecycle, args);
+    },
+
+    findSent: async ({ principal, args }) => {
+      const lifecycle = await lifecycleOf(principal);
+      return lifecycle === 'silent' ? 'silent' : findSent(ports, lifecycle, args);
     },
 
     settlePosts: async ({ principal, args: { to = '', seqs = [], replies } }) => {

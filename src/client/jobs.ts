@@ -1,0 +1,149 @@
+/** Looks at the agent's direct posts, and takes them back. */
+import { setTimeout as pause } from 'node:timers/promises';
+import { directChannel, markOf } from '../domain/client/direct.ts';
+import { type JobState, jobState } from '../domain/client/job.ts';
+import { agentNamed, isNamed, nameOf } from '../domain/client/thread.ts';
+import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
+import type { Message } from '../domain/wire/message.ts';
+import type { PostState } from '../domain/wire/rail.ts';
+import type { Direct } from './direct.ts';
+import { type AskDaemon, ifKnown, type Lookups } from './lookups.ts';
+
+export interface JobRequest {
+  /** The name or principal of the recipient. */
+  readonly to: string;
+  /** Of the direct post. If the agent has used it several times, the latest post is meant. */
+  readonly id: string;
+}
+
+export interface Job extends JobRequest, JobState {
+  /** Its sequence in CHAT; null if the post was not found. */
+  readonly seq: number | null;
+}
+
+export interface Cancelled extends Job {
+  /** Whether this call has taken it back. A run may have finished just then, as `state` shows. */
+  readonly cancelled: boolean;
+  /** Why the cancel could not be recorded. A waiting `ask` then goes on, and later looks say `unknown`. */
+  readonly unrecorded?: string;
+}
+
+export interface JobsSetting {
+  readonly principal: string;
+  readonly direct: Direct;
+  readonly lookups: Lookups;
+  readonly ask: AskDaemon;
+}
+
+/** The daemon may take a second before it says that it does not know yet. */
+const ATTEMPTS = 10;
+const AGAIN_MS = 100;
+
+async function untilKnown<T>(ask: () => Promise<T>, isKnown: (answer: T) => boolean): Promise<T> {
+  for (let attempt = 1; ; attempt++) {
+    const answer = await ask();
+    if (isKnown(answer) || attempt === ATTEMPTS) return answer;
+    await pause(AGAIN_MS);
+  }
+}
+const isKnown = (record: PostState | undefined): boolean => record?.state !== 'unknown';
+
+export class Jobs {
+  readonly #setting: JobsSetting;
+  readonly #own: string;
+
+  constructor(setting: JobsSetting) {
+    this.#setting = setting;
+    this.#own = directChannel(setting.principal);
+  }
+
+  async look(request: JobRequest): Promise<Job> {
+    const job = checked(request);
+    try {
+      return await this.#look(job, await this.#find(job));
+    } catch (error) {
+      if (!(error instanceof Plane3Error && error.is('rail.silent'))) throw error;
+      return { ...job, seq: null, state: 'unknown', why: 'daemon' };
+    }
+  }
+
+  /** It is recorded afterwards, so that no record says what has not happened. */
+  async cancel(request: JobRequest): Promise<Cancelled> {
+    const { ask, direct, principal } = this.#setting;
+    const job = checked(request);
+    const seq = await this.#find(job);
+    const takeBack = async (seqs: number[]) => (await ask('settlePosts', { to: nameOf(job.to), seqs })).states[0];
+    const had = typeof seq === 'number' ? await untilKnown(() => takeBack([seq]), isKnown) : undefined;
+    if (typeof seq !== 'number' || (had?.state !== 'pending' && had?.state !== 'parked')) {
+      return { ...(await this.#look(job, seq)), cancelled: false };
+    }
+    const record = { id: `cancelled-${seq}`, replyTo: job.id, text: `${principal} has taken back its post to ${job.to}` };
+    const unrecorded = await direct
+      .send({ channel: this.#own, name: principal }, record, { reply: true, cancelled: seq })
+      .then(() => undefined, messageOf);
+    const state = jobState({ state: 'absent' }, (await this.#replies(job, seq)).replies, true, Date.now());
+    return { ...job, seq, ...state, cancelled: true, ...(unrecorded !== undefined && { unrecorded }) };
+  }
+
+  /** The agents that have sent this one a direct post with this id, each with its lifecycle. */
+  async sendersOf(id: string): Promise<{ principal: string; uid: string }[]> {
+    const senders = (await this.#thread(id, 0)).flatMap((post) => {
+      const uid = post.id === id ? markOf(post)?.uid : undefined;
+      return uid === undefined ? [] : [[post.from.id, uid] as const];
+    });
+    return [...new Map(senders)].map(([principal, uid]) => ({ principal, uid }));
+  }
+
+  /** The sequence of the post; undefined if there is none. */
+  async #find({ to, id }: JobRequest): Promise<number | 'unknown' | undefined> {
+    const { ask, lookups, principal } = this.#setting;
+    const find = () => ifKnown(ask('findSent', { to: nameOf(to), id }));
+    const found = await untilKnown(find, (answer) => answer?.again !== true).catch((error: unknown) => {
+      const isOff = error instanceof Plane3Error && error.is('rail.refused') && error.facts.code === 'direct.off';
+      throw isOff ? new Plane3Error('direct.off', { principal }) : error;
+    });
+    if (found?.seq !== undefined) return found.seq;
+    const { items, isCut } = await lookups.history(directChannel(to), { id, after: 0 });
+    const own = items.findLast(({ msg }) => msg.id === id && msg.from.id === principal);
+    return own?.seq ?? (found?.again === false && !isCut ? undefined : 'unknown');
+  }
+
+  async #look(job: JobRequest, found: number | 'unknown' | undefined): Promise<Job> {
+    const seq = typeof found === 'number' ? found : null;
+    const record: PostState =
+      seq === null
+        ? { state: found === undefined ? 'gone' : 'unknown' }
+        : await untilKnown(() => this.#setting.lookups.state(nameOf(job.to), seq), isKnown);
+    const now = Date.now();
+    const { replies, isCancelled } = await this.#replies(job, seq);
+    return { ...job, seq, ...jobState(record, replies, isCancelled, now) };
+  }
+
+  async #replies({ to, id }: JobRequest, seq: number | null): Promise<{ replies: Message[]; isCancelled: boolean }> {
+    const { lookups, principal } = this.#setting;
+    const [thread, { agent }] = await Promise.all([this.#thread(id, seq ?? 0), lookups.address(nameOf(to))]);
+    const posts = thread.filter(({ replyTo }) => replyTo === id);
+    const isRecord = (cancelled?: number): boolean => cancelled !== undefined && cancelled === (seq ?? cancelled);
+    return {
+      replies: posts.filter(({ from }) => from.id !== principal && isNamed(from.id, agent?.principal ?? to)),
+      isCancelled: posts.some((post) => post.from.id === principal && isRecord(markOf(post)?.cancelled)),
+    };
+  }
+
+  /** On the agent's own channel, oldest first. A pending post may have left the history. */
+  async #thread(id: string, after: number): Promise<Message[]> {
+    const { history, pending } = this.#setting.lookups;
+    const reads = await Promise.all([history, pending].map((read) => read(this.#own, { id, after })));
+    return reads
+      .flatMap(({ items }) => items)
+      .sort((a, b) => a.seq - b.seq)
+      .map(({ msg }) => msg);
+  }
+}
+
+/** @throws Plane3Error `job.malformed`, `name.token`, `name.principal`. */
+function checked(request: JobRequest): JobRequest {
+  const { to, id } = Object(request);
+  if (typeof to !== 'string' || typeof id !== 'string' || id === '') throw new Plane3Error('job.malformed', {});
+  return { to: agentNamed(to), id };
+}

@@ -1,0 +1,184 @@
+/** A job's way through its states, and taking it back: through the library, the commands and MCP. */
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { jetstream } from '@nats-io/jetstream';
+import { connect, credsAuthenticator } from '@nats-io/transport-node';
+import { expect, it, onTestFinished } from 'vitest';
+import { type Agent, textOf } from '../../src/client/client.ts';
+import { deliveryConsumer } from '../../src/domain/wire/subjects.ts';
+import { addAgent, retire } from '../../src/manager/embed.ts';
+import { jobsOf } from '../support/jobs.ts';
+import { applicationsOf, untilConfirmed } from '../support/mcp.ts';
+import { RunningMesh } from '../support/running-mesh.ts';
+import { until } from '../support/until.ts';
+import { runs } from '../support/workstation.ts';
+
+const HISTORY = 50;
+const mesh = new RunningMesh(['--history', String(HISTORY)]);
+const { application } = applicationsOf(mesh);
+const { all, worker, finish } = jobsOf(mesh);
+const failure = (asking: Promise<unknown>) => asking.then(expect.fail, (error) => error);
+const becomes = (agent: Agent, job: { to: string; id: string }, state: string) =>
+  until(
+    async () => [await agent.job(job)].find((now) => now.state === state),
+    () => agent.job(job),
+  );
+
+it('a job goes through every state with two workers, and a third agent learns nothing and cancels nothing', async () => {
+  const [alice, bob, eve] = await all('alice', 'bob', 'eve');
+  const job = { to: 'bob', id: 'walk' };
+  const seenByEve = async () => [await eve.job(job), await eve.cancel(job)];
+  const nothing = await seenByEve();
+  expect(nothing[1]).toEqual({ ...job, seq: null, state: 'gone', why: 'removed', cancelled: false });
+  const is = async (state: string) => {
+    await becomes(alice, job, state);
+    expect(await seenByEve()).toEqual(nothing);
+    const now = await alice.job(job);
+    expect(now.state).toBe(state);
+    return now;
+  };
+
+  const { seq } = await alice.post({ ...job, text: 'walk' });
+  expect(await is('queued')).toEqual({ ...job, seq, state: 'queued', readers: 0 });
+  const began = Date.now();
+  const first = worker('bob');
+  const { since } = await is('running');
+  expect([since >= began, since <= Date.now()]).toEqual([true, true]);
+  const line = /^id walk of local.alice to bob: running since \d{4}-\S+Z \(\d+ s\)\n$/;
+  for (const as of ['--as alice', '']) expect((await mesh.shell(`cotal job walk --to bob ${as}`)).output).toMatch(line);
+  first.kill('SIGTERM');
+  await is('queued');
+
+  const pool = [worker('bob'), worker('bob')];
+  await is('running');
+  await until(async () => (await alice.job(job)).readers === 2, 'the second worker is missing');
+  finish('walk', 'rm walk; exit 65');
+  expect(await is('parked')).toMatchObject({ exitCode: 65 });
+  await bob.retryParked((await bob.parked()).items[0].key);
+  expect((await is('running')).since).toBeGreaterThan(since);
+  finish('walk', 'echo at last');
+  expect(textOf((await is('answered')).reply)).toBe('at last');
+  expect(await alice.cancel(job)).toMatchObject({ state: 'answered', cancelled: false });
+
+  finish('quiet', 'true');
+  await alice.post({ to: 'bob', id: 'silent', text: 'quiet', onlyFailures: true });
+  await alice.post({ to: 'bob', id: 'done', text: 'quiet' });
+  await becomes(alice, { to: 'bob', id: 'done' }, 'done');
+  await untilConfirmed(bob);
+  expect(await alice.cancel({ to: 'bob', id: 'done' })).toMatchObject({ state: 'done', cancelled: false });
+  expect(await alice.cancel({ to: 'bob', id: 'silent' })).toMatchObject({ state: 'unknown', why: 'no-notice' });
+
+  for (const each of pool) each.kill('SIGTERM');
+  await Promise.all(pool.map(({ ended }) => ended));
+  await alice.post({ to: 'bob', id: 'lost', text: 'never' });
+  await bob.close();
+  await retire(mesh.station.ports, { principal: 'local.bob' });
+  const gone = { state: 'gone', why: 'recipient', cancelled: false };
+  expect(await alice.cancel({ to: 'bob', id: 'lost' })).toMatchObject(gone);
+  expect(await seenByEve()).toEqual(nothing);
+});
+
+it('a cancel ends a running job and its ask, removes a queued and a parked one, and leaves the others', async () => {
+  const [ann, ben, cat] = await all('ann', 'ben', 'cat');
+  const job = (id: string) => ({ to: 'ben', id });
+  const cancelled = { state: 'gone', why: 'cancelled', cancelled: true };
+  finish('fails', 'exit 65');
+  finish('long', 'echo $$ > long.pid; exec sleep 600');
+  await ann.post({ ...job('parked'), text: 'fails' });
+  const pool = [worker('ben'), worker('ben')];
+  await becomes(ann, job('parked'), 'parked');
+  const asking = failure(ann.ask({ ...job('running'), text: 'long' }));
+  await becomes(ann, job('running'), 'running');
+  await cat.post({ ...job('running'), text: 'other' });
+  await becomes(cat, job('running'), 'running');
+  await ann.post({ ...job('queued'), text: 'never' });
+
+  expect(await ann.cancel(job('queued'))).toMatchObject(cancelled);
+  expect(await ann.cancel(job('parked'))).toMatchObject(cancelled);
+  expect(await mesh.shell('cotal job running --to ben --cancel')).toMatchObject({ code: 64 });
+  const pidFile = join(mesh.ws.root, 'long.pid');
+  const pid = await until(() => existsSync(pidFile) && Number(readFileSync(pidFile, 'utf8')), 'no run');
+  const taken = { code: 0, output: 'id running of local.ann to ben: gone: it was cancelled\n' };
+  for (const _ of ['first', 'again']) expect(await mesh.shell('cotal job running --to ben --as ann --cancel')).toEqual(taken);
+  expect(await asking).toMatchObject({ code: 'ask.unanswered', facts: { outcome: 'gone' } });
+  await until(() => !runs(pid), 'the run goes on');
+
+  for (const id of ['queued', 'parked', 'running']) {
+    expect(await failure(ann.ask({ ...job(id), text: 'again' }))).toMatchObject({ facts: { outcome: 'gone' } });
+  }
+  finish('other', 'echo still');
+  await becomes(cat, job('running'), 'answered');
+  await untilConfirmed(ben);
+  expect((await ben.parked()).items).toEqual([]);
+  expect(pool.map((each) => each.stderr()).join()).not.toContain('(id queued)');
+  expect(await mesh.shell('cotal job running --to ben --as cat --cancel')).toMatchObject({ code: 1 });
+});
+
+it('in a race with the answer, a reply counts whenever it comes, and every other job is gone', async () => {
+  const [ida, jon] = await all('ida', 'jon');
+  const jobs = Array.from({ length: 20 }, (_, n) => ({ to: 'jon', id: `race${n}` }));
+  for (const job of jobs) await ida.post({ ...job, text: 'quick' });
+  const read = jon.openRead();
+  for (const [n, job] of jobs.entries()) {
+    const [post] = await read.take({ limit: 1, waitMs: 60_000 });
+    const answer = async () => {
+      for (let turn = 0; turn < n % 5; turn++) await jon.pendingCount();
+      if (n % 2 === 1 && !(await post.isPending())) return false;
+      await jon.reply(post.message, { text: job.id });
+      return Boolean(await post.confirm());
+    };
+    const cancelling = ida.cancel(job);
+    if (n < 2) await cancelling;
+    const [{ state, cancelled }, isAnswered] = await Promise.all([cancelling, answer()]);
+    expect(state === 'answered' || (state === 'gone' && cancelled), state).toBe(true);
+    if (n < 2) expect(isAnswered).toBe(n === 0);
+    expect((await ida.job(job)).state).toBe(isAnswered ? 'answered' : 'gone');
+    const again = await ida.ask({ ...job, text: 'again' }).then(textOf, (error) => error.facts.outcome);
+    expect(again).toBe(isAnswered ? job.id : 'gone');
+  }
+  await untilConfirmed(jon);
+});
+
+it('a job that has left the history is still found and cancelled, and one that a stock client has is unknown', async () => {
+  const [kim] = await all('kim');
+  const { credsPath, member } = await addAgent(mesh.station, { name: 'lee', direct: true });
+  for (let n = 0; n < HISTORY + 2; n++) await kim.post({ to: 'lee', id: `j${n}`, text: 'wait' });
+  expect((await kim.thread('to.lee', 'j1')).items).toEqual([]);
+  const authenticator = credsAuthenticator(readFileSync(credsPath));
+  const nats = await connect({ servers: mesh.url, authenticator, inboxPrefix: `_INBOX_${authenticator().nkey}` });
+  onTestFinished(() => nats.close());
+  await (await jetstream(nats).consumers.get('DLV_main', deliveryConsumer(member))).next();
+  expect(await becomes(kim, { to: 'lee', id: 'j0' }, 'unknown')).toMatchObject({ why: 'unreported' });
+  expect(await mesh.shell('cotal job j0 --to lee')).toMatchObject({ code: 1 });
+  expect(await kim.job({ to: 'lee', id: 'j1' })).toMatchObject({ state: 'queued' });
+  for (const id of ['j0', 'j1']) expect(await kim.cancel({ to: 'lee', id })).toMatchObject({ cancelled: true });
+  expect(await kim.job({ to: 'lee', id: 'j1' })).toMatchObject({ state: 'gone', why: 'cancelled' });
+  await expect(kim.job({ to: 'lee', id: '' })).rejects.toMatchObject({ code: 'job.malformed' });
+  await expect((await mesh.member('plain')).job({ to: 'lee', id: 'j2' })).rejects.toMatchObject({ code: 'direct.off' });
+});
+
+it('ask says once that nobody reads, and after Ctrl-C or a time-out prints commands that work', async () => {
+  await all('max', 'ned');
+  const asking = mesh.ws.start(['ask', '--to', 'ned', 'asked', '--as', 'max', '--id', "it's"]);
+  await mesh.ws.said(asking, '! no reader of ned is connected');
+  asking.kill('SIGINT');
+  expect(await asking.ended).toMatchObject({ signal: 'SIGINT' });
+  expect(asking.stderr()).toContain(`• id "it's" is queued; no reader is connected\n`);
+  const [wait, cancel] = asking.stderr().match(/(?<=: +)cotal .*/g);
+  worker('ned');
+  await until(async () => (await mesh.shell(`cotal job "it's" --to ned`)).output.includes('running'), 'no run');
+  expect(await mesh.shell(`${wait} --wait 0`)).toMatchObject({ code: 124, output: expect.stringContaining('is running since') });
+  expect(await mesh.shell(cancel)).toMatchObject({ code: 0 });
+  expect(await mesh.shell(wait)).toMatchObject({ code: 69, output: expect.stringContaining('cancelled') });
+});
+
+it('an MCP model sees the state of its question, and cancels it', async () => {
+  const [, pat] = await all('oda', 'pat');
+  const { call } = await application('oda');
+  const { id, ...first } = await call('ask', { to: 'pat', text: 'well?', wait_seconds: 0 });
+  expect(first).toMatchObject({ outcome: 'waiting', state: 'queued', note: expect.stringContaining('no reader') });
+  await pat.take({ waitMs: 60_000 });
+  await until(async () => (await call('ask', { id, wait_seconds: 0 })).since, 'it does not run');
+  expect(await call('cancel', { to: 'pat', id })).toMatchObject({ cancelled: true, state: 'gone' });
+  expect(await call('ask', { id })).toMatchObject({ outcome: 'gone', state: 'gone' });
+});
