@@ -38,6 +38,7 @@ import { Tally } from '../services/tally.ts';
 import { OwnCopies } from './copies.ts';
 import { Direct, type DirectRequest, mustBeAddressed, type ReplyRequest } from './direct.ts';
 import { type Batch, Inbox, type OpenRead, type ReadOptions, type TakeOptions } from './inbox.ts';
+import { type Cancelled, type Job, type JobRequest, Jobs } from './jobs.ts';
 import { Link } from './link.ts';
 import { listMemberships } from './list-memberships.ts';
 import { LiveQueue } from './live-queue.ts';
@@ -63,6 +64,7 @@ export { type JournalOptions, openJournal } from '../services/log.ts';
 export type { Confirmed } from './copies.ts';
 export type { DirectRequest, ReplyRequest } from './direct.ts';
 export type { ReadOptions } from './inbox.ts';
+export type { Cancelled, Job, JobRequest } from './jobs.ts';
 export type { Left, Standing } from './memberships.ts';
 export type { AgentOptions } from './options.ts';
 export type { ParkDetails } from './park-note.ts';
@@ -146,6 +148,7 @@ export class Agent {
   readonly #presence: Presence;
   readonly #direct: Direct;
   readonly #asker: Asker;
+  readonly #jobs: Jobs;
 
   /** @internal Use `connectAgent`. */
   constructor(of: Parts) {
@@ -179,6 +182,12 @@ export class Agent {
       member,
       publish: (request, mark) => this.#publish(request, mark),
       lookups,
+    });
+    this.#jobs = new Jobs({
+      principal: this.principal,
+      direct: this.#direct,
+      lookups,
+      ask: (op, args) => this.#ask(op, args),
     });
     const reporter = new Reporter({
       runs: () => this.#receiver.runs,
@@ -381,6 +390,29 @@ export class Agent {
     this.#mustBeOpen();
     mustBeAddressed(request);
     return new Question(this.#asker, request, options).reply();
+  }
+
+  /**
+   * The state of a direct post of this agent. That of another agent is `gone`, like one that was never sent. Without a
+   * daemon it is `unknown`.
+   * @throws Plane3Error `job.malformed`, `name.token`, `direct.off`, `rail.refused`, `client.closed`.
+   */
+  job(request: JobRequest): Promise<Job> {
+    return this.#jobs.look(request);
+  }
+
+  /**
+   * Takes back a direct post of this agent that is queued, running or parked, and returns its state afterwards. A reply
+   * may still follow, and then counts.
+   * @throws as `job`; `rail.silent` without a daemon, after which the post may or may not have been taken back.
+   */
+  cancel(request: JobRequest): Promise<Cancelled> {
+    return this.#jobs.cancel(request);
+  }
+
+  /** @internal The agents that have sent this one a direct post with this id. */
+  sendersOf(id: string): Promise<{ principal: string; uid: string }[]> {
+    return this.#jobs.sendersOf(id);
   }
 
   /**

@@ -17,6 +17,7 @@ export class Demand {
   readonly #space: string;
   readonly #member: Member;
   readonly #changed: () => void;
+  readonly #beat: () => void;
   #wanted = 0;
   #isAnnounced = false;
   #heartbeat: NodeJS.Timeout | undefined;
@@ -27,11 +28,12 @@ export class Demand {
   #noneSince: number | undefined;
   #daemon: 'unknown' | 'answers' | 'deaf' = 'unknown';
 
-  constructor(of: { link: Link; space: string; member: Member; changed(): void }) {
+  constructor(of: { link: Link; space: string; member: Member; changed(): void; beat(): void }) {
     this.#link = of.link;
     this.#space = of.space;
     this.#member = of.member;
     this.#changed = of.changed;
+    this.#beat = of.beat;
   }
 
   /** Since when no copy is expected that the broker does not have yet; undefined if one may be. */
@@ -52,7 +54,10 @@ export class Demand {
     this.#wanted = wanted;
     if (this.#isAnnounced) return;
     this.#isAnnounced = true;
-    this.#heartbeat ??= setInterval(() => void this.#say(this.#wanted), READING_MS / 3).unref();
+    this.#heartbeat ??= setInterval(() => {
+      void this.#say(this.#wanted);
+      this.#beat();
+    }, READING_MS / 3).unref();
     this.ask();
   }
 

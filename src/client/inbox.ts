@@ -201,12 +201,13 @@ export class Inbox {
     if (reason !== undefined) throw new Plane3Error('client.closed', { member, reason });
     if (this.#loop !== undefined) throw new Plane3Error('client.reading', { member });
     const puller = liveOnly ? undefined : this.#puller;
+    const beat = (): void => this.#setting.reporter?.beat();
     const loop: ReadLoop = new ReadLoop({
       reading,
       receiver,
       live,
       puller,
-      demand: puller && copies && new Demand({ link, space, member: copies.member, changed: () => loop.wake() }),
+      demand: puller && copies && new Demand({ link, space, member: copies.member, changed: () => loop.wake(), beat }),
       turn: this.#turn,
       consumer: copies && { durable: copies.durable, space },
       timeoutMs: link.broker.timeoutMs,

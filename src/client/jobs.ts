@@ -77,7 +77,11 @@ export class Jobs {
     if (typeof seq !== 'number' || (had?.state !== 'pending' && had?.state !== 'parked')) {
       return { ...(await this.#look(job, seq)), cancelled: false };
     }
-    const record = { id: `cancelled-${seq}`, replyTo: job.id, text: `${principal} has taken back its post to ${job.to}` };
+    const record = {
+      id: `cancelled-${seq}`,
+      replyTo: job.id,
+      text: `${principal} has taken back its post to ${job.to}`,
+    };
     const unrecorded = await direct
       .send({ channel: this.#own, name: principal }, record, { reply: true, cancelled: seq })
       .then(() => undefined, messageOf);

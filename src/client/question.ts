@@ -32,6 +32,8 @@ export interface AskOptions {
   readonly onAsked?: (question: Posted, earlier?: Message) => void;
   /** Called when the recipient of a direct question asks back. Its question is no answer, and stays pending. */
   readonly onQuestion?: (question: Message) => void;
+  /** Called once if a direct question is pending while no reader of its recipient is connected. */
+  readonly onNoReader?: () => void;
   /** The `id` was never used before, so the history is not searched for it. */
   readonly isNewId?: boolean;
   /** Only a reply of this agent counts: a name or a principal. */
@@ -107,6 +109,7 @@ export class Question {
   #isAsked = false;
   /** Its answer was kept from the client's reader, so it must be returned whatever else happens. */
   #isTaken = false;
+  #hadNoReader = false;
   readonly #askedBack = new Set<string>();
   #away: 'broker' | 'daemon' | undefined;
   /** Up to where the history was read. */
@@ -322,7 +325,9 @@ export class Question {
   }
 
   /** Absence alone proves nothing: a reader may confirm first and reply later. */
-  #judge({ state, why = 'removed' }: PostState): void {
+  #judge({ state, why = 'removed', readers }: PostState): void {
+    if (readers === 0 && !this.#hadNoReader && !this.#isOver) this.#options.onNoReader?.();
+    this.#hadNoReader ||= readers === 0;
     this.#wasPending ||= state === 'pending';
     const isToldParked = !this.#wasPending && this.#outcomeOf(this.#replies.at(-1)) === 'parked';
     if (state === 'parked' || (state === 'absent' && isToldParked)) this.#end ??= 'parked';

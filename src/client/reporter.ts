@@ -7,6 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { REPORT_MS, REPORTED_MAX, type Report } from '../domain/wire/reports.ts';
 
 const GATHER_MS = 200;
+const BEAT_FIRST_MS = 1_000;
 
 export interface ReporterSetting {
   /** The posts that the caller works on, each with its sequence and the monotonic time at which it surfaced. */
@@ -43,6 +44,11 @@ export class Reporter {
     }, GATHER_MS).unref();
   }
 
+  /** Reports along with the read's other heartbeat: waking an idle daemon costs far more than a further request. */
+  beat(): void {
+    if (this.#isReading) this.#report();
+  }
+
   /** Call it once the posts have gone back. */
   end(): void {
     if (!this.#isReading) return;
@@ -56,8 +62,8 @@ export class Reporter {
     this.#reported = String(runs);
     this.#returned.clear();
     clearTimeout(this.#heartbeat);
-    if (this.#isReading)
-      this.#heartbeat = setTimeout(() => this.#report(), REPORT_MS[runs.length > 0 ? 'busy' : 'idle'].every).unref();
+    const everyMs = runs.length > 0 ? REPORT_MS.busy.every : REPORT_MS.idle.every + BEAT_FIRST_MS;
+    if (this.#isReading) this.#heartbeat = setTimeout(() => this.#report(), everyMs).unref();
     const report: Report = {
       reader: this.#reader,
       runs: runs.slice(0, REPORTED_MAX).map(([seq, since]) => [seq, Math.round(now - since)]),

@@ -3,7 +3,9 @@ import { randomUUID } from 'node:crypto';
 import { z } from 'zod';
 import { type Agent, type Message, Plane3Error, type Posted, textOf } from '../client/client.ts';
 import { postWarnings } from '../client/post-warnings.ts';
+import { jobText } from '../domain/client/job.ts';
 import { mentionsIn } from '../domain/client/mentions.ts';
+import { jobFields, shownJob } from './cancel.ts';
 import type { WithAgent } from './connection.ts';
 import { parameters, WRITES, within } from './parameters.ts';
 import { destination, destinationOf } from './post.ts';
@@ -26,6 +28,8 @@ export const askTool = {
     outcome: z
       .enum(['answered', 'waiting', 'parked', 'no-reply', 'gone'])
       .describe('waiting: a reply may still come. After parked, no-reply or gone, none will'),
+    state: jobFields.state.optional().describe('With to, unless it is answered: what has become of the question'),
+    since: jobFields.since,
     reply: shownSchema.optional(),
     question: shownSchema
       .optional()
@@ -99,7 +103,13 @@ export class McpAsk {
       } catch (error) {
         if (!(error instanceof Plane3Error && (error.is('ask.timeout') || error.is('ask.unanswered')))) throw error;
         await warned;
-        return { outcome: error.is('ask.unanswered') ? error.facts.outcome : 'waiting', note: error.message };
+        if (error.is('ask.unanswered')) {
+          const { outcome } = error.facts;
+          return { outcome, state: outcome === 'no-reply' ? 'done' : outcome, note: error.message };
+        }
+        const job = 'to' in where ? await agent.job({ to: where.to, id }).catch(() => undefined) : undefined;
+        const state = job ? `It is ${jobText(job, Date.now())}. ` : '';
+        return { outcome: 'waiting', ...(job && shownJob(job)), note: `${state}${error.message}` };
       }
     };
     const late = setTimeout(() => {

@@ -6,6 +6,7 @@ import { type CallToolResult, McpServer } from '@modelcontextprotocol/server';
 import { serveStdio } from '@modelcontextprotocol/server/stdio';
 import { describeError, Plane3Error } from '../domain/errors/catalogue.ts';
 import { askTool, McpAsk } from './ask.ts';
+import { cancel, cancelTool } from './cancel.ts';
 import type { WithAgent } from './connection.ts';
 import { confirmTool, explicitInboxTool, inboxTool, McpInbox } from './inbox.ts';
 import { LongPosts } from './long-posts.ts';
@@ -50,6 +51,7 @@ export async function serveMcp(
     }
     server.registerTool('post', postTool, (input) => resultOf(withAgent((agent) => post(agent, inbox, input))));
     server.registerTool('ask', askTool, (input, { mcpReq }) => resultOf(questions.ask(input, mcpReq.signal)));
+    server.registerTool('cancel', cancelTool, (input) => resultOf(withAgent((agent) => cancel(agent, input))));
     server.registerTool('channels', channelsTool, () => resultOf(inbox.lastAnswered.then(() => withAgent(channels))));
     server.registerTool('history', historyTool, (input) =>
       resultOf(withAgent((agent) => history(agent, longPosts, input))),
@@ -84,9 +86,9 @@ function adviceFor(error: unknown): string {
     ) {
       return 'The tool channels shows what you may do. If you need more, ask your user to allow it.';
     }
-    if (code === 'direct.unknown') return 'Nothing was sent. The tool channels shows whom you may ask.';
+    if (code === 'direct.unknown') return 'Nothing was sent. Check the name with the tool channels, or ask your user.';
     if (code === 'work.hops') return 'Nothing was sent. Agents may be answering each other in a loop: do not reply.';
-    if (/^(post\.|mcp\.|name\.|direct\.whom)/.test(code)) return error.help;
+    if (/^(post\.|mcp\.|name\.|job\.|direct\.whom)/.test(code)) return error.help;
   }
   return 'Try again. If it still fails, ask your user to check that the mesh is running and that you are one of its agents.';
 }

@@ -101,7 +101,15 @@ describe.each(applications)('$name', (application) => {
       { text: 'done' },
     );
     expect(await succeed(turn)).toBe('done\n');
-    expect(Object.keys(seen[0].tools).sort()).toEqual(['ask', 'cancel', 'channels', 'confirm', 'history', 'inbox', 'post']);
+    expect(Object.keys(seen[0].tools).sort()).toEqual([
+      'ask',
+      'cancel',
+      'channels',
+      'confirm',
+      'history',
+      'inbox',
+      'post',
+    ]);
     expect(answersOf(seen)).toMatchObject([
       { posts },
       { confirmed: true },

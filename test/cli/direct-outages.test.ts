@@ -35,7 +35,13 @@ it('direct posts outlast outages, lost rows and a restore, and ask says in one l
   await until(() => asking.stderr().match(/is back/g).length === 2, asking.stderr);
   await sh('cotal post to.bob yes --reply-to q --as bob');
   expect([(await asking.ended).code, asking.stdout()]).toEqual([0, 'yes\n']);
-  expect(asking.stderr().split('\n')).toEqual([
+  // That line comes only if a daemon has run for long enough to know.
+  expect(
+    asking
+      .stderr()
+      .replace(/^! no reader.*\n/m, '')
+      .split('\n'),
+  ).toEqual([
     '! no delivery daemon answers; still waiting',
     '• asked as q; waiting for a reply',
     '• the mesh is back',

@@ -99,7 +99,8 @@ it('a cancel ends a running job and its ask, removes a queued and a parked one, 
   const pidFile = join(mesh.ws.root, 'long.pid');
   const pid = await until(() => existsSync(pidFile) && Number(readFileSync(pidFile, 'utf8')), 'no run');
   const taken = { code: 0, output: 'id running of local.ann to ben: gone: it was cancelled\n' };
-  for (const _ of ['first', 'again']) expect(await mesh.shell('cotal job running --to ben --as ann --cancel')).toEqual(taken);
+  for (const _ of ['first', 'again'])
+    expect(await mesh.shell('cotal job running --to ben --as ann --cancel')).toEqual(taken);
   expect(await asking).toMatchObject({ code: 'ask.unanswered', facts: { outcome: 'gone' } });
   await until(() => !runs(pid), 'the run goes on');
 
@@ -116,7 +117,7 @@ it('a cancel ends a running job and its ask, removes a queued and a parked one, 
 
 it('in a race with the answer, a reply counts whenever it comes, and every other job is gone', async () => {
   const [ida, jon] = await all('ida', 'jon');
-  const jobs = Array.from({ length: 20 }, (_, n) => ({ to: 'jon', id: `race${n}` }));
+  const jobs = Array.from({ length: 8 }, (_, n) => ({ to: 'jon', id: `race${n}` }));
   for (const job of jobs) await ida.post({ ...job, text: 'quick' });
   const read = jon.openRead();
   for (const [n, job] of jobs.entries()) {
@@ -136,12 +137,27 @@ it('in a race with the answer, a reply counts whenever it comes, and every other
     const again = await ida.ask({ ...job, text: 'again' }).then(textOf, (error) => error.facts.outcome);
     expect(again).toBe(isAnswered ? job.id : 'gone');
   }
+  await read.end();
+
+  const pool = [worker('jon'), worker('jon')];
+  for (const each of pool) await mesh.ws.said(each, 'working as');
+  finish('quick', 'echo yes');
+  const raced = Array.from({ length: 12 }, (_, n) => ({ to: 'jon', id: `pool${n}` }));
+  for (const job of raced) await ida.post({ ...job, text: 'quick' });
+  await Promise.all(raced.map((job) => ida.cancel(job)));
   await untilConfirmed(jon);
+  for (const each of pool) each.kill('SIGTERM');
+  await Promise.all(pool.map(({ ended }) => ended));
+  const replied = (await ida.history('to.ida')).items.flatMap(({ msg }) => (textOf(msg) === 'yes' ? msg.replyTo : []));
+  expect(await Promise.all(raced.map((job) => ida.job(job)))).toMatchObject(
+    raced.map(({ id }) => (replied.includes(id) ? { state: 'answered' } : { state: 'gone', why: 'cancelled' })),
+  );
 });
 
 it('a job that has left the history is still found and cancelled, and one that a stock client has is unknown', async () => {
   const [kim] = await all('kim');
-  const { credsPath, member } = await addAgent(mesh.station, { name: 'lee', direct: true });
+  const issued = await addAgent(mesh.station, { name: 'lee', direct: true });
+  const [{ credsPath }, { member }] = [issued, await mesh.connect(issued)];
   for (let n = 0; n < HISTORY + 2; n++) await kim.post({ to: 'lee', id: `j${n}`, text: 'wait' });
   expect((await kim.thread('to.lee', 'j1')).items).toEqual([]);
   const authenticator = credsAuthenticator(readFileSync(credsPath));
@@ -167,7 +183,10 @@ it('ask says once that nobody reads, and after Ctrl-C or a time-out prints comma
   const [wait, cancel] = asking.stderr().match(/(?<=: +)cotal .*/g);
   worker('ned');
   await until(async () => (await mesh.shell(`cotal job "it's" --to ned`)).output.includes('running'), 'no run');
-  expect(await mesh.shell(`${wait} --wait 0`)).toMatchObject({ code: 124, output: expect.stringContaining('is running since') });
+  expect(await mesh.shell(`${wait} --wait 0`)).toMatchObject({
+    code: 124,
+    output: expect.stringContaining('is running since'),
+  });
   expect(await mesh.shell(cancel)).toMatchObject({ code: 0 });
   expect(await mesh.shell(wait)).toMatchObject({ code: 69, output: expect.stringContaining('cancelled') });
 });

@@ -25,6 +25,7 @@ it('cotal mcp starts without a mesh, connects once one runs, and follows changes
     'inbox',
     'post',
     'ask',
+    'cancel',
     'channels',
     'history',
   ]);

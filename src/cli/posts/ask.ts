@@ -1,6 +1,6 @@
 /** `cotal ask`: posts a question, and prints the first reply. */
 import { Option } from 'commander';
-import { type Agent, type Posted, textOf } from '../../client/client.ts';
+import { type Agent, Plane3Error, type Posted, textOf } from '../../client/client.ts';
 import { postWarnings } from '../../client/post-warnings.ts';
 import { agentNamed } from '../../domain/client/thread.ts';
 import { terminalText } from '../../domain/terminal-text.ts';
@@ -9,6 +9,7 @@ import { duration } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import type { Output } from '../shared/output.ts';
 import { type PostArguments, type PostOptions, requestOf, withPostOptions } from './post.ts';
+import { beforeInterrupt, printWaysOn } from './ways-on.ts';
 
 interface Options extends PostOptions {
   readonly wait: number;
@@ -20,7 +21,8 @@ A reply is a post of another agent whose replyTo is the id of the question. Its
 text goes to stdout. The exit code is 124 if none comes in time; the same --id
 then waits again without asking twice. With --to it is 69 if none will come: the
 question was parked or is gone, or its run had no output. Such a reply or outcome
-is confirmed; no other pending post is used up.`;
+is confirmed; no other pending post is used up. With --to and --id the text may
+be left out, and "cotal job" shows or cancels the question.`;
 
 const AWAY = {
   broker: '! the mesh does not answer; still waiting',
@@ -41,18 +43,35 @@ export const define: Define = (command, frame) => {
       frame.action<[...PostArguments, options: Options]>(async (call, first, second, options) => {
         const { out } = call;
         const { wait: waitMs, from } = options;
-        const request = await requestOf(call, 'cotal ask', [first, second], options);
-        const ask = (agent: Agent) =>
-          agent.ask(request, {
+        const isOnlyWaiting = Boolean(options.to && options.id) && (first ?? options.file) === undefined;
+        const request = await requestOf(call, 'cotal ask', [isOnlyWaiting ? '' : first, second], options);
+        const ask = (agent: Agent) => {
+          let waysOn: (() => Promise<void>) | undefined;
+          const asking = agent.ask(request, {
             waitMs,
             ...(from && { from }),
-            onAsked: (posted) => void printQuestionId(out, agent, 'to' in request ? '' : request.channel, posted),
+            onAsked: (posted) => {
+              if ('to' in request) {
+                waysOn = () => printWaysOn(call, agent, { to: request.to, id: posted.id, as: options.as });
+                beforeInterrupt(waysOn);
+              }
+              if (isOnlyWaiting) out.remark(`• waiting for a reply to ${terminalText(posted.id)}`);
+              else void printQuestionId(out, agent, 'to' in request ? '' : request.channel, posted);
+            },
+            onNoReader: () => out.remark(`! no reader of ${options.to} is connected; the question waits for one`),
             onQuestion: ({ from, id }) =>
               out.remark(
                 `! ${from.id} asks back, as ${terminalText(id)}; "cotal inbox" has that question; still waiting`,
               ),
             onAway: (what) => out.remark(what === undefined ? '• the mesh is back' : AWAY[what]),
           });
+          return asking.catch(async (error: unknown) => {
+            if (error instanceof Plane3Error && error.is('ask.timeout')) await waysOn?.();
+            if (!(isOnlyWaiting && error instanceof Plane3Error && error.is('post.malformed'))) throw error;
+            const reason = 'no question with this id was found, and there is no text to send';
+            throw new Plane3Error('cli.usage', { reason, command: 'cotal ask' });
+          });
+        };
         const reply = await asAgent(call, options.as, ask, { journal: warningsBesidesDaemon(out) });
         out.remark(`• ${reply.from.id} answered`);
         const isText = reply.parts.every(({ kind }) => kind === 'text');

@@ -43,10 +43,12 @@ export const define: Define = (command, frame) => {
               ? ofNobody(to, id)
               : await (cancel ? agent.cancel({ to, id }) : agent.job({ to, id })),
           ];
-          const [from, job] = await asAgent(call, principal, work, { journal }).catch((error: unknown): [string, Job] => {
-            if (uid === undefined || !(error instanceof Plane3Error && error.is('agent.no-credential'))) throw error;
-            return [principal, ofNobody(to, id)];
-          });
+          const [from, job] = await asAgent(call, principal, work, { journal }).catch(
+            (error: unknown): [string, Job] => {
+              if (uid === undefined || !(error instanceof Plane3Error && error.is('agent.no-credential'))) throw error;
+              return [principal, ofNobody(to, id)];
+            },
+          );
           print(call, from, job);
           isWell &&= cancel ? job.why === 'cancelled' : job.state !== 'unknown';
         }
@@ -70,5 +72,6 @@ function print({ out }: Call, from: string | null, job: Job & Partial<Cancelled>
   if (job.cancelled !== undefined && job.why !== 'cancelled') {
     out.remark(job.cancelled ? '! its run had finished before the cancel' : '! nothing was cancelled');
   }
-  if (job.unrecorded !== undefined) out.remark(`! the cancel is not recorded, so a waiting ask goes on: ${job.unrecorded}`);
+  if (job.unrecorded !== undefined)
+    out.remark(`! the cancel is not recorded, so a waiting ask goes on: ${job.unrecorded}`);
 }

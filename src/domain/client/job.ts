@@ -54,7 +54,8 @@ export function jobState(record: PostState, replies: readonly Message[], isCance
 
 /** For people, such as `running since 2026-01-01T12:00:00.000Z (40 s)`. */
 export function jobText({ state, why, since, readers, exitCode }: JobState, now: number): string {
-  const time = since === undefined ? '' : ` since ${new Date(since).toISOString()} (${Math.round((now - since) / 1_000)} s)`;
+  const time =
+    since === undefined ? '' : ` since ${new Date(since).toISOString()} (${Math.round((now - since) / 1_000)} s)`;
   const more = `${exitCode ? ` (exit code ${exitCode})` : ''}${why === undefined ? '' : `: ${REASONS[why]}`}`;
   return `${state}${time}${more}${readers === 0 ? '; no reader is connected' : ''}`;
 }

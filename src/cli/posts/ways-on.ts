@@ -1,0 +1,33 @@
+/** What `cotal ask --to` says when its wait ends before the job does. */
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Agent } from '../../client/client.ts';
+import { jobText } from '../../domain/client/job.ts';
+import { idText, quoted, terminalText } from '../../domain/terminal-text.ts';
+import type { Call } from '../shared/frame.ts';
+
+/** Whoever has stopped waiting does not want to wait for a daemon that hangs. */
+const LOOK_MS = 3_000;
+
+const word = (text: string): string => (/^[\w.:@/=-]+$/.test(text) ? text : quoted(terminalText(text)));
+
+/** Prints the job's state, and the commands that wait again and cancel it. */
+export async function printWaysOn(
+  { out, shared: { root, space } }: Call,
+  agent: Agent,
+  { to, id, as }: { to: string; id: string; as: string },
+): Promise<void> {
+  const looking = agent.job({ to, id }).catch(() => undefined);
+  const job = await Promise.race([looking, pause(LOOK_MS, undefined, { ref: false })]);
+  const where = Object.entries({ to, as, root, space })
+    .flatMap(([name, value]) => (value === undefined ? [] : [`--${name} ${word(value)}`]))
+    .join(' ');
+  const [named, isDashed] = [word(id), id.startsWith('-')];
+  out.remark(`• ${idText(id)} is ${jobText(job ?? { state: 'unknown', why: 'daemon' }, Date.now())}`);
+  out.remark(`  to wait again: cotal ask --id${isDashed ? '=' : ' '}${named} ${where}`);
+  out.remark(`  to cancel it:  cotal job ${isDashed ? `${where} --cancel -- ${named}` : `${named} ${where} --cancel`}`);
+}
+
+/** Does this at Ctrl-C, and then ends by that signal, so that a shell stops its script. A second one ends it at once. */
+export function beforeInterrupt(work: () => Promise<void>): void {
+  process.once('SIGINT', () => void work().finally(() => process.kill(process.pid, 'SIGINT')));
+}
