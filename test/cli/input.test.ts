@@ -74,6 +74,11 @@ describe('input to commands', () => {
     ['cotal post with a text that looks like an option', "cotal post team.a '-Very good' --as boss", 'after "--"'],
     ['cotal post with --as given twice', 'cotal post team.a hi --as boss --as rep', '--as is given twice'],
     [
+      'cotal post with an argument that is not UTF-8',
+      `cotal post team.a "$(printf 'gr\\374n')" --as boss`,
+      'an argument is not text in UTF-8',
+    ],
+    [
       'cotal post with stdin that is not UTF-8',
       "printf 'gr\\374n' | cotal post team.a - --as boss",
       'stdin is not text in UTF-8',

@@ -109,6 +109,7 @@ describe.each([
       ['POST', 'dm', { to: 'nobody', text: 'x' }, 404, 'to'],
       ['POST', 'dm', { to: 'ann', text: 1 }, 400, 'text'],
       ['POST', 'dm', { to: 'ann', text: 'x', attachments: ['f'] }, 400, 'attachments'],
+      ['POST', 'dm', Buffer.from('{"to": "ann", "text": "café"}', 'latin1'), 400, 'not text in UTF-8'],
       ['POST', 'channels', { name: 'c', topic: 1 }, 400, 'topic'],
       ['PATCH', 'agents/ann', { status: 'asleep' }, 400, 'status'],
       ['POST', 'agents/ann/takeover', {}, 400, 'expected_agent_id'],

@@ -1,8 +1,10 @@
 /** The text of a post: an argument, or what stdin or a file holds. */
-import { createReadStream } from 'node:fs';
+import { isUtf8 } from 'node:buffer';
+import { createReadStream, readFileSync } from 'node:fs';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { encodingOf } from '../../services/local/bounded-reads.ts';
 import { decodeText } from '../../services/local/files.ts';
+import { hasProc, PROC } from '../../services/local/processes.ts';
 import { optionWords } from '../shared/ambiguous-arguments.ts';
 
 /** The usual `max_payload`. Only for a longer input is the broker asked. */
@@ -15,12 +17,17 @@ interface Source {
   maxPayload(): Promise<number>;
 }
 
+/** Node.js has replaced what is not UTF-8 in the arguments. Only the system knows whether that was typed. */
+const hasGarbledWords = (): boolean =>
+  process.argv.some((word) => word.includes('\ufffd')) && hasProc() && !isUtf8(readFileSync(`${PROC}/self/cmdline`));
+
 /** Stdin and files lose their last line end. After `--`, a dash is only a dash. */
 export async function textToPost({ command, typed, file, maxPayload }: Source): Promise<string> {
   const refuse = (reason: string): never => {
     throw new Plane3Error('cli.usage', { reason, command });
   };
   if ((typed === undefined) === (file === undefined)) refuse('give one of: a text, - for stdin, or --file');
+  if (hasGarbledWords()) refuse('an argument is not text in UTF-8');
   if (typed !== undefined && !(typed === '-' && optionWords(process.argv).includes('-'))) return typed;
   const isStdin = file === undefined || file === '-';
   const source = isStdin ? 'stdin' : file;

@@ -1,7 +1,6 @@
 /** The response format of the HTTP API: `{ok: true, data}` or `{ok: false, error: {code, message}}`. */
 import type { z } from 'zod';
 import { strictJson } from '../../domain/provider/json.ts';
-import { exceedsBytes } from '../../domain/provider/names.ts';
 
 const json = (body: object, status: number): Response =>
   new Response(strictJson(body), { status, headers: { 'content-type': 'application/json' } });
@@ -26,6 +25,14 @@ export const BODY_BYTES = 1024 * 1024;
 
 export const tooLarge = (): Refused => new Refused(413, 'too_large', `the body is more than ${BODY_BYTES} bytes`);
 
+function textIn(bytes: ArrayBuffer): string {
+  try {
+    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: false }).decode(bytes);
+  } catch {
+    throw new Refused(400, 'invalid_request', 'the body is not text in UTF-8');
+  }
+}
+
 /**
  * Reads and validates a JSON body.
  * @throws Refused 400 naming what is invalid, or 413.
@@ -33,8 +40,9 @@ export const tooLarge = (): Refused => new Refused(413, 'too_large', `the body i
 export async function bodyOf<T>(request: Request, schema: z.ZodType<T>): Promise<T> {
   const declared = Number(request.headers.get('content-length') ?? 0);
   if (declared > BODY_BYTES) throw tooLarge();
-  const text = await request.text();
-  if (exceedsBytes(text, BODY_BYTES)) throw tooLarge();
+  const bytes = await request.arrayBuffer();
+  if (bytes.byteLength > BODY_BYTES) throw tooLarge();
+  const text = textIn(bytes);
   let value: unknown;
   try {
     value = text === '' ? {} : JSON.parse(text);

@@ -3,7 +3,7 @@ import { request } from 'node:http';
 
 export const requested = (
   url: URL,
-  { method, headers, body }: { method: string; headers: Record<string, string>; body?: string },
+  { method, headers, body }: { method: string; headers: Record<string, string>; body?: string | Buffer },
 ): Promise<{ readonly status: number; readonly text: string }> =>
   new Promise((resolve, reject) => {
     const outgoing = request(url, { method, headers, agent: false }, (response) => {

@@ -71,7 +71,7 @@ export class Site {
     const { status, text } = await requested(new URL(path, this.stage.url), {
       method,
       headers: { authorization: `Bearer ${this.#key}`, ...headers },
-      ...(body === undefined ? {} : { body: JSON.stringify(body) }),
+      ...(body === undefined ? {} : { body: Buffer.isBuffer(body) ? body : JSON.stringify(body) }),
     });
     return { status, ...(JSON.parse(text) as { ok: boolean; data: Row & { recipients: Recipient[] }; error: Row }) };
   }
