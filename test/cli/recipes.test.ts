@@ -1,8 +1,13 @@
 /** Runs the recipes of the manual as they are printed. */
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { beforeAll, expect, it } from 'vitest';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
+import { textOf } from '../../src/client/client.ts';
+import { addAgent, grantAgent } from '../../src/manager/embed.ts';
+import { addHostedWorkspace } from '../../src/provider/server/serve.ts';
+import { joinDurably } from '../support/agents.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
+import { until } from '../support/until.ts';
 
 const mesh = new RunningMesh();
 const { root } = mesh.ws;
@@ -21,7 +26,10 @@ const here = (text: string): string =>
 
 /** Workers end with the script. `systemctl` starts the command of the unit that was copied. */
 const PRELUDE = `trap 'kill $(jobs -p) 2>/dev/null || true; wait' EXIT
-systemctl() { $(sed -n "/^ExecStart=/{ s/^ExecStart=//; s,%i,\${3#*@},g; s,/srv/mesh,$PWD,g; s,/opt/plane3,${resolve('.')},g; p; }" "units/\${3%@*}@.service") & }
+systemctl() {
+  . "workers/\${3#*@}.env"
+  eval "exec $(sed -n "/^ExecStart=/{ s/^ExecStart=//; s,%i,\${3#*@},g; s,/srv/mesh,$PWD,g; s,/opt/plane3,${resolve('.')},g; p; }" "units/\${3%@*}@.service")" &
+}
 `;
 
 async function run(script: string): Promise<string> {
@@ -40,3 +48,62 @@ beforeAll(async () => {
 it.each(recipes)('the recipe $title prints what the page shows', async ({ script, prints }) => {
   expect(await run(script)).toBe(prints);
 });
+
+it("the recipes' workers take any id, and posts from channels, mentions and a hosted plane", async () => {
+  const digest = readdirSync(`${root}/files`)[0];
+  const jobs = [
+    ['lawyer', 'clause 9', 'clause 9'],
+    ['pool', '5', '25'],
+    ['planner', 'a\\nb', 'approved: code for a\\nb'],
+    ['tutor', 'Hello.', 'Hello.'],
+    ['counter', digest, '500000'],
+    ['clerk', 'file', 'FILE'],
+  ];
+  const db = `${root}/hosted.db`;
+  const { key } = await addHostedWorkspace({ db, name: 'acme' });
+  const start = (words: unknown[]) => {
+    const running = mesh.ws.start(words, { env: { COTAL_WORKSPACE_KEY: key } });
+    onTestFinished(() => running.kill('SIGKILL'));
+    return running;
+  };
+  const server = start(['hosted', 'serve', '--db', db, '--port', 0, '--json']);
+  const url = await until(() => JSON.parse(server.stdout()).url, server.stderr, 90_000);
+  const api = (path: string, body: object) =>
+    fetch(`${url}/v1/${path}`, {
+      method: 'POST',
+      headers: { authorization: `Bearer ${key}` },
+      body: JSON.stringify(body),
+    });
+  await mesh.ws.run(['channel', 'set', 'team.live', '--class', 'live']);
+  for (const [name, text] of jobs) {
+    const granted = await grantAgent(mesh.station, {
+      principal: `local.${name}`,
+      read: ['team.>', 'hosted.>'],
+      post: ['team.>'],
+    });
+    await joinDurably(await mesh.connect(granted), `team.${name}`);
+    await api('agents', { name });
+    await api('dm', { to: name, text });
+  }
+  start(['provider', '--url', url, '--node-id', 'n1', ...jobs.flatMap(([name]) => ['--map', `${name}=local.${name}`])]);
+  const workers = recipes.flatMap(({ script }) => script.match(/^.* &$|^systemctl .*/gm) ?? []).join('\n');
+  const ran = run(`{\n${workers}\n} > printed\nuntil [ -e over ]; do sleep 0.2; done`);
+  const direct = await mesh.connect(await addAgent(mesh.station, { name: 'x'.repeat(64), direct: true }));
+  const plain = await mesh.member('plain');
+  const answers = await Promise.all(
+    jobs.map(async ([name, text]) => {
+      const asked = [
+        direct.ask({ to: name, text, id: `fix/login ${name}`, contextId: 'é'.repeat(33) }),
+        plain.ask({ channel: `team.${name}`, text, id: 'PR #17', contextId: '../PR #17' }),
+        plain.ask({ channel: 'team.live', text, id: `-${name}`, mentions: [name] }),
+      ];
+      return [...new Set((await Promise.all(asked)).map(textOf))];
+    }),
+  );
+  // A reply to a hosted direct message is printed.
+  const printed = () => readFileSync(`${root}/printed`, 'utf8').trim().split('\n').sort();
+  await until(() => printed().length === jobs.length, printed, 90_000).finally(() => writeFileSync(`${root}/over`, ''));
+  await ran;
+  expect(answers).toEqual(jobs.map(([, , answer]) => [answer]));
+  expect(printed()).toEqual(answers.flat().sort());
+}, 300_000);

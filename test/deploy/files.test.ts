@@ -28,6 +28,26 @@ it('systemd-analyze finds nothing wrong with the units', () => {
   expect(run('systemd-analyze', 'verify', ...paths)).not.toContain('cotal');
 });
 
+const setting = (unit: string, key: string) => new RegExp(`^${key}=(.*)$`, 'm').exec(unitText(unit, folder))?.[1];
+const minutes = (time = '') => Number.parseInt(time, 10) * (time.endsWith('h') ? 60 : 1);
+
+it('a unit of a timer that always fails or hangs reaches its start limit, which ends before the next day', () => {
+  const units = UNITS.filter((name) => name.endsWith('.timer')).map((name) => name.replace('.timer', '.service'));
+  expect(units).toHaveLength(2);
+  for (const unit of units) {
+    const [start, rest, interval] = ['TimeoutStartSec', 'RestartSec', 'StartLimitIntervalSec'].map((key) =>
+      minutes(setting(unit, key)),
+    );
+    expect(Number(setting(unit, 'StartLimitBurst')) * (start + rest), unit).toBeLessThan(interval);
+    expect(interval, unit).toBeLessThan(24 * 60);
+  }
+});
+
+it("the worker's unit outlives a job that runs out of memory, and bounds the deliveries of one that kills it", () => {
+  expect(setting('cotal-worker@.service', 'OOMPolicy')).toBe('continue');
+  expect(setting('cotal-worker@.service', 'ExecStart')).toMatch(/ --max-deliveries \d+ /);
+});
+
 const daemon = 'job="plane3-delivery", instance="a"';
 const standby = 'job="plane3-delivery", instance="b", role="standby"';
 const manager = 'job="plane3-manager", instance="m"';

@@ -1,5 +1,5 @@
 /** The units of deploy/, moved into a test's folder. No systemd runs them: `scriptOf` has their command lines. */
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 
 export const UNITS = readdirSync('deploy').filter((name) => /\.(service|timer)$/.test(name));
@@ -17,7 +17,9 @@ export function scriptOf(name: string, srv: string, instance = '', env: Record<s
   const all = (key: string) => [...text.matchAll(new RegExp(`^${key}=(.*)$`, 'gm'))].map(([, value]) => value);
   const variables = [
     ...all('Environment'),
-    ...all('EnvironmentFile').flatMap((file) => readFileSync(file, 'utf8').trim().split('\n')),
+    ...all('EnvironmentFile')
+      .filter((file) => !file.startsWith('-') || existsSync(file.slice(1)))
+      .flatMap((file) => readFileSync(file.replace(/^-/, ''), 'utf8').trim().split('\n')),
     ...Object.entries(env).map((pair) => pair.join('=')),
   ];
   return [
