@@ -1,0 +1,109 @@
+/**
+ * A question of 200 bytes and its answer: `agent.ask()` to a library agent and to `cotal work --reply -- cat`, beside the
+ * same exchange by hand and beside BullMQ. Figures and ratios are medians of runs that take turns.
+ */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import type { Agent } from 'plane3/client';
+import { LANES, onBullmq, onPlane3, type Place, type System } from './ask/systems.ts';
+import type { Bench } from './bench.ts';
+import { median, rounded } from './figures.ts';
+import { heldBy } from './processes.ts';
+
+const TURNS = 5;
+const AT_ONCE = 1_000;
+type Figures = Record<string, number>;
+
+let asked = 0;
+
+/** Asks so many questions, with `lanes` of them under way. */
+async function load({ ask, settled, pids }: System, count: number, lanes: number): Promise<Figures> {
+  // Entries are removed a moment after their confirmation, which must not fall into the next run.
+  await pause(600);
+  const before = Object.entries(pids).map(([name, pid]) => ({ name, pid, ...heldBy(pid) }));
+  const [took, began] = [[] as number[], performance.now()];
+  let left = count;
+  const lane = async (): Promise<void> => {
+    while (left-- > 0) {
+      const [text, at] = [`question ${asked++} `.padEnd(200, 'x'), performance.now()];
+      if ((await ask(text)) !== text) throw new Error(`a wrong answer to ${text}`);
+      took.push(performance.now() - at);
+    }
+  };
+  await Promise.all(Array.from({ length: lanes }, lane));
+  await settled?.();
+  const perSecond = (count * 1_000) / (performance.now() - began);
+  const times = before.map(({ name, pid, cpuMs }) => [`${name}Us`, ((heldBy(pid).cpuMs - cpuMs) * 1_000) / count]);
+  return { perSecond, latencyMs: median(took), ...Object.fromEntries(times) };
+}
+
+/** The heap that each of so many open questions takes, in KiB. Their recipient does not read. */
+async function heapOfOpen(asker: Agent, count: number): Promise<number> {
+  setFlagsFromString('--expose-gc');
+  const heap = (): number => runInNewContext('gc')() ?? process.memoryUsage().heapUsed;
+  const [before, stops] = [heap(), Array.from({ length: count }, () => new AbortController())];
+  const stored = ({ signal }: AbortController) =>
+    new Promise((onAsked, fail) => asker.ask({ to: 'away', text: 'well?' }, { signal, onAsked }).catch(fail));
+  await Promise.all(stops.map(stored));
+  const bytes = heap() - before;
+  for (const stop of stops) stop.abort();
+  await pause(100);
+  return rounded(bytes / count / 1_024, 1);
+}
+
+export const bench: Bench = {
+  async run({ quick, say, at }) {
+    const place: Place = { folder: mkdtempSync(join(tmpdir(), 'plane3-ask-')), ends: [] };
+    try {
+      const bullmq = await onBullmq(place);
+      const { ask, floor, worker, asker } = await onPlane3(place);
+      const rows: Record<string, [System, count: number, lanes: number]> = {
+        askInTurn: [ask, 60, 1],
+        floorInTurn: [floor, 60, 1],
+        bullmqInTurn: [bullmq, 60, 1],
+        workerInTurn: [worker, 30, 1],
+        floor: [floor, 400, LANES],
+        ask: [ask, 400, LANES],
+        askAtOnce: [ask, AT_ONCE, AT_ONCE],
+        bullmq: [bullmq, 400, LANES],
+        bullmqAtOnce: [bullmq, AT_ONCE, AT_ONCE],
+        worker: [worker, 100, LANES],
+      };
+      for (const system of [ask, floor, bullmq, worker]) await load(system, system === worker ? LANES : 200, LANES);
+      const turns: Record<string, Figures>[] = [];
+      while (turns.length < (quick ? 1 : TURNS)) {
+        say(`turn ${turns.length + 1}`);
+        const turn: Record<string, Figures> = {};
+        for (const [name, row] of Object.entries(rows)) turn[name] = await load(...row);
+        at(turns.push(turn) / TURNS);
+      }
+      const ratio = (figure: string, of: string, to: string): number =>
+        rounded(median(turns.map((turn) => Number(turn[of]?.[figure]) / Number(turn[to]?.[figure]))));
+      const mediansOf = (row: string): Figures =>
+        Object.fromEntries(
+          Object.keys(turns[0]?.[row] ?? {}).map((figure) => [
+            figure,
+            rounded(median(turns.map((turn) => Number(turn[row]?.[figure]))), 1),
+          ]),
+        );
+      return {
+        throughputRatio: ratio('perSecond', 'ask', 'floor'),
+        latencyRatio: ratio('latencyMs', 'askInTurn', 'floorInTurn'),
+        atOnceRatio: ratio('perSecond', 'askAtOnce', 'ask'),
+        toBullmq: {
+          throughputRatio: ratio('perSecond', 'ask', 'bullmq'),
+          latencyRatio: ratio('latencyMs', 'askInTurn', 'bullmqInTurn'),
+        },
+        kibOfOpenQuestion: { of200: await heapOfOpen(asker, 200), of1000: await heapOfOpen(asker, AT_ONCE) },
+        ...Object.fromEntries(Object.keys(rows).map((row) => [row, mediansOf(row)])),
+      };
+    } finally {
+      for (const end of place.ends.reverse()) await end();
+      rmSync(place.folder, { recursive: true, force: true });
+    }
+  },
+};
