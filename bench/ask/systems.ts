@@ -72,7 +72,9 @@ export async function onPlane3(place: Place) {
   const [alice, bob] = [await add('alice'), await add('bob'), await add('cat'), await add('away')];
   serve(bob, ({ message }) => bob.reply(message, { text: textOf(message) }));
   const words = ['work', '--as', 'cat', '--reply', '--concurrency', `${LANES}`, '--', 'cat'];
-  endsWith(place, spawn(COTAL, words, { ...options, stdio: 'ignore' }));
+  const working = spawn(COTAL, words, { ...options, stdio: 'ignore' });
+  endsWith(place, working);
+  const worker = { ...asking(alice, 'cat'), pids: { ...pids, worker: working.pid ?? 0 } };
 
   const channels = { read: ['questions', 'answers'], post: ['questions', 'answers'] };
   const [carol, dave] = [await add('carol', channels), await add('dave', channels)];
@@ -86,7 +88,7 @@ export async function onPlane3(place: Place) {
       carol.post({ channel: 'questions', text }).catch(reject);
     }).finally(() => waiting.delete(text));
 
-  return { ask: asking(alice, 'bob'), worker: asking(alice, 'cat'), floor: { pids, ask: byHand }, asker: alice };
+  return { ask: asking(alice, 'bob'), worker, floor: { pids, ask: byHand }, asker: alice };
 }
 
 /** Needs `redis-server`. BullMQ is no dependency, so it is installed into a cache at the first run. */

@@ -41,7 +41,11 @@ export class ReplyListeners {
     clearTimeout(subscription.idle);
     byId.set(id, (byId.get(id) ?? new Set()).add(listener));
     subscription.bound ??= this.#of.link.connection.flush();
-    subscription.bound.then(listener.bound, (error: unknown) => lose(messageOf(error)));
+    // A connection that is down fails only the questions that have not been asked yet.
+    subscription.bound.then(listener.bound, (error: unknown) => {
+      subscription.bound = undefined;
+      listener.lost(this.#failure(channel, messageOf(error)));
+    });
     return () => {
       byId.get(id)?.delete(listener);
       if (byId.get(id)?.size === 0) byId.delete(id);
@@ -55,18 +59,22 @@ export class ReplyListeners {
     return byId === undefined ? [] : [...new Set([id, replyTo ?? id])].flatMap((each) => [...(byId.get(each) ?? [])]);
   }
 
-  #subscribe(channel: string): Subscription {
+  #failure(channel: string, reason: string): Error {
     const { link, space, member, open } = this.#of;
+    if (link.connection.isClosed()) return new Plane3Error('client.closed', { member, reason });
+    const isDenied = !open && !link.allows('sub', chatOfChannel(space, channel));
+    return new Plane3Error(isDenied ? 'ask.denied' : 'ask.deaf', { member, channel, reason });
+  }
+
+  #subscribe(channel: string): Subscription {
+    const { link, space } = this.#of;
     const subject = chatOfChannel(space, channel);
     const lose = (reason: string): void => {
       if (this.#byChannel.get(channel) !== subscription) return;
       this.#byChannel.delete(channel);
       stopHearing();
       listening.stop();
-      const isDenied = !open && !link.allows('sub', subject);
-      const failure = link.connection.isClosed()
-        ? new Plane3Error('client.closed', { member, reason })
-        : new Plane3Error(isDenied ? 'ask.denied' : 'ask.deaf', { member, channel, reason });
+      const failure = this.#failure(channel, reason);
       for (const listener of [...subscription.byId.values()].flatMap((all) => [...all])) listener.lost(failure);
     };
     const subscription: Subscription = { byId: new Map(), bound: undefined, idle: undefined, lose };

@@ -28,3 +28,28 @@ const FOUND: Record<string, Step[]> = {
 };
 
 it.each(Object.entries(FOUND))('%s', (_, steps) => expect(runSteps(steps)).resolves.toBeUndefined());
+
+it('questions under kills, purges, retries and retirements each end with their own answer or a true outcome', () =>
+  expect(
+    runSteps([
+      ['ask', 24, 'late'],
+      ['ask', 3, 'hopeless'],
+      ['kill', 'broker'],
+      ['ask', 24, 'plain'],
+      ['kill', 'delivery'],
+      ['ask', 3, 'plain'],
+      ['settle'],
+      ['pauseOracle'],
+      ['retryQuestions'],
+      ['settle'],
+      ['pauseOracle'],
+      ['ask', 3, 'plain'],
+      ['purgeQuestions'],
+      ['ask', 3, 'plain'],
+      ['retireParty', 'oracle'],
+      ['settle'],
+      ['ask', 3, 'late'],
+      ['retireParty', 'asker'],
+      ['ask', 1, 'late'],
+    ]),
+  ).resolves.toBeUndefined());

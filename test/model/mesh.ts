@@ -10,6 +10,7 @@ import { until } from '../support/until.ts';
 import { type Ran, runs, Workstation } from '../support/workstation.ts';
 import { type AgentModel, type Name, type Sender, SMALL } from './model.ts';
 import { COTAL, client, manager } from './product.ts';
+import { type Party, Questions } from './questions.ts';
 import { RunningAgent } from './running-agent.ts';
 
 /** An agent whose consumer is lost waits this long for a confirmation, and again to return copies. */
@@ -27,6 +28,7 @@ export class Mesh {
   readonly faults: string[] = [];
   /** The steps, and what the agents logged. */
   readonly log: string[] = [];
+  readonly questions = new Questions(this);
   readonly #patienceMs: number;
   readonly #creds = new Map<string, string>();
   #url = '';
@@ -67,20 +69,20 @@ export class Mesh {
     await this.atBroker(({ streams }) => streams.purge(`KV_${bucket}`, { filter: `$KV.${bucket}.lease.>` }));
   }
 
-  async add(name: Name | Sender): Promise<void> {
+  async add(name: Name | Sender | Party, grant: object = { read: ['>'], post: ['>'] }): Promise<void> {
     const station = await manager.openWorkstation({ root: this.ws.root, space: 'main', url: this.#url });
-    const added = manager.addAgent(station, { name, read: ['>'], post: ['>'] });
+    const added = manager.addAgent(station, { name, ...grant });
     this.#creds.set(name, (await added.finally(() => station.close())).credsPath);
   }
 
-  #connect(name: Name | Sender): Promise<Agent> {
+  connect(name: Name | Sender | Party): Promise<Agent> {
     const path = this.#creds.get(name) ?? '';
     const journal = { tell: (...event: unknown[]) => this.note(`${name}: ${JSON.stringify(event)}`) };
     return client.connectAgent({ url: this.#url, creds: () => readFileSync(path), timeoutMs: TIMEOUT_MS, journal });
   }
 
   async start(name: Name, model: AgentModel): Promise<void> {
-    const agent = await this.#connect(name);
+    const agent = await this.connect(name);
     this.running.set(name, new RunningAgent(agent, name, model, (fault) => this.faults.push(fault)));
   }
 
@@ -97,8 +99,8 @@ export class Mesh {
   }
 
   /** Works with a client of its own, as another process of the agent would. */
-  async as<T>(name: Name | Sender, work: (agent: Agent) => Promise<T>): Promise<T> {
-    const agent = await this.#connect(name);
+  async as<T>(name: Name | Sender | Party, work: (agent: Agent) => Promise<T>): Promise<T> {
+    const agent = await this.connect(name);
     return work(agent).finally(() => agent.close());
   }
 
@@ -128,8 +130,8 @@ export class Mesh {
   }
 
   /** Meanwhile a copy that was lost with a connection comes again after a second instead of a minute. */
-  async withShortAckWait(name: Name, work: () => Promise<void>): Promise<void> {
-    const consumer = `dlv_local-${name}-${this.agent(name).member.uid}`;
+  async withShortAckWait({ member }: Agent, work: () => Promise<void>): Promise<void> {
+    const consumer = `dlv_local-${member.actor}-${member.uid}`;
     const set = (ack_wait: number) =>
       this.atBroker(({ consumers }) => consumers.update('DLV_main', consumer, { ack_wait }));
     await set(1e9);
@@ -153,7 +155,7 @@ export class Mesh {
   }
 
   async dispose(): Promise<void> {
-    await Promise.allSettled([...this.running.keys()].map((name) => this.stop(name)));
+    await Promise.allSettled([this.questions.close(), ...[...this.running.keys()].map((name) => this.stop(name))]);
     await this.ws.dispose();
   }
 }

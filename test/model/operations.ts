@@ -18,6 +18,7 @@ import {
   type Name,
   SMALL,
 } from './model.ts';
+import type { Kind, Party } from './questions.ts';
 import { HARD, HOPELESS, SYNC } from './running-agent.ts';
 import { parkedKeys, settle, untilJoined } from './settle.ts';
 
@@ -474,6 +475,34 @@ export const operations = {
       }
       await mesh.atBroker(({ streams }) => streams.delete(stream));
       await up(model, mesh);
+    },
+  }),
+
+  ask: operation({
+    weight: 8,
+    args: fc.tuple(fc.constantFrom(1, 3, 24), fc.constantFrom<Kind>('plain', 'hopeless', 'late')),
+    run: (model, mesh, count, kind) => mesh.questions.ask(count, kind, !hasDaemon(model)),
+  }),
+
+  /** Its questions stay pending until `settle`. */
+  pauseOracle: operation({ weight: 2, args: none, run: (_, mesh) => mesh.questions.pause() }),
+
+  retryQuestions: operation({ weight: 3, args: none, when: hasDaemon, run: (_, mesh) => mesh.questions.retry() }),
+
+  purgeQuestions: operation({
+    weight: 2,
+    args: none,
+    when: hasDaemon,
+    run: async (_, mesh) => void (await mesh.cotal('purge', '--channel', 'to.oracle', '--yes')),
+  }),
+
+  retireParty: operation({
+    weight: 2,
+    args: fc.tuple(fc.constantFrom<Party>('asker', 'oracle')),
+    when: hasDaemon,
+    async run(model, mesh, party) {
+      model.backup = undefined;
+      await mesh.questions.retire(party);
     },
   }),
 

@@ -31,6 +31,7 @@ class Command implements fc.AsyncCommand<Model, Mesh> {
 
   async run(model: Model, mesh: Mesh): Promise<void> {
     mesh.note(this.toString());
+    mesh.questions.note(this.#step[0]);
     await this.#operation.run(model, mesh, ...this.#step.slice(1));
     mesh.throwFault();
   }
@@ -51,6 +52,8 @@ async function run(commands: Iterable<fc.AsyncCommand<Model, Mesh>>, patienceMs:
     await real.up();
     await real.cotal('channel', 'set', SYNC, '--class', 'live');
     for (const sender of SENDERS) await real.add(sender);
+    for (const party of ['asker', 'oracle'] as const) await real.questions.add(party);
+    real.questions.read();
     for (const name of NAMES) {
       await add(model, real, name);
       for (const channel of CHANNELS) await operations.join.run(model, real, name, channel);

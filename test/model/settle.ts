@@ -25,7 +25,7 @@ export async function settle(model: Model, mesh: Mesh): Promise<void> {
   // A mark that waited for a stopped agent would use up the allowance of its sender.
   const mentions = [...mesh.running.keys()];
   await mesh.as('sync', (sender) => sender.post({ channel: SYNC, text: mark, mentions }));
-  await Promise.all(mentions.map((name) => settleAgent(model, mesh, name, mark)));
+  await Promise.all([mesh.questions.settle(), ...mentions.map((name) => settleAgent(model, mesh, name, mark))]);
   if (mentions.length > 0) for (const post of model.history) post.isFannedOut = true;
   await checkHistory(model, mesh);
 }
@@ -74,7 +74,7 @@ async function settleAgent(model: Model, mesh: Mesh, name: Name, mark: string): 
       const { pending } = await agent.pendingCount();
       return pending === 0 ? undefined : `${pending} posts stay pending for ${name}`;
     });
-  await (expected.isSteady ? drain() : mesh.withShortAckWait(name, drain));
+  await (expected.isSteady ? drain() : mesh.withShortAckWait(agent, drain));
   await parkedKeys(model, name, agent);
   expected.isSteady = true;
   expected.pending = [];

@@ -339,7 +339,9 @@ export class FanoutWork {
     this.#ports.posts.settle({ posts: this.#early.settle(posts) });
     const waiting = this.#buffer.length;
     const isSmall = Math.max(entries.length, (waiting * entries.length) / posts.length) < this.#ports.batchSize / 2;
-    this.#shouldLinger = entries.length > 0 && posts.length + waiting > 1 && isSmall && this.#room() > 0;
+    // A reply and the next question overlap although their senders wait for each other, and gathering would save one entry.
+    const isCrowded = posts.length + waiting > (entries.length > posts.length ? 1 : 2);
+    this.#shouldLinger = entries.length > 0 && isCrowded && isSmall && this.#room() > 0;
     this.#round = EMPTY_ROUND;
     this.#attempts = 0;
     this.#ports.tally.add('posts.settled', '', posts.length);
