@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { runSeed, runSteps } from './scenario.ts';
 
 /** Chosen for the variety of their steps. A change of `operations` changes the scenario of every seed. */
-const DEFAULT_SEEDS = [1102, 4951];
+const DEFAULT_SEEDS = [1291, 1473];
 const MINUTE_MS = 60_000;
 
 function numberIn(name: string): number | undefined {
