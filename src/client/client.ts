@@ -21,7 +21,7 @@
 
 import { type ActorRefFrom, createActor, toPromise } from 'xstate';
 import { type Grant, readGrant } from '../domain/client/agent-identity.ts';
-import type { DirectMark } from '../domain/client/direct.ts';
+import { type DirectMark, directChannel } from '../domain/client/direct.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { logCatalogue, operatorLine } from '../domain/log-events/catalogue.ts';
 import { type Member, memberKey, parseChannel, principalOf } from '../domain/names.ts';
@@ -42,7 +42,7 @@ import { type Cancelled, type Job, type JobRequest, Jobs } from './jobs.ts';
 import { Link } from './link.ts';
 import { listMemberships } from './list-memberships.ts';
 import { LiveQueue } from './live-queue.ts';
-import { Lookups } from './lookups.ts';
+import { Lookups, type ThreadRead } from './lookups.ts';
 import { type Left, Memberships, type Standing } from './memberships.ts';
 import { RoomLines } from './no-room.ts';
 import { type AgentOptions, whoIs } from './options.ts';
@@ -58,6 +58,7 @@ import { RouteWatch } from './route-watch.ts';
 import { TakenReplies } from './taken-replies.ts';
 import { Tiers } from './tiers.ts';
 
+export { isReply } from '../domain/client/direct.ts';
 export { Plane3Error } from '../domain/errors/catalogue.ts';
 export { type Message, type Part, textOf } from '../domain/wire/message.ts';
 export { type JournalOptions, openJournal } from '../services/log.ts';
@@ -175,7 +176,7 @@ export class Agent {
       },
     });
     const lookups = new Lookups((op, args) => this.#ask(op, args));
-    const taken = new TakenReplies((op, args) => this.#request(op, args), journal);
+    const taken = new TakenReplies((op, args) => this.#request(op, args), directChannel(member.actor), journal);
     const listeners = new ReplyListeners({ link, space, member: this.principal, open: this.open });
     this.#direct = new Direct({
       link,
@@ -423,6 +424,11 @@ export class Agent {
    */
   thread(channel: string, id: string, page: { after?: number } = {}): Promise<DataOf<'readThread'>> {
     return this.#ask('readThread', { channel: parseChannel(channel), id, ...page });
+  }
+
+  /** @internal All pages of `thread`, read together with those of other calls. */
+  wholeThread(channel: string, id: string, after: number): Promise<ThreadRead> {
+    return this.#asker.lookups.history(channel, { id, after });
   }
 
   /** The other members of the channels that this agent has joined. @throws as `memberships`. */

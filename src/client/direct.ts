@@ -5,6 +5,7 @@ import {
   type DirectOutcome,
   directChannel,
   isDirectCredential,
+  isReply,
   markOf,
 } from '../domain/client/direct.ts';
 import { hopsOf } from '../domain/client/reply.ts';
@@ -247,10 +248,8 @@ export class Direct {
 
   async #hasReplied({ id, from }: Message, seq: number | null): Promise<boolean> {
     const { items } = await this.#setting.lookups.history(directChannel(from.id), { id, after: seq ?? 0 });
-    // A question in return is no reply.
-    const isReply = (mark: DirectMark | undefined): boolean =>
-      mark === undefined || (mark.reply === true && !mark.outcome);
-    return items.some(({ msg }) => msg.from.id === this.#principal && msg.replyTo === id && isReply(markOf(msg)));
+    const isOwn = ({ from, replyTo }: Message): boolean => from.id === this.#principal && replyTo === id;
+    return items.some(({ msg }) => isOwn(msg) && isReply(msg) && !markOf(msg)?.outcome);
   }
 }
 

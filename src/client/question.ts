@@ -194,7 +194,7 @@ export class Question {
     const answer = this.#answer;
     for (const reply of this.#replies) {
       const isUsed = markOf(reply)?.reply && (reply === answer || this.#outcomeOf(reply));
-      if (isUsed) this.#asker.taken.add(reply, this.#thread.isStored(reply));
+      if (isUsed) this.#asker.taken.add(reply, { seq: this.#thread.seqOf(reply), asked: this.#thread.seq ?? 0 });
     }
   }
 

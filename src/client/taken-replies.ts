@@ -5,9 +5,11 @@ import type { Message } from '../domain/wire/message.ts';
 import type { PostState } from '../domain/wire/rail.ts';
 import type { Journal } from '../services/ports.ts';
 import { batched, fittingCount } from './batches.ts';
-import { type AskDaemon, ifKnown } from './lookups.ts';
+import { type AskDaemon, ifKnown, Lookups } from './lookups.ts';
 
 type Reply = { from: string; id: string; replyTo: string };
+/** `seq`: undefined until it is known to be stored. `asked`: the sequence of its question. */
+type Due = { readonly reply: Reply; seq: number | undefined; readonly asked: number };
 
 const GATHER_MS = 200;
 const AGAIN_MS = 3_000;
@@ -23,24 +25,28 @@ const keyOf = (message: Message): string => JSON.stringify([replyOf(message), me
 export class TakenReplies {
   readonly #ask: AskDaemon;
   readonly #journal: Journal;
+  readonly #lookups: Lookups;
+  readonly #channel: string;
   /** The latest replies, whether confirmed or not. */
   readonly #taken = new Set<string>();
-  readonly #due = new Map<string, { reply: Reply; isStored: boolean }>();
+  readonly #due = new Map<string, Due>();
   #timer: NodeJS.Timeout | undefined;
   #why = '';
 
-  constructor(ask: AskDaemon, journal: Journal) {
+  /** @param channel The agent's own. */
+  constructor(ask: AskDaemon, channel: string, journal: Journal) {
+    this.#lookups = new Lookups(ask);
+    this.#channel = channel;
     this.#ask = ask;
     this.#journal = journal;
   }
 
-  /** @param isStored It was read from a store, and not only heard. */
-  add(message: Message, isStored: boolean): void {
+  add(message: Message, seqs: Omit<Due, 'reply'>): void {
     const key = keyOf(message);
     if (this.#taken.has(key)) return;
     const [oldest = key] = this.#taken.add(key);
     if (this.#taken.size > REMEMBERED) this.#taken.delete(oldest);
-    this.#due.set(key, { reply: replyOf(message), isStored });
+    this.#due.set(key, { reply: replyOf(message), ...seqs });
     this.#later(GATHER_MS);
   }
 
@@ -82,35 +88,49 @@ export class TakenReplies {
   });
 
   async #confirmDue(): Promise<void> {
-    const all = [...this.#due];
+    let left = [...this.#due];
     this.#why = 'the daemon has not found them yet';
     for (const waitMs of STORED_WAITS_MS) {
-      if (!all.some(([key]) => this.#due.has(key))) return;
       await pause(waitMs);
-      for (const left = all.filter(([key]) => this.#due.has(key)); left.length > 0; ) {
-        const part = left.splice(0, fittingCount(left.map(([, { reply }]) => reply)));
-        const states = await this.#settle(part.map(([, { reply }]) => reply));
-        for (const [at, [key, { isStored }]] of part.entries()) {
-          const isSure = isStored || waitMs === STORED_WAITS_MS.at(-1);
+      // Another reader of the agent may have confirmed it. Only the history tells that from a reply that is not stored yet.
+      if (waitMs > 0) await Promise.all(left.map(([, due]) => due.seq ?? this.#findStored(due)));
+      for (const rest = [...left]; rest.length > 0; ) {
+        const part = rest.splice(0, fittingCount(rest.map(([, { reply }]) => reply)));
+        const states = await this.#settle(part.map(([, due]) => due));
+        for (const [at, [key, { seq }]] of part.entries()) {
+          const isSure = seq !== undefined || waitMs === STORED_WAITS_MS.at(-1);
           if (states[at]?.state === 'pending' || (states[at]?.state === 'absent' && isSure)) this.#due.delete(key);
         }
       }
+      left = left.filter(([key]) => this.#due.has(key));
+      if (left.length === 0) return;
     }
   }
 
-  async #settle(replies: Reply[]): Promise<PostState[]> {
-    const answer = await ifKnown(this.#ask('settlePosts', { replies }));
+  async #findStored(due: Due): Promise<void> {
+    const { from, id, replyTo } = due.reply;
+    const { items } = await this.#lookups.history(this.#channel, { id: replyTo, after: due.asked });
+    due.seq = items.find(({ msg }) => msg.from.id === from && msg.id === id)?.seq;
+  }
+
+  async #settle(all: Due[]): Promise<PostState[]> {
+    const answer = await ifKnown(this.#ask('settlePosts', { replies: all.map(({ reply }) => reply) }));
     if (answer !== undefined) return answer.states;
-    const states = new Map<string, PostState>(replies.map((reply) => [JSON.stringify(reply), { state: 'absent' }]));
-    for (let [after, more, others] = [0, true, 0]; more && others < COPIES; ) {
+    const unknown = new Map(all.flatMap((due) => (due.seq === undefined ? [[JSON.stringify(due.reply), due]] : [])));
+    for (let [after, more, others] = [0, true, 0]; more && others < COPIES && unknown.size > 0; ) {
       const page = await this.#ask('peekPending', { after });
       for (const { seq, msg } of page.items) {
-        const key = JSON.stringify(replyOf(msg));
-        if (!states.has(key)) others++;
-        else states.set(key, { state: (await this.#ask('confirmPost', { seq })).again ? 'unknown' : 'pending' });
+        const due = unknown.get(JSON.stringify(replyOf(msg)));
+        if (due === undefined) others++;
+        else due.seq = seq;
       }
       ({ after, more } = page);
     }
-    return replies.map((reply) => states.get(JSON.stringify(reply)) ?? { state: 'absent' });
+    const states: PostState[] = [];
+    for (const { seq } of all) {
+      const confirmed = seq === undefined ? undefined : await this.#ask('confirmPost', { seq });
+      states.push({ state: confirmed === undefined ? 'absent' : confirmed.again ? 'unknown' : 'pending' });
+    }
+    return states;
   }
 }

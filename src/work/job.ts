@@ -149,12 +149,10 @@ export class Job {
   async #isAnswered(): Promise<boolean> {
     const { agent } = this.#setting;
     const [id, channel] = [replyId(this.#post), await agent.replyChannel(this.#post.message)];
-    for (;;) {
-      const { items, after, more } = await agent.thread(channel, id, { after: this.#searchedTo });
-      if (items.some(({ msg }) => msg.id === id && msg.from.id === agent.principal)) return true;
-      this.#searchedTo = after;
-      if (!more) return false;
-    }
+    const { items, after } = await agent.wholeThread(channel, id, this.#searchedTo);
+    if (items.some(({ msg }) => msg.id === id && msg.from.id === agent.principal)) return true;
+    this.#searchedTo = after;
+    return false;
   }
 
   async run(attempt: number, abort: AbortSignal): Promise<RunFact> {

@@ -1,6 +1,6 @@
 /** Many questions at once, and how each one ends. */
 import { expect, it, onTestFinished } from 'vitest';
-import { type Agent, type AskOptions, type Surfaced, textOf } from '../../src/client/client.ts';
+import { type Agent, type AskOptions, isReply, type Surfaced, textOf } from '../../src/client/client.ts';
 import { addAgent, retire } from '../../src/manager/embed.ts';
 import { McpAsk } from '../../src/mcp/ask.ts';
 import { applicationsOf } from '../support/mcp.ts';
@@ -160,6 +160,7 @@ it('MCP says that a text with a used id was not sent, waits again by the id alon
   const { id } = await call('ask', { to: 'tom', text: 'may I read it?', wait_seconds: 0 });
   await tom.ask({ to: 'uma', text: 'why?', replyTo: id }, { waitMs: 0 }).catch(() => {});
   expect(await call('ask', { id })).toMatchObject({ outcome: 'waiting', question: { text: 'why?' } });
+  expect((await tom.thread('to.uma', id)).items.map(({ msg }) => isReply(msg))).toEqual([false]);
   expect(await call('ask', { id, wait_seconds: 0 })).not.toHaveProperty('question');
   await answer(tom, 'yes');
   expect(await call('ask', { id })).toEqual({
@@ -193,4 +194,16 @@ it('MCP answers with the id at its deadline while the daemon hangs, and that id 
     async () => (await questions.ask({ id: first.id, wait_seconds: 40 }, signal)).reply?.text === 'yes',
     'no reply',
   );
+});
+
+it('many runs at once learn which of their posts are still pending', async () => {
+  const added = await add('yan');
+  const [xia, yan, other] = await Promise.all([await add('xia'), added, added].map((each) => mesh.connect(each)));
+  await times(40, (n) => xia.post({ to: 'yan', text: `${n}` }));
+  const posts: Surfaced[] = [];
+  for await (const post of yan.read({ follow: true, limit: 40 })) posts.push(post);
+  const done = await next(other, (post) => post.confirm());
+  await until(async () => (await yan.pendingCount()).pending === 39, 'it is not confirmed');
+  const kept = await Promise.all(posts.map((post) => post.isPending()));
+  expect(kept).toEqual(posts.map(({ seq }) => seq !== done.seq));
 });

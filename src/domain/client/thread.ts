@@ -48,8 +48,9 @@ export class Thread {
     this.question ??= message;
   }
 
-  isStored(reply: Message): boolean {
-    return this.#replies.some(({ message, seq }) => message === reply && seq !== LIVE);
+  /** Undefined if it was only heard. */
+  seqOf(reply: Message): number | undefined {
+    return this.#replies.find(({ message, seq }) => message === reply && seq !== LIVE)?.seq;
   }
 
   /** Oldest first. */

@@ -1,0 +1,73 @@
+/** What a client asks of its daemon for many questions, and of one that lacks the operations for that. */
+import { expect, it } from 'vitest';
+import { Lookups } from '../../../src/client/lookups.ts';
+import { TakenReplies } from '../../../src/client/taken-replies.ts';
+import { Plane3Error } from '../../../src/domain/errors/catalogue.ts';
+import { REQUEST_MAX } from '../../../src/domain/wire/rail.ts';
+
+function daemon(answers) {
+  const asked: string[] = [];
+  const ask = async (op, args) => {
+    asked.push(op);
+    expect(JSON.stringify(args).length).toBeLessThan(REQUEST_MAX);
+    if (op in answers) return answers[op](args);
+    throw new Plane3Error('rail.refused', { op, reason: 'unknown', code: 'rail.unknown-op' });
+  };
+  return { ask, asked };
+}
+const replyTo = (id: string) => ({ id: `re ${id}`, replyTo: id, from: { id: 'local.bob' }, ts: 1 });
+const page = (ids: string[]) => ({ items: ids.map((id) => ({ seq: 7, msg: replyTo(id) })), after: 9, more: false });
+const ids = Array.from({ length: 1_000 }, (_, n) => `${n}`.padEnd(100));
+
+it('a thousand reads take a few requests, each gets its own posts, and one that nobody waits for is dropped', async () => {
+  const wanted: string[] = [];
+  const { ask, asked } = daemon({ readThreads: (args) => wanted.push(...args.ids) && page(args.ids) });
+  const [lookups, stop] = [new Lookups(ask), new AbortController()];
+  const dropped = lookups.history('to.ann', { id: 'dropped', after: 0 }, stop.signal).catch(String);
+  const reads = Promise.all(ids.map((id) => lookups.history('to.ann', { id, after: 0 })));
+  stop.abort('enough');
+  expect((await reads).map(({ items }) => items.map(({ msg }) => msg.replyTo))).toEqual(ids.map((id) => [id]));
+  expect([await dropped, wanted, asked.length]).toEqual(['enough', ids, 3]);
+});
+
+it('replies are confirmed together, without a read of the history', async () => {
+  const { ask, asked } = daemon({
+    settlePosts: ({ replies }) => ({ states: replies.map(() => ({ state: 'pending' })) }),
+  });
+  const taken = new TakenReplies(ask, 'to.ann', { tell: expect.fail });
+  for (const id of ids.slice(0, 100)) taken.add(replyTo(id), { seq: undefined, asked: 1 });
+  await taken.close();
+  expect(asked).toEqual(['settlePosts']);
+});
+
+it('a client that closes says how many replies its daemon has not confirmed', async () => {
+  const told: unknown[] = [];
+  const taken = new TakenReplies(daemon({}).ask, 'to.ann', { tell: (...event) => told.push(event) });
+  taken.add(replyTo('a'), { seq: 7, asked: 1 });
+  await taken.close();
+  expect(told).toMatchObject([['client.unconfirmed-replies', { count: 1 }]]);
+});
+
+it('an earlier daemon is asked for one thing after the other', async () => {
+  const confirmed: number[] = [];
+  const { ask } = daemon({
+    readThread: ({ id }) => page([id]),
+    directAddress: () => ({ agent: { joinCursor: 4 } }),
+    checkCopy: ({ seq }) => ({ pending: seq === 2 }),
+    peekPending: () => page(['a']),
+    confirmPost: ({ seq }) => confirmed.push(seq) && { again: false },
+  });
+  const [lookups, taken] = [new Lookups(ask), new TakenReplies(ask, 'to.ann', { tell: expect.fail })];
+  const both = (read) => Promise.all([1, 2].map(read));
+  expect(await both((n) => lookups.history('to.ann', { id: `${n}`, after: 0 }))).toMatchObject([
+    { items: [{ msg: { replyTo: '1' } }] },
+    { items: [{ msg: { replyTo: '2' } }] },
+  ]);
+  expect((await lookups.pending('to.ann', { id: 'a', after: 0 })).items).toEqual([]);
+  expect(await both((n) => lookups.state('bob', 3 + n))).toMatchObject([{ state: 'gone' }, { state: 'absent' }]);
+  expect(await both((seq) => lookups.isPending('', { seq, copySeq: 1 }))).toEqual([false, true]);
+  taken.add(replyTo('a'), { seq: undefined, asked: 1 });
+  taken.add(replyTo('b'), { seq: 8, asked: 1 });
+  await taken.close();
+  expect(confirmed).toEqual([7, 8]);
+});
