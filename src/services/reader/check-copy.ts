@@ -1,4 +1,4 @@
-/** Tells a member whether a post that it works on is still its own. Unknown rows withdraw nothing. */
+/** Tells a member whether a post that it works on is still its own. If its grant or membership cannot be read, it is. */
 import type { Member } from '../../domain/names.ts';
 import { readEnvelope } from '../../domain/wire/copy.ts';
 import type { ArgsOf, DataOf } from '../../domain/wire/rail.ts';
