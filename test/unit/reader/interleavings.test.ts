@@ -162,7 +162,7 @@ async function play(of: Parameters<typeof startReader>[0] & { copyBytes: number 
   }
 }
 
-/** Changes of phase that need more steps in one order than chance brings together. Each begins with one copy out. */
+/** Changes of phase that the random runs of some seeds miss. Each story begins after ann was handed one post. */
 const RARE = [
   // A read finds posts that the reader had lost track of, once at rest and once during a removal.
   ...[false, true].map((isRemoving) => async ({ state, confirm, removeNow }) => {
@@ -173,14 +173,19 @@ const RARE = [
     expect(state().phase).toBe(isRemoving ? 'held' : 'queued');
     await removal;
   }),
-  // The list of a due member is dropped during a removal.
-  async ({ state, store, confirm, removeNow }) => {
+  // The list of a due member is dropped, likewise.
+  ...[false, true].map((isRemoving) => async ({ state, store, confirm, removeNow }) => {
     confirm();
     await store(2);
-    const removal = removeNow();
+    const removal = isRemoving && removeNow();
     state().listInvalid();
-    expect(state().phase).toBe('held');
+    expect(state().phase).toBe(isRemoving ? 'held' : 'queued');
     await removal;
+  }),
+  // A member reads before the reader has looked at it.
+  async ({ state }) => {
+    state(bob).readAnnounced(1);
+    expect(state(bob).phase).toBe('queued');
   },
   // Entries whose removal was given up leave the window. The next confirmation brings them back.
   async ({ state, store, run, confirm, remove, faults }) => {
