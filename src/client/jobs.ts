@@ -6,6 +6,7 @@ import { agentNamed, isNamed, nameOf } from '../domain/client/thread.ts';
 import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
 import type { Message } from '../domain/wire/message.ts';
 import type { PostState } from '../domain/wire/rail.ts';
+import { batched } from './batches.ts';
 import type { Direct } from './direct.ts';
 import { type AskDaemon, ifKnown, type Lookups } from './lookups.ts';
 
@@ -24,7 +25,7 @@ export interface Job extends JobRequest, JobState {
 export interface Cancelled extends Job {
   /** Whether this call has taken it back. A run may have finished just then, as `state` shows. */
   readonly cancelled: boolean;
-  /** Why the cancel could not be recorded. A waiting `ask` then goes on, and later looks say `unknown`. */
+  /** Why the cancel could not be recorded. The daemon then knows of it only until it restarts. */
   readonly unrecorded?: string;
 }
 
@@ -46,11 +47,20 @@ async function untilKnown<T>(ask: () => Promise<T>, isKnown: (answer: T) => bool
     await pause(AGAIN_MS);
   }
 }
-const isKnown = (record: PostState | undefined): boolean => record?.state !== 'unknown';
+const isKnown = (record: PostState): boolean => record.state !== 'unknown';
+const recordId = ({ to }: JobRequest, seq: number): string => `cancelled-${nameOf(to)}-${seq}`;
 
 export class Jobs {
   readonly #setting: JobsSetting;
   readonly #own: string;
+  /** Null if the record has no such post. A daemon of an earlier release does not say. */
+  readonly #findSent = batched<string, number | null | 'again' | undefined>(async (to, ids) => {
+    const answer = await ifKnown(this.#setting.ask('findSent', { to, ids }));
+    return answer?.seqs ?? ids.map(() => answer && 'again');
+  });
+  readonly #takeBack = batched<number, PostState>(
+    async (to, seqs) => (await this.#setting.ask('settlePosts', { to, seqs })).states,
+  );
 
   constructor(setting: JobsSetting) {
     this.#setting = setting;
@@ -67,26 +77,27 @@ export class Jobs {
     }
   }
 
-  /** It is recorded afterwards, so that no record says what has not happened. */
+  /** It is recorded afterwards, so that no record says what has not happened. A repeated call makes up for a missing one. */
   async cancel(request: JobRequest): Promise<Cancelled> {
-    const { ask, direct, principal } = this.#setting;
+    const { direct, principal } = this.#setting;
     const job = checked(request);
     const seq = await this.#find(job);
-    const takeBack = async (seqs: number[]) => (await ask('settlePosts', { to: nameOf(job.to), seqs })).states[0];
-    const had = typeof seq === 'number' ? await untilKnown(() => takeBack([seq]), isKnown) : undefined;
-    if (typeof seq !== 'number' || (had?.state !== 'pending' && had?.state !== 'parked')) {
-      return { ...(await this.#look(job, seq)), cancelled: false };
+    const had =
+      typeof seq === 'number' ? await untilKnown(() => this.#takeBack(nameOf(job.to), seq), isKnown) : undefined;
+    const cancelled = had?.state === 'pending' || had?.state === 'parked';
+    if (typeof seq !== 'number' || !(cancelled || had?.why === 'cancelled')) {
+      return { ...(await this.#look(job, seq)), cancelled };
     }
     const record = {
-      id: `cancelled-${seq}`,
+      id: recordId(job, seq),
       replyTo: job.id,
       text: `${principal} has taken back its post to ${job.to}`,
     };
     const unrecorded = await direct
-      .send({ channel: this.#own, name: principal }, record, { reply: true, cancelled: seq })
+      .inTurn(() => direct.send({ channel: this.#own, name: principal }, record, { reply: true, cancelled: seq }))
       .then(() => undefined, messageOf);
     const state = jobState({ state: 'absent' }, (await this.#replies(job, seq)).replies, true, Date.now());
-    return { ...job, seq, ...state, cancelled: true, ...(unrecorded !== undefined && { unrecorded }) };
+    return { ...job, seq, ...state, cancelled, ...(unrecorded !== undefined && { unrecorded }) };
   }
 
   /** The agents that have sent this one a direct post with this id, each with its lifecycle. */
@@ -100,16 +111,16 @@ export class Jobs {
 
   /** The sequence of the post; undefined if there is none. */
   async #find({ to, id }: JobRequest): Promise<number | 'unknown' | undefined> {
-    const { ask, lookups, principal } = this.#setting;
-    const find = () => ifKnown(ask('findSent', { to: nameOf(to), id }));
-    const found = await untilKnown(find, (answer) => answer?.again !== true).catch((error: unknown) => {
+    const { lookups, principal } = this.#setting;
+    const find = () => this.#findSent(nameOf(to), id);
+    const found = await untilKnown(find, (answer) => answer !== 'again').catch((error: unknown) => {
       const isOff = error instanceof Plane3Error && error.is('rail.refused') && error.facts.code === 'direct.off';
       throw isOff ? new Plane3Error('direct.off', { principal }) : error;
     });
-    if (found?.seq !== undefined) return found.seq;
+    if (typeof found === 'number') return found;
     const { items, isCut } = await lookups.history(directChannel(to), { id, after: 0 });
     const own = items.findLast(({ msg }) => msg.id === id && msg.from.id === principal);
-    return own?.seq ?? (found?.again === false && !isCut ? undefined : 'unknown');
+    return own?.seq ?? (found === null && !isCut ? undefined : 'unknown');
   }
 
   async #look(job: JobRequest, found: number | 'unknown' | undefined): Promise<Job> {
@@ -127,10 +138,10 @@ export class Jobs {
     const { lookups, principal } = this.#setting;
     const [thread, { agent }] = await Promise.all([this.#thread(id, seq ?? 0), lookups.address(nameOf(to))]);
     const posts = thread.filter(({ replyTo }) => replyTo === id);
-    const isRecord = (cancelled?: number): boolean => cancelled !== undefined && cancelled === (seq ?? cancelled);
+    const isRecord = (post: Message): boolean => post.id === recordId({ to, id }, seq ?? markOf(post)?.cancelled ?? 0);
     return {
       replies: posts.filter(({ from }) => from.id !== principal && isNamed(from.id, agent?.principal ?? to)),
-      isCancelled: posts.some((post) => post.from.id === principal && isRecord(markOf(post)?.cancelled)),
+      isCancelled: posts.some((post) => post.from.id === principal && isRecord(post)),
     };
   }
 

@@ -5,8 +5,9 @@ import { jetstream } from '@nats-io/jetstream';
 import { connect, credsAuthenticator } from '@nats-io/transport-node';
 import { expect, it, onTestFinished } from 'vitest';
 import { type Agent, textOf } from '../../src/client/client.ts';
-import { deliveryConsumer } from '../../src/domain/wire/subjects.ts';
+import { deliveryConsumer, railSubject } from '../../src/domain/wire/subjects.ts';
 import { addAgent, retire } from '../../src/manager/embed.ts';
+import { requestOnRail } from '../../src/services/nats/rails/rail-client.ts';
 import { jobsOf } from '../support/jobs.ts';
 import { applicationsOf, untilConfirmed } from '../support/mcp.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
@@ -23,6 +24,13 @@ const becomes = (agent: Agent, job: { to: string; id: string }, state: string) =
     async () => [await agent.job(job)].find((now) => now.state === state),
     () => agent.job(job),
   );
+
+async function stockClient({ credsPath }) {
+  const authenticator = credsAuthenticator(readFileSync(credsPath));
+  const nats = await connect({ servers: mesh.url, authenticator, inboxPrefix: `_INBOX_${authenticator().nkey}` });
+  onTestFinished(() => nats.close());
+  return nats;
+}
 
 it('a job goes through every state with two workers, and a third agent learns nothing and cancels nothing', async () => {
   const [alice, bob, eve] = await all('alice', 'bob', 'eve');
@@ -157,20 +165,41 @@ it('in a race with the answer, a reply counts whenever it comes, and every other
 it('a job that has left the history is still found and cancelled, and one that a stock client has is unknown', async () => {
   const [kim] = await all('kim');
   const issued = await addAgent(mesh.station, { name: 'lee', direct: true });
-  const [{ credsPath }, { member }] = [issued, await mesh.connect(issued)];
+  const { member } = await mesh.connect(issued);
   for (let n = 0; n < HISTORY + 2; n++) await kim.post({ to: 'lee', id: `j${n}`, text: 'wait' });
   expect((await kim.thread('to.lee', 'j1')).items).toEqual([]);
-  const authenticator = credsAuthenticator(readFileSync(credsPath));
-  const nats = await connect({ servers: mesh.url, authenticator, inboxPrefix: `_INBOX_${authenticator().nkey}` });
-  onTestFinished(() => nats.close());
+  const nats = await stockClient(issued);
   await (await jetstream(nats).consumers.get('DLV_main', deliveryConsumer(member))).next();
   expect(await becomes(kim, { to: 'lee', id: 'j0' }, 'unknown')).toMatchObject({ why: 'unreported' });
   expect(await mesh.shell('cotal job j0 --to lee')).toMatchObject({ code: 1 });
   expect(await kim.job({ to: 'lee', id: 'j1' })).toMatchObject({ state: 'queued' });
   for (const id of ['j0', 'j1']) expect(await kim.cancel({ to: 'lee', id })).toMatchObject({ cancelled: true });
   expect(await kim.job({ to: 'lee', id: 'j1' })).toMatchObject({ state: 'gone', why: 'cancelled' });
+  expect(await kim.job({ to: 'other', id: 'j1' })).toMatchObject({ state: 'gone', why: 'removed' });
   await expect(kim.job({ to: 'lee', id: '' })).rejects.toMatchObject({ code: 'job.malformed' });
   await expect((await mesh.member('plain')).job({ to: 'lee', id: 'j2' })).rejects.toMatchObject({ code: 'direct.off' });
+});
+
+it('many jobs are looked at and cancelled at once, and a cancel whose answer was lost can be repeated', async () => {
+  const issued = await addAgent(mesh.station, { name: 'una', direct: true });
+  const [una, vic] = [await mesh.connect(issued), ...(await all('vic'))];
+  const jobs = Array.from({ length: HISTORY - 1 }, (_, n) => ({ to: 'vic', id: `many${n}` }));
+  for (const job of jobs) await una.post({ ...job, text: 'wait' });
+  const lost = { to: 'vic', id: 'lost' };
+  const asked = Promise.withResolvers();
+  const asking = failure(una.ask({ ...lost, text: 'wait' }, { onAsked: asked.resolve }));
+  const { seq } = await asked.promise;
+  await becomes(una, lost, 'queued');
+  const request = { principal: una.principal, op: 'settlePosts', args: { to: 'vic', seqs: [seq] }, timeoutMs: 30_000 };
+  const subject = railSubject('main', 'delivery', una.principal);
+  await requestOnRail({ ...request, subject, connection: await stockClient(issued) });
+  expect(await asking).toMatchObject({ facts: { outcome: 'gone' } });
+  expect(await una.cancel(lost)).toMatchObject({ state: 'gone', why: 'cancelled', cancelled: false });
+  expect((await una.thread('to.una', 'lost')).items).toMatchObject([{ msg: { direct: { cancelled: seq } } }]);
+
+  expect(await Promise.all(jobs.map((job) => una.job(job)))).toMatchObject(jobs.map(() => ({ state: 'queued' })));
+  expect(await Promise.all(jobs.map((job) => una.cancel(job)))).toMatchObject(jobs.map(() => ({ cancelled: true })));
+  await untilConfirmed(vic);
 });
 
 it('ask says once that nobody reads, and after Ctrl-C or a time-out prints commands that work', async () => {

@@ -73,5 +73,5 @@ function print({ out }: Call, from: string | null, job: Job & Partial<Cancelled>
     out.remark(job.cancelled ? '! its run had finished before the cancel' : '! nothing was cancelled');
   }
   if (job.unrecorded !== undefined)
-    out.remark(`! the cancel is not recorded, so a waiting ask goes on: ${job.unrecorded}`);
+    out.remark(`! the cancel is not recorded; repeat it before the daemon restarts: ${job.unrecorded}`);
 }

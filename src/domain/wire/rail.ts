@@ -75,7 +75,7 @@ const several = <T extends z.ZodType>(schema: T) => z.array(schema).min(1).max(N
 /**
  * What the daemon's record says of a post. `unknown`: ask again. `absent`: it is neither pending nor parked, which proves
  * nothing, because a reader may confirm first and reply later. `gone`: it was missed at a `quota`, its `recipient` was
- * retired or has left, or it was `removed` from both history and record.
+ * retired or has left, it was `removed` from both history and record, or this daemon has `cancelled` it.
  */
 const postStateSchema = z.object({
   state: z.enum(['unknown', 'pending', 'parked', 'absent', 'gone']),
@@ -86,7 +86,7 @@ const postStateSchema = z.object({
   returned: z.literal(true).optional(),
   /** Of a pending post: the recipient's connected readers, if that is known. */
   readers: attendanceSchema.shape.readers,
-  why: z.enum(['quota', 'recipient', 'removed']).optional(),
+  why: z.enum(['quota', 'recipient', 'removed', 'cancelled']).optional(),
 });
 export type PostState = z.infer<typeof postStateSchema>;
 const statesSchema = z.object({ states: z.array(postStateSchema) });
@@ -159,10 +159,10 @@ export const deliveryOps = {
     args: z.strictObject({ to: tokenSchema, seqs: several(sequenceSchema) }),
     data: statesSchema,
   },
-  /** The sequence of the caller's latest pending or parked direct post with this id. `again`: it is not known yet. */
+  /** For each id, the sequence of the caller's latest pending or parked direct post, or null. None: ask again. */
   findSent: {
-    args: z.strictObject({ to: tokenSchema, id: z.string() }),
-    data: z.object({ seq: sequenceSchema.optional(), again: z.boolean() }),
+    args: z.strictObject({ to: tokenSchema, ids: several(z.string()) }),
+    data: z.object({ seqs: z.array(sequenceSchema.nullable()).optional() }),
   },
   /**
    * Settles entries, with or without a copy, and answers with the state that each had. With `to`, it takes back the

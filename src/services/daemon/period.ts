@@ -215,6 +215,7 @@ export class ServingPeriod {
         isRouted: (seq) => this.fanout.isSettled(seq),
         routed: (seq) => Promise.race([this.fanout.settledTo(seq), pause(STATE_MS, undefined, { ref: false })]),
         record: this.#record,
+        takenBack: new Set(),
         shortfalls: this.#shortfalls,
         settle: (member, settles) => this.#review(memberKey(member), { settles }),
         invalid: () => this.#invalid.records,

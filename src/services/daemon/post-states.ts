@@ -15,6 +15,8 @@ export interface StatePorts extends DirectPorts {
   readonly posts: Posts;
   readonly parked: Parked;
   readonly record: PostRecord;
+  /** The latest posts that were taken back. Their senders may have missed the answer, or have no room to record it. */
+  readonly takenBack: Set<number>;
   readonly reports: Pick<ReaderReports, 'attendance' | 'runOf'>;
   readonly shortfalls: Pick<Shortfalls, 'hasMissed'>;
   /** Whether the writer has stored the entries of this post. */
@@ -24,6 +26,8 @@ export interface StatePorts extends DirectPorts {
   /** Has the member's lane remove these entries and their copies: INBOX sequence → sequence of the post. */
   settle(member: Member, entries: ReadonlyMap<number, number>): Promise<unknown>;
 }
+
+const TAKEN_BACK_MAX = 100_000;
 
 type Sender = { member: Member; acl: AclState };
 type States = DataOf<'postStates'> | 'silent';
@@ -70,6 +74,7 @@ async function lookAtSent(ports: StatePorts, sender: Sender, { to, seqs }: ArgsO
     if (seq <= joinCursor) return { state: 'gone', why: 'recipient' };
     if (!routed.has(seq)) return { state: 'unknown' };
     if (!kept.has(seq) || !isOwn(seq, kept.get(seq))) return { state: 'gone', why: 'removed' };
+    if (ports.takenBack.has(seq)) return { state: 'gone', why: 'cancelled' };
     const isMissed = row && shortfalls.hasMissed({ channel, member, generation: row.generation }, seq, row.shortfall);
     return isMissed ? { state: 'gone', why: 'quota' } : { state: 'absent' };
   });
@@ -85,19 +90,20 @@ function reported({ reports }: StatePorts, principal = '', seq: number): Partial
 export async function findSent(
   ports: StatePorts,
   sender: Sender,
-  { to, id }: ArgsOf<'findSent'>,
+  { to, ids }: ArgsOf<'findSent'>,
 ): Promise<DataOf<'findSent'> | 'silent'> {
-  const [from, channel, wanted] = [principalOf(sender.member), directChannel(to), shortId(id)];
+  const [from, channel, wanted] = [principalOf(sender.member), directChannel(to), new Set(ids.map(shortId))];
   const address = await directAddress(ports, from, to);
   if (address === 'silent') return address;
-  if (address.agent === undefined) return { again: false };
+  if (address.agent === undefined) return { seqs: ids.map(() => null) };
   const isOwn = ownPosts(ports, sender);
   const found = await ports.record.find(
     memberOf(`${address.agent.principal}.${address.agent.lifecycleUid}`),
-    (post) => post.id === wanted && post.from === from && post.channel === channel && isOwn(post.seq, post.uid),
+    (post) => wanted.has(post.id) && post.from === from && post.channel === channel && isOwn(post.seq, post.uid),
   );
-  if (typeof found === 'string') return found === 'silent' ? found : { again: true };
-  return { seq: found.sort((a, b) => b.seq - a.seq)[0]?.seq, again: false };
+  if (typeof found === 'string') return found === 'silent' ? found : {};
+  const latest = new Map(found.sort((a, b) => a.seq - b.seq).map(({ id, seq }) => [id, seq]));
+  return { seqs: ids.map((id) => latest.get(shortId(id)) ?? null) };
 }
 
 /** Those of these sequences that are posts of the sender on the channel, each with the lifecycle in its mark. */
@@ -123,6 +129,12 @@ export async function takeBack(ports: StatePorts, sender: Sender, args: ArgsOf<'
   if (look.member !== undefined) await settle(ports, look.member, look.found);
   for (const { at, state } of look.found) {
     if (state === 'parked' && (await ports.parked.remove({ key: at })).kind !== 'removed') return 'silent';
+  }
+  const { takenBack } = ports;
+  for (const { seq } of look.found) takenBack.add(seq);
+  for (const seq of takenBack) {
+    if (takenBack.size <= TAKEN_BACK_MAX) break;
+    takenBack.delete(seq);
   }
   return { states: look.states };
 }
