@@ -51,7 +51,7 @@ it('a sender sees and takes back its own direct posts, with a copy, without one 
   expect(items.map(({ seq }) => seq)).toEqual([sent[1], sent[299]]);
 
   expect(await ann.states('settlePosts', asked)).toEqual(before);
-  expect(await ann.states('postStates', asked)).toEqual([...Array(6).fill('absent'), 'quota']);
+  expect(await ann.states('postStates', asked)).toEqual(['absent', ...Array(5).fill('cancelled'), 'quota']);
   expect((await ben.parked()).items).toEqual([]);
   expect((await readAll(ben)).map((post) => Number(textOf(post)))).toEqual(
     Array.from({ length: 294 }, (_, n) => n + 4),
