@@ -437,14 +437,6 @@ export class Agent {
   }
 
   /**
-   * The agents to which this one may send direct posts: the first 2,000 of `count` principals. Undefined if the daemon is
-   * of an earlier version. @throws as `memberships`.
-   */
-  async directAgents(): Promise<DataOf<'channelMembers'>['direct']> {
-    return (await this.#ask('channelMembers', {})).direct;
-  }
-
-  /**
    * For how many agents a stored post of this agent is copied, and which of its mentions reach nobody.
    * @throws Plane3Error `rail.silent` without a daemon, `rail.refused` if it is not such a post, `client.closed`.
    */

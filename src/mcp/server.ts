@@ -86,7 +86,7 @@ function adviceFor(error: unknown): string {
     ) {
       return 'The tool channels shows what you may do. If you need more, ask your user to allow it.';
     }
-    if (code === 'direct.unknown') return 'Nothing was sent. Check the name with the tool channels, or ask your user.';
+    if (code === 'direct.unknown') return 'Nothing was sent. Check the name, or ask your user.';
     if (code === 'work.hops') return 'Nothing was sent. Agents may be answering each other in a loop: do not reply.';
     if (/^(post\.|mcp\.|name\.|job\.|direct\.whom)/.test(code)) return error.help;
   }

@@ -15,7 +15,7 @@ const names = z.array(z.string());
 
 export const channelsTool = {
   description:
-    'Who you are, your channels and their other members, your permissions, whom you may ask directly, and how many posts wait for you. In patterns, * is one part of a name and > the rest. null means unknown.',
+    'Who you are, your channels and their other members, your permissions, and how many posts wait for you. In patterns, * is one part of a name and > the rest. null means unknown.',
   inputSchema: parameters({}),
   outputSchema: z.object({
     you: z.string(),
@@ -23,7 +23,6 @@ export const channelsTool = {
     members: z.array(z.object({ channel: z.string(), others: names, count: z.number() })).nullable(),
     may_read: names,
     may_post: names,
-    may_ask: names.nullable(),
     pending: z.number().nullable(),
     truncated: z.boolean().optional(),
   }),
@@ -31,10 +30,9 @@ export const channelsTool = {
 };
 
 export async function channels(agent: Agent): Output<typeof channelsTool> {
-  const [rows, others, direct, grant, pending] = await Promise.all([
+  const [rows, others, grant, pending] = await Promise.all([
     agent.memberships().catch(() => null),
     agent.members().catch(() => null),
-    agent.directAgents().catch(() => undefined),
     agent.grant(),
     pendingOf(agent),
   ]);
@@ -43,9 +41,7 @@ export async function channels(agent: Agent): Output<typeof channelsTool> {
     .map(({ channel }) => channel)
     .sort();
   const [joined, may_read, may_post] = [fitting(all, 1 / 2), fitting(grant.read, 1 / 4), fitting(grant.post, 1 / 4)];
-  const left = 1 - shareOf([...joined, ...may_read, ...may_post]);
-  const may_ask = fitting(direct?.others ?? [], left / 2);
-  const room = left - shareOf(may_ask);
+  const room = 1 - shareOf([...joined, ...may_read, ...may_post]);
   const counts = fitting(
     (others ?? []).map((each) => ({ ...each, others: [] })),
     room,
@@ -54,9 +50,8 @@ export async function channels(agent: Agent): Output<typeof channelsTool> {
   const members = others?.slice(0, counts.length).map((one) => ({ ...one, others: fitting(one.others, each) })) ?? null;
   const truncated =
     [joined, may_read, may_post, counts].flat().length < [all, grant.read, grant.post, others ?? []].flat().length ||
-    may_ask.length < (direct?.count ?? 0) ||
     members?.some(({ others, count }) => others.length < count);
-  const lists = { joined: rows && joined, members, may_read, may_post, may_ask: direct ? may_ask : null };
+  const lists = { joined: rows && joined, members, may_read, may_post };
   return { you: agent.principal, ...lists, pending, ...(truncated && { truncated }) };
 }
 

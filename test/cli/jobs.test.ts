@@ -1,13 +1,11 @@
-/** Who reads, and what runs: as the operator, a worker's log and an MCP model see it. */
+/** Who reads, and what runs: as the operator and a worker's log show it. */
 import { expect, it } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
 import { jobsOf } from '../support/jobs.ts';
-import { applicationsOf } from '../support/mcp.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
 import { until } from '../support/until.ts';
 
 const mesh = new RunningMesh(['--http', '0']);
-const { application } = applicationsOf(mesh);
 const { all, worker, finish } = jobsOf(mesh);
 const says = (line: string, text: RegExp) => {
   let output = '';
@@ -76,12 +74,4 @@ it('members, pending, status and the gauges tell connected from away, and runnin
   await named([]);
   for (const each of workers) each.kill('SIGTERM');
   await says('cotal members to.pool', /offline: local.pool/);
-});
-
-it('an MCP model learns whom it may ask, and one that takes no direct posts learns of nobody', async () => {
-  await Promise.all([all('model', 'expert'), mesh.add('outsider')]);
-  const mayAsk = async (name: string) => (await (await application(name)).call('channels')).may_ask;
-  const names = await mayAsk('model');
-  expect(['expert', 'model', 'outsider'].filter((name) => names.includes(`local.${name}`))).toEqual(['expert']);
-  expect(await mayAsk('outsider')).toEqual([]);
 });

@@ -47,7 +47,6 @@ it('cotal mcp starts without a mesh, connects once one runs, and follows changes
     members: [{ channel: 'team.late', others: ['local.peer'], count: 1 }],
     may_read: ['team.>'],
     may_post: ['>'],
-    may_ask: [],
     pending: 0,
   });
 });

@@ -192,8 +192,6 @@ export const deliveryOps = {
     args: z.strictObject({}),
     data: z.object({
       channels: z.array(z.object({ channel: channelSchema, others: z.array(z.string()), count: z.int().min(0) })),
-      /** The same for the agents to which it may send direct posts. A daemon of an earlier version does not say. */
-      direct: z.object({ others: z.array(z.string()), count: z.int().min(0) }).optional(),
     }),
   },
   /** How the posts of a channel reach the caller now. It grants nothing; a client decides by it what still surfaces. */

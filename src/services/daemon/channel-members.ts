@@ -1,5 +1,4 @@
-/** Tells an agent who else is a member of its channels, and to whom it may send direct posts. Of others it learns nothing. */
-import { directChannel } from '../../domain/client/direct.ts';
+/** Tells an agent who else is a member of its channels. Of other channels it learns nothing. */
 import { type Member, memberKey, principalOf } from '../../domain/names.ts';
 import type { DataOf } from '../../domain/wire/rail.ts';
 import { type AclState, mayRead } from '../../domain/wire/rows.ts';
@@ -21,12 +20,7 @@ export function channelMembers(
     if (names && acl && memberKey(member) !== own && mayRead(acl, channel)) names.push(principalOf(member));
   }
   const each = Math.ceil(MAX_NAMES / others.size);
-  const takesDirect = (acl: AclState | undefined): boolean => acl?.kind === 'grant' && acl.direct === true;
-  const direct = (takesDirect(caller.acl) ? open : [])
-    .filter(({ channel, member }) => channel === directChannel(member.actor) && takesDirect(index.acl(member)))
-    .flatMap(({ member }) => (memberKey(member) === own ? [] : [principalOf(member)]));
   return {
-    direct: { others: direct.sort().slice(0, MAX_NAMES), count: direct.length },
     channels: [...others].map(([channel, names]) => ({
       channel,
       others: names.sort().slice(0, each),
