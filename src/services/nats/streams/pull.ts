@@ -6,6 +6,7 @@
  * The pull waits for as many as that status accounts for.
  */
 import { createInbox, type Msg, type NatsConnection, type Subscription } from '@nats-io/nats-core';
+import { watchOf } from '../connection/connection-watch.ts';
 import type { GatedBroker } from '../connection/gated-broker.ts';
 import { ackSubjectV1 } from './acks.ts';
 import { headOf } from './headers.ts';
@@ -94,11 +95,13 @@ export function startPull(asked: PullRequest): Pull {
     },
   });
   const alarm = setTimeout(() => finish('lost'), patience);
+  const stopHearing = watchOf(connection).hear({ closed: () => finish('lost') });
 
   function finish(how: PullEnd): void {
     if (over) return;
     over = true;
     clearTimeout(alarm);
+    stopHearing();
     if (how === 'full' && !spent.has(connection)) spent.set(connection, subscription);
     else if (how !== 'cancelled') subscription.unsubscribe();
     ended();
