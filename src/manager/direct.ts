@@ -50,22 +50,27 @@ export class OwnChannel {
     const { data, revision } = await this.#read(bucket, key);
     const before = data && shaped(memberRowSchema, readJson(data));
     if (data !== undefined && before?.state !== 'left') return;
-    const api = await jetstreamManager(connection, { checkAPI: false });
-    const chat = await api.streams
-      .info(streams(this.#space).chat)
-      .catch((error: unknown) => this.#fail(parseDriverError(error)));
     const value: MemberRow = {
       channel,
       owner: principalOf(member),
       lifecycleUid: member.uid,
       state: 'active',
-      joinCursor: chat.state.last_seq,
+      joinCursor: await this.lastPost(),
       generation: (before?.generation ?? 0) + 1,
       writerIdentity: 'manager',
       updatedAt: Date.now(),
     };
     const written = await writeRow({ connection, bucket, key, value, expect: revision });
     if (written.kind !== 'stored') this.#fail(written);
+  }
+
+  /** The last sequence of CHAT. */
+  async lastPost(): Promise<number> {
+    const api = await jetstreamManager(this.#connection, { checkAPI: false });
+    const chat = await api.streams
+      .info(streams(this.#space).chat)
+      .catch((error: unknown) => this.#fail(parseDriverError(error)));
+    return chat.state.last_seq;
   }
 
   async #read(bucket: string, key: string): Promise<{ data?: Uint8Array; revision: number }> {

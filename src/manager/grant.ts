@@ -14,7 +14,7 @@
 import { allows } from '../domain/auth/permissions.ts';
 import { FOR_GOOD } from '../domain/auth/revocations.ts';
 import { readGrant } from '../domain/client/agent-identity.ts';
-import { withDirect } from '../domain/client/direct.ts';
+import { directChannel, withDirect } from '../domain/client/direct.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { gateKey, gateSchema, headKey, headSchema, type LedgerRow, ledgerKey } from '../domain/manager/auth-rows.ts';
 import { AGENT_FAMILY } from '../domain/manager/eviction.ts';
@@ -120,6 +120,9 @@ export async function grantAgent(of: GrantRequest): Promise<Granted> {
   const { read, post } = withDirect({ read: of.read ?? row.allowSubscribe, post: wanted }, actor, direct || of.direct);
   const channel = new OwnChannel(ports.connection(), space, member);
   if (direct) await channel.mustBeFree();
+  // An agent that has had the channel as an ordinary one keeps its history.
+  const isNew = direct && row.direct !== true && !row.allowSubscribe.includes(directChannel(actor));
+  const begins = isNew && { directAfter: await channel.lastPost() };
   const now = () => ports.clock.now().wallMs;
   const lastIssued = Math.max(own?.iat ?? 0, (own && current?.claims.iat) ?? 0);
   // With the signing key that it had, so that files which were exported earlier stay as valid as this one.
@@ -145,6 +148,7 @@ export async function grantAgent(of: GrantRequest): Promise<Granted> {
     ...row,
     allowSubscribe: read,
     direct: direct || undefined,
+    ...begins,
     revision: row.revision + 1,
     updatedAt: now(),
   };

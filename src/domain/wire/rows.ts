@@ -81,6 +81,8 @@ const aclGrantSchema = z.looseObject({
   addedAfter: sequenceSchema.optional(),
   /** True if the agent takes direct posts. */
   direct: z.unknown().optional(),
+  /** The last sequence of CHAT when a grant gave it its own channel. Posts there up to it were for somebody else. */
+  directAfter: sequenceSchema.optional(),
   revision: z.int().min(0),
   updatedAt: z.number(),
   retired: z.literal(false).optional(),
@@ -97,6 +99,7 @@ export interface Grant {
   readonly issued: readonly string[];
   readonly addedAfter?: number;
   readonly direct?: true;
+  readonly directAfter?: number;
   readonly revision: number;
 }
 
@@ -120,6 +123,7 @@ export function readAcl(data: Uint8Array | undefined): AclState {
     issued: grant.issuedAllowSubscribe,
     ...(grant.addedAfter === undefined ? {} : { addedAfter: grant.addedAfter }),
     ...(grant.direct === true && { direct: true }),
+    ...(grant.directAfter === undefined ? {} : { directAfter: grant.directAfter }),
     revision: grant.revision,
   };
 }

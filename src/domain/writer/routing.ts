@@ -3,6 +3,7 @@
  * again.
  */
 
+import { directChannel } from '../client/direct.ts';
 import { type Member, memberKey, mentionName, principalOf } from '../names.ts';
 import { inInterval } from '../registry/interval.ts';
 import { ANY_GENERATION, type EntryReason } from '../wire/entry.ts';
@@ -167,8 +168,9 @@ export class RoutingIndex {
     const names = mentionsOf(message);
     for (const name of names) {
       const holders = [...(this.#byName.get(name) ?? [])].map((key) => this.#acls.get(key));
+      const isOwn = message.channel === directChannel(name);
       const [known, ...others] = holders.filter(
-        (each) => each?.acl.kind === 'grant' && seq > (each.acl.addedAfter ?? 0),
+        (each) => each?.acl.kind === 'grant' && seq > ((isOwn && each.acl.directAfter) || each.acl.addedAfter || 0),
       );
       if (known === undefined) misses.push({ name, why: 'nobody' });
       else if (others.length > 0) misses.push({ name, why: 'ambiguous' });

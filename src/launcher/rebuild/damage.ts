@@ -14,7 +14,7 @@ export async function emptiedStreams(store: Store): Promise<string[]> {
   const found: string[] = [];
   const cursors = [
     ...(await store.memberships()).map(({ row }) => row.joinCursor),
-    ...(await store.acls()).map(({ acl }) => (acl.kind === 'grant' ? (acl.addedAfter ?? 0) : 0)),
+    ...(await store.acls()).map(({ acl }) => (acl.kind === 'grant' ? (acl.directAfter ?? acl.addedAfter ?? 0) : 0)),
     ...(await store.channels()).map(({ row }) => row.earlier?.at(-1)?.upTo ?? 0),
     ...(await store.read('lanes', (_, { data }) => shaped(floorRowSchema, readJson(data))?.floor)),
   ];

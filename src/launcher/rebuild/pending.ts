@@ -52,7 +52,8 @@ export async function lowerCursors(store: Store, noticedAt: number): Promise<voi
   }
   const grants = await store.read('acl', (key, { data, seq }) => {
     const row = shaped(aclRowSchema, readJson(data));
-    return Number(row?.addedAfter) > end ? { key, value: { ...row, addedAfter: end }, expect: seq } : undefined;
+    const beyond = ['addedAfter', 'directAfter'].flatMap((field) => (Number(row?.[field]) > end ? [[field, end]] : []));
+    return beyond.length > 0 ? { key, value: { ...row, ...Object.fromEntries(beyond) }, expect: seq } : undefined;
   });
   for (const grant of grants)
     must(await writeRow({ connection: store.manager.connection, bucket: bucket.acl, ...grant }), 'stored');
@@ -127,7 +128,8 @@ export async function restoreMemberships(store: Store): Promise<void> {
     note({ member, channel, generation: 1, joinCursor: floor });
     const joined = found.get(memberRowKey(channel, member));
     // What the writer has not passed yet may be for an earlier agent of this name.
-    if (joined) Object.assign(joined, { joinCursor: Math.max(joined.joinCursor, acl.addedAfter ?? 0) });
+    if (joined)
+      Object.assign(joined, { joinCursor: Math.max(joined.joinCursor, acl.directAfter ?? acl.addedAfter ?? 0) });
   }
   for (const { member, ...joined } of found.values()) {
     const row: MemberRow = {

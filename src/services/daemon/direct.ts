@@ -65,7 +65,8 @@ export function viewOf(
   // A rebuilt ACL row does not say when the agent was added.
   const joinedAfter = index.membership(directChannel(principal), member)?.joinCursor ?? Number.MAX_SAFE_INTEGER - 1;
   const floor = acl.kind === 'grant' && acl.direct ? (acl.addedAfter ?? joinedAfter) : undefined;
-  if (mayRead(acl, channel)) return { floor: channel === directChannel(principal) ? (floor ?? 0) : 0 };
+  const ownFloor = (acl.kind === 'grant' ? acl.directAfter : undefined) ?? floor ?? 0;
+  if (mayRead(acl, channel)) return { floor: channel === directChannel(principal) ? ownFloor : 0 };
   if (orOwn && floor !== undefined && covers(DIRECT_CHANNELS, channel)) return { floor, sender: principal };
   throw new Plane3Error('rail.not-readable', { principal, channel });
 }
