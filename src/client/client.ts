@@ -460,6 +460,11 @@ export class Agent {
     return this.#ask('readHistory', { channel: parseChannel(channel), ...(limit === undefined ? {} : { limit }) });
   }
 
+  /** @internal Why the broker cannot be asked now; undefined if it can. */
+  get whyCutOff(): string | undefined {
+    return this.#link.broker.shut()?.why;
+  }
+
   /** The broker's limit for a message in bytes. A post needs some of them for its other fields and its envelope. */
   get maxPayload(): number {
     return this.#link.broker.maxPayload;

@@ -26,6 +26,8 @@ export interface LinkOptions {
   readonly timeoutMs: number;
 }
 
+export const REFUSED = 'the broker refuses the credential: the agent was retired or rotated, or its grant was narrowed';
+
 const PING_INTERVAL_MS = 5_000;
 /** A narrowed grant revokes the credential before it writes the next one. So many refusals take at least 15 s. */
 const REFUSALS_UNTIL_RENEWED = 60;
@@ -66,7 +68,7 @@ export class Link {
       inboxPrefix: credential === undefined ? '_INBOX' : inboxPrefix(credential.publicKey),
       timeoutMs,
       gate: () =>
-        connection.isClosed() ? 'the connection is closed' : this.isUp() ? undefined : 'the connection is down',
+        this.isUp() ? undefined : this.causeOf(`the connection is ${connection.isClosed() ? 'closed' : 'down'}`),
     });
     // Starts to follow the connection, so that `isUp` misses nothing.
     watchOf(connection);
@@ -108,7 +110,7 @@ export class Link {
           const stopHearing = watchOf(connection).hear({
             lost: () => tell({ type: 'socket.lost' }),
             reconnected: () => tell({ type: 'socket.reconnected' }),
-            closed: (reason) => tell({ type: 'socket.closed', reason }),
+            closed: (reason) => tell({ type: 'socket.closed', reason: this.causeOf(reason) }),
             error: () => void this.newestCredential(),
           });
           return {
@@ -161,6 +163,11 @@ export class Link {
     const late = setTimeout(end, this.broker.timeoutMs);
     this.#renewal = { done, end };
     this.#tell({ type: 'renewal.requested' });
+  }
+
+  /** Why the connection is down or closed, if more is known than this. */
+  causeOf(reason: string): string {
+    return watchOf(this.connection).isRefused() ? REFUSED : reason;
   }
 
   isUp(): boolean {

@@ -61,7 +61,7 @@ export class ReplyListeners {
 
   #failure(channel: string, reason: string): Error {
     const { link, space, member, open } = this.#of;
-    if (link.connection.isClosed()) return new Plane3Error('client.closed', { member, reason });
+    if (link.connection.isClosed()) return new Plane3Error('client.closed', { member, reason: link.causeOf(reason) });
     const isDenied = !open && !link.allows('sub', chatOfChannel(space, channel));
     return new Plane3Error(isDenied ? 'ask.denied' : 'ask.deaf', { member, channel, reason });
   }

@@ -1,6 +1,7 @@
 /** What keeps a worker from going on, in the words of its user. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Agent, Plane3Error } from '../client/client.ts';
+import { REFUSED } from '../client/link.ts';
 
 const LOOK_MS = 2_000;
 export const NO_BROKER = 'the broker does not answer';
@@ -9,6 +10,7 @@ const DEADLOCK =
 
 /** Why a request is repeated. */
 export function troubleOf(error: Plane3Error): string {
+  if (Object(error.facts).reason === REFUSED) return REFUSED;
   if (error.is('rail.silent')) {
     return error.facts.reason === 'the connection is down' ? NO_BROKER : 'no delivery daemon answers';
   }
@@ -27,6 +29,8 @@ export async function watchMesh(agent: Agent, say: (line: string) => void, signa
     );
     if (signal.aborted || why === undefined || isAway === (why !== '')) continue;
     isAway = !isAway;
-    say(isAway ? `! ${why}; new posts wait until it is back ("cotal doctor" says more)` : '✓ the mesh is back');
+    const next =
+      why === REFUSED ? 'waiting for a new credential' : 'new posts wait until it is back ("cotal doctor" says more)';
+    say(isAway ? `! ${why}; ${next}` : '✓ the mesh is back');
   }
 }

@@ -7,7 +7,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { textOf } from '../../src/client/client.ts';
 import { carriedSize } from '../../src/domain/wire/entry.ts';
 import { chatSubject } from '../../src/domain/wire/subjects.ts';
-import { addAgent } from '../../src/manager/embed.ts';
+import { addAgent, retire, rotateAgent } from '../../src/manager/embed.ts';
 import { joinDurably } from '../support/agents.ts';
 import { COTAL } from '../support/cli.ts';
 import { RunningMesh } from '../support/running-mesh.ts';
@@ -120,4 +120,18 @@ it('the sender of a follow-up that counts as a reply is told how to send one', a
   const post = (...more) => ws.run(['post', '--to', 'gus', 'and now?', '--as', 'to_gus', ...more]);
   expect((await post('--reply-to', 'q1')).stderr).toMatch(/without a run; for a follow-up, use --context-id/);
   expect((await post('--context-id', 'q1')).stderr).not.toContain('follow-up');
+});
+
+it('a worker that is retired and an asker that is rotated name the cause, at once and when they end', async () => {
+  await pair('hal');
+  const worker = start('hal', '--reply', 'touch hal; sleep 90');
+  const asker = ws.start(['ask', '--to', 'hal', 'well?', '--as', 'to_hal']);
+  await ws.said(worker, 'attempt 1 starts');
+  await rotateAgent(mesh.station, { principal: 'local.to_hal' });
+  await retire(mesh.station.ports, { principal: 'local.hal' });
+  for (const { ended, stderr } of [worker, asker]) {
+    expect((await ended).code).toBe(1);
+    expect(stderr()).toMatch(/^! .* retired or rotated.*\n(.*\n)*✗ .* retired or rotated/m);
+    expect(stderr()).not.toMatch(/does not answer|Authorization Violation/);
+  }
 });

@@ -1,6 +1,7 @@
 /** `cotal ask`: posts a question, and prints the first reply. */
 import { Option } from 'commander';
 import { type Agent, Plane3Error, type Posted, textOf } from '../../client/client.ts';
+import { REFUSED } from '../../client/link.ts';
 import { postWarnings } from '../../client/post-warnings.ts';
 import { agentNamed } from '../../domain/client/thread.ts';
 import { terminalText } from '../../domain/terminal-text.ts';
@@ -26,6 +27,7 @@ be left out, and "cotal job" shows or cancels the question.`;
 
 const AWAY = {
   broker: '! the mesh does not answer; still waiting',
+  refused: `! ${REFUSED}; waiting for a new credential`,
   daemon: '! no delivery daemon answers; still waiting',
 };
 
@@ -63,7 +65,8 @@ export const define: Define = (command, frame) => {
               out.remark(
                 `! ${from.id} asks back, as ${terminalText(id)}; "cotal inbox" has that question; still waiting`,
               ),
-            onAway: (what) => out.remark(what === undefined ? '• the mesh is back' : AWAY[what]),
+            onAway: (what) =>
+              out.remark(what ? AWAY[agent.whyCutOff === REFUSED ? 'refused' : what] : '• the mesh is back'),
           });
           return asking.catch(async (error: unknown) => {
             if (error instanceof Plane3Error && error.is('ask.timeout')) await waysOn?.();

@@ -27,6 +27,7 @@ export class ConnectionWatch {
   readonly #listeners = new Set<ConnectionListener>();
   readonly #denied: string[] = [];
   #isLost = false;
+  #isRefused = false;
 
   constructor(connection: NatsConnection) {
     this.#connection = connection;
@@ -35,6 +36,11 @@ export class ConnectionWatch {
 
   isUp(): boolean {
     return !this.#isLost && !this.#connection.isClosed();
+  }
+
+  /** Whether the broker has refused the credential since the connection was last up. */
+  isRefused(): boolean {
+    return this.#isRefused;
   }
 
   /** @returns A function that removes the listener. */
@@ -60,10 +66,12 @@ export class ConnectionWatch {
     for await (const status of this.#connection.status()) {
       if (status.type === 'disconnect' || status.type === 'reconnect') {
         this.#isLost = status.type === 'disconnect';
+        this.#isRefused &&= this.#isLost;
         tell(({ lost, reconnected }) => (this.#isLost ? lost : reconnected)?.());
       } else if (status.type === 'error') {
         const { error } = status;
         const failure = parseDriverError(error);
+        this.#isRefused ||= failure.kind === 'unauthorized' || /authentication revoked/i.test(error.message);
         if (failure.kind === 'denied' && failure.operation === 'publish') this.#denied.push(failure.subject);
         if (this.#denied.length > DENIALS_KEPT) this.#denied.shift();
         tell((listener) => listener.error?.(error));
