@@ -107,7 +107,7 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   connection: { shown: [] },
   worker: {
     shown: [
-      ...['attempts', 'timeoutMs', 'graceMs', 'backOffMs', 'pauseMs'],
+      ...['attempts', 'graceMs', 'backOffMs', 'pauseMs'],
       ...['failures', 'retries', 'streak', 'cause', 'isClosing', 'isDraining', 'isStopping'],
     ],
   },
