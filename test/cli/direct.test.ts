@@ -165,15 +165,15 @@ it('a name that an agent of another owner has taken is refused, and nothing is c
 });
 
 it('an agent that gets the name of a retired one, by a grant, reads none of its direct posts', async () => {
-  const [sender, first] = [await direct('abe'), await direct('bo', { owner: 'one' })];
-  const { principal } = await addAgent(mesh.station, { name: 'bo', owner: 'two' });
-  await sender.post({ to: 'bo', text: 'for the first', id: 'q' });
+  const [sender, first] = [await direct('abner'), await direct('boaz', { owner: 'one' })];
+  const { principal } = await addAgent(mesh.station, { name: 'boaz', owner: 'two' });
+  await sender.post({ to: 'boaz', text: 'for the first', id: 'q' });
   await retire(mesh.station.ports, { principal: first.principal });
   const second = await mesh.connect(await grantAgent(mesh.station, { principal, direct: true }));
-  await sender.post({ to: 'bo', text: 'for the second', id: 'r' });
+  await sender.post({ to: 'boaz', text: 'for the second', id: 'r' });
   await grantAgent(mesh.station, { principal, direct: true, read: ['team.>'] });
-  expect(texts(await second.history('to.bo'))).toEqual(['for the second']);
-  expect(texts(await second.thread('to.bo', 'q'))).toEqual([]);
+  expect(texts(await second.history('to.boaz'))).toEqual(['for the second']);
+  expect(texts(await second.thread('to.boaz', 'q'))).toEqual([]);
   expect(textOf(await next(second))).toBe('for the second');
 });
 
