@@ -40,7 +40,7 @@ interface Post {
   readonly mayRepeat: boolean;
 }
 
-/** It exists from a refusal until a post is stored while no other waits. */
+/** It exists from a refusal until a post is stored while no other waits, or none has come for a while. */
 interface Line {
   refusal: Refusal;
   turns: Promise<unknown>;
@@ -50,6 +50,7 @@ interface Line {
   /** When it last learnt that no daemon tells; undefined if one does. */
   silentAt?: number | undefined;
   triedAt: number;
+  leftAt?: number;
   advancedAt: number;
   /** The writer's floor, and the end of CHAT that it has to reach. */
   writer?: { readonly floor: number; readonly end: number } | undefined;
@@ -84,6 +85,7 @@ export class RoomLines {
       if (outcome.kind !== 'refused' || !NO_ROOM.includes(outcome.code) || !outcome.message.includes('maximum')) {
         return outcome;
       }
+      if (line?.waiting === 0 && now - (line.leftAt ?? 0) > TRY_AGAIN_MS) line = undefined;
       line ??= { refusal: outcome, turns: Promise.resolve(), waiting: 0, free: 0, triedAt: now, advancedAt: now };
       this.#lines.set(channel, Object.assign(line, { refusal: outcome, free: 0 }));
     }
@@ -91,16 +93,18 @@ export class RoomLines {
 
   #turn(line: Line, post: Post, deadline: number): Promise<string | undefined> {
     line.waiting += 1;
-    const turn = line.turns.then(() => this.#untilRoom(line, post, deadline)).finally(() => line.waiting--);
-    line.turns = turn.catch(() => {});
-    return turn;
+    // A post that will not be sent again only wants the cause.
+    const turn = (deadline === 0 ? Promise.resolve() : line.turns).then(() => this.#untilRoom(line, post, deadline));
+    if (deadline !== 0) line.turns = turn.catch(() => {});
+    return turn.finally(() => Object.assign(line, { waiting: line.waiting - 1, leftAt: performance.now() }));
   }
 
   /** Returns why the post is refused, or undefined once it may be sent. */
   async #untilRoom(line: Line, post: Post, deadline: number): Promise<string | undefined> {
     const { broker } = this.#of;
     for (;;) {
-      const isOver = performance.now() > deadline || broker.connection.isClosed();
+      if (broker.connection.isClosed()) return 'the client was closed while the post waited for room';
+      const isOver = performance.now() > deadline;
       // The post that was sent last has to be answered first.
       if (!isOver && line.free === 0 && performance.now() - line.triedAt < ASK_AGAIN_MS) await pause(ASK_AGAIN_MS);
       if (!isOver && line.free > 0) return void line.free--;

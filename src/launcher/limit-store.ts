@@ -1,10 +1,15 @@
+import { setTimeout as pause } from 'node:timers/promises';
 import { messageOf } from '../domain/errors/catalogue.ts';
+import { isGuarded } from '../domain/storage/history-limit.ts';
 import { NO_LIMIT } from '../domain/storage/node-room.ts';
 import { describeRoom } from '../domain/storage/room-words.ts';
 import { namedServers } from '../services/local/saved-settings.ts';
 import type { Journal } from '../services/ports.ts';
 import { type StorageAccess, withStorage } from '../services/storage/link.ts';
 import { limitOnce } from '../services/storage/store-limit.ts';
+
+/** A manager that runs measures within this time. */
+const MEASURED_MS = 2_000;
 
 /**
  * Puts the saved limits into effect. A store without room is no reason not to start: it can only be freed then.
@@ -17,7 +22,12 @@ export async function limitStore(
 ): Promise<void> {
   const workspace = { root: access.root, space: access.keys.space.space };
   try {
-    const { room } = await withStorage(access, (broker) => limitOnce(workspace, broker, hasManager));
+    const limit = () => withStorage(access, (broker) => limitOnce(workspace, broker, hasManager));
+    const { room, chat, writer } = await limit();
+    if (hasManager === false && isGuarded(chat.config)) {
+      if (writer.posts > 0) journal.tell('up.still-guarded', { count: writer.posts });
+      else await pause(MEASURED_MS).then(limit);
+    }
     if (room === undefined && namedServers(workspace)) journal.tell('up.no-room', { message: NO_LIMIT });
     if (room !== undefined && room.level !== 'ok') journal.tell('up.no-room', { message: describeRoom(room) });
   } catch (error) {

@@ -174,7 +174,8 @@ export function renewCredentials(
 }
 
 /**
- * Keeps the limit of the store at the room that is left, and ages out the history, by the settings of the workspace.
+ * Keeps the limit of the store at the room that is left, and trims and ages out the history, by the settings of the
+ * workspace. Once it has run, senders that get a slack beyond `--history` are refused while it does not.
  * The promise never resolves; it rejects with the signal's reason.
  */
 export function keepStoreLimit(

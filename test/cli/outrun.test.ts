@@ -64,6 +64,8 @@ it('without a daemon a sender gets 100 ahead, is then refused on that channel al
   await tap.flush();
   expect(heard.getReceived()).toBe(1);
 
+  const up = await ws.run(['up', '--detach', '--no-manager']);
+  expect(up).toMatchObject({ code: 0, stderr: expect.stringContaining('the history still needs a manager') });
   await cotal('up --detach');
   await receives(eve, [...upTo(100), 'another']);
 });

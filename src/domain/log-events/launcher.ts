@@ -159,6 +159,12 @@ export const launcherEvents = defineEvents({
     line: '! up: {message}; see "cotal usage"',
     meaning: 'The store is near or at its limit, or its limit could not be set.',
   },
+  'up.still-guarded': {
+    level: 'warn',
+    line: '! up: {count} posts wait for the daemon, so the history still needs a manager; unless you run your own, repeat this command later',
+    meaning:
+      'With --no-manager the broker evicts old posts. That is only switched on while no post could be lost by it.',
+  },
   'up.live-only': {
     level: 'info',
     line: '• up: open mesh: there is no delivery daemon, and agents get posts only while they are connected',

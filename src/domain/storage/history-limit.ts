@@ -65,13 +65,16 @@ export interface Guarding {
   readonly trimmedTo: number;
 }
 
-/** Sets or lifts the guard. The broker's limit falls only while no post waits for the writer. */
+/**
+ * Sets or lifts the guard. The broker's limit falls, and the guard is lifted, only while no post waits for the writer. The
+ * slack outlasts the guard by one call, so that nothing is evicted before a manager that does run has set it again.
+ */
 export function withGuard<Config extends HistoryConfig>(config: Config, wish: Guarding): Config {
   const { isTrimmed, slack, lastSeq, writer } = wish;
   const [note, history] = [noteIn(config), historyIn(config)];
-  if (isTrimmed === undefined || history < 1) return config;
+  if (isTrimmed === undefined || history < 1 || (!isTrimmed && note && writer.posts > 0)) return config;
   if (!isTrimmed)
-    return { ...(writer.posts === 0 ? withoutNote(config, history) : config), discard_new_per_subject: false };
+    return isGuarded(config) ? { ...config, discard_new_per_subject: false } : withoutNote(config, history);
   // A sender gets at least `--history` ahead, even if nobody trims what was fanned out before.
   const limit = Math.max(history + Math.max(history, slack), writer.posts === 0 ? 0 : config.max_msgs_per_subject);
   const isWhole = lastSeq - writer.floor <= writer.posts;

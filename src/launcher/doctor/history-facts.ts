@@ -13,7 +13,7 @@ export function historyFacts({ chat, writer }: Measurement, full: readonly Sende
   const { posts } = writer;
   const beyond = `a sender that is ${limit} ahead on a channel ${guarded ? 'waits, or is refused' : 'loses the oldest'}`;
   const waiting = `${posts === 1 ? '1 post waits' : `${posts} posts wait`} for the daemon; ${beyond}`;
-  const kept = `${history} posts are kept for each sender and channel`;
+  const kept = `${guarded ? history : limit} posts are kept for each sender and channel`;
   const named = full.slice(0, NAMED).map(({ sender, channel }) => `${sender} on ${channel}`);
   const more = full.length > NAMED ? ` and ${full.length - NAMED} more` : '';
   const refused = `full, so that posts wait or are refused: ${named.join(', ')}${more}`;

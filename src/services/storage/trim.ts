@@ -36,7 +36,7 @@ export class Trimmer {
       most = Math.max(most, count);
       if (count <= allowed) continue;
       const end = (await live.isLive(subject, lastSeq)) ? lastSeq : floor;
-      const cut = await choose({ store, live, subject, floor, end }, count - history);
+      const cut = await choose({ store, live, subject, floor, end, history }, count - history);
       if (cut.posts > 0) cuts.push(cut);
     }
     this.#listed = { lastSeq, floor, history, most, isCut: cuts.length > 0 };
@@ -46,17 +46,19 @@ export class Trimmer {
 
 /** Those of a subject's oldest `excess` posts that may go, up to the sequence `end`. */
 async function choose(
-  of: { store: StreamStore; live: LivePosts; subject: string; floor: number; end: number },
+  of: { store: StreamStore; live: LivePosts; subject: string; floor: number; end: number; history: number },
   excess: number,
 ): Promise<Cut> {
-  const { store, live, subject, floor, end } = of;
+  const { store, live, subject, floor, end, history } = of;
   const cut: Cut = { subject, upTo: 0, later: [], posts: 0, bytes: 0 };
   let isBehindOwed = false;
   for (let [after, left] = [0, excess]; left > 0 && after < end; ) {
     const page = await store.page({ filter: subject, after, limit: Math.min(PAGE, left) });
     if (page.kind === 'silent' && page.damaged) break;
     const { messages, pending } = must(page, 'read');
-    for (const post of messages.filter(({ seq }) => seq <= end)) {
+    // Somebody else may have trimmed since the posts were counted.
+    const excessive = messages.slice(0, Math.max(0, messages.length + pending - history));
+    for (const post of excessive.filter(({ seq }) => seq <= end)) {
       const isOwed = post.seq > floor && (await live.isOwed(post));
       isBehindOwed ||= isOwed;
       if (isOwed) continue;

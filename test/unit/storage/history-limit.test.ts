@@ -25,8 +25,13 @@ it('the limit of the broker does not fall while a post waits', () => {
     [2, 60, true],
     [2, 52, true],
   ]);
-  expect(told(withGuard(guarded, wish(false, 1)))).toEqual([10, 60, false]);
-  expect(withGuard(guarded, wish(false))).toEqual(plain);
+});
+
+it('the guard is lifted only while no post waits, and before the limit falls', () => {
+  expect(withGuard(guarded, wish(false, 1))).toEqual(guarded);
+  const lifted = withGuard(guarded, wish(false));
+  expect(told(lifted)).toEqual([10, 60, false]);
+  expect(withGuard(lifted, wish(false))).toEqual(plain);
 });
 
 it('a command that does not know whether anybody trims leaves CHAT as it is', () => {
