@@ -34,11 +34,7 @@ const CAUSES: Record<Awaited, string> = {
 const AHEAD = 'this sender is as far ahead on this channel as it may be';
 
 type Refusal = Extract<EachOutcome, { kind: 'refused' }>;
-interface Post {
-  readonly channel: string;
-  readonly bytes: number;
-  readonly mayRepeat: boolean;
-}
+type Post = { readonly channel: string; readonly bytes: number; readonly mayRepeat: boolean };
 
 /** It exists from a refusal until a post is stored while no other waits, or none has come for a while. */
 interface Line {

@@ -11,20 +11,16 @@ import { limitOnce } from '../services/storage/store-limit.ts';
 /** A manager that runs measures within this time. */
 const MEASURED_MS = 2_000;
 
-/**
- * Puts the saved limits into effect. A store without room is no reason not to start: it can only be freed then.
- * @param hasManager Given by `up`, which decides whether CHAT is guarded.
- */
-export async function limitStore(
-  access: StorageAccess & { root: string },
-  journal: Journal,
-  hasManager?: boolean,
-): Promise<void> {
+/** `hasManager` is given by `up`, which decides whether CHAT is guarded. */
+type Access = StorageAccess & { root: string; hasManager?: boolean | undefined };
+
+/** Puts the saved limits into effect. A store without room is no reason not to start: it can only be freed then. */
+export async function limitStore(access: Access, journal: Journal): Promise<void> {
   const workspace = { root: access.root, space: access.keys.space.space };
   try {
-    const limit = () => withStorage(access, (broker) => limitOnce(workspace, broker, hasManager));
+    const limit = () => withStorage(access, (broker) => limitOnce(workspace, broker, access.hasManager));
     const { room, chat, writer } = await limit();
-    if (hasManager === false && isGuarded(chat.config)) {
+    if (access.hasManager === false && isGuarded(chat.config)) {
       if (writer.posts > 0) journal.tell('up.still-guarded', { count: writer.posts });
       else await pause(MEASURED_MS).then(limit);
     }

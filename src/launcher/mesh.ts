@@ -274,7 +274,8 @@ export class Mesh {
       });
     }
     saveSettings(root, this.settings);
-    if (keys !== undefined) await limitStore(this.#access(keys), journal, this.settings.managers?.[space]);
+    const hasManager = this.settings.managers?.[space];
+    if (keys !== undefined) await limitStore({ ...this.#access(keys), hasManager }, journal);
   }
 
   #access(keys: MeshKeys): StoreAccess {

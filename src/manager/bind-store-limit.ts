@@ -84,9 +84,6 @@ export function bindStoreLimit(of: { station: Workstation; journal: Journal; gat
       tellFailure: (_, { message }) => journal.tell('store.unlimited', { message }),
     },
   });
-  return {
-    machine,
-    intake: (): Intake | undefined => intake,
-    close: async (): Promise<void> => (await link)?.connection.close(),
-  };
+  const close = async (): Promise<void> => (await link)?.connection.close();
+  return { machine, close, intake: (): Intake | undefined => intake };
 }

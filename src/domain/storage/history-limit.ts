@@ -5,8 +5,7 @@
 import { z } from 'zod';
 import { readJson, shaped } from '../wire/message.ts';
 
-export const HISTORY_METADATA = 'plane3-history';
-
+const HISTORY_METADATA = 'plane3-history';
 const noteSchema = z.object({
   history: z.int().min(1),
   /** The broker's limit that this note belongs to. An earlier release changes the limit without the note. */

@@ -102,7 +102,7 @@ export async function factsOf(options: FactOptions): Promise<Fact[]> {
         account: keys && accountsOf(keys.space).plane,
         health: () => open({ address: address ?? '', tls, keys, space, profile: 'health' }),
       }),
-      ...(await roomFacts(options, canAsk && keys ? { keys, dial, timeoutMs: ASK_MS } : undefined, hasManager)),
+      ...(await roomFacts(options, hasManager, canAsk && keys ? { keys, dial, timeoutMs: ASK_MS } : undefined)),
       await layoutFact({
         options,
         settings,

@@ -12,15 +12,8 @@ import { HISTORY_FACTS, historyFacts } from './history-facts.ts';
 
 const NAME = 'store.space';
 
-/**
- * `store.space`, and the checks of the history, from one measurement.
- * @param access Undefined if the broker does not answer.
- */
-export async function roomFacts(
-  workspace: FactOptions,
-  access: StorageAccess | undefined,
-  hasManager: boolean,
-): Promise<Fact[]> {
+/** `store.space` and the checks of the history, from one measurement. No `access`: the broker does not answer. */
+export async function roomFacts(workspace: FactOptions, hasManager: boolean, access?: StorageAccess): Promise<Fact[]> {
   const unknown = (why: string, value: object | null = null): Fact[] =>
     [NAME, ...HISTORY_FACTS].map((name) => fact(name, null, name === NAME ? value : null, `unknown: ${why}`));
   if (access === undefined) return unknown('the broker does not answer');

@@ -14,12 +14,11 @@ export const roomHandlers = (broker: () => GatedBroker, space: string): Handlers
       writerBacklog(broker(), space),
       sendersAbove(broker(), { space, chat, filter }, historyIn(chat.config)),
     ]);
-    const nearlyFull = senders.map(({ channel, free }) => ({ channel, free }));
     const answer = roomFor(chat, args.bytes);
     return {
       ...answer,
-      ...(nearlyFull.some(({ free }) => free === 0) && { atHistory: { ...answer, fits: false } }),
-      nearlyFull,
+      ...(senders.some(({ free }) => free === 0) && { atHistory: { ...answer, fits: false } }),
+      nearlyFull: senders.map(({ channel, free }) => ({ channel, free })),
       writer: { floor, end: posts === 0 ? floor : chat.state.last_seq },
     };
   },

@@ -58,12 +58,8 @@ export async function sendersAbove(
   });
 }
 
-export interface Intake {
-  /** Posts that are not fanned out yet. */
-  readonly waiting: number;
-  /** Whether CHAT refuses some post now. */
-  readonly isRefusing?: boolean;
-}
+/** How many posts are not fanned out yet, and whether CHAT refuses some post now. */
+export type Intake = { readonly waiting: number; readonly isRefusing?: boolean };
 
 /** @throws Plane3Error `store.unanswered` */
 export async function readIntake(broker: GatedBroker, space: string): Promise<Intake> {

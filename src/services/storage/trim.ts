@@ -11,6 +11,7 @@ const PAGE = 1_000;
 
 /** Of one subject: all posts up to `upTo`, and `later` ones behind a post that stays. */
 export type Cut = { subject: string; upTo: number; later: number[]; posts: number; bytes: number };
+type Choice = { store: StreamStore; live: LivePosts; subject: string; floor: number; end: number; history: number };
 
 export class Trimmer {
   readonly #space: string;
@@ -45,10 +46,7 @@ export class Trimmer {
 }
 
 /** Those of a subject's oldest `excess` posts that may go, up to the sequence `end`. */
-async function choose(
-  of: { store: StreamStore; live: LivePosts; subject: string; floor: number; end: number; history: number },
-  excess: number,
-): Promise<Cut> {
+async function choose(of: Choice, excess: number): Promise<Cut> {
   const { store, live, subject, floor, end, history } = of;
   const cut: Cut = { subject, upTo: 0, later: [], posts: 0, bytes: 0 };
   let isBehindOwed = false;
