@@ -9,11 +9,17 @@ interface Call<In, Out> {
   reject(error: unknown): void;
 }
 
+const ROOM = REQUEST_MAX - 8 * REPLY_FRAME;
+const bytesOf = (item: unknown): number => Buffer.byteLength(JSON.stringify(item) ?? '') + 1;
+
+/** A post's id may be longer than a request. */
+export const fits = (item: unknown): boolean => bytesOf(item) <= ROOM;
+
 /** How many of the first items fit into one request; at least one. */
 export function fittingCount(items: readonly unknown[]): number {
-  let room = REQUEST_MAX - 8 * REPLY_FRAME;
+  let room = ROOM;
   const beyond = items.findIndex((item, at) => {
-    room -= Buffer.byteLength(JSON.stringify(item) ?? '') + 1;
+    room -= bytesOf(item);
     return at >= NAMED_MAX || (at > 0 && room < 0);
   });
   return beyond < 0 ? items.length : beyond;

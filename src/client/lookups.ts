@@ -5,7 +5,7 @@
 import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { Message } from '../domain/wire/message.ts';
 import type { ArgsOf, DataOf, DeliveryOp, PostState } from '../domain/wire/rail.ts';
-import { batched } from './batches.ts';
+import { batched, fits } from './batches.ts';
 
 export type AskDaemon = <O extends DeliveryOp>(op: O, args: ArgsOf<O>) => Promise<DataOf<O>>;
 
@@ -60,7 +60,10 @@ export class Lookups {
   });
 
   async #threads(pending: boolean, channel: string, wanted: Wanted[], isAwaited: (at: number) => boolean) {
-    const reads = wanted.map(({ after }): ThreadRead => ({ items: [], after, isCut: false }));
+    // The daemon would refuse the whole batch for one bad id.
+    const reads = wanted.map(
+      ({ id, after }): ThreadRead => ({ items: [], after, isCut: typeof id !== 'string' || !fits(id) }),
+    );
     /** Pages on while any of these is awaited. False if the daemon does not know the operation. */
     const read = async (ats: number[], pageAfter: (after: number) => Promise<DataOf<'readThread'> | undefined>) => {
       const byId = new Map<string | undefined, ThreadRead[]>();
@@ -81,11 +84,11 @@ export class Lookups {
       }
       return true;
     };
-    const ids = wanted.map(({ id }) => id);
-    const isRead = await read([...ids.keys()], (after) =>
-      ifKnown(this.#ask('readThreads', { channel, ids, after, pending })),
+    const named = new Map(wanted.flatMap(({ id }, at) => (reads[at]?.isCut ? [] : [[at, id]])));
+    const isRead = await read([...named.keys()], (after) =>
+      ifKnown(this.#ask('readThreads', { channel, ids: [...named.values()], after, pending })),
     );
-    for (const [at, id] of isRead || pending ? [] : ids.entries()) {
+    for (const [at, id] of isRead || pending ? [] : named) {
       await read([at], (after) => this.#ask('readThread', { channel, id, after }));
     }
     return reads;

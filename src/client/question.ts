@@ -212,8 +212,11 @@ export class Question {
     throw new Plane3Error('ask.unanswered', { id: this.#id, name, what, outcome, exitCode, advice });
   }
 
-  /** @param seq Undefined for a live post. */
-  #add(message: Message, seq?: number): void {
+  /**
+   * @param seq Undefined for a live post.
+   * @param isPast It is from the history, so a question in return may have been answered.
+   */
+  #add(message: Message, seq?: number, isPast = false): void {
     this.#thread.add(message, seq);
     const { principal } = this.#asker.agent;
     if (message.replyTo !== this.#id || this.#address === undefined || !this.#isAsked) return;
@@ -222,7 +225,7 @@ export class Question {
     if (!this.#isFromRecipient(message) || (seq !== undefined && seq <= (this.#thread.seq ?? 0))) return;
     // A park that is not news may have been retried since, which only the record says.
     if (seq === undefined || this.#outcomeOf(message) === 'no-reply') this.#end ??= this.#outcomeOf(message);
-    if (this.#isQuestion(message) && !this.#askedBack.has(message.id)) {
+    if (!isPast && this.#isQuestion(message) && !this.#askedBack.has(message.id)) {
       this.#askedBack.add(message.id);
       // Later, because the same page may have the answer.
       Promise.resolve()
@@ -307,7 +310,7 @@ export class Question {
           left,
         );
         left.throwIfAborted();
-        for (const { msg, seq } of read.items) this.#add(msg, seq);
+        for (const { msg, seq } of read.items) this.#add(msg, seq, source === 'history');
         this.#isOmitted ||= read.isCut;
         if (source === 'history') this.#after = read.after;
       }

@@ -4,7 +4,7 @@ import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
 import type { Message } from '../domain/wire/message.ts';
 import type { PostState } from '../domain/wire/rail.ts';
 import type { Journal } from '../services/ports.ts';
-import { batched, fittingCount } from './batches.ts';
+import { batched, fits, fittingCount } from './batches.ts';
 import { type AskDaemon, ifKnown, Lookups } from './lookups.ts';
 
 type Reply = { from: string; id: string; replyTo: string };
@@ -113,8 +113,10 @@ export class TakenReplies {
     due.seq = items.find(({ msg }) => msg.from.id === from && msg.id === id)?.seq;
   }
 
+  /** By their sequences if the daemon is an earlier one, or if their ids fit into no request. */
   async #settle(all: Due[]): Promise<PostState[]> {
-    const answer = await ifKnown(this.#ask('settlePosts', { replies: all.map(({ reply }) => reply) }));
+    const replies = all.map(({ reply }) => reply);
+    const answer = replies.every(fits) ? await ifKnown(this.#ask('settlePosts', { replies })) : undefined;
     if (answer !== undefined) return answer.states;
     const unknown = new Map(all.flatMap((due) => (due.seq === undefined ? [[JSON.stringify(due.reply), due]] : [])));
     for (let [after, more, others] = [0, true, 0]; more && others < COPIES && unknown.size > 0; ) {

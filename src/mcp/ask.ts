@@ -83,7 +83,7 @@ export class McpAsk {
         isAsked = true;
         const stored = !posted.duplicate ? text : earlier ? textOf(earlier) : before?.text;
         memory.input = { ...input, text: stored };
-        if (posted.duplicate) unsent = unsentNote(input.text, stored);
+        if (posted.duplicate) unsent = unsentNote(text, stored);
         else
           warned = postWarnings(agent, 'channel' in where ? where.channel : '', posted).then((all) =>
             warnings.push(...all),
@@ -136,7 +136,7 @@ export class McpAsk {
 }
 
 /** What a call is told whose id was used before. Nothing if it only waits again. */
-function unsentNote(text: string | undefined, earlier: string | undefined): string {
+function unsentNote(text: string, earlier: string | undefined): string {
   if (!text || text === earlier) return '';
   const what =
     earlier === undefined ? 'an earlier question' : `the question ${JSON.stringify(earlier.slice(0, QUOTED_CHARS))}`;

@@ -1,6 +1,7 @@
 /** Many questions at once, and how each one ends. */
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { type Agent, type AskOptions, isReply, type Surfaced, textOf } from '../../src/client/client.ts';
+import { REQUEST_MAX } from '../../src/domain/wire/rail.ts';
 import { addAgent, retire } from '../../src/manager/embed.ts';
 import { McpAsk } from '../../src/mcp/ask.ts';
 import { applicationsOf } from '../support/mcp.ts';
@@ -77,6 +78,16 @@ it('a reply behind more than a window of unread posts is confirmed', async () =>
   expect((await fay.pendingCount()).pending).toBe(260);
 });
 
+it('an id that fits into no request, or is no text, harms no other question or reply', async () => {
+  const [abe, bea] = await all('abe', 'bea');
+  const long = 'x'.repeat(REQUEST_MAX);
+  serve(bea, ({ message }) => bea.reply(message, { text: 'yes', ...(textOf(message) === 'long' && { id: long }) }));
+  for (const more of [{ text: 'long' }, { id: long }, {}]) await abe.ask({ to: 'bea', text: 'well?', ...more });
+  expect(await pending(abe)).toEqual([]);
+  const posts = await Promise.allSettled([5, 'q', long].map((replyTo) => bea.post({ to: 'abe', text: 'so', replyTo })));
+  expect(posts.map(({ reason }) => reason?.code)).toEqual(['post.malformed', undefined, undefined]);
+});
+
 it('a question that was purged or missed at a quota is gone, and one that was confirmed first still gets its reply', async () => {
   const [hal, ida, kim] = await all('hal', 'ida', 'kim', 'jon');
   const slow = await asked(hal, { to: 'kim' });
@@ -132,6 +143,20 @@ it('a question in return is no answer: the asker is told of it, and it stays pen
   await mesh.ws.said(asking, 'local.quin asks back, as back');
   expect(textOf((await answer(pat, 'the first')).message)).toBe('which one?');
   expect([(await asking.ended).code, asking.stdout().trim(), (await worked).code]).toEqual([0, 'the first', 0]);
+});
+
+it('a later wait is told of a question in return only while that is pending', async () => {
+  const [cal, dot] = await all('cal', 'dot');
+  const told: string[] = [];
+  const onQuestion = (question) => told.push(textOf(question));
+  const wait = () => failure(cal.ask({ to: 'dot', text: 'well?', id: 'q' }, { waitMs: 0, onQuestion }));
+  await wait();
+  await failure(dot.ask({ to: 'cal', text: 'why?', replyTo: 'q' }, { waitMs: 0 }));
+  await wait();
+  await answer(cal, 'because');
+  await until(async () => (await pending(cal)).length === 0, 'it is not confirmed');
+  await wait();
+  expect(told).toEqual(['why?']);
 });
 
 it('no way to reply reaches a new agent that has the name of the asker', async () => {
@@ -194,6 +219,16 @@ it('MCP answers with the id at its deadline while the daemon hangs, and that id 
     async () => (await questions.ask({ id: first.id, wait_seconds: 40 }, signal)).reply?.text === 'yes',
     'no reply',
   );
+});
+
+it('MCP says that a text was not sent also when only the wait by its id finds that out', async () => {
+  const [eli, flo] = await all('eli', 'flo');
+  await Promise.all([eli.ask({ to: 'flo', text: 'may I read it?', id: 'q' }), answer(flo, 'yes')]);
+  const withAgent = vi.fn((work) => work(eli)).mockRejectedValueOnce(new Error('the mesh is away'));
+  const [questions, { signal }] = [new McpAsk(withAgent), new AbortController()];
+  await failure(questions.ask({ to: 'flo', text: 'may I delete it?', id: 'q', wait_seconds: 40 }, signal));
+  expect((await questions.ask({ id: 'q', wait_seconds: 40 }, signal)).note).toMatch(/^This text was NOT sent/);
+  expect(await questions.ask({ id: 'q', wait_seconds: 40 }, signal)).not.toHaveProperty('note');
 });
 
 it('many runs at once learn which of their posts are still pending', async () => {
