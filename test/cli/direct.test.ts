@@ -243,7 +243,7 @@ it('the commands warn of grants that read direct posts and of bare milliseconds,
   );
   expect(await mesh.shell('cotal post --to uma hello --as vic')).toEqual({
     code: 0,
-    output: expect.stringMatching(/^✓ post \d+ to local\.uma: stored\n$/),
+    output: expect.stringMatching(/^✓ post \d+ to local\.uma: stored \(id \S+\)\n$/),
   });
   expect(await mesh.shell('cotal ask --to uma hello --as vic --wait 30')).toEqual({
     code: 124,

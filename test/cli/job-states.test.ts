@@ -123,6 +123,25 @@ it('a cancel ends a running job and its ask, removes a queued and a parked one, 
   expect(await mesh.shell('cotal job running --to ben --as cat --cancel')).toMatchObject({ code: 1 });
 });
 
+it('a cancel frees a worker that waits to repeat the job, and post --to names the id that it chose', async () => {
+  const [amy] = await all('amy', 'bea');
+  finish('busy', 'exit 75');
+  finish('next', 'echo free');
+  const { output } = await mesh.shell('cotal post --to bea busy --as amy');
+  await mesh.ws.said(worker('bea', '--backoff', '1h'), 'next run in');
+  await amy.post({ to: 'bea', id: 'next', text: 'next' });
+  const id = /\(id (\S+)\)/.exec(output)?.[1];
+  expect(await mesh.shell(`cotal job ${id} --to bea --cancel`)).toMatchObject({ code: 0 });
+  await becomes(amy, { to: 'bea', id: 'next' }, 'answered');
+});
+
+it('a cancel that finds no sender says that it has cancelled nothing', async () => {
+  await all('cid');
+  const cancel = (flag: string) => mesh.shell(`cotal job typo --to cid --cancel ${flag}`);
+  expect(await cancel('')).toEqual({ code: 1, output: expect.stringContaining('! nothing was cancelled') });
+  expect((await cancel('--json')).output).toContain('"cancelled":false');
+});
+
 it('in a race with the answer, a reply counts whenever it comes, and every other job is gone', async () => {
   const [ida, jon] = await all('ida', 'jon');
   const jobs = Array.from({ length: 8 }, (_, n) => ({ to: 'jon', id: `race${n}` }));

@@ -30,12 +30,15 @@ export const define: Define = (command, frame) => {
         const journal = warningsBesidesDaemon(call.out);
         const senders: { principal: string; uid?: string }[] =
           as === undefined ? await asAgent(call, to, (agent) => agent.sendersOf(id), { journal }) : [{ principal: as }];
-        if (senders.length === 0) print(call, null, { id, to, seq: null, state: 'gone', why: 'removed' });
+        if (senders.length === 0) {
+          print(call, null, { id, to, seq: null, state: 'gone', why: 'removed' }, cancel);
+          return cancel ? 1 : 0;
+        }
         if (cancel && senders.length > 1) {
           const reason = `${senders.map(({ principal }) => principal).join(' and ')} have each sent a job with this id; --as says whose is meant`;
           throw new Plane3Error('cli.usage', { reason, command: 'cotal job' });
         }
-        let isWell = senders.length > 0 || !cancel;
+        let isWell = true;
         for (const { principal, uid } of senders) {
           const work = async (agent: Agent): Promise<[string, Job]> => [
             agent.principal,
@@ -49,7 +52,7 @@ export const define: Define = (command, frame) => {
               return [principal, ofNobody(to, id)];
             },
           );
-          print(call, from, job);
+          print(call, from, job, cancel);
           isWell &&= cancel ? job.why === 'cancelled' : job.state !== 'unknown';
         }
         return isWell ? 0 : 1;
@@ -66,10 +69,10 @@ export const define: Define = (command, frame) => {
 
 const ofNobody = (to: string, id: string): Job => ({ id, to, seq: null, state: 'unknown', why: 'sender' });
 
-function print({ out }: Call, from: string | null, job: Job & Partial<Cancelled>): void {
+function print({ out }: Call, from: string | null, job: Job & Partial<Cancelled>, cancel?: true): void {
   const what = `${idText(job.id)}${from === null ? '' : ` of ${from}`} to ${job.to}`;
-  out.answer({ from, ...job }, `${what}: ${jobText(job, Date.now())}`);
-  if (job.cancelled !== undefined && job.why !== 'cancelled') {
+  out.answer({ from, ...(cancel && { cancelled: false }), ...job }, `${what}: ${jobText(job, Date.now())}`);
+  if (cancel && job.why !== 'cancelled') {
     out.remark(job.cancelled ? '! its run had finished before the cancel' : '! nothing was cancelled');
   }
   if (job.unrecorded !== undefined)

@@ -93,11 +93,13 @@ export const define: Define = (command, frame) => {
             : to || (isDoubtful && posted.delivery === 'durable')
               ? 'stored'
               : MEANING[posted.delivery];
+        // "cotal job" needs the id.
+        const named = to && !options.id ? ` (id ${posted.id})` : '';
         out.answer(
           { channel, ...posted, ...(isDoubtful && { warnings }) },
           posted.duplicate
             ? `${out.paint('yellow', '!')} ${what} was already stored with this id, so this text was not stored`
-            : `${out.paint('green', '✓')} ${what}: ${meaning}`,
+            : `${out.paint('green', '✓')} ${what}: ${meaning}${named}`,
         );
         if (posted.direct && options.replyTo && process.env.COTAL_ID === undefined) {
           out.remark(`• ${FOLLOW_UP}`);

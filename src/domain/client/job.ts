@@ -11,8 +11,8 @@ const REASONS = {
   recipient: 'its recipient was retired, has left its channel, or took no direct posts',
   removed: 'it is neither pending nor in the history: it was purged, is too old, or was never sent',
   unreported: 'a reader has had it, but none reports that it works on it',
-  'no-notice': 'there is neither a reply nor a notice, and the daemon does not report it as pending',
-  daemon: 'no delivery daemon says',
+  'no-notice': 'the daemon does not report it as pending, and no reply or notice says how it has ended',
+  daemon: 'no delivery daemon answers, or it does not know yet',
   sender: 'its sender was retired, or has no credential in this workspace',
 } as const;
 

@@ -9,7 +9,7 @@
  *   J5  a run that has failed or is cut short ends with all of its processes: TERM, then KILL
  *   J6  a stop or a fault starts no run and gives the post back. What a finished run has earned is still tried once
  *   J7  what the mesh does not answer, or refuses for now, is asked again, without another run
- *   J8  a run ends when its post is no longer pending, and nothing follows from it
+ *   J8  a run, or the wait for the next one, ends when its post is no longer pending, and nothing follows from it
  *   J9  a drain starts no run. The one that has begun may finish, and is not counted if it fails
  */
 import { assign, not, or, setup } from 'xstate';
@@ -255,8 +255,9 @@ export const workerMachine = worker.createMachine({
     Resting: {
       description: 'The post is kept, so that no later one overtakes it.',
       entry: ['countRetry', { type: 'tellRest', params: ({ context }) => ({ waitMs: restMs(context) }) }],
+      invoke: effect('watchPost'),
       after: { rest: 'Checking' },
-      on: { 'drain.requested': drain, 'stop.requested': giveUp },
+      on: { 'post.withdrawn': 'Releasing', 'drain.requested': drain, 'stop.requested': giveUp },
     },
 
     Replying: {

@@ -240,8 +240,8 @@ export const samples = samplesOf(workerMachine, {
     },
     {
       clause: 'J8',
-      says: 'for as long as its command runs, the worker watches whether the post is still pending',
-      when: ({ after }) => after.is('Running'),
+      says: 'while its command runs or waits to be repeated, the worker watches whether the post is still pending',
+      when: ({ after }) => ['Running', 'Resting'].some(after.is),
       holds: ({ after }) => after.running('watchPost') || 'a purged post is worked on',
     },
     {
