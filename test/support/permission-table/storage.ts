@@ -7,11 +7,12 @@ export const storage: Part = {
     [
       'reading the info of streams and of the writer’s consumer',
       () => [
-        ...[...POSTS, kvStream('members')].map((stream) => api(`STREAM.INFO.${stream}`)),
+        ...[...POSTS, kvStream('members'), kvStream('channels')].map((stream) => api(`STREAM.INFO.${stream}`)),
         api('CONSUMER.INFO.CHAT_main.fanout'),
       ],
     ],
     ['reading posts, entries and copies', () => POSTS.flatMap((stream) => [...direct(stream), byLeader(stream)])],
+    ['reading the classes of channels', () => [...direct(kvStream('channels')), byLeader(kvStream('channels'))]],
     ['changing the limits of the stream CHAT', () => [api('STREAM.UPDATE.CHAT_main')]],
     [
       'removing messages from CHAT and INBOX',
