@@ -10,12 +10,12 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { WebSocket } from 'ws';
-import { roomy } from '../test/worker/support/bounds.ts';
-import type { Heard, Peer } from '../test/worker/support/peer.ts';
-import { plantRows } from '../test/worker/support/rows.ts';
-import { Site } from '../test/worker/support/site.ts';
-import type { Stage } from '../test/worker/support/stage.ts';
-import { openWorkerd } from '../test/worker/support/workerd-stage.ts';
+import { roomy } from '../test/provider/support/bounds.ts';
+import type { Heard, Peer } from '../test/provider/support/peer.ts';
+import { plantRows } from '../test/provider/support/rows.ts';
+import { Site } from '../test/provider/support/site.ts';
+import type { Stage } from '../test/provider/support/stage.ts';
+import { openWorkerd } from '../test/provider/support/workerd-stage.ts';
 import type { Bench } from './bench.ts';
 import { engineFrames } from './provider/engine.ts';
 

@@ -14,6 +14,7 @@ interface Rule {
   readonly packages: readonly string[] | 'any';
 }
 
+const WORKER = 'src/provider/cloudflare/';
 const PIECES = ['writer', 'reader', 'registry'].map((piece) => `src/services/${piece}/`);
 const ON_PORTS = ['src/domain/', 'src/services/ports.ts', 'src/services/tally.ts', ...PIECES];
 
@@ -85,7 +86,7 @@ export const RULES: readonly Rule[] = [
     packages: 'any',
   },
   {
-    from: 'src/worker/',
+    from: WORKER,
     to: ['src/domain/', 'src/machines/', 'src/provider/', 'src/services/ports.ts'],
     packages: ['xstate', 'zod', 'cloudflare:'],
   },
@@ -143,7 +144,9 @@ export function faults(root: string): string[] {
       const path = relative(root, resolve(root, dirname(file), target));
       if (!existsSync(resolve(root, path))) found.push(`${file}: imports ${target}, which is not there`);
       arrows.push(path);
-      const own = rule.from.endsWith('/') && path.startsWith(rule.from);
+      // The Worker has its own runtime and types, although it lies in the provider's folder.
+      const own =
+        rule.from.endsWith('/') && path.startsWith(rule.from) && path.startsWith(WORKER) === (rule.from === WORKER);
       if (!own && !rule.to.some((prefix) => path.startsWith(prefix))) found.push(`${file}: must not import ${path}`);
     }
     graph.set(file, arrows);

@@ -13,7 +13,7 @@ import { connectAgent, textOf } from '../src/client/client.ts';
 import { MIB } from '../src/domain/sizes.ts';
 import { addAgent, openWorkstation } from '../src/manager/embed.ts';
 import { connectOnce } from '../src/services/nats/connection/connect.ts';
-import { openStorage } from '../src/services/storage/link.ts';
+import { openStorage } from '../src/services/storage/storage-connection.ts';
 import { readStoreSize } from '../src/services/storage/store-size.ts';
 import { joinDurably } from '../test/support/agents.ts';
 import { until } from '../test/support/until.ts';

@@ -18,7 +18,7 @@ for (const [name, text] of Object.entries(values)) {
   process.stderr.write(`--${name} "${text}" is not a whole number\n`);
   process.exit(64);
 }
-const { status } = spawnSync('vitest', ['run', 'test/worker/model.test.ts'], {
+const { status } = spawnSync('vitest', ['run', 'test/provider/model.test.ts'], {
   stdio: 'inherit',
   env: {
     ...process.env,

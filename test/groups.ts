@@ -49,7 +49,7 @@ export const groups: readonly Group[] = [
   },
   { name: 'torture', long: true, needs: [disks], files: ['torture/{plants,scripts}'] },
   { name: 'browser', long: true, needs: [chromium], files: ['browser/**/*'] },
-  { name: 'relay', long: true, needs: [relayBrokers], files: ['worker/relay/**/*'] },
+  { name: 'relay', long: true, needs: [relayBrokers], files: ['provider/relay/**/*'] },
   { name: 'portable', long: true, needs: [programs('ps', 'lsof')], files: ['cli/portable'] },
   {
     name: 'installs',
@@ -78,9 +78,9 @@ export const groups: readonly Group[] = [
       'model/found',
       'cli/hosted-posts',
       'released/{mesh,unfinished,upgrade,workspace}',
-      'worker/acceptance-in-process',
+      'provider/acceptance-in-process',
       'torture/**/*',
-      'worker/{backlog,bad-input,faults,hosted-send,interrupted,killed,model,usual-bounds}',
+      'provider/{backlog,bad-input,faults,hosted-send,interrupted,killed,model,usual-bounds}',
     ],
   },
   { name: 'mutants', long: true, commands: [script('mutants.ts --quick'), script('member-mutants.ts')] },
@@ -89,14 +89,14 @@ export const groups: readonly Group[] = [
   { name: 'lint', commands: ['biome check --error-on-warnings .', script('arrows.ts'), script('plots.ts --check')] },
   {
     name: 'types',
-    commands: ['tsc -p tsconfig.source.json', 'tsc -p src/worker', 'tsc -p src/inspector/page'],
+    commands: ['tsc -p tsconfig.source.json', 'tsc -p src/provider/cloudflare', 'tsc -p src/inspector/page'],
   },
   { name: 'unit', pure: true, files: ['{unit,contract,scripts}/**/*'] },
   { name: 'paths', pure: true, files: ['paths/**/*'] },
   { name: 'integration', needs: [programs('openssl', 'prlimit')], files: ['integration/**/*'] },
   { name: 'cli', files: ['{cli,released}/**/*'] },
   { name: 'model', files: ['model/**/*'] },
-  { name: 'worker', files: ['worker/**/*'] },
+  { name: 'provider', files: ['provider/**/*'] },
 ];
 
 export const patternsOf = ({ files = [] }: Group): string[] => files.map((pattern) => `test/${pattern}.test.ts`);

@@ -19,12 +19,12 @@ import { askRail, type RailAnswer } from '../services/nats/rails/rail-client.ts'
 import type { PlaneRows } from '../services/nats/rows/plane-rows.ts';
 import type { Journal, Stoppable } from '../services/ports.ts';
 import type { Tally } from '../services/tally.ts';
-import type { Link } from './link.ts';
+import type { AgentConnection } from './agent-connection.ts';
 import { listMemberships } from './list-memberships.ts';
 import { LIVE_CHANNEL, type PlaneWatch } from './plane-watch.ts';
 
 export interface MembershipServices {
-  readonly link: Link;
+  readonly link: AgentConnection;
   readonly space: string;
   readonly member: Member;
   readonly rows: PlaneRows;

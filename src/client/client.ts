@@ -35,11 +35,11 @@ import { askRail } from '../services/nats/rails/rail-client.ts';
 import { PlaneRows } from '../services/nats/rows/plane-rows.ts';
 import type { Journal } from '../services/ports.ts';
 import { Tally } from '../services/tally.ts';
+import { AgentConnection } from './agent-connection.ts';
 import { OwnCopies } from './copies.ts';
 import { Direct, type DirectRequest, mustBeAddressed, type ReplyRequest } from './direct.ts';
 import { type Batch, Inbox, type OpenRead, type ReadOptions, type TakeOptions } from './inbox.ts';
 import { type Cancelled, type Job, type JobRequest, Jobs } from './jobs.ts';
-import { Link } from './link.ts';
 import { listMemberships } from './list-memberships.ts';
 import { LiveQueue } from './live-queue.ts';
 import { Lookups, type ThreadRead } from './lookups.ts';
@@ -104,7 +104,7 @@ export async function connectAgent(options: AgentOptions): Promise<Agent> {
     });
   const tls = options.tls?.caFile === undefined ? (broker?.tls ?? options.tls) : options.tls;
   const name = options.name ?? identity.member.actor;
-  const link = await Link.open({
+  const link = await AgentConnection.open({
     url,
     name,
     timeoutMs,
@@ -122,7 +122,7 @@ export async function connectAgent(options: AgentOptions): Promise<Agent> {
   return agent;
 }
 
-type Parts = AgentOptions & { space: string; member: Member; name: string; link: Link };
+type Parts = AgentOptions & { space: string; member: Member; name: string; link: AgentConnection };
 
 export class Agent {
   readonly space: string;
@@ -135,7 +135,7 @@ export class Agent {
   readonly open: boolean;
   /** Counts of events by name, such as invalid posts and foreign copies. */
   readonly tally = new Tally();
-  readonly #link: Link;
+  readonly #link: AgentConnection;
   readonly #journal: Journal;
   readonly #rows: PlaneRows;
   readonly #tiers: Tiers;

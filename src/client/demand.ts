@@ -5,7 +5,7 @@
 import { type Member, principalOf } from '../domain/names.ts';
 import { READING_MS } from '../domain/wire/rail.ts';
 import { askRail } from '../services/nats/rails/rail-client.ts';
-import type { Link } from './link.ts';
+import type { AgentConnection } from './agent-connection.ts';
 
 /** How long a daemon may delay the end of a read that has had neither a copy nor an answer. */
 const ANSWER_GRACE_MS = 1_000;
@@ -13,7 +13,7 @@ const ANSWER_GRACE_MS = 1_000;
 const COMING_TIMEOUTS = 2;
 
 export class Demand {
-  readonly #link: Link;
+  readonly #link: AgentConnection;
   readonly #space: string;
   readonly #member: Member;
   readonly #changed: () => void;
@@ -28,7 +28,7 @@ export class Demand {
   #noneSince: number | undefined;
   #daemon: 'unknown' | 'answers' | 'deaf' = 'unknown';
 
-  constructor(of: { link: Link; space: string; member: Member; changed(): void; beat(): void }) {
+  constructor(of: { link: AgentConnection; space: string; member: Member; changed(): void; beat(): void }) {
     this.#link = of.link;
     this.#space = of.space;
     this.#member = of.member;

@@ -15,7 +15,7 @@ import { lastingAs } from '../domain/errors/passing.ts';
 import { type Member, principalOf } from '../domain/names.ts';
 import type { Message } from '../domain/wire/message.ts';
 import type { DataOf } from '../domain/wire/rail.ts';
-import type { Link } from './link.ts';
+import type { AgentConnection } from './agent-connection.ts';
 import type { Lookups } from './lookups.ts';
 import type { Posted, PostRequest } from './posting.ts';
 
@@ -31,7 +31,7 @@ export type ReplyRequest = Omit<PostRequest, 'channel' | 'replyTo'>;
 export type Address = { readonly channel: string; readonly name: string } & Partial<DataOf<'directAddress'>['agent']>;
 
 export interface DirectSetting {
-  readonly link: Link;
+  readonly link: AgentConnection;
   readonly member: Member;
   publish(request: PostRequest, mark?: DirectMark): Promise<Posted>;
   readonly lookups: Lookups;

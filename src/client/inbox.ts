@@ -7,9 +7,9 @@ import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { ClientContext } from '../machines/client/client.machine.ts';
 import { readingMachine } from '../machines/client/reading.machine.ts';
 import { ask, listen } from '../services/bind-effects.ts';
+import type { AgentConnection } from './agent-connection.ts';
 import type { Confirmed, OwnCopies } from './copies.ts';
 import { Demand } from './demand.ts';
-import type { Link } from './link.ts';
 import type { LiveQueue } from './live-queue.ts';
 import { Puller } from './puller.ts';
 import { type Reading, ReadLoop } from './read-loop.ts';
@@ -56,7 +56,7 @@ export interface OpenRead {
 }
 
 export interface InboxSetting {
-  readonly link: Link;
+  readonly link: AgentConnection;
   /** Undefined in open mode, where only live posts surface. */
   readonly copies: OwnCopies | undefined;
   readonly receiver: Receiver;

@@ -3,7 +3,7 @@ import { headers } from '@nats-io/nats-core';
 import { type Member, principalOf } from '../domain/names.ts';
 import type { PresenceRow } from '../domain/wire/rows.ts';
 import { buckets, keySubject } from '../domain/wire/subjects.ts';
-import type { Link } from './link.ts';
+import type { AgentConnection } from './agent-connection.ts';
 
 const HEARTBEAT_MS = 2_000;
 
@@ -14,13 +14,18 @@ export interface PresenceCard {
 }
 
 export class Presence {
-  readonly #link: Link;
+  readonly #link: AgentConnection;
   readonly #subject: string;
   readonly #row: (status: string) => PresenceRow;
   #status = 'available';
   #timer: NodeJS.Timeout | undefined;
 
-  constructor({ link, space, member, card }: { link: Link; space: string; member: Member; card: PresenceCard }) {
+  constructor({
+    link,
+    space,
+    member,
+    card,
+  }: { link: AgentConnection; space: string; member: Member; card: PresenceCard }) {
     const id = principalOf(member);
     this.#link = link;
     this.#subject = keySubject(buckets(space).presence, id);

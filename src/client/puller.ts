@@ -6,8 +6,8 @@
  */
 import type { Message } from '../domain/wire/message.ts';
 import type { Pull, PullEnd } from '../services/nats/streams/pull.ts';
+import type { AgentConnection } from './agent-connection.ts';
 import type { OwnCopies, PulledCopy } from './copies.ts';
-import type { Link } from './link.ts';
 import { Pace } from './pace.ts';
 import type { Receiver } from './receiver.ts';
 
@@ -17,7 +17,7 @@ export const AHEAD_MS = 500;
 const EMPTY_MS = 250;
 
 export interface PullerSetting {
-  readonly link: Link;
+  readonly link: AgentConnection;
   readonly copies: OwnCopies;
   readonly receiver: Receiver;
   /** Something arrived, or a pull ended. */

@@ -16,8 +16,8 @@ import {
   questionMachine,
   type RecallFact,
 } from '../machines/client/question.machine.ts';
+import type { AgentConnection } from './agent-connection.ts';
 import { type Address, type Direct, type DirectRequest, isDirectRequest } from './direct.ts';
-import type { Link } from './link.ts';
 import type { Lookups } from './lookups.ts';
 import type { Posted, PostRequest } from './posting.ts';
 import type { ReplyListeners } from './reply-listeners.ts';
@@ -47,7 +47,7 @@ export interface AskOptions {
 /** What the questions of a client share. */
 export interface Asker {
   readonly agent: { readonly space: string; readonly principal: string; readonly open: boolean };
-  readonly link: Link;
+  readonly link: AgentConnection;
   readonly direct: Direct;
   readonly lookups: Lookups;
   readonly listeners: ReplyListeners;

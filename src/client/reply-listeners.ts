@@ -4,7 +4,7 @@ import { type Message, readPost } from '../domain/wire/message.ts';
 import { chatOfChannel } from '../domain/wire/subjects.ts';
 import { watchOf } from '../services/nats/connection/connection-watch.ts';
 import { listen } from '../services/nats/connection/listening.ts';
-import type { Link } from './link.ts';
+import type { AgentConnection } from './agent-connection.ts';
 
 export interface Listener {
   bound(): void;
@@ -27,10 +27,10 @@ interface Subscription {
 const IDLE_MS = 2_000;
 
 export class ReplyListeners {
-  readonly #of: { link: Link; space: string; member: string; open: boolean };
+  readonly #of: { link: AgentConnection; space: string; member: string; open: boolean };
   readonly #byChannel = new Map<string, Subscription>();
 
-  constructor(of: { link: Link; space: string; member: string; open: boolean }) {
+  constructor(of: { link: AgentConnection; space: string; member: string; open: boolean }) {
     this.#of = of;
   }
 

@@ -5,14 +5,14 @@
 import { type Member, principalOf } from '../domain/names.ts';
 import { askRail } from '../services/nats/rails/rail-client.ts';
 import type { Stoppable } from '../services/ports.ts';
-import type { Link } from './link.ts';
+import type { AgentConnection } from './agent-connection.ts';
 import type { LiveQueue } from './live-queue.ts';
 
 /** A post that has waited this long is asked about, and again at this interval. */
 export const EVERY_MS = 250;
 
 export interface RouteWatchSetting {
-  readonly link: Link;
+  readonly link: AgentConnection;
   readonly space: string;
   readonly member: Member;
   readonly queue: LiveQueue;

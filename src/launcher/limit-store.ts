@@ -5,7 +5,7 @@ import { NO_LIMIT } from '../domain/storage/node-room.ts';
 import { describeRoom } from '../domain/storage/room-words.ts';
 import { namedServers } from '../services/local/saved-settings.ts';
 import type { Journal } from '../services/ports.ts';
-import { type StorageAccess, withStorage } from '../services/storage/link.ts';
+import { type StorageAccess, withStorage } from '../services/storage/storage-connection.ts';
 import { limitOnce } from '../services/storage/store-limit.ts';
 
 /** A manager that runs measures within this time. */

@@ -10,7 +10,7 @@ import { connectOnce } from '../services/nats/connection/connect.ts';
 import { whyOf } from '../services/nats/connection/driver-errors.ts';
 import type { GatedBroker } from '../services/nats/connection/gated-broker.ts';
 import type { Journal } from '../services/ports.ts';
-import { openStorage } from '../services/storage/link.ts';
+import { openStorage } from '../services/storage/storage-connection.ts';
 import { type Measurement, StoreLimit } from '../services/storage/store-limit.ts';
 import type { Intake } from '../services/storage/store-size.ts';
 import type { Workstation } from './workstation.ts';

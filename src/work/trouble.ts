@@ -1,7 +1,7 @@
 /** What keeps a worker from going on, in the words of its user. */
 import { setTimeout as pause } from 'node:timers/promises';
+import { REFUSED } from '../client/agent-connection.ts';
 import { type Agent, Plane3Error } from '../client/client.ts';
-import { REFUSED } from '../client/link.ts';
 
 const LOOK_MS = 2_000;
 export const NO_BROKER = 'the broker does not answer';

@@ -6,7 +6,7 @@ import { judgeRoom, roomAdvice } from '../../src/launcher/doctor/room-fact.ts';
 import { keepStoreLimit } from '../../src/manager/embed.ts';
 import { logPath } from '../../src/services/local/process-record.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
-import { withStorage } from '../../src/services/storage/link.ts';
+import { withStorage } from '../../src/services/storage/storage-connection.ts';
 import { StoreLimit } from '../../src/services/storage/store-limit.ts';
 import { MemoryJournal } from '../support/memory/journal.ts';
 import { RunningMesh } from '../support/running-mesh.ts';

@@ -4,7 +4,7 @@ import { textOf } from '../../src/client/client.ts';
 import { MIB } from '../../src/domain/sizes.ts';
 import { addAgent } from '../../src/manager/embed.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
-import { withStorage } from '../../src/services/storage/link.ts';
+import { withStorage } from '../../src/services/storage/storage-connection.ts';
 import { readStoreSize } from '../../src/services/storage/store-size.ts';
 import { firstWords, upTo } from '../support/flood.ts';
 import { RunningMesh } from '../support/running-mesh.ts';

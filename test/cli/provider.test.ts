@@ -6,12 +6,12 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { linkFacts } from '../../src/launcher/doctor/link-fact.ts';
+import { Linked } from '../provider/support/linked.ts';
 import { type Cotal, cotalOf, type Running } from '../support/cli.ts';
 import { type InProcess, startInProcess } from '../support/delivery/daemon.ts';
 import { type Mesh, startMesh } from '../support/mesh.ts';
 import { reuseProcess } from '../support/reused-process.ts';
 import { until as untilIn } from '../support/until.ts';
-import { Linked } from '../worker/support/linked.ts';
 
 reuseProcess();
 

@@ -8,7 +8,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { MIB } from '../../src/domain/sizes.ts';
 import { keepStoreLimit } from '../../src/manager/embed.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
-import { withStorage } from '../../src/services/storage/link.ts';
+import { withStorage } from '../../src/services/storage/storage-connection.ts';
 import { StoreLimit } from '../../src/services/storage/store-limit.ts';
 import { writerBacklog } from '../../src/services/storage/store-size.ts';
 import { firstWords, upTo } from '../support/flood.ts';

@@ -3,7 +3,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { MIB } from '../../src/domain/sizes.ts';
 import { keepStoreLimit } from '../../src/manager/embed.ts';
 import { connectOnce } from '../../src/services/nats/connection/connect.ts';
-import { withStorage } from '../../src/services/storage/link.ts';
+import { withStorage } from '../../src/services/storage/storage-connection.ts';
 import { StoreLimit } from '../../src/services/storage/store-limit.ts';
 import { firstWords, flood, upTo } from '../support/flood.ts';
 import { reuseProcess } from '../support/reused-process.ts';

@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { CURSOR, Peer } from '../provider/support/peer.ts';
 import { until } from '../support/until.ts';
 import { type Running, Workstation } from '../support/workstation.ts';
-import { CURSOR, Peer } from '../worker/support/peer.ts';
 import { RELEASES, unpack } from './samples.ts';
 
 interface Recorded {

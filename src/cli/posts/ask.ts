@@ -1,7 +1,7 @@
 /** `cotal ask`: posts a question, and prints the first reply. */
 import { Option } from 'commander';
+import { REFUSED } from '../../client/agent-connection.ts';
 import { type Agent, Plane3Error, type Posted, textOf } from '../../client/client.ts';
-import { REFUSED } from '../../client/link.ts';
 import { postWarnings } from '../../client/post-warnings.ts';
 import { agentNamed } from '../../domain/client/thread.ts';
 import { terminalText } from '../../domain/terminal-text.ts';

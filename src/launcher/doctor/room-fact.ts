@@ -4,7 +4,7 @@ import { sizeText } from '../../domain/sizes.ts';
 import { takenNow } from '../../domain/storage/chat-limit.ts';
 import { defaultReserve, keptFree } from '../../domain/storage/room.ts';
 import { describeRoom } from '../../domain/storage/room-words.ts';
-import { type StorageAccess, withStorage } from '../../services/storage/link.ts';
+import { type StorageAccess, withStorage } from '../../services/storage/storage-connection.ts';
 import { diskOf, type Measurement, StoreLimit } from '../../services/storage/store-limit.ts';
 import { sendersAbove } from '../../services/storage/store-size.ts';
 import { type Fact, type FactOptions, fact } from './fact.ts';

@@ -11,8 +11,9 @@ import { limitVariables, parseLimits } from '../../domain/provider/limits.ts';
 import { randomId } from '../engine/engine.ts';
 import { newWorkspace } from '../engine/keys.ts';
 import { written } from '../repair/statements.ts';
+import { WORKER } from './project.ts';
 
-const CONFIG = join(import.meta.dirname, '..', '..', 'worker', 'wrangler.jsonc');
+const CONFIG = join(WORKER, 'wrangler.jsonc');
 /** Only a checkout has it. It installs wrangler at the first use. */
 const BOOTSTRAP = join(import.meta.dirname, '..', '..', '..', 'scripts', 'bootstrap.mjs');
 

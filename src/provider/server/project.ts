@@ -3,8 +3,9 @@ import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 
+const SOURCE = join(import.meta.dirname, '..', 'cloudflare');
 /** In a checkout, the Worker's source. In the package, the project that this command wrote when it was packed. */
-const WORKER = join(import.meta.dirname, '..', '..', 'worker');
+export const WORKER: string = existsSync(SOURCE) ? SOURCE : join(import.meta.dirname, '..', '..', 'worker');
 const MIGRATIONS = join(import.meta.dirname, '..', 'migrations');
 const BANNER = '// The provider plane of plane3. "cotal hosted init" writes and replaces this file.';
 
@@ -29,12 +30,12 @@ export async function writeProject(folder: string, source: string = WORKER): Pro
 const configuration = (source: string): string =>
   readFileSync(join(source, 'wrangler.jsonc'), 'utf8')
     .replace('"worker.ts"', '"worker.js"')
-    .replace('"../provider/migrations"', '"migrations"');
+    .replace('"../migrations"', '"migrations"');
 
 /** The Worker and its libraries as one module, with their licences. Only a checkout has esbuild. */
 async function bundled(source: string): Promise<string> {
   const { build } = await import('esbuild');
-  const root = join(source, '..', '..');
+  const root = join(source, '..', '..', '..');
   const licences = ['xstate', 'zod'].map(
     (name) => `/*! ${name}\n${readFileSync(join(root, 'node_modules', name, 'LICENSE'), 'utf8')}*/`,
   );

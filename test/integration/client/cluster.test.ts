@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
+import { AgentConnection } from '../../../src/client/agent-connection.ts';
 import { connectAgent } from '../../../src/client/client.ts';
-import { Link } from '../../../src/client/link.ts';
 import { deliveryConsumer } from '../../../src/domain/wire/subjects.ts';
 import type { AddedAgent } from '../../../src/manager/lifecycle.ts';
 import { credsText } from '../../../src/services/credential.ts';
@@ -33,7 +33,7 @@ it('a client reads its copies in order and without redelivery through each serve
   }
 
   // A pull for more than there is, which is cancelled at once.
-  const link = await Link.open({
+  const link = await AgentConnection.open({
     url: cluster.url('broker.1'),
     credential: bob.credential,
     name: 'bob',

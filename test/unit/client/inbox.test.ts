@@ -1,9 +1,9 @@
 /** A reader whose pull waits at the broker, and is never answered. */
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createActor } from 'xstate';
+import type { AgentConnection } from '../../../src/client/agent-connection.ts';
 import type { OwnCopies, PulledCopy } from '../../../src/client/copies.ts';
 import { Inbox } from '../../../src/client/inbox.ts';
-import type { Link } from '../../../src/client/link.ts';
 import type { Message } from '../../../src/domain/wire/message.ts';
 import { copyOf, post, receiverOf, uncopied } from '../../support/receiver.ts';
 
@@ -28,7 +28,7 @@ function reader() {
     link: {
       isUp: () => true,
       broker: { timeoutMs: 5_000, shut: () => ({ kind: 'silent', why: 'no daemon' }) },
-    } as Link,
+    } as AgentConnection,
     copies: {
       member: { owner: 'local', actor: 'bob', uid: 'u' },
       durable: 'bob',

@@ -1,5 +1,5 @@
 /** A registry socket on a hibernatable WebSocket. Its record is the socket's attachment, which survives hibernation. */
-import type { NodeSocket, SocketRecord } from '../provider/registry/ports.ts';
+import type { NodeSocket, SocketRecord } from '../registry/ports.ts';
 
 export function objectSocket(socket: WebSocket): NodeSocket {
   return {

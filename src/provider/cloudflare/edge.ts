@@ -3,13 +3,13 @@
  * from outside can never reach the Durable Object's own paths.
  */
 
-import type { SendResult } from '../domain/provider/codes.ts';
-import { parseLimits } from '../domain/provider/limits.ts';
-import { type Engine, randomId } from '../provider/engine/engine.ts';
-import type { Dispatcher } from '../provider/engine/messages.ts';
-import { nodeCaller } from '../provider/http/callers.ts';
-import { Health } from '../provider/http/health.ts';
-import { answer, guarded, SOCKET_PATH } from '../provider/http/routes.ts';
+import type { SendResult } from '../../domain/provider/codes.ts';
+import { parseLimits } from '../../domain/provider/limits.ts';
+import { type Engine, randomId } from '../engine/engine.ts';
+import type { Dispatcher } from '../engine/messages.ts';
+import { nodeCaller } from '../http/callers.ts';
+import { Health } from '../http/health.ts';
+import { answer, guarded, SOCKET_PATH } from '../http/routes.ts';
 import { d1Storage } from './d1-storage.ts';
 import { CONNECT_URL, type Env, objectName, REVOKE_URL, SEND_URL } from './env.ts';
 import { workerJournal } from './journal.ts';

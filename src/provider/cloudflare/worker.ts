@@ -1,5 +1,5 @@
 /** The entry point of the Cloudflare Worker. */
-import { applyRetention } from '../provider/engine/retention.ts';
+import { applyRetention } from '../engine/retention.ts';
 import { engineOf, serveEdge } from './edge.ts';
 import type { Env } from './env.ts';
 import { workerJournal } from './journal.ts';

@@ -3,7 +3,7 @@
  * object's limits with every event, but its queue may hold more work than one event allows. So a call beyond the budget
  * waits for the next event.
  */
-import type { Storage } from '../provider/storage/port.ts';
+import type { Storage } from '../storage/port.ts';
 
 /** Leaves room for calls between an event's arrival and its handler. */
 const CALLS = 40;

@@ -7,15 +7,15 @@
  */
 import { DurableObject } from 'cloudflare:workers';
 import { z } from 'zod';
-import { parseLimits } from '../domain/provider/limits.ts';
-import { name } from '../domain/provider/names.ts';
-import type { SendableFrame } from '../domain/provider/server-frames.ts';
-import { type Engine, randomId } from '../provider/engine/engine.ts';
-import { type Policy, policy } from '../provider/registry/policy.ts';
-import { type NodeSocket, noSteps, type ObjectStore, type Steps } from '../provider/registry/ports.ts';
-import { NodeRecords } from '../provider/registry/records.ts';
-import { NodeRegistry } from '../provider/registry/registry.ts';
-import type { Storage } from '../provider/storage/port.ts';
+import { parseLimits } from '../../domain/provider/limits.ts';
+import { name } from '../../domain/provider/names.ts';
+import type { SendableFrame } from '../../domain/provider/server-frames.ts';
+import { type Engine, randomId } from '../engine/engine.ts';
+import { type Policy, policy } from '../registry/policy.ts';
+import { type NodeSocket, noSteps, type ObjectStore, type Steps } from '../registry/ports.ts';
+import { NodeRecords } from '../registry/records.ts';
+import { NodeRegistry } from '../registry/registry.ts';
+import type { Storage } from '../storage/port.ts';
 import { CallBudget } from './call-budget.ts';
 import { d1Storage } from './d1-storage.ts';
 import { objectSocket } from './do-socket.ts';

@@ -10,7 +10,7 @@ process.env.WRANGLER_SEND_METRICS = 'false';
 /** The worker's configuration as wrangler takes it; the paths are relative to the root of the repository. */
 export const workerConfig = (vars: Readonly<Record<string, string>>, migrations = 'src/provider/migrations') => ({
   name: 'plane3-provider-test',
-  main: 'test/worker/subject/worker.ts',
+  main: 'test/provider/subject/worker.ts',
   compatibility_date: '2026-10-01',
   durable_objects: {
     bindings: [

@@ -14,7 +14,7 @@ import { dialError } from '../services/nats/connection/dial-error.ts';
 import { ELECTIONS_MS } from '../services/nats/connection/elections.ts';
 import { GatedBroker } from '../services/nats/connection/gated-broker.ts';
 
-export interface LinkOptions {
+export interface AgentConnectionOptions {
   readonly url: string;
   /** Undefined in open mode. */
   readonly credential?: Credential;
@@ -39,7 +39,7 @@ interface Credentials {
   shown: Credential;
 }
 
-export class Link {
+export class AgentConnection {
   readonly connection: NatsConnection;
   readonly broker: GatedBroker;
   /** Known to this agent alone, and the same for its whole lifecycle. Empty in open mode. */
@@ -47,7 +47,7 @@ export class Link {
   /** How long to repeat what is safe to repeat; 0 unless the agent was given several servers. */
   readonly patienceMs: number;
   readonly #credentials: Credentials | undefined;
-  readonly #reread: LinkOptions['reread'];
+  readonly #reread: AgentConnectionOptions['reread'];
   /** Sends a fact to the running actor of `machine()`. */
   #tell: (fact: SocketFact) => void = () => {};
   /** What calls wait for while the connection is renewed. */
@@ -55,7 +55,7 @@ export class Link {
 
   private constructor(
     connection: NatsConnection,
-    { url, credential, reread, timeoutMs }: LinkOptions,
+    { url, credential, reread, timeoutMs }: AgentConnectionOptions,
     credentials?: Credentials,
   ) {
     this.#credentials = credentials;
@@ -75,7 +75,7 @@ export class Link {
   }
 
   /** @throws Plane3Error `broker.unreachable`, `credential.refused` or `tls.untrusted`, with the URL and the reason. */
-  static async open(options: LinkOptions): Promise<Link> {
+  static async open(options: AgentConnectionOptions): Promise<AgentConnection> {
     const { credential, reread } = options;
     const credentials = credential && { newest: credential, shown: credential };
     const authenticator =
@@ -86,7 +86,11 @@ export class Link {
       });
     try {
       const more = { pingInterval: PING_INTERVAL_MS, ...(authenticator && { authenticator }) };
-      return new Link(await connectLasting(options, more, reread && REFUSALS_UNTIL_RENEWED), options, credentials);
+      return new AgentConnection(
+        await connectLasting(options, more, reread && REFUSALS_UNTIL_RENEWED),
+        options,
+        credentials,
+      );
     } catch (error) {
       throw dialError(options.url, error);
     }

@@ -1,5 +1,5 @@
 /** Implements the storage port on Cloudflare D1. */
-import { assertParameters, type Row, type Statement, type Storage, storageError } from '../provider/storage/port.ts';
+import { assertParameters, type Row, type Statement, type Storage, storageError } from '../storage/port.ts';
 
 export function d1Storage(database: D1Database): Storage {
   const prepare = ({ sql, params }: Statement) => database.prepare(sql).bind(...params);

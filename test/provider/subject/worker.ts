@@ -3,13 +3,13 @@
  */
 
 import { describeError } from '../../../src/domain/errors/catalogue.ts';
+import { d1Storage } from '../../../src/provider/cloudflare/d1-storage.ts';
+import { type Env, objectName } from '../../../src/provider/cloudflare/env.ts';
+import { NodeDO as RealNodeDO } from '../../../src/provider/cloudflare/node-do.ts';
+import worker from '../../../src/provider/cloudflare/worker.ts';
 import type { Policy } from '../../../src/provider/registry/policy.ts';
 import type { StepName, Steps } from '../../../src/provider/registry/ports.ts';
 import type { Statement, Storage } from '../../../src/provider/storage/port.ts';
-import { d1Storage } from '../../../src/worker/d1-storage.ts';
-import { type Env, objectName } from '../../../src/worker/env.ts';
-import { NodeDO as RealNodeDO } from '../../../src/worker/node-do.ts';
-import worker from '../../../src/worker/worker.ts';
 import { faulty, silent } from '../support/faults.ts';
 import { Parking } from '../support/parking.ts';
 import { TroubledStorage } from '../support/troubled-storage.ts';
