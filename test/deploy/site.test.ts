@@ -64,7 +64,7 @@ beforeAll(async () => {
   });
   for (const each of addresses) await eventually(async () => 'line' in (await greetingOf(`nats://${each}`, 5_000)));
   await sh(`cotal up -d --server ${addresses} --replicas 3 --max-store 100M --http ${delivery} --manager-http ${manager}
-    cotal agent add ann --read 'hosted.>' --post team; cotal agent add bob --read team; cotal join team --as bob
+    cotal agent add ann --read 'hosted.>' --post team --direct; cotal agent add bob --read team --direct; cotal join team --as bob
     cotal down`);
   mesh = startMesh();
   key = (await sh('cotal hosted workspace add acme --db hosted.db --json')).json<{ key: string }>().key;
@@ -79,7 +79,7 @@ beforeAll(async () => {
     join(ws.folder, 'alerts.yml'),
     shipped('alerts.yml')
       .replace(/ for: \w+/g, ' for: 1s')
-      .replace('> 300', '> 1'),
+      .replaceAll('> 300', '> 1'),
   );
   writeFileSync(
     join(ws.folder, 'prometheus.yml'),
@@ -99,13 +99,18 @@ afterAll(async () => {
   await ws.dispose();
 });
 
-it('a healthy site fires no alert, and every query of the dashboard returns data', async () => {
+it('a healthy site fires no alert; a job without a worker fires one, and every query of the dashboard has data', async () => {
   await clears();
+  await sh('cotal post --to bob hello --id first --as ann');
+  await fires('Plane3JobsUnattended');
+  expect(await query('ALERTS{alertstate="firing"}')).toMatchObject([{ metric: { agent: 'local.bob' } }]);
   const { panels } = JSON.parse(readFileSync('deploy/grafana.json', 'utf8'));
   for (const { expr } of panels.flatMap(({ targets }) => targets)) {
     await until(async () => (await query(expr.replace('$__rate_interval', '1m'))).length > 0, expr, WAIT_MS);
   }
   expect(await query('plane3_store_capacity_bytes')).toMatchObject([{ value: { 1: String(100 * 2 ** 20) } }]);
+  await sh('cotal job first --to bob --as ann --cancel');
+  await clears();
 });
 
 it('a post that the worker parks fires an alert, until it is retried', async () => {
