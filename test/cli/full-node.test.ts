@@ -101,7 +101,7 @@ it('a cluster whose disks are full says so and recovers, and one that tells its 
   await runbook.run('Set a limit', ws);
   await until(() => resize('150m'), 'the purge has not freed the disks', 180_000);
   await restart();
-  await doctorUntil(({ code, stdout }) => code === 0 && / free, /.test(stdout));
+  await doctorUntil(({ code, stdout }) => code === 0 && / free on 127\S+, /.test(stdout));
   expect((await runbook.run('Set a limit', ws)).stdout).not.toContain(unlimited);
   expect(runbook.left).toEqual([]);
 

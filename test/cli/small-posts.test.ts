@@ -75,6 +75,8 @@ it('a sender at --history is refused only once the store is full, within --max-s
   expect(await ws.run(['up', '--detach', '--history', 100])).toMatchObject({ code: 0 });
   const [member] = await absent('team.loop');
   const loop = await mesh.member('loop');
+  // `up` without a manager has lifted the guard, and `keepStoreLimit` does not tell when it has set it.
+  await renew();
   const stop = new AbortController();
   const kept = keepStoreLimit(mesh.station, { journal: { tell() {} } }, stop).catch(() => {});
   onTestFinished(() => {

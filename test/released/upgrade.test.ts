@@ -54,7 +54,11 @@ it('a workspace from release 07c95f0 starts with all its data, and a low --quota
   // The daemon reads the quota at most once a second, and only a lost post would show that it has not.
   await pause(1_000);
   expect(await said('post team.plan got --as alice')).not.toContain('quota');
-  const { items } = await mesh.as('bob', (bob) => bob.history('team.plan'));
+  const trimmed = async () => {
+    const { items } = await mesh.as('bob', (bob) => bob.history('team.plan'));
+    return items.length === 1 && items;
+  };
+  const items = await until(trimmed, 'the manager does not trim the history');
   expect(items.map(({ msg }) => msg.parts)).toEqual([[{ kind: 'text', text: 'got' }]]);
   await mesh.expectPending('bob.agent.json', ['got']);
   expect(await until(() => said('doctor'), 'the members stay behind')).toContain('these members have caught up since');
