@@ -96,7 +96,8 @@ export async function giveUp(ports: LanePorts, state: MemberState, attempts: num
   const counts = await entries.counts({ member });
   if (counts.kind === 'silent') return SILENT;
   const { mark } = state.position;
-  const count = (counts.counts.get(key) ?? 0) - state.copies.size - state.settled.count;
+  // Entries whose removal went unanswered may be gone already, and a negative count would make the whole mark unreadable.
+  const count = Math.max(0, (counts.counts.get(key) ?? 0) - state.copies.size - state.settled.count);
   const givenUp = { at: clock.now().wallMs, attempts, ...mark.givenUp, upTo: counts.lastSeq, count };
   if ((await rows.writeMark({ member, mark: { ...mark, givenUp } })).kind !== 'stored') return SILENT;
   if (mark.givenUp === undefined) {

@@ -197,3 +197,16 @@ it('a confirmed entry is removed, and not counted as given up, while other entri
   await remove();
   expect([entries(), await mark()]).toMatchObject([[2, 3], { givenUp: { count: 1 } }]);
 });
+
+it('confirmed posts are not handed off again if their removal is unanswered while the ACL row is missing', async () => {
+  const { deleteAcl, grant, store, run, confirm, faults, handed, mark } = await handedOff(3);
+  deleteAcl();
+  await store(4).then(run);
+  faults.loseAnswer('entries.purge', 1);
+  confirm(3);
+  await run();
+  expect(await mark()).toMatchObject({ handedTo: 3, givenUp: { count: 1 } });
+  grant(ann);
+  await turn().then(run);
+  expect(handed()).toEqual([1, 2, 3, 4]);
+});
