@@ -27,10 +27,13 @@ export type SeenProcess =
   | { readonly kind: 'gone' }
   | ({ readonly kind: 'alive'; readonly start?: string } & Partial<Command>);
 
-/** `dead`: the recorded process is proved not to run any more. */
+/**
+ * `dead`: the recorded process is proved not to run any more. `host`: the pid of the very process that wrote the record,
+ * which is not `cotal` and is never signalled.
+ */
 export type RecordVerdict =
   | ({ readonly kind: 'running' } & RecordedIdentity)
-  | { readonly kind: 'stale'; readonly reason: string; readonly dead: boolean };
+  | { readonly kind: 'stale'; readonly reason: string; readonly dead: boolean; readonly host?: number };
 
 const START = /^[0-9a-f-]{8,64} \d{1,20}$/;
 const UNKNOWN = '-';
@@ -55,14 +58,17 @@ export function judgeRecord(
   isWanted: (process: Command) => boolean,
 ): RecordVerdict {
   const { pid, start } = record;
-  const stale = (reason: string): RecordVerdict => ({ kind: 'stale', reason, dead: true });
+  const stale = (reason: string, more?: object): RecordVerdict => ({ kind: 'stale', reason, dead: true, ...more });
   if (seen.kind === 'gone') return stale(`process ${pid} is gone`);
   if (seen.start !== undefined && start !== UNKNOWN && seen.start !== start) {
     return stale(`process ${pid} is another one: it started at another time`);
   }
   const { argv } = seen;
   if (argv !== undefined && !isWanted({ ...seen, argv })) {
-    return stale(`process ${pid} is another program (${basename(argv[0] ?? '')})`);
+    return stale(
+      `process ${pid} is another program (${basename(argv[0] ?? '')})`,
+      seen.start === start ? { host: pid } : {},
+    );
   }
   return { kind: 'running', pid, start: start === UNKNOWN ? (seen.start ?? UNKNOWN) : start };
 }

@@ -192,6 +192,13 @@ function processFacts({ root, space }: FactOptions, what: RecordedProcess): Fact
       ...upFacts,
     ];
   }
+  if (what === 'delivery' && record.kind === 'stale' && record.host !== undefined) {
+    const embedded = `embedded: ${record.reason}, which "cotal down" does not stop`;
+    return [
+      fact('delivery.process', true, { pid: record.host, embedded: true, reason: record.reason }, embedded),
+      ...upFacts,
+    ];
+  }
   const words =
     record.kind === 'running'
       ? `running (pid ${record.pid})`
