@@ -44,7 +44,7 @@ interface List {
 const PAGE = 256;
 /** A long backlog is listed over several requests. */
 const READ_MS = 1_000;
-/** Posts in the lists of all members but the latest; about 300 bytes each. */
+/** Posts in all lists but the longest, which a quota may make longer than this; about 300 bytes each. */
 const MOST_LISTED = 100_000;
 
 export const shortId = (id: string): string => (id.length > 42 ? sha256(id) : id);
@@ -141,13 +141,13 @@ export class PostRecord {
     const known = this.#lists.get(key);
     const list = known !== undefined && known.posts.size <= 2 * stored + PAGE ? known : { posts: new Map(), after: 0 };
     this.#lists.delete(key);
-    let listed = [...this.#lists.values()].reduce((sum, { posts }) => sum + posts.size + PAGE, 0);
-    for (const [other, { posts }] of this.#lists) {
-      if (listed <= MOST_LISTED) break;
-      listed -= posts.size + PAGE;
-      this.#lists.delete(other);
-    }
     this.#lists.set(key, list);
+    const sizes = [...this.#lists.values()].map(({ posts }) => posts.size + PAGE);
+    for (const oldest of this.#lists.keys()) {
+      if (sizes.reduce((sum, size) => sum + size) - Math.max(...sizes) <= MOST_LISTED) break;
+      sizes.shift();
+      this.#lists.delete(oldest);
+    }
     return list;
   }
 }
