@@ -9,7 +9,7 @@ import { type AskDaemon, ifKnown, Lookups } from './lookups.ts';
 
 type Reply = { from: string; id: string; replyTo: string };
 /** `seq`: undefined until it is known to be stored. `asked`: the sequence of its question. */
-type Due = { readonly reply: Reply; seq: number | undefined; readonly asked: number };
+type Due = { readonly reply: Reply; readonly identity: string; seq: number | undefined; readonly asked: number };
 
 const GATHER_MS = 200;
 const AGAIN_MS = 3_000;
@@ -21,6 +21,8 @@ const COPIES = 256;
 
 const replyOf = ({ from, id, replyTo = '' }: Message): Reply => ({ from: from.id, id, replyTo });
 const keyOf = (message: Message): string => JSON.stringify([replyOf(message), message.ts]);
+/** A repeated reply is stored once, with its first time. Replies without an id differ only in their times. */
+const identityOf = (message: Message): string => JSON.stringify([replyOf(message), message.id || message.ts]);
 
 export class TakenReplies {
   readonly #ask: AskDaemon;
@@ -41,12 +43,12 @@ export class TakenReplies {
     this.#journal = journal;
   }
 
-  add(message: Message, seqs: Omit<Due, 'reply'>): void {
+  add(message: Message, seqs: Pick<Due, 'seq' | 'asked'>): void {
     const key = keyOf(message);
     if (this.#taken.has(key)) return;
     const [oldest = key] = this.#taken.add(key);
     if (this.#taken.size > REMEMBERED) this.#taken.delete(oldest);
-    this.#due.set(key, { reply: replyOf(message), ...seqs });
+    this.#due.set(key, { reply: replyOf(message), identity: identityOf(message), ...seqs });
     this.#later(GATHER_MS);
   }
 
@@ -97,9 +99,9 @@ export class TakenReplies {
       for (const rest = [...left]; rest.length > 0; ) {
         const part = rest.splice(0, fittingCount(rest.map(([, { reply }]) => reply)));
         const states = await this.#settle(part.map(([, due]) => due));
-        for (const [at, [key, { seq }]] of part.entries()) {
-          const isSure = seq !== undefined || waitMs === STORED_WAITS_MS.at(-1);
-          if (states[at]?.state === 'pending' || (states[at]?.state === 'absent' && isSure)) this.#due.delete(key);
+        for (const [key, due] of part) {
+          const [state, isSure] = [states.get(due)?.state, due.seq !== undefined || waitMs === STORED_WAITS_MS.at(-1)];
+          if (state === 'pending' || (state === 'absent' && isSure)) this.#due.delete(key);
         }
       }
       left = left.filter(([key]) => this.#due.has(key));
@@ -108,30 +110,30 @@ export class TakenReplies {
   }
 
   async #findStored(due: Due): Promise<void> {
-    const { from, id, replyTo } = due.reply;
-    const { items } = await this.#lookups.history(this.#channel, { id: replyTo, after: due.asked });
-    due.seq = items.find(({ msg }) => msg.from.id === from && msg.id === id)?.seq;
+    const { items } = await this.#lookups.history(this.#channel, { id: due.reply.replyTo, after: due.asked });
+    due.seq = items.find(({ msg }) => identityOf(msg) === due.identity)?.seq;
   }
 
-  /** By their sequences if the daemon is an earlier one, or if their ids fit into no request. */
-  async #settle(all: Due[]): Promise<PostState[]> {
-    const replies = all.map(({ reply }) => reply);
-    const answer = replies.every(fits) ? await ifKnown(this.#ask('settlePosts', { replies })) : undefined;
-    if (answer !== undefined) return answer.states;
-    const unknown = new Map(all.flatMap((due) => (due.seq === undefined ? [[JSON.stringify(due.reply), due]] : [])));
+  /** By their sequences if the daemon is an earlier one, or if their ids are empty or fit into no request. */
+  async #settle(all: Due[]): Promise<Map<Due | undefined, PostState>> {
+    const named = all.filter(({ reply }) => reply.id !== '' && fits(reply));
+    const replies = named.map(({ reply }) => reply);
+    const answer = named.length > 0 ? await ifKnown(this.#ask('settlePosts', { replies })) : undefined;
+    const states = new Map(answer?.states.map((state, at) => [named[at], state]));
+    const rest = all.filter((due) => !states.has(due));
+    const unknown = new Map(rest.flatMap((due) => (due.seq === undefined ? [[due.identity, due]] : [])));
     for (let [after, more, others] = [0, true, 0]; more && others < COPIES && unknown.size > 0; ) {
       const page = await this.#ask('peekPending', { after });
       for (const { seq, msg } of page.items) {
-        const due = unknown.get(JSON.stringify(replyOf(msg)));
+        const due = unknown.get(identityOf(msg));
         if (due === undefined) others++;
-        else due.seq = seq;
+        else due.seq ??= seq;
       }
       ({ after, more } = page);
     }
-    const states: PostState[] = [];
-    for (const { seq } of all) {
-      const confirmed = seq === undefined ? undefined : await this.#ask('confirmPost', { seq });
-      states.push({ state: confirmed === undefined ? 'absent' : confirmed.again ? 'unknown' : 'pending' });
+    for (const due of rest) {
+      const confirmed = due.seq === undefined ? undefined : await this.#ask('confirmPost', { seq: due.seq });
+      states.set(due, { state: confirmed === undefined ? 'absent' : confirmed.again ? 'unknown' : 'pending' });
     }
     return states;
   }

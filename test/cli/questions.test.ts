@@ -88,6 +88,15 @@ it('an id that fits into no request, or is no text, harms no other question or r
   expect(posts.map(({ reason }) => reason?.code)).toEqual(['post.malformed', undefined, undefined]);
 });
 
+it('of two replies without an id, only the one that ask returns is confirmed', async () => {
+  const [gil, han] = await all('gil', 'han');
+  const { end } = await asked(gil, { to: 'han' });
+  const { message } = await next(han, (post) => post.confirm());
+  await han.reply(message, { text: 'first', id: '' });
+  await han.reply(message, { text: 'second', id: '' });
+  expect([await end, await pending(gil)]).toEqual(['first', ['second']]);
+});
+
 it('a question that was purged or missed at a quota is gone, and one that was confirmed first still gets its reply', async () => {
   const [hal, ida, kim] = await all('hal', 'ida', 'kim', 'jon');
   const slow = await asked(hal, { to: 'kim' });
