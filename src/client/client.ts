@@ -194,7 +194,7 @@ export class Agent {
       runs: () => this.#receiver.runs,
       send: (args) => askRail({ broker: link.broker, space, principal: this.principal, op: 'reportReader', args }),
     });
-    this.#asker = { agent: this, link, direct: this.#direct, lookups, listeners, taken };
+    this.#asker = { agent: this, link, direct: this.#direct, jobs: this.#jobs, lookups, listeners, taken };
     this.#receiver = new Receiver({
       runsChanged: (returned) => reporter.changed(returned),
       remembered: of.remembered ?? REMEMBERED,

@@ -18,6 +18,7 @@ import {
 } from '../machines/client/question.machine.ts';
 import type { AgentConnection } from './agent-connection.ts';
 import { type Address, type Direct, type DirectRequest, isDirectRequest } from './direct.ts';
+import type { Jobs } from './jobs.ts';
 import type { Lookups } from './lookups.ts';
 import type { Posted, PostRequest } from './posting.ts';
 import type { ReplyListeners } from './reply-listeners.ts';
@@ -49,6 +50,7 @@ export interface Asker {
   readonly agent: { readonly space: string; readonly principal: string; readonly open: boolean };
   readonly link: AgentConnection;
   readonly direct: Direct;
+  readonly jobs: Jobs;
   readonly lookups: Lookups;
   readonly listeners: ReplyListeners;
   readonly taken: TakenReplies;
@@ -258,8 +260,8 @@ export class Question {
   }
 
   async #recall(left: AbortSignal): Promise<RecallFact> {
-    const { lookups } = this.#asker;
-    const [id, thread, address] = [this.#id, this.#thread, this.#address];
+    const { lookups, jobs } = this.#asker;
+    const [id, thread, address, { text, parts }] = [this.#id, this.#thread, this.#address, this.#request];
     await this.#reading(left, async () => {
       const read = await lookups.history(address?.channel ?? this.#channel, { id, after: 0 }, left);
       for (const { msg, seq } of read.items) thread.add(msg, seq);
@@ -269,6 +271,8 @@ export class Question {
       // The reply may have outlasted its question.
       const { items } = await lookups.pending(this.#channel, { id, after: 0 }, left);
       for (const { msg, seq } of items) thread.add(msg, seq);
+      // Without a text it cannot be sent again, so only the record can tell its sequence.
+      if (!text && !parts?.length) thread.seq = (await jobs.look({ to: address.name, id })).seq ?? undefined;
     });
     if (thread.seq === undefined && (address === undefined || this.#answer === undefined)) {
       return { type: 'question.missing' };

@@ -144,6 +144,16 @@ it('a reply that has left the history is returned while it is pending', async ()
   expect(await pending(ned)).not.toContainEqual(expect.stringContaining('yes'));
 });
 
+it('the id alone waits for a question that has left the history while it is pending', async () => {
+  const [ivy, joe] = await all('ivy', 'joe');
+  await joe.post({ to: 'ivy', text: 'well?', id: 'q' });
+  await times(HISTORY, () => joe.post({ to: 'ivy', text: 'later' }));
+  expect((await joe.thread('to.ivy', 'q')).items).toEqual([]);
+  const again = await asked(joe, { to: 'ivy', text: '', id: 'q' });
+  await answer(ivy, 'yes');
+  expect(await again.end).toBe('yes');
+});
+
 it('a question in return is no answer: the asker is told of it, and it stays pending', async () => {
   const [pat] = await all('pat', 'quin');
   const back = 'cotal ask --to "$COTAL_FROM" --reply-to "$COTAL_ID" --id back "which one?" --as quin';
