@@ -42,14 +42,18 @@ export class OwnChannel {
     }
   }
 
-  /** Call it once the ACL row is marked: of two agents that take a name at once, at least one then sees the other. */
-  async join(): Promise<void> {
+  /**
+   * Call it once the ACL row is marked: of two agents that take a name at once, at least one then sees the other.
+   * @param directAfter Of that row. An earlier membership is replaced: the name may have been another agent's since.
+   */
+  async join(directAfter = 0): Promise<void> {
     await this.mustBeFree();
     const [connection, channel, member] = [this.#connection, this.#channel, this.#member];
     const [bucket, key] = [buckets(this.#space).members, memberRowKey(channel, member)];
     const { data, revision } = await this.#read(bucket, key);
     const before = data && shaped(memberRowSchema, readJson(data));
-    if (data !== undefined && before?.state !== 'left') return;
+    const isOutdated = before !== undefined && before.joinCursor < directAfter;
+    if (data !== undefined && before?.state !== 'left' && !isOutdated) return;
     const value: MemberRow = {
       channel,
       owner: principalOf(member),

@@ -120,8 +120,8 @@ export async function grantAgent(of: GrantRequest): Promise<Granted> {
   const { read, post } = withDirect({ read: of.read ?? row.allowSubscribe, post: wanted }, actor, direct || of.direct);
   const channel = new OwnChannel(ports.connection(), space, member);
   if (direct) await channel.mustBeFree();
-  // An agent that has had the channel as an ordinary one keeps its history.
-  const isNew = direct && row.direct !== true && !row.allowSubscribe.includes(directChannel(actor));
+  // An agent that could read the channel as an ordinary one keeps its history.
+  const isNew = direct && row.direct !== true && !allows(row.allowSubscribe, directChannel(actor));
   const begins = isNew && { directAfter: await channel.lastPost() };
   const now = () => ports.clock.now().wallMs;
   const lastIssued = Math.max(own?.iat ?? 0, (own && current?.claims.iat) ?? 0);
@@ -156,7 +156,7 @@ export async function grantAgent(of: GrantRequest): Promise<Granted> {
     'writing the ACL row',
     await rows.write({ bucket: 'acl', key, value: first, expect: before.revision }),
   );
-  if (of.direct) await channel.join();
+  if (of.direct) await channel.join(first.directAfter);
   let { revision, ...recorded } = own ?? {
     ...activeRow(credential, { holderPrincipal: principal, lifecycleUid: uid }),
     revision: 0,

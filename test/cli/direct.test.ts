@@ -177,6 +177,34 @@ it('an agent that gets the name of a retired one, by a grant, reads none of its 
   expect(textOf(await next(second))).toBe('for the second');
 });
 
+it('an agent that gets its name back while no daemon runs gets no post that was for another', async () => {
+  const [sender, { principal: first }] = [await direct('ida'), await direct('jude', { owner: 'one' })];
+  const { principal: second } = await addAgent(mesh.station, { name: 'jude', owner: 'two' });
+  const ports = { ...mesh.station.ports, numbers: { ...mesh.station.ports.numbers, commandWaitMs: 1 } };
+  const grant = (principal: string, direct: boolean) => grantAgent({ ...mesh.station, ports }, { principal, direct });
+  await mesh.ws.run(['down', 'delivery']);
+  await grant(first, false);
+  await grant(second, true);
+  await sender.post({ to: 'jude', text: 'for the second' });
+  await grant(second, false);
+  const issued = await grant(first, true);
+  await sender.post({ to: 'jude', text: 'for the first' });
+  await mesh.ws.run(['up', '--detach']);
+  expect(textOf(await next(await mesh.connect(issued)))).toBe('for the first');
+});
+
+it('an agent that has read its channel by a wide grant keeps those posts when it gets --direct', async () => {
+  const sender = await direct('kai');
+  const issued = await addAgent(mesh.station, { name: 'lev', read: ['*.lev'] });
+  const lev = await mesh.connect(issued);
+  await joinDurably(lev, 'to.lev');
+  await sender.post({ channel: 'to.lev', text: 'before' });
+  await grantAgent(mesh.station, { principal: issued.principal, direct: true });
+  await sender.post({ to: 'lev', text: 'after' });
+  expect(texts(await lev.history('to.lev'))).toEqual(['before', 'after']);
+  expect(textOf(await next(lev))).toBe('before');
+});
+
 it('a mailbox that was made by hand below "to" stays an ordinary channel', async () => {
   const sender = await direct('oli');
   await sender.post({ channel: 'to.pat', text: 'before', id: 'p' });
