@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { type Agent, Plane3Error } from '../client/client.ts';
 import { postWarnings } from '../client/post-warnings.ts';
-import { directChannel, markOf } from '../domain/client/direct.ts';
+import { directChannel, isReply } from '../domain/client/direct.ts';
 import { mentionsIn } from '../domain/client/mentions.ts';
 import { hopsInRun, idInRun } from '../domain/client/reply.ts';
 import { isNamed, nameOf } from '../domain/client/thread.ts';
@@ -81,7 +81,7 @@ export async function post(
     ? agent.reply(question.head, request)
     : agent.post({ ...where, ...request, ...(replyTo && { replyTo, ...hopsInRun(process.env) }) }));
   const warnings = await postWarnings(agent, channel, posted, asker);
-  if (posted.direct && question && markOf(question.head)?.reply) {
+  if (posted.direct && replyTo && (await isFollowUp(agent, replyTo, question))) {
     warnings.push('a worker confirms a reply without a run; for a follow-up, give context_id in place of reply_to');
   }
   const mayConfirm = inbox.explicit !== undefined && Boolean(replyTo);
@@ -99,6 +99,13 @@ export async function post(
     ...(mayConfirm && { confirmed }),
     ...(warnings.length > 0 && { warnings: fitting(warnings, 3 / 4) }),
   };
+}
+
+/** Whether a direct post with this `reply_to` answers no question. False while that is unknown. */
+async function isFollowUp(agent: Agent, replyTo: string, shown: Item | undefined): Promise<boolean> {
+  if (shown !== undefined) return isReply(shown.head);
+  const thread = await agent.wholeThread(directChannel(agent.principal), replyTo, 0).catch(() => undefined);
+  return thread?.items.every(({ msg }) => msg.id !== replyTo || isReply(msg)) === true;
 }
 
 /** Undefined if this server has not shown it. */

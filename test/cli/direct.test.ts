@@ -245,6 +245,15 @@ it('MCP asks a channel that it has not joined, and answers a direct post to its 
   await expect(call('post', { text: 'x' })).rejects.toThrow('either channel or to');
 });
 
+it('MCP warns of a follow-up that counts as a reply, but not of a reply to a question that it has not shown', async () => {
+  const [, nils] = await all('mina', 'nils');
+  const { call } = await application('mina');
+  const [{ id, reply }] = await Promise.all([call('ask', { to: 'nils', text: 'well?' }), answer(nils, 'yes')]);
+  const warnings = async (reply_to: string) => (await call('post', { to: 'nils', text: 'x', reply_to })).warnings;
+  for (const each of [id, reply.id]) expect(await warnings(each)).toEqual([expect.stringContaining('follow-up')]);
+  expect(await warnings((await nils.post({ to: 'mina', text: 'and you?' })).id)).toBeUndefined();
+});
+
 it('a worker runs only what is for it, and ask ends with 69 if the run has no output', async () => {
   const grant = { read: ['team.>'], post: ['team.>'] };
   const [wes, xia] = [await direct('wes', grant), await direct('xia', grant)];
