@@ -2,8 +2,10 @@
  * The worker's own stdout or stderr. A command's output goes through it, so that a reader that is gone or slow, or a full
  * disk, never looks like a fault of the command.
  */
-import { writeSync } from 'node:fs';
+import { constants, fstatSync, openSync, readlinkSync, writeSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
+import { isatty } from 'node:tty';
+import { PROC } from '../services/local/processes.ts';
 
 export interface OutletSetting {
   readonly fd: number;
@@ -22,8 +24,24 @@ const NO_ROOM: Readonly<Record<string, string>> = {
 const STALLED_MS = 3_000;
 const LONGEST_WAIT_MS = 100;
 
+/**
+ * A write that blocks would halt every run, while their time goes on. Node.js makes a terminal block, and any process
+ * that shares a pipe can do so, but not to one that is opened anew.
+ */
+function withoutBlocking(fd: number): number {
+  const path = `${PROC}/self/fd/${fd}`;
+  try {
+    // To open the master of a terminal makes another terminal.
+    const mayReopen = isatty(fd) ? !readlinkSync(path).endsWith('ptmx') : fstatSync(fd).isFIFO();
+    return mayReopen ? openSync(path, constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY) : fd;
+  } catch {
+    return fd;
+  }
+}
+
 export class Outlet {
   readonly #setting: OutletSetting;
+  readonly #ownFd: number;
   #last: Promise<boolean> = Promise.resolve(true);
   #isStalled = false;
   #isClosed = false;
@@ -31,6 +49,7 @@ export class Outlet {
 
   constructor(setting: OutletSetting) {
     this.#setting = setting;
+    this.#ownFd = withoutBlocking(setting.fd);
   }
 
   get fd(): number {
@@ -63,11 +82,11 @@ export class Outlet {
 
   /** Resolves with the number of bytes that it has given up. */
   async #writeSome(bytes: Buffer): Promise<number> {
-    const { fd, stop, owner } = this.#setting;
+    const { stop, owner } = this.#setting;
     let [at, since] = [0, performance.now()];
     while (at < bytes.length) {
       try {
-        at += writeSync(fd, bytes, at);
+        at += writeSync(this.#ownFd, bytes, at);
         [since, this.#isStalled] = [performance.now(), false];
       } catch (thrown) {
         const error = thrown as NodeJS.ErrnoException;

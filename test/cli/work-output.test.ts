@@ -84,3 +84,11 @@ it('a stderr that is stalled stops no work: the log is dropped, and says so when
   expect((await ran).stdout).toMatch(/! \d{8} bytes of this log were dropped/);
   await leaves(0);
 });
+
+it('a terminal that is paused stops no work', async () => {
+  const leaves = await member('hal', 1);
+  const keys = `{ printf '\\023'; ${awaiting('hal-go')}; printf '\\021'; }`;
+  const ran = ws.shell(`${keys} | script -qec 'cotal work --as hal --reply --limit 1 -- cat' /dev/null`);
+  await leaves(0).finally(() => touch('hal-go'));
+  expect((await ran).code).toBe(0);
+});

@@ -83,7 +83,7 @@ export const define: Define = (command, frame) => {
         }
         mustExist(words[0] ?? '');
         const stops = stopsOf(call, options.drain);
-        const journal = warningsBesidesDaemon(call.out);
+        const journal = warningsBesidesDaemon({ remark: stops.say });
         // This completes joins that were made without a daemon. A connection that has joined also gets posts live,
         // which nothing keeps if their run fails.
         await asAgent(

@@ -67,7 +67,7 @@ function exported(path: string): string {
 const ANSWERED: readonly LogName[] = ['client.unestablished', 'client.durable', 'client.left'];
 
 /** Prints log events as remarks. `all` includes those that the output of a short command already covers. */
-export function warningsOf(out: Output, all = false): Journal {
+export function warningsOf(out: Pick<Output, 'remark'>, all = false): Journal {
   return {
     tell: (event, ...[facts]) => {
       const line = operatorLine(event, (facts ?? {}) as never);
@@ -78,7 +78,7 @@ export function warningsOf(out: Output, all = false): Journal {
 }
 
 /** For a command that has its own words for an absent daemon. */
-export function warningsBesidesDaemon(out: Output): Journal {
+export function warningsBesidesDaemon(out: Pick<Output, 'remark'>): Journal {
   const { tell } = warningsOf(out);
   return { tell: (event, ...facts) => void (event !== 'client.plane-not-ready' && tell(event, ...facts)) };
 }
