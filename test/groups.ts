@@ -61,7 +61,7 @@ export const groups: readonly Group[] = [
   {
     name: 'slow',
     long: true,
-    needs: [programs('git', 'openssl', 'prlimit')],
+    needs: [programs('git', 'openssl', 'prlimit', 'script')],
     files: [
       'cli/{deliver,down,elsewhere,heal,instants,life,lost-files,lost-store,manager,provider,readers,repair,unknown,up}',
       'cli/{kept-posts,keys,mcp-confirm,parking-room,purge,secrets,small-posts,store-limit,store-progress,test-run,timer,usual-bounds,verbs,work}',

@@ -56,6 +56,10 @@ export class Outlet {
     return this.#setting.fd;
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
   get isLog(): boolean {
     return this.#setting.owner === undefined;
   }

@@ -1,4 +1,5 @@
 /** Passes the output of one run to the worker's own, and keeps the time that the run has not spent waiting for that. */
+import { spawn } from 'node:child_process';
 import type { Readable } from 'node:stream';
 import type { Outlet } from './outlet.ts';
 
@@ -6,6 +7,24 @@ import type { Outlet } from './outlet.ts';
 const LEFT_IN_PIPE_BYTES = 2 * 1024 * 1024;
 /** Beyond it the clock runs on, or endless output into a slow reader would never time out. */
 const EXCUSED_BYTES = 64 * 1024 * 1024;
+
+/** Outputs that a process of a finished run still holds open. */
+const leftOpen = new Map<Readable, Outlet>();
+
+/** Without a reader, such a process would get SIGPIPE once the worker has ended. */
+function handOver(): void {
+  for (const [stream, { fd, isClosed }] of leftOpen) {
+    if (!isClosed) spawn('cat', { detached: true, stdio: [stream, fd, 'ignore'] }).on('error', () => {});
+  }
+}
+
+/** If the stream is still open when the worker ends, `cat` passes on the rest. */
+export function keepOpen(stream: Readable, outlet: Outlet): void {
+  if (stream.closed) return;
+  leftOpen.set(stream, outlet);
+  stream.once('close', () => leftOpen.delete(stream));
+  process.off('exit', handOver).on('exit', handOver);
+}
 
 export class Relay {
   readonly #streams: Readable[] = [];

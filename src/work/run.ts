@@ -9,7 +9,7 @@ import { isatty } from 'node:tty';
 import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
 import type { Outlet } from './outlet.ts';
 import type { Pipes } from './pipes.ts';
-import { Relay } from './relay.ts';
+import { keepOpen, Relay } from './relay.ts';
 import { killSession, terminateSession } from './session.ts';
 
 export interface RunSetting {
@@ -96,6 +96,7 @@ export class Run {
       pipes?.close();
       // What its children write to the worker's own output still gets there.
       if (!('fd' in stdout)) streams.stdout?.destroy();
+      else if (streams.stdout && child.exitCode === 0) keepOpen(streams.stdout, stdout);
     });
     this.ended = Promise.race([overflowed, this.#exited]);
   }

@@ -92,3 +92,12 @@ it('a terminal that is paused stops no work', async () => {
   await leaves(0).finally(() => touch('hal-go'));
   expect((await ran).code).toBe(0);
 });
+
+it('a process that a run leaves behind can still write to stdout after the worker has ended', async () => {
+  const leaves = await member('ivy', 1);
+  const script = `{ ${awaiting('ivy-go')}; echo late; } 2> /dev/null &`;
+  await ws.shell(`${work('ivy', '--limit 1', script)} > ivy.out`);
+  await leaves(0);
+  touch('ivy-go');
+  await until(() => read('ivy.out') === 'late\n', 'its output is lost');
+});
