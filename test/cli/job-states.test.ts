@@ -57,13 +57,16 @@ it('a job goes through every state with two workers, and a third agent learns no
   first.kill('SIGTERM');
   await is('queued');
 
-  const pool = [worker('bob'), worker('bob')];
+  const pool = [worker('bob', '--attempts', '1'), worker('bob', '--attempts', '1')];
   await is('running');
   await until(async () => (await alice.job(job)).readers === 2, 'the second worker is missing');
   finish('walk', 'rm walk; exit 65');
   expect(await is('parked')).toMatchObject({ exitCode: 65 });
   await bob.retryParked((await bob.parked()).items[0].key);
   expect((await is('running')).since).toBeGreaterThan(since);
+  finish('walk', 'rm walk; exit 3');
+  expect(await is('parked')).toMatchObject({ exitCode: 3 });
+  await bob.retryParked((await bob.parked()).items[0].key);
   finish('walk', 'echo at last');
   expect(textOf((await is('answered')).reply)).toBe('at last');
   expect(await alice.cancel(job)).toMatchObject({ state: 'answered', cancelled: false });

@@ -38,9 +38,10 @@ export function jobState(record: PostState, replies: readonly Message[], isCance
   const reply = replies.find((each) => markOf(each) === undefined || (markOf(each)?.reply && !markOf(each)?.outcome));
   if (reply !== undefined) return { state: 'answered', reply };
   const { outcome, exitCode } = replies.map(markOf).findLast((mark) => mark?.outcome) ?? {};
-  const exit = exitCode === undefined ? {} : { exitCode };
-  if (outcome === 'no-reply') return { state: 'done', ...exit };
-  if (record.state === 'parked') return { state: 'parked', ...exit };
+  const exit = (code?: number) => (code === undefined ? {} : { exitCode: code });
+  if (outcome === 'no-reply') return { state: 'done', ...exit(exitCode) };
+  // Only the first park of a post makes a notice.
+  if (record.state === 'parked') return { state: 'parked', ...exit(record.exitCode) };
   if (record.state === 'pending') {
     const { delivered, returned, runningMs, readers } = record;
     const known = readers === undefined ? {} : { readers };

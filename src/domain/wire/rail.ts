@@ -86,6 +86,8 @@ const postStateSchema = z.object({
   returned: z.literal(true).optional(),
   /** Of a pending post: the recipient's connected readers, if that is known. */
   readers: attendanceSchema.shape.readers,
+  /** Of the run that has parked it. */
+  exitCode: z.int().optional(),
   why: z.enum(['quota', 'recipient', 'removed', 'cancelled']).optional(),
 });
 export type PostState = z.infer<typeof postStateSchema>;

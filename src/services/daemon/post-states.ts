@@ -69,7 +69,7 @@ async function lookAtSent(ports: StatePorts, sender: Sender, { to, seqs }: ArgsO
   const row = member && index.membership(channel, member);
   const states = seqs.map((seq): PostState => {
     const post = bySeq.get(seq);
-    if (post?.state === 'parked') return { state: 'parked' };
+    if (post?.state === 'parked') return { state: 'parked', exitCode: post.exitCode };
     if (post !== undefined) return { state: 'pending', delivered: post.delivered, ...reported(ports, principal, seq) };
     if (seq <= joinCursor) return { state: 'gone', why: 'recipient' };
     if (!routed.has(seq)) return { state: 'unknown' };

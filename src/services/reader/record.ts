@@ -30,8 +30,12 @@ export interface Listed extends Entry {
   readonly id: string;
   readonly replyTo: string | undefined;
 }
-/** `delivered`: a reader has had the pending post. */
-export type Found = Listed & { readonly state: 'pending' | 'parked'; readonly delivered?: boolean };
+export interface Found extends Listed {
+  readonly state: 'pending' | 'parked';
+  /** A reader has had the pending post. */
+  readonly delivered?: boolean;
+  readonly exitCode?: number | undefined;
+}
 /** `unknown`: the list has grown, but is not complete yet. */
 type Outcome = Found[] | 'unknown' | 'silent';
 
@@ -120,7 +124,8 @@ export class PostRecord {
     for (const post of [...list.posts.values()].filter(isWanted)) {
       const page = await parked.page({ member, after: post.at - 1, limit: 1 });
       if (page.kind === 'silent') return 'silent';
-      if (page.posts[0]?.key === post.at) found.push({ ...post, state: 'parked' });
+      if (page.posts[0]?.key === post.at)
+        found.push({ ...post, state: 'parked', exitCode: page.posts[0].note.exitCode });
       else list.posts.delete(post.at);
     }
     return found;
