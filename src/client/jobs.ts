@@ -23,7 +23,7 @@ export interface Job extends JobRequest, JobState {
 }
 
 export interface Cancelled extends Job {
-  /** Whether this call has taken it back. A run may have finished just then, as `state` shows. */
+  /** Whether this call has taken it back. It may have a reply all the same, as `state` shows. */
   readonly cancelled: boolean;
   /** Why the cancel could not be recorded. The daemon then knows of it only until it restarts. */
   readonly unrecorded?: string;

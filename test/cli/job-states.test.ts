@@ -145,6 +145,15 @@ it('a cancel that finds no sender says that it has cancelled nothing', async () 
   expect((await cancel('--json')).output).toContain('"cancelled":false');
 });
 
+it('a cancel of a job that has a reply and is still pending says that it was taken back', async () => {
+  const [gil, hal] = await all('gil', 'hal');
+  await gil.post({ to: 'hal', id: 'begun', text: 'long' });
+  await hal.post({ to: 'gil', replyTo: 'begun', text: 'on it' });
+  const cancel = () => mesh.shell('cotal job begun --to hal --as gil --cancel');
+  expect(await cancel()).toEqual({ code: 0, output: expect.stringMatching(/answered\n.* taken back/) });
+  expect(await cancel()).toEqual({ code: 1, output: expect.stringContaining('! nothing was cancelled') });
+});
+
 it('in a race with the answer, a reply counts whenever it comes, and every other job is gone', async () => {
   const [ida, jon] = await all('ida', 'jon');
   const jobs = Array.from({ length: 8 }, (_, n) => ({ to: 'jon', id: `race${n}` }));

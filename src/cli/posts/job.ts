@@ -46,14 +46,14 @@ export const define: Define = (command, frame) => {
               ? ofNobody(to, id)
               : await (cancel ? agent.cancel({ to, id }) : agent.job({ to, id })),
           ];
-          const [from, job] = await asAgent(call, principal, work, { journal }).catch(
-            (error: unknown): [string, Job] => {
-              if (uid === undefined || !(error instanceof Plane3Error && error.is('agent.no-credential'))) throw error;
-              return [principal, ofNobody(to, id)];
-            },
-          );
+          const [from, job]: [string, Job & Partial<Cancelled>] = await asAgent(call, principal, work, {
+            journal,
+          }).catch((error: unknown): [string, Job] => {
+            if (uid === undefined || !(error instanceof Plane3Error && error.is('agent.no-credential'))) throw error;
+            return [principal, ofNobody(to, id)];
+          });
           print(call, from, job, cancel);
-          isWell &&= cancel ? job.why === 'cancelled' : job.state !== 'unknown';
+          isWell &&= cancel ? job.cancelled === true || job.why === 'cancelled' : job.state !== 'unknown';
         }
         return isWell ? 0 : 1;
       }),
@@ -73,7 +73,7 @@ function print({ out }: Call, from: string | null, job: Job & Partial<Cancelled>
   const what = `${idText(job.id)}${from === null ? '' : ` of ${from}`} to ${job.to}`;
   out.answer({ from, ...(cancel && { cancelled: false }), ...job }, `${what}: ${jobText(job, Date.now())}`);
   if (cancel && job.why !== 'cancelled') {
-    out.remark(job.cancelled ? '! its run had finished before the cancel' : '! nothing was cancelled');
+    out.remark(job.cancelled ? '! it was taken back, but had a reply or a notice already' : '! nothing was cancelled');
   }
   if (job.unrecorded !== undefined)
     out.remark(`! the cancel is not recorded; repeat it before the daemon restarts: ${job.unrecorded}`);
