@@ -412,7 +412,7 @@ export class Agent {
   }
 
   /** @internal The agents that have sent this one a direct post with this id. */
-  sendersOf(id: string): Promise<{ principal: string; uid: string }[]> {
+  sendersOf(id: string): Promise<{ principal: string; uid: string }[] | undefined> {
     return this.#jobs.sendersOf(id);
   }
 

@@ -100,12 +100,14 @@ export class Jobs {
     return { ...job, seq, ...state, cancelled, ...(unrecorded !== undefined && { unrecorded }) };
   }
 
-  /** The agents that have sent this one a direct post with this id, each with its lifecycle. */
-  async sendersOf(id: string): Promise<{ principal: string; uid: string }[]> {
-    const senders = (await this.#thread(id, 0)).flatMap((post) => {
+  /** The agents that have sent this one a direct post with this id, each with its lifecycle. Undefined if that is unknown. */
+  async sendersOf(id: string): Promise<{ principal: string; uid: string }[] | undefined> {
+    const { thread, isCut } = await this.#thread(id, 0);
+    const senders = thread.flatMap((post) => {
       const uid = post.id === id ? markOf(post)?.uid : undefined;
       return uid === undefined ? [] : [[post.from.id, uid] as const];
     });
+    if (isCut && senders.length === 0) return undefined;
     return [...new Map(senders)].map(([principal, uid]) => ({ principal, uid }));
   }
 
@@ -136,7 +138,7 @@ export class Jobs {
 
   async #replies({ to, id }: JobRequest, seq: number | null): Promise<{ replies: Message[]; isCancelled: boolean }> {
     const { lookups, principal } = this.#setting;
-    const [thread, { agent }] = await Promise.all([this.#thread(id, seq ?? 0), lookups.address(nameOf(to))]);
+    const [{ thread }, { agent }] = await Promise.all([this.#thread(id, seq ?? 0), lookups.address(nameOf(to))]);
     const posts = thread.filter(({ replyTo }) => replyTo === id);
     const isRecord = (post: Message): boolean => post.id === recordId({ to, id }, seq ?? markOf(post)?.cancelled ?? 0);
     return {
@@ -146,13 +148,11 @@ export class Jobs {
   }
 
   /** On the agent's own channel, oldest first. A pending post may have left the history. */
-  async #thread(id: string, after: number): Promise<Message[]> {
+  async #thread(id: string, after: number): Promise<{ thread: Message[]; isCut: boolean }> {
     const { history, pending } = this.#setting.lookups;
     const reads = await Promise.all([history, pending].map((read) => read(this.#own, { id, after })));
-    return reads
-      .flatMap(({ items }) => items)
-      .sort((a, b) => a.seq - b.seq)
-      .map(({ msg }) => msg);
+    const items = reads.flatMap(({ items }) => items).sort((a, b) => a.seq - b.seq);
+    return { thread: items.map(({ msg }) => msg), isCut: reads.some(({ isCut }) => isCut) };
   }
 }
 

@@ -19,6 +19,7 @@ it('direct posts outlast outages, lost rows and a restore, and ask says in one l
   expect(await sh('cotal post --to bob queued --as ../alice.creds')).toContain(
     'it is unknown whether an agent has to.bob',
   );
+  expect(await sh('! cotal job any --to bob')).toContain('unknown: no delivery daemon answers');
   const [asking, astray] = ['bob', 'nobody'].map((to) =>
     ws.start(['ask', '--to', to, 'well?', '--as', 'alice', '--id', 'q']),
   );

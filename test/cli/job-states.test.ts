@@ -154,6 +154,22 @@ it('a cancel of a job that has a reply and is still pending says that it was tak
   expect(await cancel()).toEqual({ code: 1, output: expect.stringContaining('! nothing was cancelled') });
 });
 
+it('without --as, a job is unknown if its recipient or its sender cannot be asked', async () => {
+  const [rae] = await all('rae', 'sam', 'tom');
+  const long = 'x'.repeat(70_000);
+  for (const id of ['left', long]) await rae.post({ to: 'sam', id, text: 'wait' });
+  await rae.post({ to: 'tom', id: 'left', text: 'wait' });
+  const isUnknown = async (command: string) =>
+    expect(await mesh.shell(command)).toEqual({ code: 1, output: expect.stringMatching(/: unknown: .*--as/) });
+  await isUnknown(`cotal job ${long} --to sam`);
+  await mesh.shell('cotal agent grant tom --no-direct');
+  await isUnknown('cotal job left --to tom');
+  await retire(mesh.station.ports, { principal: 'local.tom' });
+  await isUnknown('cotal job left --to tom --cancel');
+  await mesh.shell('cotal agent grant rae --no-direct');
+  await isUnknown('cotal job left --to sam');
+});
+
 it('in a race with the answer, a reply counts whenever it comes, and every other job is gone', async () => {
   const [ida, jon] = await all('ida', 'jon');
   const jobs = Array.from({ length: 8 }, (_, n) => ({ to: 'jon', id: `race${n}` }));

@@ -14,10 +14,14 @@ interface Options {
   readonly cancel?: true;
 }
 
+type Shown = Job & Partial<Cancelled>;
+
 const STATES = `
 A job is queued, running, parked, answered, done (without a reply), or gone. The
 exit code is 1 if that is unknown, or if --cancel finds nothing to take back.
 After a cancel, a run ends within seconds and a waiting "cotal ask" exits 69.`;
+
+const UNUSABLE = ['agent.no-credential', 'credential.refused', 'direct.off', 'rail.not-readable'];
 
 export const define: Define = (command, frame) => {
   command
@@ -28,11 +32,22 @@ export const define: Define = (command, frame) => {
     .action(
       frame.action<[id: string, options: Options]>(async (call, id, { to, as, cancel }) => {
         const journal = warningsBesidesDaemon(call.out);
-        const senders: { principal: string; uid?: string }[] =
-          as === undefined ? await asAgent(call, to, (agent) => agent.sendersOf(id), { journal }) : [{ principal: as }];
-        if (senders.length === 0) {
-          print(call, null, { id, to, seq: null, state: 'gone', why: 'removed' }, cancel);
-          return cancel ? 1 : 0;
+        const unknown = (why: Job['why'] = 'sender'): Job => ({ id, to, seq: null, state: 'unknown', why });
+        /** The user has not chosen the agents that the search acts as, so one that cannot be used is no error. */
+        const orUnknown = (error: unknown): Job => {
+          if (as !== undefined || !(error instanceof Plane3Error)) throw error;
+          if (error.is('rail.silent') && !cancel) return unknown('daemon');
+          const code = error.is('rail.refused') ? error.facts.code : error.code;
+          if (UNUSABLE.includes(code)) return unknown();
+          throw error;
+        };
+        const search = async (agent: Agent) => (await agent.sendersOf(id)) ?? unknown();
+        const senders: { principal: string; uid?: string }[] | Job =
+          as === undefined ? await asAgent(call, to, search, { journal }).catch(orUnknown) : [{ principal: as }];
+        if (!Array.isArray(senders) || senders.length === 0) {
+          const job: Job = Array.isArray(senders) ? { id, to, seq: null, state: 'gone', why: 'removed' } : senders;
+          print(call, null, job, cancel);
+          return cancel || job.state === 'unknown' ? 1 : 0;
         }
         if (cancel && senders.length > 1) {
           const reason = `${senders.map(({ principal }) => principal).join(' and ')} have each sent a job with this id; --as says whose is meant`;
@@ -40,18 +55,15 @@ export const define: Define = (command, frame) => {
         }
         let isWell = true;
         for (const { principal, uid } of senders) {
-          const work = async (agent: Agent): Promise<[string, Job]> => [
+          const work = async (agent: Agent): Promise<[string, Shown]> => [
             agent.principal,
             (uid ?? agent.member.uid) !== agent.member.uid
-              ? ofNobody(to, id)
+              ? unknown()
               : await (cancel ? agent.cancel({ to, id }) : agent.job({ to, id })),
           ];
-          const [from, job]: [string, Job & Partial<Cancelled>] = await asAgent(call, principal, work, {
-            journal,
-          }).catch((error: unknown): [string, Job] => {
-            if (uid === undefined || !(error instanceof Plane3Error && error.is('agent.no-credential'))) throw error;
-            return [principal, ofNobody(to, id)];
-          });
+          const [from, job] = await asAgent(call, principal, work, { journal }).catch(
+            (error: unknown): [string, Shown] => [principal, orUnknown(error)],
+          );
           print(call, from, job, cancel);
           isWell &&= cancel ? job.cancelled === true || job.why === 'cancelled' : job.state !== 'unknown';
         }
@@ -67,9 +79,7 @@ export const define: Define = (command, frame) => {
   );
 };
 
-const ofNobody = (to: string, id: string): Job => ({ id, to, seq: null, state: 'unknown', why: 'sender' });
-
-function print({ out }: Call, from: string | null, job: Job & Partial<Cancelled>, cancel?: true): void {
+function print({ out }: Call, from: string | null, job: Shown, cancel?: true): void {
   const what = `${idText(job.id)}${from === null ? '' : ` of ${from}`} to ${job.to}`;
   out.answer({ from, ...(cancel && { cancelled: false }), ...job }, `${what}: ${jobText(job, Date.now())}`);
   if (cancel && job.why !== 'cancelled') {

@@ -13,7 +13,8 @@ const REASONS = {
   unreported: 'a reader has had it, but none reports that it works on it',
   'no-notice': 'the daemon does not report it as pending, and no reply or notice says how it has ended',
   daemon: 'no delivery daemon answers, or it does not know yet',
-  sender: 'its sender was retired, or has no credential in this workspace',
+  sender:
+    'its sender was not found: it or the recipient does not exist in this workspace, or takes no direct posts; try --as',
 } as const;
 
 export interface JobState {
