@@ -62,8 +62,11 @@ it('a job goes through every state with two workers, and a third agent learns no
   await until(async () => (await alice.job(job)).readers === 2, 'the second worker is missing');
   finish('walk', 'rm walk; exit 65');
   expect(await is('parked')).toMatchObject({ exitCode: 65 });
+  const retried = Date.now();
   await bob.retryParked((await bob.parked()).items[0].key);
-  expect((await is('running')).since).toBeGreaterThan(since);
+  // The run that has parked it is shown until its reader reports again.
+  await until(async () => (await alice.job(job)).since >= retried, 'no new run');
+  await is('running');
   finish('walk', 'rm walk; exit 3');
   expect(await is('parked')).toMatchObject({ exitCode: 3 });
   await bob.retryParked((await bob.parked()).items[0].key);

@@ -49,17 +49,13 @@ export class ReaderReports {
 
   report(principal: string, { reader, runs, returned = [], ended }: Report): void {
     const [agent, now] = [this.#of(principal), this.#now()];
-    const earlier = agent.readers.get(reader)?.runs;
     Object.assign(agent, { reportedAt: now, unknownUntil: NEVER });
     for (const seq of returned) agent.returned.add(seq);
     for (const [seq] of runs) agent.returned.delete(seq);
     for (const seq of agent.returned) if (agent.returned.size > REPORTED_MAX) agent.returned.delete(seq);
     agent.readers.delete(reader);
     if (ended || agent.readers.size >= READERS_MAX) return;
-    const since = runs.map(([seq, ms]): [number, number] => [
-      seq,
-      (returned.includes(seq) ? undefined : earlier?.get(seq)) ?? now - ms,
-    ]);
+    const since = runs.map(([seq, ms]): [number, number] => [seq, now - ms]);
     const until = now + REPORT_MS[runs.length > 0 ? 'busy' : 'idle'].lasts;
     agent.readers.set(reader, { until, runs: new Map(since) });
   }

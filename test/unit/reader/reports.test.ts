@@ -41,6 +41,14 @@ it('the readers of a pool are counted apart, and each is forgotten when it ends 
   expect(bob()).toEqual(AWAY);
 });
 
+it('a post that was parked and retried between two reports runs since its new start', () => {
+  const { clock, reports } = listening();
+  reports.report('local.bob', { reader: 'a', runs: [[7, 60_000]] });
+  clock.advance(1_000);
+  reports.report('local.bob', { reader: 'a', runs: [[7, 100]] });
+  expect(reports.runOf('local.bob', 7)).toBe(100);
+});
+
 it('an agent that reads without reporting is unknown, not away', () => {
   const { clock, reports, bob } = listening();
   clock.advance(60_000);
