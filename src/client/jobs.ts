@@ -13,7 +13,7 @@ import { type AskDaemon, ifKnown, type Lookups } from './lookups.ts';
 export interface JobRequest {
   /** The name or principal of the recipient. */
   readonly to: string;
-  /** Of the direct post. If the agent has used it several times, the latest post is meant. */
+  /** Of the direct post. If the agent has used it several times, the latest that is pending or parked is meant. */
   readonly id: string;
 }
 
