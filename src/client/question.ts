@@ -107,6 +107,8 @@ export class Question {
   #end: keyof typeof ENDS | undefined;
   /** The record has shown it as pending, so an earlier notice of a park is out of date. */
   #wasPending = false;
+  /** From the daemon's record: only the first park of a post makes a notice. */
+  #parkCode: number | undefined;
   /** From here on, a reply is one to this call. */
   #isAsked = false;
   /** Its answer was kept from the client's reader, so it must be returned whatever else happens. */
@@ -204,7 +206,7 @@ export class Question {
     const end = this.#end ?? 'recipient';
     const outcome = end === 'parked' || end === 'no-reply' ? end : 'gone';
     const notice = this.#replies.findLast((reply) => this.#outcomeOf(reply) === outcome);
-    const exitCode = notice && markOf(notice)?.exitCode;
+    const exitCode = (outcome === 'parked' ? this.#parkCode : undefined) ?? (notice && markOf(notice)?.exitCode);
     const what = `${ENDS[end]}${exitCode ? ` (exit code ${exitCode})` : ''}`;
     const name = notice?.from.id ?? (outcome === 'gone' ? undefined : this.#address?.principal) ?? this.#from ?? '';
     const advice =
@@ -332,7 +334,8 @@ export class Question {
   }
 
   /** Absence alone proves nothing: a reader may confirm first and reply later. */
-  #judge({ state, why = 'removed', readers }: PostState): void {
+  #judge({ state, why = 'removed', readers, exitCode }: PostState): void {
+    this.#parkCode = exitCode;
     if (readers === 0 && !this.#hadNoReader && !this.#isOver) this.#options.onNoReader?.();
     this.#hadNoReader ||= readers === 0;
     this.#wasPending ||= state === 'pending';

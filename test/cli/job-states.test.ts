@@ -69,6 +69,7 @@ it('a job goes through every state with two workers, and a third agent learns no
   await is('running');
   finish('walk', 'rm walk; exit 3');
   expect(await is('parked')).toMatchObject({ exitCode: 3 });
+  expect((await failure(alice.ask({ ...job, text: 'walk' }, { keepPending: true }))).facts.exitCode).toBe(3);
   await bob.retryParked((await bob.parked()).items[0].key);
   finish('walk', 'echo at last');
   expect(textOf((await is('answered')).reply)).toBe('at last');
