@@ -80,7 +80,9 @@ it('the README’s embedded daemon stands by, takes over from the mesh’s own, 
   await sender.post({ channel: 'team.news', text: 'embedded' });
   const read = await readAll(member, { limit: 1, idleMs: 60_000 });
   expect(read.map(textOf)).toEqual(['embedded']);
-  expect((await mesh.shell('cotal doctor')).output).toMatch(/✓ delivery\.process +embedded/);
+  const { output } = await mesh.shell('cotal doctor --fix');
+  expect(output).toMatch(/✓ delivery\.process +embedded/);
+  expect(output).not.toContain('stale process record');
   daemon.child.kill('SIGINT');
   expect(await daemon.ended).toEqual([0, expect.any(String)]);
   expect(await mesh.shell('cotal up --detach')).toMatchObject({ code: 0 });

@@ -65,10 +65,9 @@ export function judgeRecord(
   }
   const { argv } = seen;
   if (argv !== undefined && !isWanted({ ...seen, argv })) {
-    return stale(
-      `process ${pid} is another program (${basename(argv[0] ?? '')})`,
-      seen.start === start ? { host: pid } : {},
-    );
+    // A copied workspace has the record of the original's daemon.
+    const isHost = seen.start === start && readCommand('delivery', argv) === undefined;
+    return stale(`process ${pid} is another program (${basename(argv[0] ?? '')})`, isHost ? { host: pid } : {});
   }
   return { kind: 'running', pid, start: start === UNKNOWN ? (seen.start ?? UNKNOWN) : start };
 }

@@ -56,6 +56,11 @@ describe('pid files and process identity', () => {
     });
   });
 
+  it('the writer of a pid file is a host, unless it is the daemon of another workspace, as after a copy', () => {
+    const hostOf = (...argv: string[]) => judgeRecord(record, { kind: 'alive', start: START, argv }, no).host;
+    expect([hostOf('node', 'mine.js'), hostOf('node', '/bin/cotal', 'deliver')]).toEqual([17, undefined]);
+  });
+
   it('a live pid in a pid file counts as running when its start time and command line cannot be compared', () => {
     expect(judgeRecord(record, { kind: 'alive' }, no)).toEqual({ kind: 'running', ...record });
     expect(judgeRecord({ pid: 17, start: '-' }, { kind: 'alive', start: START }, no)).toEqual({
