@@ -43,11 +43,14 @@ interface List {
   readonly posts: Map<number, Listed>;
   /** Everything up to this sequence of INBOX was read. */
   after: number;
+  /** Until this monotonic time, a request is expected that goes on with it. */
+  awaitedUntil?: number;
 }
 
 const PAGE = 256;
 /** A long backlog is listed over several requests. */
 const READ_MS = 1_000;
+const NEXT_REQUEST_MS = 10_000;
 /** Posts in all lists but the longest, which a quota may make longer than this; about 300 bytes each. */
 const MOST_LISTED = 100_000;
 
@@ -81,7 +84,10 @@ export class PostRecord {
     const keep = ({ seq, storedAt, entry }: HeldEntry) => there.set(seq, { seq, storedAt, entry, post: NO_POST });
     const until = clock.now().monotonicMs + READ_MS;
     for (let more = true; more; ) {
-      if (clock.now().monotonicMs > until) return 'unknown';
+      if (clock.now().monotonicMs > until) {
+        list.awaitedUntil = until + NEXT_REQUEST_MS;
+        return 'unknown';
+      }
       const page = await entries.page({ member, after: list.after, limit: PAGE });
       if (page.kind === 'silent') return 'silent';
       const whole = await withPosts(this.#ports, fitting(page.entries));
@@ -147,11 +153,15 @@ export class PostRecord {
     const list = known !== undefined && known.posts.size <= 2 * stored + PAGE ? known : { posts: new Map(), after: 0 };
     this.#lists.delete(key);
     this.#lists.set(key, list);
-    const sizes = [...this.#lists.values()].map(({ posts }) => posts.size + PAGE);
-    for (const oldest of this.#lists.keys()) {
+    // Lists that are still growing go last, the shortest first. Otherwise they would push each other out for ever.
+    const now = this.#ports.clock.now().monotonicMs;
+    const worth = ({ posts, awaitedUntil = now }: List): number => (awaitedUntil > now ? posts.size : 0);
+    const lists = [...this.#lists].sort(([, a], [, b]) => worth(a) - worth(b));
+    const sizes = lists.map(([, { posts }]) => posts.size + PAGE);
+    for (const [other] of lists) {
       if (sizes.reduce((sum, size) => sum + size) - Math.max(...sizes) <= MOST_LISTED) break;
       sizes.shift();
-      this.#lists.delete(oldest);
+      this.#lists.delete(other);
     }
     return list;
   }

@@ -35,3 +35,12 @@ it('the backlog of a member at its quota is listed to its end, and makes way for
   expect([await listed('bob'), await listed('cy')]).toEqual([[], []]);
   expect(await find('bob')).toBe('unknown');
 });
+
+it('backlogs that are asked for in turns are all listed, although they do not fit into memory together', async () => {
+  const { find } = backlogs();
+  const open = new Set(['a', 'b', 'c', 'd', 'e']);
+  for (let turns = 0; turns < 25; turns++) {
+    for (const actor of open) if ((await find(actor)) !== 'unknown') open.delete(actor);
+  }
+  expect([...open]).toEqual([]);
+});
