@@ -5,7 +5,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
-import { MSG_ID_BYTES } from '../src/client/posting.ts';
+import { MSG_ID_BYTES } from '../src/client/posting/posting.ts';
 import { ENTRY_IDS_MS, POST_IDS_MS } from '../src/domain/wire/layout.ts';
 import type { Bench } from './bench.ts';
 import { median, mib } from './figures.ts';

@@ -7,8 +7,8 @@ import { Plane3Error } from '../domain/errors/catalogue.ts';
 import { parseSpace, parseToken } from '../domain/names.ts';
 import { type Credential, readCreds } from '../services/credential.ts';
 import type { Journal } from '../services/ports.ts';
-import type { Standing } from './memberships.ts';
-import type { WatchIntervals } from './plane-watch.ts';
+import type { Standing } from './membership/memberships.ts';
+import type { WatchIntervals } from './membership/plane-watch.ts';
 
 type CredsText = string | Uint8Array;
 

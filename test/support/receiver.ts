@@ -1,8 +1,8 @@
 /** Posts, copies that count what is done with them, and a receiver for both. */
 
-import type { Confirmed, PulledCopy } from '../../src/client/copies.ts';
-import { LiveQueue, type Uncopied } from '../../src/client/live-queue.ts';
-import { Receiver, type ReceiverSetting } from '../../src/client/receiver.ts';
+import type { Confirmed, PulledCopy } from '../../src/client/reading/copies.ts';
+import { LiveQueue, type Uncopied } from '../../src/client/reading/live-queue.ts';
+import { Receiver, type ReceiverSetting } from '../../src/client/reading/receiver.ts';
 import type { Message } from '../../src/domain/wire/message.ts';
 
 export const post = (id: string, { from = 'local.alice', channel = 'team' } = {}): Message => ({

@@ -1,6 +1,6 @@
 /** `cotal join`: makes an agent a member of a channel, and reports whether the membership is durable or only live. */
 import type { Standing } from '../../client/client.ts';
-import { LIVE_CHANNEL } from '../../client/plane-watch.ts';
+import { LIVE_CHANNEL } from '../../client/membership/plane-watch.ts';
 import { typedChannel } from '../../domain/names.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
 import { asAgent } from '../shared/as-agent.ts';

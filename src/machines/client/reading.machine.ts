@@ -1,6 +1,6 @@
 /**
  * reading: whether an agent's loop may pull copies and surface posts now. A loop that keeps up stays in `Pulling`, so a
- * post costs no transition. The posts themselves are in `src/client/receiver.ts`.
+ * post costs no transition. The posts themselves are in `src/client/reading/receiver.ts`.
  *
  *   I1  however a read ends, its unconfirmed copies go back to the broker before the next one begins
  *   I2  copies that waited in the client, or through a reconnect, go back without surfacing: they may have been withdrawn

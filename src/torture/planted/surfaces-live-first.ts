@@ -1,5 +1,5 @@
 /** Planted fault: the client surfaces every live post before any copy, and expects no copy of it. */
-import { LiveQueue } from '../../client/live-queue.ts';
+import { LiveQueue } from '../../client/reading/live-queue.ts';
 
 const add = LiveQueue.prototype.add;
 LiveQueue.prototype.add = function (this: LiveQueue, key, post, delayMs): void {

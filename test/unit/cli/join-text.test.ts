@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { textOf } from '../../../src/cli/agents/join.ts';
 import { Output } from '../../../src/cli/shared/output.ts';
-import { LIVE_CHANNEL } from '../../../src/client/plane-watch.ts';
+import { LIVE_CHANNEL } from '../../../src/client/membership/plane-watch.ts';
 
 const out = new Output({ json: true });
 

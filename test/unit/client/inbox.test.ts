@@ -2,8 +2,8 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createActor } from 'xstate';
 import type { AgentConnection } from '../../../src/client/agent-connection.ts';
-import type { OwnCopies, PulledCopy } from '../../../src/client/copies.ts';
-import { Inbox } from '../../../src/client/inbox.ts';
+import type { OwnCopies, PulledCopy } from '../../../src/client/reading/copies.ts';
+import { Inbox } from '../../../src/client/reading/inbox.ts';
 import type { Message } from '../../../src/domain/wire/message.ts';
 import { copyOf, post, receiverOf, uncopied } from '../../support/receiver.ts';
 

@@ -1,7 +1,7 @@
 /** What a client asks of its daemon for many questions, and of one that lacks the operations for that. */
 import { expect, it } from 'vitest';
+import { TakenReplies } from '../../../src/client/asking/taken-replies.ts';
 import { Lookups } from '../../../src/client/lookups.ts';
-import { TakenReplies } from '../../../src/client/taken-replies.ts';
 import { Plane3Error } from '../../../src/domain/errors/catalogue.ts';
 import { REQUEST_MAX } from '../../../src/domain/wire/rail.ts';
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { Receiver } from '../../../src/client/receiver.ts';
+import type { Receiver } from '../../../src/client/reading/receiver.ts';
 import { copyOf, post, receiverOf, uncopied } from '../../support/receiver.ts';
 
 describe('receiving posts', () => {

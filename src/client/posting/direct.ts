@@ -7,16 +7,16 @@ import {
   isDirectCredential,
   isReply,
   markOf,
-} from '../domain/client/direct.ts';
-import { hopsOf } from '../domain/client/reply.ts';
-import { agentNamed, isNamed, nameOf } from '../domain/client/thread.ts';
-import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { lastingAs } from '../domain/errors/passing.ts';
-import { type Member, principalOf } from '../domain/names.ts';
-import type { Message } from '../domain/wire/message.ts';
-import type { DataOf } from '../domain/wire/rail.ts';
-import type { AgentConnection } from './agent-connection.ts';
-import type { Lookups } from './lookups.ts';
+} from '../../domain/client/direct.ts';
+import { hopsOf } from '../../domain/client/reply.ts';
+import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { lastingAs } from '../../domain/errors/passing.ts';
+import { type Member, principalOf } from '../../domain/names.ts';
+import type { Message } from '../../domain/wire/message.ts';
+import type { DataOf } from '../../domain/wire/rail.ts';
+import type { AgentConnection } from '../agent-connection.ts';
+import type { Lookups } from '../lookups.ts';
 import type { Posted, PostRequest } from './posting.ts';
 
 export interface DirectRequest extends Omit<PostRequest, 'channel'> {

@@ -3,11 +3,11 @@
  * (limit, break, error or abort), unconfirmed copies go back to the broker, so the next reader gets them at once.
  */
 import { waitFor } from 'xstate';
-import { Plane3Error } from '../domain/errors/catalogue.ts';
-import type { ClientContext } from '../machines/client/client.machine.ts';
-import { readingMachine } from '../machines/client/reading.machine.ts';
-import { ask, listen } from '../services/bind-effects.ts';
-import type { AgentConnection } from './agent-connection.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import type { ClientContext } from '../../machines/client/client.machine.ts';
+import { readingMachine } from '../../machines/client/reading.machine.ts';
+import { ask, listen } from '../../services/bind-effects.ts';
+import type { AgentConnection } from '../agent-connection.ts';
 import type { Confirmed, OwnCopies } from './copies.ts';
 import { Demand } from './demand.ts';
 import type { LiveQueue } from './live-queue.ts';

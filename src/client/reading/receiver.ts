@@ -7,9 +7,9 @@
  *       are then confirmed without surfacing.
  *   V4  No copy is skipped: it surfaces, belongs to a post that has surfaced, or goes back to the broker.
  */
-import { Plane3Error } from '../domain/errors/catalogue.ts';
-import type { Message } from '../domain/wire/message.ts';
-import type { Note } from '../domain/wire/parked.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import type { Message } from '../../domain/wire/message.ts';
+import type { Note } from '../../domain/wire/parked.ts';
 import type { Confirmed, PulledCopy } from './copies.ts';
 import type { LiveQueue, Uncopied } from './live-queue.ts';
 import { noteOf, type ParkDetails } from './park-note.ts';

@@ -1,10 +1,10 @@
 /** Hears the replies to all open questions of a client, with one subscription for each channel. */
-import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
-import { type Message, readPost } from '../domain/wire/message.ts';
-import { chatOfChannel } from '../domain/wire/subjects.ts';
-import { watchOf } from '../services/nats/connection/connection-watch.ts';
-import { listen } from '../services/nats/connection/listening.ts';
-import type { AgentConnection } from './agent-connection.ts';
+import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { type Message, readPost } from '../../domain/wire/message.ts';
+import { chatOfChannel } from '../../domain/wire/subjects.ts';
+import { watchOf } from '../../services/nats/connection/connection-watch.ts';
+import { listen } from '../../services/nats/connection/listening.ts';
+import type { AgentConnection } from '../agent-connection.ts';
 
 export interface Listener {
   bound(): void;

@@ -4,12 +4,12 @@
 
 import { createHmac, randomUUID } from 'node:crypto';
 import { z } from 'zod';
-import type { DirectMark } from '../domain/client/direct.ts';
-import { mentioned } from '../domain/client/mentions.ts';
-import { plainJson } from '../domain/client/plain-json.ts';
-import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { parseChannel } from '../domain/names.ts';
-import { carriedSize } from '../domain/wire/entry.ts';
+import type { DirectMark } from '../../domain/client/direct.ts';
+import { mentioned } from '../../domain/client/mentions.ts';
+import { plainJson } from '../../domain/client/plain-json.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { parseChannel } from '../../domain/names.ts';
+import { carriedSize } from '../../domain/wire/entry.ts';
 import {
   duplicateKey,
   errorOfPart,
@@ -17,12 +17,12 @@ import {
   type Message,
   messageSchema,
   type Part,
-} from '../domain/wire/message.ts';
-import { chatSubject, streams } from '../domain/wire/subjects.ts';
-import { whyOf } from '../services/nats/connection/driver-errors.ts';
-import { patiently } from '../services/nats/connection/elections.ts';
-import type { GatedBroker } from '../services/nats/connection/gated-broker.ts';
-import { publishOne } from '../services/nats/streams/batch.ts';
+} from '../../domain/wire/message.ts';
+import { chatSubject, streams } from '../../domain/wire/subjects.ts';
+import { whyOf } from '../../services/nats/connection/driver-errors.ts';
+import { patiently } from '../../services/nats/connection/elections.ts';
+import type { GatedBroker } from '../../services/nats/connection/gated-broker.ts';
+import { publishOne } from '../../services/nats/streams/batch.ts';
 import type { RoomLines } from './no-room.ts';
 import { postRequest } from './post-request.ts';
 import type { DeliveryTier, Tiers } from './tiers.ts';

@@ -4,9 +4,9 @@
  * The broker keeps returned copies in a queue, and puts one at its end whenever it is returned again or ends a waiting
  * pull. So that they keep their order, the rest of that queue is then taken too, and sorted.
  */
-import type { Message } from '../domain/wire/message.ts';
-import type { Pull, PullEnd } from '../services/nats/streams/pull.ts';
-import type { AgentConnection } from './agent-connection.ts';
+import type { Message } from '../../domain/wire/message.ts';
+import type { Pull, PullEnd } from '../../services/nats/streams/pull.ts';
+import type { AgentConnection } from '../agent-connection.ts';
 import type { OwnCopies, PulledCopy } from './copies.ts';
 import { Pace } from './pace.ts';
 import type { Receiver } from './receiver.ts';

@@ -1,17 +1,17 @@
 /** The memberships of one agent: one actor for each channel, and the state of each. */
 import type { ActorRefFrom } from 'xstate';
-import { openGeneration } from '../domain/client/backstop.ts';
-import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { mentionName, principalOf } from '../domain/names.ts';
-import { type Message, mentionsOf } from '../domain/wire/message.ts';
-import type { Shortfall } from '../domain/wire/rows.ts';
-import { type clientMachine, type MembershipRequest, membershipId } from '../machines/client/client.machine.ts';
-import type { durableMembershipMachine } from '../machines/client/durable-membership.machine.ts';
+import { openGeneration } from '../../domain/client/backstop.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { mentionName, principalOf } from '../../domain/names.ts';
+import { type Message, mentionsOf } from '../../domain/wire/message.ts';
+import type { Shortfall } from '../../domain/wire/rows.ts';
+import { type clientMachine, type MembershipRequest, membershipId } from '../../machines/client/client.machine.ts';
+import type { durableMembershipMachine } from '../../machines/client/durable-membership.machine.ts';
+import type { PulledCopy } from '../reading/copies.ts';
+import type { LiveQueue } from '../reading/live-queue.ts';
+import type { Receiver } from '../reading/receiver.ts';
 import { bindMembership, type MembershipServices } from './bind-membership.ts';
-import type { PulledCopy } from './copies.ts';
-import type { LiveQueue } from './live-queue.ts';
 import { LIVE_CHANNEL } from './plane-watch.ts';
-import type { Receiver } from './receiver.ts';
 
 /**
  * The state of a membership.

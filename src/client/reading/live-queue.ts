@@ -6,7 +6,7 @@
  *   Q3  A post that may get a copy waits until a later copy, or a second without any, shows that it does not.
  *   Q4  The queue is bounded. The oldest posts are dropped, because live delivery is at-most-once.
  */
-import type { Message } from '../domain/wire/message.ts';
+import type { Message } from '../../domain/wire/message.ts';
 
 /**
  * What is known about the copy of a post.

@@ -4,9 +4,9 @@
  * each channel, and only the first one asks the daemon.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { GatedBroker } from '../services/nats/connection/gated-broker.ts';
-import { askRail } from '../services/nats/rails/rail-client.ts';
-import type { EachOutcome } from '../services/nats/streams/batch.ts';
+import type { GatedBroker } from '../../services/nats/connection/gated-broker.ts';
+import { askRail } from '../../services/nats/rails/rail-client.ts';
+import type { EachOutcome } from '../../services/nats/streams/batch.ts';
 
 /** The longest wait of a post while the writer advances. */
 const LONGEST_WAIT_MS = 120_000;

@@ -1,5 +1,5 @@
 /** Asks the daemon for all memberships of an agent. Pages are asked for only if need be: older daemons know none. */
-import { askRail, type RailAnswer, type RailQuestion } from '../services/nats/rails/rail-client.ts';
+import { askRail, type RailAnswer, type RailQuestion } from '../../services/nats/rails/rail-client.ts';
 
 type Op = 'listMemberships';
 

@@ -2,10 +2,10 @@
  * Tells the daemon about one read. It holds back large posts of a member that is away, and never hears a pull. An empty
  * pull therefore ends a read only after the daemon has said that nothing more is coming, or has not answered.
  */
-import { type Member, principalOf } from '../domain/names.ts';
-import { READING_MS } from '../domain/wire/rail.ts';
-import { askRail } from '../services/nats/rails/rail-client.ts';
-import type { AgentConnection } from './agent-connection.ts';
+import { type Member, principalOf } from '../../domain/names.ts';
+import { READING_MS } from '../../domain/wire/rail.ts';
+import { askRail } from '../../services/nats/rails/rail-client.ts';
+import type { AgentConnection } from '../agent-connection.ts';
 
 /** How long a daemon may delay the end of a read that has had neither a copy nor an answer. */
 const ANSWER_GRACE_MS = 1_000;

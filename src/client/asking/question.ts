@@ -1,13 +1,13 @@
 /** Asks a question and waits for its reply: the work of the machine `question`. It never pulls, so it uses up no other post. */
 import { randomUUID } from 'node:crypto';
 import { createActor, fromCallback, fromPromise, waitFor } from 'xstate';
-import { type DirectOutcome, directChannel, markOf } from '../domain/client/direct.ts';
-import { agentNamed, isNamed, nameOf, Thread } from '../domain/client/thread.ts';
-import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
-import { parseChannel } from '../domain/names.ts';
-import type { Message } from '../domain/wire/message.ts';
-import type { PostState } from '../domain/wire/rail.ts';
-import { chatOfChannel } from '../domain/wire/subjects.ts';
+import { type DirectOutcome, directChannel, markOf } from '../../domain/client/direct.ts';
+import { agentNamed, isNamed, nameOf, Thread } from '../../domain/client/thread.ts';
+import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import { parseChannel } from '../../domain/names.ts';
+import type { Message } from '../../domain/wire/message.ts';
+import type { PostState } from '../../domain/wire/rail.ts';
+import { chatOfChannel } from '../../domain/wire/subjects.ts';
 import {
   type AskedFact,
   type HeardFact,
@@ -15,12 +15,12 @@ import {
   type LookFact,
   questionMachine,
   type RecallFact,
-} from '../machines/client/question.machine.ts';
-import type { AgentConnection } from './agent-connection.ts';
-import { type Address, type Direct, type DirectRequest, isDirectRequest } from './direct.ts';
+} from '../../machines/client/question.machine.ts';
+import type { AgentConnection } from '../agent-connection.ts';
+import type { Lookups } from '../lookups.ts';
+import { type Address, type Direct, type DirectRequest, isDirectRequest } from '../posting/direct.ts';
+import type { Posted, PostRequest } from '../posting/posting.ts';
 import type { Jobs } from './jobs.ts';
-import type { Lookups } from './lookups.ts';
-import type { Posted, PostRequest } from './posting.ts';
 import type { ReplyListeners } from './reply-listeners.ts';
 import type { TakenReplies } from './taken-replies.ts';
 

@@ -2,9 +2,9 @@
  * Polls the lease row and the channel rows for all memberships, because an agent may read these rows but not watch the
  * buckets. A round reads each row once; without followers, nothing is read.
  */
-import type { PlaneFact } from '../machines/client/durable-membership.machine.ts';
-import type { LeaseStatus, PlaneRows } from '../services/nats/rows/plane-rows.ts';
-import type { Stoppable } from '../services/ports.ts';
+import type { PlaneFact } from '../../machines/client/durable-membership.machine.ts';
+import type { LeaseStatus, PlaneRows } from '../../services/nats/rows/plane-rows.ts';
+import type { Stoppable } from '../../services/ports.ts';
 
 export const LIVE_CHANNEL = 'the channel is live: it has no durable backstop';
 

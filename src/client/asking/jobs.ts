@@ -1,14 +1,14 @@
 /** Looks at the agent's direct posts, and takes them back. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { directChannel, markOf } from '../domain/client/direct.ts';
-import { type JobState, jobState } from '../domain/client/job.ts';
-import { agentNamed, isNamed, nameOf } from '../domain/client/thread.ts';
-import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
-import type { Message } from '../domain/wire/message.ts';
-import type { PostState } from '../domain/wire/rail.ts';
-import { batched } from './batches.ts';
-import type { Direct } from './direct.ts';
-import { type AskDaemon, ifKnown, type Lookups } from './lookups.ts';
+import { directChannel, markOf } from '../../domain/client/direct.ts';
+import { type JobState, jobState } from '../../domain/client/job.ts';
+import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
+import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import type { Message } from '../../domain/wire/message.ts';
+import type { PostState } from '../../domain/wire/rail.ts';
+import { batched } from '../batches.ts';
+import { type AskDaemon, ifKnown, type Lookups } from '../lookups.ts';
+import type { Direct } from '../posting/direct.ts';
 
 export interface JobRequest {
   /** The name or principal of the recipient. */

@@ -1,11 +1,11 @@
 /** Confirms the replies and outcomes that have ended direct questions, in batches and after `ask` has returned. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { messageOf, Plane3Error } from '../domain/errors/catalogue.ts';
-import type { Message } from '../domain/wire/message.ts';
-import type { PostState } from '../domain/wire/rail.ts';
-import type { Journal } from '../services/ports.ts';
-import { batched, fits, fittingCount } from './batches.ts';
-import { type AskDaemon, ifKnown, Lookups } from './lookups.ts';
+import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
+import type { Message } from '../../domain/wire/message.ts';
+import type { PostState } from '../../domain/wire/rail.ts';
+import type { Journal } from '../../services/ports.ts';
+import { batched, fits, fittingCount } from '../batches.ts';
+import { type AskDaemon, ifKnown, Lookups } from '../lookups.ts';
 
 type Reply = { from: string; id: string; replyTo: string };
 /** `seq`: undefined until it is known to be stored. `asked`: the sequence of its question. */

@@ -2,10 +2,10 @@
  * Asks the daemon about every channel whose live posts or backfill wait in the client: whether copies replace them, and
  * whether the agent has left the channel or lost its grant meanwhile. A reader that keeps up causes no request.
  */
-import { type Member, principalOf } from '../domain/names.ts';
-import { askRail } from '../services/nats/rails/rail-client.ts';
-import type { Stoppable } from '../services/ports.ts';
-import type { AgentConnection } from './agent-connection.ts';
+import { type Member, principalOf } from '../../domain/names.ts';
+import { askRail } from '../../services/nats/rails/rail-client.ts';
+import type { Stoppable } from '../../services/ports.ts';
+import type { AgentConnection } from '../agent-connection.ts';
 import type { LiveQueue } from './live-queue.ts';
 
 /** A post that has waited this long is asked about, and again at this interval. */

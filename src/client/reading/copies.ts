@@ -4,19 +4,19 @@
  */
 import type { Msg } from '@nats-io/nats-core';
 import { z } from 'zod';
-import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { isSameMember, type Member, principalOf } from '../domain/names.ts';
-import { readCopy } from '../domain/wire/copy.ts';
-import type { Message } from '../domain/wire/message.ts';
-import { deliveryConsumer, streams } from '../domain/wire/subjects.ts';
-import { electionsOn, repeated } from '../services/nats/connection/elections.ts';
-import { failureOf, type GatedBroker, silence } from '../services/nats/connection/gated-broker.ts';
-import { request } from '../services/nats/connection/request.ts';
-import { askRail } from '../services/nats/rails/rail-client.ts';
-import { headOf } from '../services/nats/streams/headers.ts';
-import { type Pull, type PullEnd, startPull } from '../services/nats/streams/pull.ts';
-import type { Journal } from '../services/ports.ts';
-import type { Tally } from '../services/tally.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { isSameMember, type Member, principalOf } from '../../domain/names.ts';
+import { readCopy } from '../../domain/wire/copy.ts';
+import type { Message } from '../../domain/wire/message.ts';
+import { deliveryConsumer, streams } from '../../domain/wire/subjects.ts';
+import { electionsOn, repeated } from '../../services/nats/connection/elections.ts';
+import { failureOf, type GatedBroker, silence } from '../../services/nats/connection/gated-broker.ts';
+import { request } from '../../services/nats/connection/request.ts';
+import { askRail } from '../../services/nats/rails/rail-client.ts';
+import { headOf } from '../../services/nats/streams/headers.ts';
+import { type Pull, type PullEnd, startPull } from '../../services/nats/streams/pull.ts';
+import type { Journal } from '../../services/ports.ts';
+import type { Tally } from '../../services/tally.ts';
 
 /** The outcome of a confirmation. */
 export type Confirmed =

@@ -7,8 +7,8 @@
  *   T3  The memory is bounded; a forgotten post surfaces again. Posts that still await their copies have a bound of
  *       their own, so that those copies do not push them out.
  */
-import { digestOf } from '../domain/client/digest.ts';
-import type { Message } from '../domain/wire/message.ts';
+import { digestOf } from '../../domain/client/digest.ts';
+import type { Message } from '../../domain/wire/message.ts';
 import type { Confirmed, PulledCopy } from './copies.ts';
 
 const RETRY_WINDOW_MS = 2 * 3_600_000;

@@ -6,10 +6,10 @@
 import { randomUUID } from 'node:crypto';
 import { type Msg, NoRespondersError, type Subscription, TimeoutError } from '@nats-io/nats-core';
 import { z } from 'zod';
-import { readJson, shaped } from '../domain/wire/message.ts';
-import type { GatedBroker } from '../services/nats/connection/gated-broker.ts';
-import { orClosed } from '../services/nats/rails/rail-client.ts';
-import type { Request } from '../services/nats/streams/batch.ts';
+import { readJson, shaped } from '../../domain/wire/message.ts';
+import type { GatedBroker } from '../../services/nats/connection/gated-broker.ts';
+import { orClosed } from '../../services/nats/rails/rail-client.ts';
+import type { Request } from '../../services/nats/streams/batch.ts';
 
 const NO_RESPONDERS = 503;
 /** A stream's refusal names the stream too. */

@@ -3,23 +3,23 @@
  * watched rows.
  */
 
-import { type Member, principalOf } from '../domain/names.ts';
-import { carriedSize } from '../domain/wire/entry.ts';
-import { type Message, readPost } from '../domain/wire/message.ts';
-import { chatOfChannel } from '../domain/wire/subjects.ts';
+import { type Member, principalOf } from '../../domain/names.ts';
+import { carriedSize } from '../../domain/wire/entry.ts';
+import { type Message, readPost } from '../../domain/wire/message.ts';
+import { chatOfChannel } from '../../domain/wire/subjects.ts';
 import {
   type AskFact,
   type CloseFact,
   durableMembershipMachine,
   type Known,
   type LiveFact,
-} from '../machines/client/durable-membership.machine.ts';
-import { ask, listen } from '../services/bind-effects.ts';
-import { askRail, type RailAnswer } from '../services/nats/rails/rail-client.ts';
-import type { PlaneRows } from '../services/nats/rows/plane-rows.ts';
-import type { Journal, Stoppable } from '../services/ports.ts';
-import type { Tally } from '../services/tally.ts';
-import type { AgentConnection } from './agent-connection.ts';
+} from '../../machines/client/durable-membership.machine.ts';
+import { ask, listen } from '../../services/bind-effects.ts';
+import { askRail, type RailAnswer } from '../../services/nats/rails/rail-client.ts';
+import type { PlaneRows } from '../../services/nats/rows/plane-rows.ts';
+import type { Journal, Stoppable } from '../../services/ports.ts';
+import type { Tally } from '../../services/tally.ts';
+import type { AgentConnection } from '../agent-connection.ts';
 import { listMemberships } from './list-memberships.ts';
 import { LIVE_CHANNEL, type PlaneWatch } from './plane-watch.ts';
 

@@ -4,8 +4,8 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { ActorRefFrom } from 'xstate';
-import { Plane3Error } from '../domain/errors/catalogue.ts';
-import type { readingMachine } from '../machines/client/reading.machine.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import type { readingMachine } from '../../machines/client/reading.machine.ts';
 import type { Demand } from './demand.ts';
 import type { LiveQueue } from './live-queue.ts';
 import { AHEAD_MS, type Puller } from './puller.ts';

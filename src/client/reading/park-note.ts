@@ -1,8 +1,8 @@
 /** The note that is kept with a parked post. */
 import { z } from 'zod';
-import { Plane3Error } from '../domain/errors/catalogue.ts';
-import { firstIssue } from '../domain/wire/message.ts';
-import { type Note, REASON_CHARS, STDERR_CHARS } from '../domain/wire/parked.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { firstIssue } from '../../domain/wire/message.ts';
+import { type Note, REASON_CHARS, STDERR_CHARS } from '../../domain/wire/parked.ts';
 
 /** Of the command that failed. */
 export interface ParkDetails {

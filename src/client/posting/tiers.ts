@@ -1,5 +1,5 @@
 /** Finds out how the posts to a channel are delivered, from the lease row and the channel rows. */
-import type { PlaneRows } from '../services/nats/rows/plane-rows.ts';
+import type { PlaneRows } from '../../services/nats/rows/plane-rows.ts';
 
 /**
  * How a stored post will be delivered. Whether an agent has seen it is a different question.

@@ -4,7 +4,7 @@
  * operation, and the next report says everything again.
  */
 import { randomUUID } from 'node:crypto';
-import { REPORT_MS, REPORTED_MAX, type Report } from '../domain/wire/reports.ts';
+import { REPORT_MS, REPORTED_MAX, type Report } from '../../domain/wire/reports.ts';
 
 const GATHER_MS = 200;
 const BEAT_FIRST_MS = 1_000;
