@@ -68,9 +68,17 @@ export const RULES: readonly Rule[] = [
   { from: 'src/client/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
   {
     from: 'src/mcp/',
-    to: ['src/domain/', 'src/machines/', 'src/client/', 'src/services/local/', 'src/services/bind-effects.ts'],
+    to: [
+      'src/domain/',
+      'src/machines/',
+      'src/client/',
+      'src/notices/',
+      'src/services/local/',
+      'src/services/bind-effects.ts',
+    ],
     packages: 'any',
   },
+  { from: 'src/notices/', to: ['src/client/'], packages: 'any' },
   { from: 'src/work/', to: ['src/domain/', 'src/machines/', 'src/client/', 'src/services/'], packages: 'any' },
   { from: 'src/manager/', to: ['src/domain/', 'src/machines/', 'src/services/'], packages: 'any' },
   {

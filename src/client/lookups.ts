@@ -1,13 +1,7 @@
-/**
- * What a client asks the daemon about its questions and runs. The daemon serves an agent's reads one at a time, so they
- * go in batches. A daemon of an earlier release lacks those operations, and is asked for one thing after the other.
- */
-import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { Message } from '../domain/wire/message.ts';
-import type { ArgsOf, DataOf, DeliveryOp, PostState } from '../domain/wire/rail.ts';
+import type { ArgsOf, DataOf, PostState } from '../domain/wire/rail.ts';
 import { batched, fits } from './batches.ts';
-
-export type AskDaemon = <O extends DeliveryOp>(op: O, args: ArgsOf<O>) => Promise<DataOf<O>>;
+import { type AskDaemon, ifKnown } from './daemon.ts';
 
 /** The posts that have an id or reply to it. `after`: up to where they were read. `isCut`: one was too large. */
 export interface ThreadRead {
@@ -16,14 +10,6 @@ export interface ThreadRead {
   isCut: boolean;
 }
 type Wanted = { id: string; after: number };
-
-/** Undefined if the daemon does not know the operation. */
-export const ifKnown = <T>(asking: Promise<T>): Promise<T | undefined> =>
-  asking.catch((error: unknown) => {
-    if (error instanceof Plane3Error && error.is('rail.refused') && error.facts.code === 'rail.unknown-op')
-      return undefined;
-    throw error;
-  });
 
 export class Lookups {
   readonly #ask: AskDaemon;

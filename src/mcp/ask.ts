@@ -2,9 +2,9 @@
 import { randomUUID } from 'node:crypto';
 import { z } from 'zod';
 import { type Agent, type Message, Plane3Error, type Posted, textOf } from '../client/client.ts';
-import { postWarnings } from '../client/post-warnings.ts';
 import { jobText } from '../domain/client/job.ts';
 import { mentionsIn } from '../domain/client/mentions.ts';
+import { postWarnings } from '../notices/post-warnings.ts';
 import { jobFields, shownJob } from './cancel.ts';
 import type { WithAgent } from './connection.ts';
 import { parameters, WRITES, within } from './parameters.ts';

@@ -1,8 +1,8 @@
 /** Makes the answer of `inbox`: posts that are due again, then as many new ones as fit, and what else is pending. */
 import { z } from 'zod';
 import { type Agent, type Message, Plane3Error } from '../client/client.ts';
-import { heldNotice, isAllHeld, WINDOW } from '../client/held-notice.ts';
 import { coveredByAny, isSameMember } from '../domain/names.ts';
+import { heldNotice, isAllHeld, WINDOW } from '../notices/held-notice.ts';
 import { type Item, type Keeper, receiptOf } from './keeper.ts';
 import { fitting, mostThatFit, type Shown, shareOf, shownSchema } from './shown.ts';
 

@@ -1,13 +1,13 @@
 /** The tool `post`. A reply goes to its asker as a worker's does, and confirms the post that it answers. */
 import { z } from 'zod';
 import { type Agent, Plane3Error } from '../client/client.ts';
-import { postWarnings } from '../client/post-warnings.ts';
 import { directChannel, isReply } from '../domain/client/direct.ts';
 import { mentionsIn } from '../domain/client/mentions.ts';
 import { hopsInRun, idInRun } from '../domain/client/reply.ts';
 import { isNamed, nameOf } from '../domain/client/thread.ts';
 import { messageOf } from '../domain/errors/catalogue.ts';
 import { typedChannel } from '../domain/names.ts';
+import { postWarnings } from '../notices/post-warnings.ts';
 import type { McpInbox } from './inbox.ts';
 import type { Item } from './keeper.ts';
 import { parameters, WRITES } from './parameters.ts';

@@ -2,9 +2,9 @@
 import { Option } from 'commander';
 import { REFUSED } from '../../client/agent-connection.ts';
 import { type Agent, Plane3Error, type Posted, textOf } from '../../client/client.ts';
-import { postWarnings } from '../../client/post-warnings.ts';
 import { agentNamed } from '../../domain/client/thread.ts';
 import { terminalText } from '../../domain/terminal-text.ts';
+import { postWarnings } from '../../notices/post-warnings.ts';
 import { asAgent, warningsBesidesDaemon } from '../shared/as-agent.ts';
 import { duration } from '../shared/flags.ts';
 import { type Define, examples } from '../shared/frame.ts';

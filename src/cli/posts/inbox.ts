@@ -5,8 +5,8 @@
 import { fstatSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Agent, Surfaced } from '../../client/client.ts';
-import { heldNotice, isAllHeld, WINDOW } from '../../client/held-notice.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { heldNotice, isAllHeld, WINDOW } from '../../notices/held-notice.ts';
 import { JoinedChannels } from '../../services/local/joined-channels.ts';
 import { asAgent, warningsOf } from '../shared/as-agent.ts';
 import { duration, integerIn } from '../shared/flags.ts';

@@ -2,12 +2,12 @@
 
 import type { Command } from 'commander';
 import type { DeliveryTier, DirectRequest, PostRequest } from '../../client/client.ts';
-import { postWarnings } from '../../client/post-warnings.ts';
 import { mentionsIn } from '../../domain/client/mentions.ts';
 import { hopsInRun, idInRun } from '../../domain/client/reply.ts';
 import { agentNamed } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { typedChannel } from '../../domain/names.ts';
+import { postWarnings } from '../../notices/post-warnings.ts';
 import { asAgent } from '../shared/as-agent.ts';
 import { names, nonEmpty } from '../shared/flags.ts';
 import { type Call, type Define, examples } from '../shared/frame.ts';

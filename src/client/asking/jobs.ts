@@ -7,7 +7,8 @@ import { messageOf, Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import type { PostState } from '../../domain/wire/rail.ts';
 import { batched } from '../batches.ts';
-import { type AskDaemon, ifKnown, type Lookups } from '../lookups.ts';
+import { type AskDaemon, ifKnown } from '../daemon.ts';
+import type { Lookups } from '../lookups.ts';
 import type { Direct } from '../posting/direct.ts';
 
 export interface JobRequest {

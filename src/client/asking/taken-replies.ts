@@ -5,7 +5,8 @@ import type { Message } from '../../domain/wire/message.ts';
 import type { PostState } from '../../domain/wire/rail.ts';
 import type { Journal } from '../../services/ports.ts';
 import { batched, fits, fittingCount } from '../batches.ts';
-import { type AskDaemon, ifKnown, Lookups } from '../lookups.ts';
+import { type AskDaemon, ifKnown } from '../daemon.ts';
+import { Lookups } from '../lookups.ts';
 
 type Reply = { from: string; id: string; replyTo: string };
 /** `seq`: undefined until it is known to be stored. `asked`: the sequence of its question. */

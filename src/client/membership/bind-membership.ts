@@ -15,16 +15,17 @@ import {
   type LiveFact,
 } from '../../machines/client/durable-membership.machine.ts';
 import { ask, listen } from '../../services/bind-effects.ts';
-import { askRail, type RailAnswer } from '../../services/nats/rails/rail-client.ts';
 import type { PlaneRows } from '../../services/nats/rows/plane-rows.ts';
 import type { Journal, Stoppable } from '../../services/ports.ts';
 import type { Tally } from '../../services/tally.ts';
 import type { AgentConnection } from '../agent-connection.ts';
+import type { Daemon, RailAnswer } from '../daemon.ts';
 import { listMemberships } from './list-memberships.ts';
 import { LIVE_CHANNEL, type PlaneWatch } from './plane-watch.ts';
 
 export interface MembershipServices {
   readonly link: AgentConnection;
+  readonly daemon: Daemon;
   readonly space: string;
   readonly member: Member;
   readonly rows: PlaneRows;
@@ -42,15 +43,13 @@ const OPEN_MODE = 'open mode is live-only: there is no delivery daemon';
 type Row = { generation: number; state: 'pending' | 'active' | 'left' };
 
 export function bindMembership(services: MembershipServices) {
-  const { link, space, member, rows, watch } = services;
-  const { broker } = link;
-  const question = { broker, space, principal: principalOf(member) };
+  const { link, daemon, space, member, rows, watch } = services;
 
   /** This member's row for a channel, from the daemon; undefined if there certainly is none. */
   const rowOf = async (
     channel: string,
   ): Promise<{ kind: 'row'; row: Row | undefined } | { kind: 'no'; why: string }> => {
-    const listed = await listMemberships({ ...question, args: { lifecycleUid: member.uid } });
+    const listed = await listMemberships(daemon, member.uid);
     if (listed.kind !== 'answered') return { kind: 'no', why: whyNot(listed) };
     if (listed.data.unreadable?.includes(channel) === true) {
       return { kind: 'no', why: 'the row of this membership cannot be read' };
@@ -76,7 +75,7 @@ export function bindMembership(services: MembershipServices) {
     signal.throwIfAborted();
     // Ask even if the membership is closed already: an earlier leave may not have withdrawn all copies.
     const args = { channel, generation: closing, lifecycleUid: member.uid };
-    const answer = await askRail({ ...question, op: 'durableLeave', args });
+    const answer = await daemon.request('durableLeave', args);
     if (answer.kind === 'silent' || answer.kind === 'unreadable') {
       return { type: 'leave.unanswered', reason: whyNot(answer) };
     }
@@ -110,7 +109,7 @@ export function bindMembership(services: MembershipServices) {
         }
         // The agent may have left in the meantime.
         signal.throwIfAborted();
-        const answer = await askRail({ ...question, op: 'durableJoin', args: { channel } });
+        const answer = await daemon.request('durableJoin', { channel });
         if (answer.kind !== 'answered') {
           const silent = answer.kind === 'silent' || answer.kind === 'unreadable';
           return no(silent ? 'durable.unanswered' : 'durable.withheld', whyNot(answer));

@@ -1,11 +1,13 @@
 /** Asks the daemon for all memberships of an agent. Pages are asked for only if need be: older daemons know none. */
-import { askRail, type RailAnswer, type RailQuestion } from '../../services/nats/rails/rail-client.ts';
+import type { Abortable } from '../abort.ts';
+import type { Daemon, RailAnswer } from '../daemon.ts';
 
-type Op = 'listMemberships';
-
-export async function listMemberships(question: Omit<RailQuestion<Op>, 'op'>): Promise<RailAnswer<Op>> {
-  const ask = (page: { after?: string }) =>
-    askRail({ ...question, op: 'listMemberships', args: { ...question.args, ...page } });
+export async function listMemberships(
+  daemon: Daemon,
+  lifecycleUid: string,
+  options?: Abortable,
+): Promise<RailAnswer<'listMemberships'>> {
+  const ask = (page: { after?: string }) => daemon.request('listMemberships', { lifecycleUid, ...page }, options);
   const whole = await ask({});
   if (whole.kind !== 'refused' || whole.code !== 'rail.too-large') return whole;
   const memberships = [];

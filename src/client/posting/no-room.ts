@@ -5,8 +5,8 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { GatedBroker } from '../../services/nats/connection/gated-broker.ts';
-import { askRail } from '../../services/nats/rails/rail-client.ts';
 import type { EachOutcome } from '../../services/nats/streams/batch.ts';
+import type { Daemon } from '../daemon.ts';
 
 /** The longest wait of a post while the writer advances. */
 const LONGEST_WAIT_MS = 120_000;
@@ -53,10 +53,10 @@ interface Line {
 }
 
 export class RoomLines {
-  readonly #of: { broker: GatedBroker; space: string; principal: string };
+  readonly #of: { broker: GatedBroker; daemon: Daemon };
   readonly #lines = new Map<string, Line>();
 
-  constructor(of: { broker: GatedBroker; space: string; principal: string }) {
+  constructor(of: { broker: GatedBroker; daemon: Daemon }) {
     this.#of = of;
   }
 
@@ -121,7 +121,7 @@ export class RoomLines {
   async #look(line: Line, { channel, bytes }: Post): Promise<{ refusal?: string; free?: number; awaited?: Awaited }> {
     // Otherwise each post of the line would wait for a daemon that hangs.
     if (line.silentAt && performance.now() - line.silentAt < ASK_AGAIN_MS) return {};
-    const asked = await askRail({ ...this.#of, op: 'roomFor', args: { bytes: bytes + FRAME_BYTES } });
+    const asked = await this.#of.daemon.request('roomFor', { bytes: bytes + FRAME_BYTES });
     const { fits, refusal, writer, nearlyFull = [] } = asked.kind === 'answered' ? asked.data : {};
     if (refusal !== undefined) return { refusal };
     // A daemon of an earlier version does not tell of its writer, nor when the history has room.

@@ -5,18 +5,18 @@
 import type { Msg } from '@nats-io/nats-core';
 import { z } from 'zod';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { isSameMember, type Member, principalOf } from '../../domain/names.ts';
+import { isSameMember, type Member } from '../../domain/names.ts';
 import { readCopy } from '../../domain/wire/copy.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import { deliveryConsumer, streams } from '../../domain/wire/subjects.ts';
 import { electionsOn, repeated } from '../../services/nats/connection/elections.ts';
 import { failureOf, type GatedBroker, silence } from '../../services/nats/connection/gated-broker.ts';
 import { request } from '../../services/nats/connection/request.ts';
-import { askRail } from '../../services/nats/rails/rail-client.ts';
 import { headOf } from '../../services/nats/streams/headers.ts';
 import { type Pull, type PullEnd, startPull } from '../../services/nats/streams/pull.ts';
 import type { Journal } from '../../services/ports.ts';
 import type { Tally } from '../../services/tally.ts';
+import type { Daemon } from '../daemon.ts';
 
 /** The outcome of a confirmation. */
 export type Confirmed =
@@ -61,6 +61,7 @@ const MILLISECOND = 1_000_000;
 
 export interface OwnCopiesSetting {
   readonly broker: GatedBroker;
+  readonly daemon: Daemon;
   readonly space: string;
   readonly member: Member;
   readonly journal: Journal;
@@ -111,11 +112,11 @@ export class OwnCopies {
    * @param mayReturn The caller waits for the consumer to be created again. Otherwise, or for a retired agent, it is final.
    */
   async missing({ mayReturn }: { mayReturn: boolean }): Promise<{ why: string; isFinal: boolean } | undefined> {
-    const { broker, space, member, journal } = this.#setting;
+    const { daemon, journal } = this.#setting;
     const { certain, why = '' } = (await this.#missing()) ?? {};
     if (certain !== true) return undefined;
     if (!mayReturn) return { why, isFinal: true };
-    const known = await askRail({ broker, space, principal: principalOf(member), op: 'pendingCount', args: {} });
+    const known = await daemon.request('pendingCount', {});
     if (known.kind === 'refused' && known.code === 'rail.no-lifecycle') return { why, isFinal: true };
     if (!this.#isMissed) journal.tell('client.durable-missing', { durable: this.durable, reason: why });
     this.#isMissed = true;

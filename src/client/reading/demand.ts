@@ -2,10 +2,10 @@
  * Tells the daemon about one read. It holds back large posts of a member that is away, and never hears a pull. An empty
  * pull therefore ends a read only after the daemon has said that nothing more is coming, or has not answered.
  */
-import { type Member, principalOf } from '../../domain/names.ts';
+import type { Member } from '../../domain/names.ts';
 import { READING_MS } from '../../domain/wire/rail.ts';
-import { askRail } from '../../services/nats/rails/rail-client.ts';
 import type { AgentConnection } from '../agent-connection.ts';
+import type { Daemon } from '../daemon.ts';
 
 /** How long a daemon may delay the end of a read that has had neither a copy nor an answer. */
 const ANSWER_GRACE_MS = 1_000;
@@ -14,7 +14,7 @@ const COMING_TIMEOUTS = 2;
 
 export class Demand {
   readonly #link: AgentConnection;
-  readonly #space: string;
+  readonly #daemon: Daemon;
   readonly #member: Member;
   readonly #changed: () => void;
   readonly #beat: () => void;
@@ -26,11 +26,11 @@ export class Demand {
   #copyAt = Number.NEGATIVE_INFINITY;
   #comingSince: number | undefined;
   #noneSince: number | undefined;
-  #daemon: 'unknown' | 'answers' | 'deaf' = 'unknown';
+  #daemonIs: 'unknown' | 'answers' | 'deaf' = 'unknown';
 
-  constructor(of: { link: AgentConnection; space: string; member: Member; changed(): void; beat(): void }) {
+  constructor(of: { link: AgentConnection; daemon: Daemon; member: Member; changed(): void; beat(): void }) {
     this.#link = of.link;
-    this.#space = of.space;
+    this.#daemon = of.daemon;
     this.#member = of.member;
     this.#changed = of.changed;
     this.#beat = of.beat;
@@ -68,7 +68,7 @@ export class Demand {
     this.#copyAt = Number.NEGATIVE_INFINITY;
     this.#comingSince = undefined;
     this.#noneSince = undefined;
-    this.#daemon = 'unknown';
+    this.#daemonIs = 'unknown';
   }
 
   /** The reader no longer waits. Unless it takes everything, it needs no further copy until it waits again. */
@@ -80,7 +80,7 @@ export class Demand {
   tookCopy(): void {
     this.#copyAt = performance.now();
     this.#comingSince = undefined;
-    if (this.#daemon !== 'deaf') this.#noneSince = undefined;
+    if (this.#daemonIs !== 'deaf') this.#noneSince = undefined;
   }
 
   /** Asks whether more is coming, unless that is known. */
@@ -92,7 +92,7 @@ export class Demand {
       clearTimeout(doubt);
       if (this.#open !== open) return;
       this.#open = undefined;
-      this.#daemon = more === undefined ? 'deaf' : 'answers';
+      this.#daemonIs = more === undefined ? 'deaf' : 'answers';
       const now = performance.now();
       if (more === true) this.#comingSince ??= now;
       const isOverdue = now - (this.#comingSince ?? now) > COMING_TIMEOUTS * this.#link.broker.timeoutMs;
@@ -100,7 +100,10 @@ export class Demand {
       this.#changed();
     };
     // A daemon that hangs has left every member at least one copy.
-    const doubt = setTimeout(() => this.#daemon === 'unknown' && this.#copyAt < 0 && hear(undefined), ANSWER_GRACE_MS);
+    const doubt = setTimeout(
+      () => this.#daemonIs === 'unknown' && this.#copyAt < 0 && hear(undefined),
+      ANSWER_GRACE_MS,
+    );
     void this.#say(this.#wanted).then(hear);
   }
 
@@ -113,13 +116,8 @@ export class Demand {
 
   /** Whether more is coming; undefined without an answer, as from a daemon of an earlier release. */
   async #say(wanted: number): Promise<boolean | undefined> {
-    const answer = await askRail({
-      broker: this.#link.broker,
-      space: this.#space,
-      principal: principalOf(this.#member),
-      op: 'reading',
-      args: { lifecycleUid: this.#member.uid, ...(Number.isFinite(wanted) && { wanted: Math.ceil(wanted) }) },
-    }).catch(() => undefined);
+    const args = { lifecycleUid: this.#member.uid, ...(Number.isFinite(wanted) && { wanted: Math.ceil(wanted) }) };
+    const answer = await this.#daemon.request('reading', args).catch(() => undefined);
     return answer?.kind === 'answered' ? answer.data.more : undefined;
   }
 }

@@ -8,6 +8,7 @@ import type { ClientContext } from '../../machines/client/client.machine.ts';
 import { readingMachine } from '../../machines/client/reading.machine.ts';
 import { ask, listen } from '../../services/bind-effects.ts';
 import type { AgentConnection } from '../agent-connection.ts';
+import type { Daemon } from '../daemon.ts';
 import type { Confirmed, OwnCopies } from './copies.ts';
 import { Demand } from './demand.ts';
 import type { LiveQueue } from './live-queue.ts';
@@ -57,6 +58,7 @@ export interface OpenRead {
 
 export interface InboxSetting {
   readonly link: AgentConnection;
+  readonly daemon: Daemon;
   /** Undefined in open mode, where only live posts surface. */
   readonly copies: OwnCopies | undefined;
   readonly receiver: Receiver;
@@ -195,7 +197,7 @@ export class Inbox {
     { follow = false, liveOnly = false, signal }: ReadOptions,
     isAborted = () => signal?.aborted === true,
   ): { loop: ReadLoop; end(): Promise<void> } {
-    const { link, copies, receiver, live, space, member, closed } = this.#setting;
+    const { link, daemon, copies, receiver, live, space, member, closed } = this.#setting;
     const reading = this.#reading;
     const reason = closed()?.reason;
     if (reason !== undefined) throw new Plane3Error('client.closed', { member, reason });
@@ -207,7 +209,7 @@ export class Inbox {
       receiver,
       live,
       puller,
-      demand: puller && copies && new Demand({ link, space, member: copies.member, changed: () => loop.wake(), beat }),
+      demand: puller && copies && new Demand({ link, daemon, member: copies.member, changed: () => loop.wake(), beat }),
       turn: this.#turn,
       consumer: copies && { durable: copies.durable, space },
       timeoutMs: link.broker.timeoutMs,

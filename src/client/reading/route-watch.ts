@@ -2,10 +2,10 @@
  * Asks the daemon about every channel whose live posts or backfill wait in the client: whether copies replace them, and
  * whether the agent has left the channel or lost its grant meanwhile. A reader that keeps up causes no request.
  */
-import { type Member, principalOf } from '../../domain/names.ts';
-import { askRail } from '../../services/nats/rails/rail-client.ts';
+import type { Member } from '../../domain/names.ts';
 import type { Stoppable } from '../../services/ports.ts';
 import type { AgentConnection } from '../agent-connection.ts';
+import type { Daemon } from '../daemon.ts';
 import type { LiveQueue } from './live-queue.ts';
 
 /** A post that has waited this long is asked about, and again at this interval. */
@@ -13,7 +13,7 @@ export const EVERY_MS = 250;
 
 export interface RouteWatchSetting {
   readonly link: AgentConnection;
-  readonly space: string;
+  readonly daemon: Daemon;
   readonly member: Member;
   readonly queue: LiveQueue;
   /** The daemon says that this generation of the membership was left. */
@@ -45,9 +45,8 @@ export class RouteWatch {
   }
 
   async #ask(channel: string, before: number): Promise<void> {
-    const { link, space, member, queue, closed, overdue } = this.#setting;
-    const question = { broker: link.broker, space, principal: principalOf(member) };
-    const answer = await askRail({ ...question, op: 'channelRoute', args: { channel, lifecycleUid: member.uid } });
+    const { link, daemon, member, queue, closed, overdue } = this.#setting;
+    const answer = await daemon.request('channelRoute', { channel, lifecycleUid: member.uid });
     if (!link.isUp()) return;
     // A daemon that is too busy to answer still copies. One that does not know the question cannot say so.
     if (answer.kind === 'refused' && answer.code !== 'rail.unknown-op') return;

@@ -27,8 +27,9 @@ function reader() {
   const inbox: Inbox = new Inbox({
     link: {
       isUp: () => true,
-      broker: { timeoutMs: 5_000, shut: () => ({ kind: 'silent', why: 'no daemon' }) },
+      broker: { timeoutMs: 5_000 },
     } as AgentConnection,
+    daemon: { request: async () => ({ kind: 'silent', why: 'no daemon' }) },
     copies: {
       member: { owner: 'local', actor: 'bob', uid: 'u' },
       durable: 'bob',

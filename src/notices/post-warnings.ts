@@ -1,6 +1,6 @@
 /** Tells whoever typed a post that it was not stored, or misses somebody, which is mostly a misspelled name. */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Agent, Posted } from './client.ts';
+import type { Agent, Posted } from '../client/client.ts';
 
 /** The post is stored already, so a daemon that hangs must not hold up the answer for long. */
 const TIMEOUT_MS = 4_000;

@@ -1,0 +1,52 @@
+/** Ends waits when their signal aborts. */
+
+/** The option of every call that waits. */
+export interface Abortable {
+  /** Ends the wait: the call rejects with the signal's reason. What was not sent by then is never sent. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+interface Watch {
+  readonly callbacks: Set<() => void>;
+  readonly listener: () => void;
+}
+
+/** All calls with one signal share one listener, because Node.js warns of a leak at the eleventh. */
+const watches = new WeakMap<AbortSignal, Watch>();
+
+function watchOf(signal: AbortSignal): Watch {
+  const known = watches.get(signal);
+  if (known !== undefined) return known;
+  const callbacks = new Set<() => void>();
+  const listener = (): void => {
+    for (const callback of callbacks) callback();
+  };
+  const watch = { callbacks, listener };
+  watches.set(signal, watch);
+  return watch;
+}
+
+/**
+ * Calls back when the signal aborts, or at once if it has aborted already.
+ * @returns A function that stops listening.
+ */
+export function onAbort(signal: AbortSignal | undefined, callback: () => void): () => void {
+  if (signal?.aborted) callback();
+  if (signal === undefined || signal.aborted) return () => {};
+  const { callbacks, listener } = watchOf(signal);
+  if (callbacks.size === 0) signal.addEventListener('abort', listener);
+  callbacks.add(callback);
+  return () => {
+    callbacks.delete(callback);
+    if (callbacks.size === 0) signal.removeEventListener('abort', listener);
+  };
+}
+
+/** The result of the work, unless the signal aborts first. The work itself goes on. */
+export function orAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  if (signal === undefined) return work;
+  return new Promise((resolve, reject) => {
+    const stopListening = onAbort(signal, () => reject(signal.reason));
+    work.finally(stopListening).then(resolve, reject);
+  });
+}

@@ -1,0 +1,278 @@
+/** Builds the parts of a client, connects them with each other, and starts their root actor. */
+import { type Actor, type ActorRefFrom, createActor } from 'xstate';
+import { type DirectMark, directChannel } from '../domain/client/direct.ts';
+import { Plane3Error } from '../domain/errors/catalogue.ts';
+import { logCatalogue, operatorLine } from '../domain/log-events/catalogue.ts';
+import { type Member, memberKey, principalOf } from '../domain/names.ts';
+import { chatSubject } from '../domain/wire/subjects.ts';
+import { type ClientContext, clientMachine } from '../machines/client/client.machine.ts';
+import { ask, listen } from '../services/bind-effects.ts';
+import { guardedJournal } from '../services/log/guarded-journal.ts';
+import { PlaneRows } from '../services/nats/rows/plane-rows.ts';
+import type { Journal } from '../services/ports.ts';
+import { Tally } from '../services/tally.ts';
+import { type Abortable, orAborted } from './abort.ts';
+import { AgentConnection } from './agent-connection.ts';
+import { Jobs } from './asking/jobs.ts';
+import { ReplyListeners } from './asking/reply-listeners.ts';
+import { TakenReplies } from './asking/taken-replies.ts';
+import { Daemon } from './daemon.ts';
+import { Lookups } from './lookups.ts';
+import { Memberships } from './membership/memberships.ts';
+import { PlaneWatch } from './membership/plane-watch.ts';
+import { type AgentOptions, whoIs } from './options.ts';
+import { Direct } from './posting/direct.ts';
+import { RoomLines } from './posting/no-room.ts';
+import { type Posted, type PostRequest, post } from './posting/posting.ts';
+import { Tiers } from './posting/tiers.ts';
+import { Presence } from './presence.ts';
+import { OwnCopies } from './reading/copies.ts';
+import { Inbox } from './reading/inbox.ts';
+import { LiveQueue } from './reading/live-queue.ts';
+import type { Reading } from './reading/read-loop.ts';
+import { Receiver } from './reading/receiver.ts';
+import { Reporter } from './reading/reporter.ts';
+import { RouteWatch } from './reading/route-watch.ts';
+
+const TIMEOUT_MS = 5_000;
+const REMEMBERED = 10_000;
+const WAITING_LIVE = 1_000;
+/** Prints the warnings and errors that no call returns. */
+const stderrJournal: Journal = {
+  tell: (event, ...[facts]) => {
+    const line = operatorLine(event, (facts ?? {}) as never);
+    if (line === undefined || logCatalogue[event].level === 'info' || event === 'client.unestablished') return;
+    process.stderr.write(`${line}\n`);
+  },
+};
+
+/** The options of an agent, with its identity and its open connection. */
+export type Connected = AgentOptions & {
+  readonly space: string;
+  readonly member: Member;
+  readonly name: string;
+  readonly link: AgentConnection;
+};
+
+/** What all parts of a client use. */
+interface Shared {
+  readonly link: AgentConnection;
+  readonly broker: AgentConnection['broker'];
+  readonly daemon: Daemon;
+  readonly lookups: Lookups;
+  readonly rows: PlaneRows;
+  readonly space: string;
+  readonly member: Member;
+  readonly principal: string;
+  readonly name: string;
+  readonly open: boolean;
+  readonly journal: Journal;
+  readonly tally: Tally;
+  /** Why the client closes; null while it is open. */
+  closed(): ClientContext['closed'];
+  /** @throws Plane3Error `client.closed` after `close()`, or if the connection was closed for good. */
+  mustBeOpen(): void;
+}
+
+interface PostingParts {
+  readonly direct: Direct;
+}
+
+interface AskingParts {
+  readonly jobs: Jobs;
+  readonly listeners: ReplyListeners;
+  readonly taken: TakenReplies;
+}
+
+interface ReadingParts {
+  /** Undefined in open mode. */
+  readonly copies: OwnCopies | undefined;
+  readonly receiver: Receiver;
+  readonly reporter: Reporter;
+  readonly inbox: Inbox;
+  readonly memberships: Memberships;
+  readonly routes: RouteWatch;
+}
+
+interface Parts extends Shared, PostingParts, AskingParts, ReadingParts {
+  readonly presence: Presence;
+}
+
+/** A running client. */
+export interface Assembly extends Parts {
+  readonly actor: ActorRefFrom<typeof clientMachine>;
+}
+
+/** @throws as `connectAgent`. */
+export async function connect(options: AgentOptions): Promise<Connected> {
+  const { credential, identity, broker } = await whoIs(options);
+  const { url = broker?.url, timeoutMs = TIMEOUT_MS } = options;
+  if (!url)
+    throw new Plane3Error('client.credential', {
+      reason: 'it names no servers; give a url, or use "cotal agent export"',
+    });
+  const tls = options.tls?.caFile === undefined ? (broker?.tls ?? options.tls) : options.tls;
+  const name = options.name ?? identity.member.actor;
+  const link = await AgentConnection.open({
+    url,
+    name,
+    timeoutMs,
+    ...(credential === undefined ? {} : { credential }),
+    ...(typeof options.creds === 'function' && { reread: async () => (await whoIs(options)).credential }),
+    ...(tls === undefined ? {} : { tls }),
+  });
+  return { ...options, ...identity, name, link };
+}
+
+export function assemble(options: Connected): Assembly {
+  const shared = sharedParts(options, () => actor.getSnapshot().context.closed);
+  const posting = postingParts(shared);
+  const asking = askingParts(shared, posting);
+  const reading = readingParts(options, shared, { ...posting, ...asking });
+  const card = { name: options.name, kind: options.presence?.kind ?? 'agent' };
+  const presence = new Presence({ ...shared, card });
+  const parts = { ...shared, ...posting, ...asking, ...reading, presence };
+
+  const { inspect } = options;
+  const actor: Actor<typeof clientMachine> = createActor(rootMachine(options, parts), inspect && { inspect });
+  parts.memberships.attach(actor);
+  parts.inbox.attach(actor.getSnapshot().children.reading as Reading);
+  actor.start();
+  return { ...parts, actor };
+}
+
+function sharedParts(options: Connected, closed: Shared['closed']): Shared {
+  const { link, space, member, name } = options;
+  const { broker } = link;
+  const principal = principalOf(member);
+  const mustBeOpen = (): void => {
+    const reason = closed()?.reason;
+    if (reason !== undefined) throw new Plane3Error('client.closed', { member: principal, reason });
+  };
+  const daemon = new Daemon({ broker, space, principal, mustBeOpen });
+  return {
+    link,
+    broker,
+    daemon,
+    lookups: new Lookups(daemon.ask),
+    rows: new PlaneRows(broker, space),
+    space,
+    member,
+    principal,
+    name,
+    open: options.open !== undefined,
+    journal: guardedJournal(options.journal ?? stderrJournal),
+    tally: new Tally(),
+    closed,
+    mustBeOpen,
+  };
+}
+
+function postingParts(shared: Shared): PostingParts {
+  const { link, rows, space, principal, mustBeOpen } = shared;
+  const { secret, patienceMs } = link;
+  const setting = { ...shared, secret, patienceMs, tiers: new Tiers(rows), lines: new RoomLines(shared) };
+  const publish = async (request: PostRequest, mark?: DirectMark, { signal }: Abortable = {}): Promise<Posted> => {
+    mustBeOpen();
+    const renewing = link.renewFor('pub', chatSubject(space, principal, request.channel));
+    if (renewing !== undefined) await orAborted(renewing, signal);
+    signal?.throwIfAborted();
+    return post(setting, request, mark);
+  };
+  return { direct: new Direct({ ...shared, publish }) };
+}
+
+function askingParts(shared: Shared, { direct }: PostingParts): AskingParts {
+  const { daemon, member, principal, journal } = shared;
+  return {
+    jobs: new Jobs({ ...shared, direct, ask: daemon.ask }),
+    listeners: new ReplyListeners({ ...shared, member: principal }),
+    taken: new TakenReplies(daemon.askWhileClosing, directChannel(member.actor), journal),
+  };
+}
+
+function readingParts(options: Connected, shared: Shared, others: PostingParts & AskingParts): ReadingParts {
+  const { daemon, lookups, rows, principal, journal, tally } = shared;
+  const { direct, listeners, taken } = others;
+  const { preferDurableMs = 0, remembered = REMEMBERED, onStanding } = options;
+  const copies = shared.open ? undefined : new OwnCopies(shared);
+  const queue = new LiveQueue({
+    limit: WAITING_LIVE,
+    dropped: () => {
+      tally.add('client.live-dropped');
+      if (tally.get('client.live-dropped') === 1) journal.tell('client.live-dropped', { count: 1 });
+    },
+  });
+  const reporter: Reporter = new Reporter({
+    runs: () => receiver.runs,
+    send: (args) => daemon.request('reportReader', args),
+  });
+  const receiver: Receiver = new Receiver({
+    runsChanged: (returned) => reporter.changed(returned),
+    remembered,
+    live: queue,
+    announced: () => inbox.wake(),
+    isJoined: (channel) => memberships.isJoined(channel),
+    isLeaving: (copy) => memberships.isLeaving(copy),
+    isPending: ({ copySeq, seq }) => lookups.isPending('', { copySeq, seq }),
+    isTaken: (message, seq, isCopy) => {
+      if (message.replyTo === undefined) return false;
+      for (const listener of listeners.of(message)) listener.offered(message, seq);
+      return taken.has(message, isCopy);
+    },
+    park: async ({ copySeq, seq }, note) => (await daemon.ask('parkPost', { copySeq, seq, ...note })).parked,
+    beforePark: (post, { exitCode }) => direct.tell(post, 'parked', { exitCode }),
+  });
+  const memberships: Memberships = new Memberships({
+    ...shared,
+    watch: new PlaneWatch(rows, options.watch ?? { urgentMs: 1_000, calmMs: 10_000 }),
+    receiver,
+    queue,
+    preferDurableMs,
+    withdrawn: () => inbox.withdrawn(),
+    ...(onStanding && { onStanding }),
+  });
+  const inbox: Inbox = new Inbox({ ...shared, copies, receiver, reporter, member: principal, live: queue });
+  const routes = new RouteWatch({
+    ...shared,
+    queue,
+    closed: (channel, generation) => memberships.closed(channel, generation),
+    overdue: () => inbox.overdue(),
+  });
+  return { copies, receiver, reporter, inbox, memberships, routes };
+}
+
+function rootMachine(options: Connected, parts: Parts): typeof clientMachine {
+  const { link, member, open, journal, inbox, memberships, presence, routes, reporter, taken } = parts;
+  return clientMachine.provide({
+    actors: {
+      connection: link.machine(() => inbox.quiet()),
+      reading: inbox.machine(),
+      membership: memberships.machine(),
+      announcePresence: listen(() => {
+        if (options.presence !== undefined && !open) presence.start();
+        return { stop: async () => presence.stop() };
+      }),
+      watchRoutes: listen(() => (open ? { stop: async () => {} } : routes.start())),
+      disconnect: ask(async () => {
+        reporter.end();
+        await taken.close().finally(() => link.close());
+        return { type: 'socket.closed' };
+      }),
+    },
+    actions: {
+      tellClosed: (_, { reason }) => journal.tell('client.closed', { member: memberKey(member), reason }),
+      checkPlane: () => void warnUnlessReady(parts),
+    },
+  });
+}
+
+/** Warns if no daemon is ready to deliver through the agent's durable consumer. */
+export async function warnUnlessReady({ copies, rows, space, journal }: Parts): Promise<void> {
+  const durable = copies?.durable;
+  if (durable === undefined) return;
+  const lease = await rows.lease();
+  if (lease.kind === 'ready') return;
+  const condition = lease.kind === 'unknown' ? `unknown (${lease.why})` : lease.kind;
+  journal.tell('client.plane-not-ready', { durable, space, condition });
+}

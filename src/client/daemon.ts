@@ -1,0 +1,85 @@
+/** The delivery daemon as a client sees it. Every request of the client to the daemon is sent here. */
+import { Plane3Error } from '../domain/errors/catalogue.ts';
+import type { ArgsOf, DataOf, DeliveryOp } from '../domain/wire/rail.ts';
+import type { GatedBroker } from '../services/nats/connection/gated-broker.ts';
+import { askRail, type RailAnswer } from '../services/nats/rails/rail-client.ts';
+import { type Abortable, orAborted } from './abort.ts';
+
+export type { RailAnswer };
+export type AskDaemon = <O extends DeliveryOp>(op: O, args: ArgsOf<O>, options?: Abortable) => Promise<DataOf<O>>;
+
+export interface DaemonSetting {
+  readonly broker: GatedBroker;
+  readonly space: string;
+  /** The agent's `owner.actor`. */
+  readonly principal: string;
+  /** @throws Plane3Error `client.closed` once the client has begun to close. */
+  mustBeOpen(): void;
+}
+
+export class Daemon {
+  readonly #setting: DaemonSetting;
+
+  constructor(setting: DaemonSetting) {
+    this.#setting = setting;
+  }
+
+  /**
+   * Sends a request, also while the client closes. A refusal and silence are outcomes like an answer.
+   * @throws the reason of the signal.
+   */
+  async request<O extends DeliveryOp>(op: O, args: ArgsOf<O>, { signal }: Abortable = {}): Promise<RailAnswer<O>> {
+    const { broker, space, principal } = this.#setting;
+    signal?.throwIfAborted();
+    return orAborted(askRail({ broker, space, principal, op, args }), signal);
+  }
+
+  /**
+   * Sends a request, and returns the data of its answer.
+   * @throws Plane3Error `rail.silent`, `rail.refused`, `rail.unreadable`, `client.closed`; the reason of the signal.
+   */
+  readonly ask: AskDaemon = (op, args, options) => this.dataFrom(op, () => this.request(op, args, options));
+
+  /** As `ask`, for the work that a client finishes while it closes. */
+  readonly askWhileClosing: AskDaemon = async (op, args, options) => dataOf(op, await this.request(op, args, options));
+
+  /** As `ask`, for an answer that is put together from several requests. */
+  async dataFrom<O extends DeliveryOp>(op: O, request: () => Promise<RailAnswer<O>>): Promise<DataOf<O>> {
+    this.#setting.mustBeOpen();
+    const answer = await request();
+    // If the client has closed meanwhile, that is the cause of the silence.
+    if (answer.kind === 'silent') this.#setting.mustBeOpen();
+    return dataOf(op, answer);
+  }
+}
+
+function dataOf<O extends DeliveryOp>(op: O, answer: RailAnswer<O>): DataOf<O> {
+  const rail = 'ctl.delivery';
+  switch (answer.kind) {
+    case 'answered':
+      return answer.data;
+    case 'refused':
+      throw new Plane3Error('rail.refused', { op, reason: answer.message, code: answer.code });
+    case 'denied':
+      throw new Plane3Error('rail.refused', { op, reason: `the broker denied ${answer.subject}`, code: 'denied' });
+    case 'silent':
+      throw new Plane3Error('rail.silent', { op, rail, reason: answer.why });
+    case 'unreadable':
+      throw new Plane3Error('rail.unreadable', { op, rail });
+  }
+}
+
+/** Whether the daemon has refused a request with this code. */
+export function isRefusal(error: unknown, code: string): boolean {
+  return error instanceof Plane3Error && error.is('rail.refused') && error.facts.code === code;
+}
+
+/** The answer, or undefined if the daemon is of an earlier release that does not know the operation. */
+export async function ifKnown<T>(asking: Promise<T>): Promise<T | undefined> {
+  try {
+    return await asking;
+  } catch (error) {
+    if (isRefusal(error, 'rail.unknown-op')) return undefined;
+    throw error;
+  }
+}
