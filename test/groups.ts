@@ -77,7 +77,7 @@ export const groups: readonly Group[] = [
       'cli/work-{alone,extremes,output}',
       'model/found',
       'cli/hosted-posts',
-      'released/{mesh,unfinished,upgrade,workspace}',
+      'released/{direct,mesh,unfinished,upgrade,workspace}',
       'provider/acceptance-in-process',
       'torture/**/*',
       'provider/{backlog,bad-input,faults,hosted-send,interrupted,killed,model,usual-bounds}',

@@ -66,6 +66,7 @@ async function expectAllData(mesh: MeshSample): Promise<void> {
 
 it('the workspace of release 8ba61e5 starts with all its data, its ports, its limits and its old signing key', async () => {
   const mesh = new MeshSample('8ba61e5', { manager: true }).withWorkspace();
+  await mesh.expireCredentials();
   const [daemon, manager] = await moveToFreePorts(mesh);
   // `up` writes CHAT's metadata anew, but a daemon of today also reads what a manager of that release wrote.
   const [chat] = globSync(mesh.ws.file('broker/store/jetstream/*/streams/CHAT_main/meta.inf'));

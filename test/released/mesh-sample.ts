@@ -1,10 +1,14 @@
 /** Opens the sample of a workspace. Agents use the library, which is faster than a command for each look. */
-import { readFileSync, renameSync } from 'node:fs';
+import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { type Agent, connectAgent, textOf } from '../../src/client/client.ts';
+import { credsText, readCreds, signJwt } from '../../src/services/credential.ts';
+import { meshKeys, planeOf } from '../../src/services/local/auth-store.ts';
 import { Workstation } from '../support/workstation.ts';
 import { unpack } from './samples.ts';
+
+const YEAR_S = 365 * 86_400;
 
 export class MeshSample {
   readonly ws: Workstation;
@@ -24,6 +28,22 @@ export class MeshSample {
   withWorkspace(): this {
     renameSync(this.file('mesh/.cotal'), join(this.ws.root, '.cotal'));
     return this;
+  }
+
+  /** Dates back the workspace's credentials that expire, so that a test sees today what it will see later. */
+  async expireCredentials(): Promise<void> {
+    const { operator, space } = await meshKeys({ root: this.ws.root, space: 'main', create: false });
+    const signers = { observer: operator.system, evictor: operator.system, delivery: planeOf(space).signing };
+    for (const [name, signer] of Object.entries(signers)) {
+      const path = this.ws.file(`space.KEY/${name}.creds`);
+      // A backup has the daemon's credential, and a stopped workspace does not.
+      if (!existsSync(path)) continue;
+      const { jwt, pair } = readCreds(readFileSync(path, 'utf8'), path);
+      const claims = JSON.parse(Buffer.from(jwt.split('.')[1], 'base64url').toString());
+      expect(claims.iss).toBe(signer.publicKey);
+      const expired = { ...claims, iat: claims.iat - YEAR_S, exp: claims.exp - YEAR_S };
+      writeFileSync(path, credsText({ jwt: signJwt(expired, signer), pair }));
+    }
   }
 
   async cotal(line: string, code = 0) {
