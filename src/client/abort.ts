@@ -1,4 +1,5 @@
 /** Ends waits when their signal aborts. */
+import { Plane3Error } from '../domain/errors/catalogue.ts';
 
 /** The option of every call that waits. */
 export interface Abortable {
@@ -20,6 +21,7 @@ function watchOf(signal: AbortSignal): Watch {
   const callbacks = new Set<() => void>();
   const listener = (): void => {
     for (const callback of callbacks) callback();
+    callbacks.clear();
   };
   const watch = { callbacks, listener };
   watches.set(signal, watch);
@@ -32,7 +34,7 @@ function watchOf(signal: AbortSignal): Watch {
  */
 export function onAbort(signal: AbortSignal | undefined, callback: () => void): () => void {
   if (signal?.aborted) callback();
-  if (signal === undefined || signal.aborted) return () => {};
+  if (!signal || signal.aborted) return () => {};
   const { callbacks, listener } = watchOf(signal);
   if (callbacks.size === 0) signal.addEventListener('abort', listener);
   callbacks.add(callback);
@@ -44,9 +46,24 @@ export function onAbort(signal: AbortSignal | undefined, callback: () => void): 
 
 /** The result of the work, unless the signal aborts first. The work itself goes on. */
 export function orAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  if (signal === undefined) return work;
+  if (!signal) return work;
   return new Promise((resolve, reject) => {
     const stopListening = onAbort(signal, () => reject(signal.reason));
     work.finally(stopListening).then(resolve, reject);
   });
+}
+
+/** @throws the reason of an aborted signal; Plane3Error `client.option` if it is no signal. */
+export function mustNotBeAborted(signal: AbortSignal | undefined): void {
+  if (!signal) return;
+  if (typeof signal.throwIfAborted !== 'function') {
+    throw new Plane3Error('client.option', { option: 'signal', expected: 'an AbortSignal', input: String(signal) });
+  }
+  signal.throwIfAborted();
+}
+
+/** Begins the work unless the signal has aborted, and waits for its result until the signal aborts. */
+export async function abortably<T>(signal: AbortSignal | undefined, begin: () => Promise<T>): Promise<T> {
+  mustNotBeAborted(signal);
+  return orAborted(begin(), signal);
 }

@@ -11,7 +11,7 @@ import { guardedJournal } from '../services/log/guarded-journal.ts';
 import { PlaneRows } from '../services/nats/rows/plane-rows.ts';
 import type { Journal } from '../services/ports.ts';
 import { Tally } from '../services/tally.ts';
-import { type Abortable, orAborted } from './abort.ts';
+import { type Abortable, abortably, orAborted } from './abort.ts';
 import { AgentConnection } from './agent-connection.ts';
 import { Jobs } from './asking/jobs.ts';
 import { ReplyListeners } from './asking/reply-listeners.ts';
@@ -21,9 +21,12 @@ import { Lookups } from './lookups.ts';
 import { Memberships } from './membership/memberships.ts';
 import { PlaneWatch } from './membership/plane-watch.ts';
 import { type AgentOptions, whoIs } from './options.ts';
+import { Patience } from './patience.ts';
+import { Addresses } from './posting/addresses.ts';
 import { Direct } from './posting/direct.ts';
 import { RoomLines } from './posting/no-room.ts';
 import { type Posted, type PostRequest, post } from './posting/posting.ts';
+import { Replies } from './posting/replies.ts';
 import { Tiers } from './posting/tiers.ts';
 import { Presence } from './presence.ts';
 import { OwnCopies } from './reading/copies.ts';
@@ -60,6 +63,7 @@ interface Shared {
   readonly broker: AgentConnection['broker'];
   readonly daemon: Daemon;
   readonly lookups: Lookups;
+  readonly patience: Patience;
   readonly rows: PlaneRows;
   readonly space: string;
   readonly member: Member;
@@ -76,6 +80,7 @@ interface Shared {
 
 interface PostingParts {
   readonly direct: Direct;
+  readonly replies: Replies;
 }
 
 interface AskingParts {
@@ -105,7 +110,7 @@ export interface Assembly extends Parts {
 
 /** @throws as `connectAgent`. */
 export async function connect(options: AgentOptions): Promise<Connected> {
-  const { credential, identity, broker } = await whoIs(options);
+  const { credential, identity, broker } = await abortably(options.signal, () => whoIs(options));
   const { url = broker?.url, timeoutMs = TIMEOUT_MS } = options;
   if (!url)
     throw new Plane3Error('client.credential', {
@@ -113,7 +118,7 @@ export async function connect(options: AgentOptions): Promise<Connected> {
     });
   const tls = options.tls?.caFile === undefined ? (broker?.tls ?? options.tls) : options.tls;
   const name = options.name ?? identity.member.actor;
-  const link = await AgentConnection.open({
+  const opening = AgentConnection.open({
     url,
     name,
     timeoutMs,
@@ -121,7 +126,14 @@ export async function connect(options: AgentOptions): Promise<Connected> {
     ...(typeof options.creds === 'function' && { reread: async () => (await whoIs(options)).credential }),
     ...(tls === undefined ? {} : { tls }),
   });
-  return { ...options, ...identity, name, link };
+  try {
+    const link = await orAborted(opening, options.signal);
+    return { ...options, ...identity, name, link };
+  } catch (error) {
+    // A dial cannot be stopped, so a connection that opens after an abort is closed again.
+    opening.then((link) => link.close()).catch(() => undefined);
+    throw error;
+  }
 }
 
 export function assemble(options: Connected): Assembly {
@@ -155,6 +167,7 @@ function sharedParts(options: Connected, closed: Shared['closed']): Shared {
     broker,
     daemon,
     lookups: new Lookups(daemon.ask),
+    patience: new Patience(mustBeOpen),
     rows: new PlaneRows(broker, space),
     space,
     member,
@@ -179,7 +192,8 @@ function postingParts(shared: Shared): PostingParts {
     signal?.throwIfAborted();
     return post(setting, request, mark);
   };
-  return { direct: new Direct({ ...shared, publish }) };
+  const direct = new Direct({ ...shared, addresses: new Addresses(shared), publish });
+  return { direct, replies: new Replies({ ...shared, direct }) };
 }
 
 function askingParts(shared: Shared, { direct }: PostingParts): AskingParts {
@@ -193,7 +207,7 @@ function askingParts(shared: Shared, { direct }: PostingParts): AskingParts {
 
 function readingParts(options: Connected, shared: Shared, others: PostingParts & AskingParts): ReadingParts {
   const { daemon, lookups, rows, principal, journal, tally } = shared;
-  const { direct, listeners, taken } = others;
+  const { replies, listeners, taken } = others;
   const { preferDurableMs = 0, remembered = REMEMBERED, onStanding } = options;
   const copies = shared.open ? undefined : new OwnCopies(shared);
   const queue = new LiveQueue({
@@ -214,14 +228,18 @@ function readingParts(options: Connected, shared: Shared, others: PostingParts &
     announced: () => inbox.wake(),
     isJoined: (channel) => memberships.isJoined(channel),
     isLeaving: (copy) => memberships.isLeaving(copy),
-    isPending: ({ copySeq, seq }) => lookups.isPending('', { copySeq, seq }),
+    isPending: (copy, signal) => lookups.isPending(copy, signal),
     isTaken: (message, seq, isCopy) => {
       if (message.replyTo === undefined) return false;
       for (const listener of listeners.of(message)) listener.offered(message, seq);
       return taken.has(message, isCopy);
     },
-    park: async ({ copySeq, seq }, note) => (await daemon.ask('parkPost', { copySeq, seq, ...note })).parked,
-    beforePark: (post, { exitCode }) => direct.tell(post, 'parked', { exitCode }),
+    park: async ({ copySeq, seq }, note, signal) => {
+      const { parked } = await daemon.ask('parkPost', { copySeq, seq, ...note }, { signal });
+      return parked;
+    },
+    beforePark: (post, { exitCode }, signal) => replies.tellParked(post, { exitCode, signal }),
+    patience: shared.patience,
   });
   const memberships: Memberships = new Memberships({
     ...shared,

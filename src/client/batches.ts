@@ -1,18 +1,21 @@
 /** Lets calls share a request: those of one turn of the event loop, or all that are made while the last one is under way. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { NAMED_MAX, REPLY_FRAME, REQUEST_MAX } from '../domain/wire/rail.ts';
+import { onAbort } from './abort.ts';
 
 interface Call<In, Out> {
   readonly item: In;
   readonly signal: AbortSignal | undefined;
   resolve(out: Out): void;
   reject(error: unknown): void;
+  stopListening(): void;
 }
 
+/** The bytes of a request that are left for its items. */
 const ROOM = REQUEST_MAX - 8 * REPLY_FRAME;
 const bytesOf = (item: unknown): number => Buffer.byteLength(JSON.stringify(item) ?? '') + 1;
 
-/** A post's id may be longer than a request. */
+/** Whether the item fits into a request at all. A post's id may be too long for that. */
 export const fits = (item: unknown): boolean => bytesOf(item) <= ROOM;
 
 /** How many of the first items fit into one request; at least one. */
@@ -25,35 +28,47 @@ export function fittingCount(items: readonly unknown[]): number {
   return beyond < 0 ? items.length : beyond;
 }
 
+/** Answers the items of one key, in their order. `isAwaited` says whether a caller still waits for the item at an index. */
+type Work<In, Out> = (key: string, items: In[], isAwaited: (at: number) => boolean) => Promise<readonly Out[]>;
+
 /**
- * Every call is answered by a request that was begun after it. One whose signal is aborted before its turn is dropped.
- * @param work Answers the items of one key, in their order. `isAwaited`: whether anybody still waits for that item.
+ * Calls with the same key share a request, which always begins after the call. A call rejects as soon as its signal
+ * aborts, and its item is then left out of later requests.
  */
-export function batched<In, Out>(
-  work: (key: string, items: In[], isAwaited: (at: number) => boolean) => Promise<readonly Out[]>,
-): (key: string, item: In, signal?: AbortSignal) => Promise<Out> {
+export function batched<In, Out>(work: Work<In, Out>): (key: string, item: In, signal?: AbortSignal) => Promise<Out> {
+  /** A key has a queue for as long as `serve` runs for that key. */
   const queues = new Map<string, Call<In, Out>[]>();
+
+  const answer = async (key: string, calls: Call<In, Out>[]): Promise<void> => {
+    const items = calls.map(({ item }) => item);
+    try {
+      const answers = await work(key, items, (at) => !calls[at]?.signal?.aborted);
+      for (const [at, call] of calls.entries()) call.resolve(answers[at] as Out);
+    } catch (error) {
+      for (const call of calls) call.reject(error);
+    }
+    for (const call of calls) call.stopListening();
+  };
+
   const serve = async (key: string): Promise<void> => {
     for (;;) {
       await nextTurn();
-      const all = queues.get(key) ?? [];
-      for (const { signal, reject } of all) if (signal?.aborted) reject(signal.reason);
-      const queue = all.filter(({ signal }) => !signal?.aborted);
-      if (queue.length === 0) return void queues.delete(key);
-      const calls = queue.splice(0, fittingCount(queue.map(({ item }) => item)));
-      queues.set(key, queue);
-      const items = calls.map(({ item }) => item);
-      await work(key, items, (at) => !calls[at]?.signal?.aborted).then(
-        (outs) => calls.forEach(({ resolve }, at) => void resolve(outs[at] as Out)),
-        (error: unknown) => calls.forEach(({ reject }) => void reject(error)),
-      );
+      const waiting = queues.get(key)?.filter(({ signal }) => !signal?.aborted) ?? [];
+      if (waiting.length === 0) break;
+      const count = fittingCount(waiting.map(({ item }) => item));
+      queues.set(key, waiting.slice(count));
+      await answer(key, waiting.slice(0, count));
     }
+    queues.delete(key);
   };
+
   return (key, item, signal) =>
     new Promise((resolve, reject) => {
-      const queue = queues.get(key);
-      if (queue !== undefined) return void queue.push({ item, signal, resolve, reject });
-      queues.set(key, [{ item, signal, resolve, reject }]);
-      void serve(key);
+      if (!queues.has(key)) {
+        queues.set(key, []);
+        void serve(key);
+      }
+      const stopListening = onAbort(signal, () => reject(signal?.reason));
+      queues.get(key)?.push({ item, signal, resolve, reject, stopListening });
     });
 }

@@ -1,3 +1,4 @@
+/// <reference lib="esnext.disposable" preserve="true" />
 /**
  * plane3/client: the library for agents.
  *
@@ -23,21 +24,33 @@ import { toPromise } from 'xstate';
 import { type Grant, readGrant } from '../domain/client/agent-identity.ts';
 import { type Member, parseChannel } from '../domain/names.ts';
 import type { Message } from '../domain/wire/message.ts';
-import type { ArgsOf, DataOf } from '../domain/wire/rail.ts';
-import { chatOfChannel } from '../domain/wire/subjects.ts';
 import type { Journal } from '../services/ports.ts';
 import type { Tally } from '../services/tally.ts';
+import { type Abortable, abortably, mustNotBeAborted, orAborted } from './abort.ts';
 import type { Cancelled, Job, JobRequest } from './asking/jobs.ts';
 import { type AskOptions, Question } from './asking/question.ts';
 import { type Assembly, assemble, type Connected, connect, warnUnlessReady } from './assembly.ts';
 import type { ThreadRead } from './lookups.ts';
+import { type JoinOptions, join } from './membership/join.ts';
 import { listMemberships } from './membership/list-memberships.ts';
 import type { Left, Standing } from './membership/memberships.ts';
 import type { AgentOptions } from './options.ts';
+import type { WaitOptions } from './patience.ts';
 import { type DirectRequest, mustBeAddressed, type ReplyRequest } from './posting/direct.ts';
 import type { Posted, PostRequest } from './posting/posting.ts';
+import type { NoReplyOptions } from './posting/replies.ts';
 import type { Batch, OpenRead, ReadOptions, TakeOptions } from './reading/inbox.ts';
 import type { Surfaced } from './reading/receiver.ts';
+import type {
+  ChannelMembers,
+  HistoryPage,
+  Membership,
+  ParkedPage,
+  PendingCount,
+  PendingPage,
+  Recipients,
+  ThreadPage,
+} from './results.ts';
 
 export { isReply } from '../domain/client/direct.ts';
 export { Plane3Error } from '../domain/errors/catalogue.ts';
@@ -55,8 +68,37 @@ export type { Confirmed } from './reading/copies.ts';
 export type { ReadOptions } from './reading/inbox.ts';
 export type { ParkDetails } from './reading/park-note.ts';
 export type { Source, Surfaced } from './reading/receiver.ts';
-export type { Batch, Grant, Journal, OpenRead, TakeOptions };
-export type ParkedPost = DataOf<'listParked'>['items'][number];
+export type {
+  ChannelMembers,
+  HistoryPage,
+  Membership,
+  ParkedPage,
+  ParkedPost,
+  PendingCount,
+  PendingPage,
+  PendingPost,
+  Recipients,
+  ThreadPage,
+} from './results.ts';
+export type {
+  Abortable,
+  Batch,
+  Grant,
+  JoinOptions,
+  Journal,
+  Member,
+  NoReplyOptions,
+  OpenRead,
+  TakeOptions,
+  WaitOptions,
+};
+
+export interface PageOptions extends Abortable {
+  /** Where the page begins: the `after` of the page before. */
+  readonly after?: number | undefined;
+  /** The most posts on the page. Default: 100, at most 200. */
+  readonly limit?: number | undefined;
+}
 
 /**
  * Connects as an agent and looks up its durable consumer by name. If no delivery daemon is ready, this only logs a
@@ -67,7 +109,7 @@ export type ParkedPost = DataOf<'listParked'>['items'][number];
 export async function connectAgent(options: AgentOptions): Promise<Agent> {
   const agent = new Agent(await connect(options));
   try {
-    await agent.bind();
+    await orAborted(agent.bind(), options.signal);
   } catch (error) {
     await agent.close();
     throw error;
@@ -75,7 +117,7 @@ export async function connectAgent(options: AgentOptions): Promise<Agent> {
   return agent;
 }
 
-export class Agent {
+export class Agent implements AsyncDisposable {
   readonly space: string;
   /** The agent's lifecycle: owner, actor, uid. */
   readonly member: Member;
@@ -109,22 +151,10 @@ export class Agent {
    * Joins a channel: live through a subscription that the broker authorizes, durable once the daemon grants it.
    * Resolves with the first outcome. A membership that is `live` becomes `durable` by itself later, which `onStanding`
    * reports. Joining again changes nothing.
-   * @param backfill How many older posts to surface too, marked `backfill`; at most 200. Needs a daemon.
    * @throws Plane3Error `name.channel…`, `join.refused` if the broker denies the subscription, `client.closed`.
    */
-  async join(channel: string, { backfill = 0 }: { backfill?: number } = {}): Promise<Standing> {
-    this.#parts.mustBeOpen();
-    const renewing = this.#parts.link.renewFor('sub', chatOfChannel(this.space, parseChannel(channel)));
-    if (renewing !== undefined) await renewing.then(() => this.#parts.mustBeOpen());
-    const standing = await this.#parts.memberships.join(channel);
-    if (backfill > 0) {
-      const { items } = await this.history(channel, { limit: backfill });
-      for (const { seq, msg } of items) {
-        const copy = seq > (standing.joinCursor ?? seq) ? 'possible' : 'precedes';
-        if (msg.from.id !== this.principal) this.#parts.receiver.offerUncopied({ message: msg, seq, copy });
-      }
-    }
-    return standing;
+  join(channel: string, options: JoinOptions = {}): Promise<Standing> {
+    return abortably(options.signal, () => join(this.#parts, channel, options));
   }
 
   /**
@@ -133,9 +163,9 @@ export class Agent {
    * answer, the client keeps asking.
    * @throws Plane3Error `name.channel…`, `client.closed`.
    */
-  async leave(channel: string): Promise<Left> {
+  async leave(channel: string, { signal }: Abortable = {}): Promise<Left> {
     this.#parts.mustBeOpen();
-    return this.#parts.memberships.leave(parseChannel(channel));
+    return abortably(signal, () => this.#parts.memberships.leave(parseChannel(channel)));
   }
 
   /** The state of every membership, as this client knows it; sends no request. */
@@ -147,9 +177,9 @@ export class Agent {
    * The agent's durable memberships according to the daemon, including those it has left.
    * @throws Plane3Error `rail.silent`, `rail.refused`, `rail.unreadable`, `client.closed`.
    */
-  async memberships(): Promise<DataOf<'listMemberships'>['memberships']> {
+  async memberships(options?: Abortable): Promise<Membership[]> {
     const { daemon } = this.#parts;
-    const listed = await daemon.dataFrom('listMemberships', () => listMemberships(daemon, this.member.uid));
+    const listed = await daemon.dataFrom('listMemberships', () => listMemberships(daemon, this.member.uid, options));
     return listed.memberships;
   }
 
@@ -158,18 +188,20 @@ export class Agent {
    * @throws Plane3Error `post.malformed`, `post.denied`, `post.refused`, `post.unanswered` if it is unknown whether
    *   the post was stored, `client.closed` if it was not sent; `direct.off`, `direct.unknown`, `direct.whom`.
    */
-  async post(request: PostRequest | DirectRequest): Promise<Posted> {
+  async post(request: PostRequest | DirectRequest, { signal }: Abortable = {}): Promise<Posted> {
     this.#parts.mustBeOpen();
     mustBeAddressed(request);
-    return this.#parts.direct.post(request);
+    mustNotBeAborted(signal);
+    return this.#parts.direct.post(request, { signal });
   }
 
   /**
    * Answers a post on `replyChannel(message)`: the reply names its id, keeps its context and mentions its sender.
-   * @throws as `post`; for a direct post `direct.unknown` if its sender is gone, and `rail.silent` without a daemon.
+   * It waits for a daemon or broker that is away, until `waitMs`, the signal or `close()` ends that.
+   * @throws as `post`; for a direct post `direct.unknown` if its sender is gone, and `rail.silent` after `waitMs`.
    */
-  reply(message: Message, request: ReplyRequest): Promise<Posted> {
-    return this.#parts.direct.reply(message, request);
+  reply(message: Message, request: ReplyRequest, options: WaitOptions = {}): Promise<Posted> {
+    return this.#parts.replies.reply(message, request, options);
   }
 
   /** The sender's own channel if it is a direct post for this agent, otherwise that of the post. */
@@ -179,15 +211,11 @@ export class Agent {
 
   /**
    * Tells the sender of a direct post that no reply will come, unless this agent has sent one. Call it before `confirm`.
-   * It does nothing for other posts.
-   * @param id Of that notice. Default: the same for every call.
-   * @throws Plane3Error `rail.silent` without a daemon, and as `post`.
+   * It does nothing for other posts. It waits as `reply` does.
+   * @throws as `reply`.
    */
-  noReply(
-    post: Pick<Surfaced, 'message' | 'seq'>,
-    { exitCode, id }: { exitCode?: number; id?: string } = {},
-  ): Promise<void> {
-    return this.#parts.direct.tell(post, 'no-reply', { exitCode, id });
+  noReply(post: Pick<Surfaced, 'message' | 'seq'>, options: NoReplyOptions = {}): Promise<void> {
+    return this.#parts.replies.noReply(post, options);
   }
 
   /**
@@ -232,11 +260,11 @@ export class Agent {
   /**
    * A page of the posts that have this id or reply to it, oldest first, from the whole history of the channel. Of the
    * channel of another agent's direct posts, it has this agent's own.
-   * @param page `after`: a sequence, or as the last page answered.
+   * `after` may be any sequence.
    * @throws as `history`.
    */
-  thread(channel: string, id: string, page: { after?: number } = {}): Promise<DataOf<'readThread'>> {
-    return this.#parts.daemon.ask('readThread', { channel: parseChannel(channel), id, ...page });
+  thread(channel: string, id: string, { signal, ...page }: Omit<PageOptions, 'limit'> = {}): Promise<ThreadPage> {
+    return this.#parts.daemon.ask('readThread', { channel: parseChannel(channel), id, ...page }, { signal });
   }
 
   /** @internal All pages of `thread`, read together with those of other calls. */
@@ -245,16 +273,17 @@ export class Agent {
   }
 
   /** The other members of the channels that this agent has joined. @throws as `memberships`. */
-  async members(): Promise<DataOf<'channelMembers'>['channels']> {
-    return (await this.#parts.daemon.ask('channelMembers', {})).channels;
+  async members(options?: Abortable): Promise<ChannelMembers[]> {
+    const { channels } = await this.#parts.daemon.ask('channelMembers', {}, options);
+    return channels;
   }
 
   /**
    * For how many agents a stored post of this agent is copied, and which of its mentions reach nobody.
    * @throws Plane3Error `rail.silent` without a daemon, `rail.refused` if it is not such a post, `client.closed`.
    */
-  recipients(channel: string, seq: number): Promise<DataOf<'postRecipients'>> {
-    return this.#parts.daemon.ask('postRecipients', { channel: parseChannel(channel), seq });
+  recipients(channel: string, seq: number, options?: Abortable): Promise<Recipients> {
+    return this.#parts.daemon.ask('postRecipients', { channel: parseChannel(channel), seq }, options);
   }
 
   /** What the agent's newest credential allows; sends no request. */
@@ -265,15 +294,11 @@ export class Agent {
 
   /**
    * The newest posts of a channel, oldest first. `complete` is false if older ones did not fit into the reply.
-   * @param limit Default 100, at most 200.
    * @throws Plane3Error `rail.refused` if the agent may not read the channel, `rail.silent` without a daemon,
    *   `client.closed`.
    */
-  history(channel: string, { limit }: { limit?: number } = {}): Promise<DataOf<'readHistory'>> {
-    return this.#parts.daemon.ask('readHistory', {
-      channel: parseChannel(channel),
-      ...(limit === undefined ? {} : { limit }),
-    });
+  history(channel: string, { limit, signal }: Omit<PageOptions, 'after'> = {}): Promise<HistoryPage> {
+    return this.#parts.daemon.ask('readHistory', { channel: parseChannel(channel), limit }, { signal });
   }
 
   /** @internal Why the broker cannot be asked now; undefined if it can. */
@@ -291,9 +316,9 @@ export class Agent {
    * @throws Plane3Error `rail.silent` without a daemon; `rail.refused` while the daemon cannot copy new posts,
    *   because the number is unknown then, not zero; `client.closed`.
    */
-  async pendingCount(): Promise<DataOf<'pendingCount'>> {
-    await this.#parts.taken.confirm();
-    return this.#parts.daemon.ask('pendingCount', {});
+  async pendingCount({ signal }: Abortable = {}): Promise<PendingCount> {
+    await abortably(signal, () => this.#parts.taken.confirm());
+    return this.#parts.daemon.ask('pendingCount', {}, { signal });
   }
 
   /**
@@ -301,36 +326,38 @@ export class Agent {
    * held by another reader. Undefined if the broker does not say.
    * @throws Plane3Error `client.closed`.
    */
-  async deliveredCount(): Promise<number | undefined> {
-    this.#parts.mustBeOpen();
-    await this.#parts.taken.confirm();
-    return this.#parts.copies === undefined ? 0 : this.#parts.copies.unconfirmed();
+  async deliveredCount({ signal }: Abortable = {}): Promise<number | undefined> {
+    const { copies, taken, mustBeOpen } = this.#parts;
+    mustBeOpen();
+    await abortably(signal, () => taken.confirm());
+    return copies === undefined ? 0 : abortably(signal, () => copies.unconfirmed());
   }
 
   /**
    * A page of the pending posts, oldest first, including those that are held or put off. It changes neither their order
    * nor their attempts.
-   * @param page `after`: as the last page answered. `limit`: default 100, at most 200.
    * @throws Plane3Error `rail.silent` without a daemon, `rail.refused` by one of an earlier version, `client.closed`.
    */
-  async peek(page: ArgsOf<'peekPending'> = {}): Promise<DataOf<'peekPending'>> {
-    await this.#parts.taken.confirm();
-    return this.#parts.daemon.ask('peekPending', page);
+  async peek({ signal, ...page }: PageOptions = {}): Promise<PendingPage> {
+    await abortably(signal, () => this.#parts.taken.confirm());
+    return this.#parts.daemon.ask('peekPending', page, { signal });
   }
 
   /** A page of the parked posts, in the order in which they were parked. Arguments and errors are those of `peek`. */
-  parked(page: ArgsOf<'listParked'> = {}): Promise<DataOf<'listParked'>> {
-    return this.#parts.daemon.ask('listParked', page);
+  parked({ signal, ...page }: PageOptions = {}): Promise<ParkedPage> {
+    return this.#parts.daemon.ask('listParked', page, { signal });
   }
 
   /** Makes a parked post pending again, behind the others. False if it is no longer parked. @throws as `peek`. */
-  async retryParked(key: number): Promise<boolean> {
-    return (await this.#parts.daemon.ask('unparkPost', { key, retry: true })).found;
+  async retryParked(key: number, options?: Abortable): Promise<boolean> {
+    const { found } = await this.#parts.daemon.ask('unparkPost', { key, retry: true }, options);
+    return found;
   }
 
   /** Removes a parked post for good. False if it is no longer parked. @throws as `peek`. */
-  async dropParked(key: number): Promise<boolean> {
-    return (await this.#parts.daemon.ask('unparkPost', { key, retry: false })).found;
+  async dropParked(key: number, options?: Abortable): Promise<boolean> {
+    const { found } = await this.#parts.daemon.ask('unparkPost', { key, retry: false }, options);
+    return found;
   }
 
   /**
@@ -367,5 +394,10 @@ export class Agent {
     const closed = toPromise(this.#parts.actor);
     this.#parts.actor.send({ type: 'close.requested' });
     await closed;
+  }
+
+  /** Closes the agent at the end of the block of an `await using`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
   }
 }

@@ -3,7 +3,7 @@ import { Plane3Error } from '../domain/errors/catalogue.ts';
 import type { ArgsOf, DataOf, DeliveryOp } from '../domain/wire/rail.ts';
 import type { GatedBroker } from '../services/nats/connection/gated-broker.ts';
 import { askRail, type RailAnswer } from '../services/nats/rails/rail-client.ts';
-import { type Abortable, orAborted } from './abort.ts';
+import { type Abortable, abortably } from './abort.ts';
 
 export type { RailAnswer };
 export type AskDaemon = <O extends DeliveryOp>(op: O, args: ArgsOf<O>, options?: Abortable) => Promise<DataOf<O>>;
@@ -28,10 +28,9 @@ export class Daemon {
    * Sends a request, also while the client closes. A refusal and silence are outcomes like an answer.
    * @throws the reason of the signal.
    */
-  async request<O extends DeliveryOp>(op: O, args: ArgsOf<O>, { signal }: Abortable = {}): Promise<RailAnswer<O>> {
+  request<O extends DeliveryOp>(op: O, args: ArgsOf<O>, { signal }: Abortable = {}): Promise<RailAnswer<O>> {
     const { broker, space, principal } = this.#setting;
-    signal?.throwIfAborted();
-    return orAborted(askRail({ broker, space, principal, op, args }), signal);
+    return abortably(signal, () => askRail({ broker, space, principal, op, args }));
   }
 
   /**
@@ -67,6 +66,11 @@ function dataOf<O extends DeliveryOp>(op: O, answer: RailAnswer<O>): DataOf<O> {
     case 'unreadable':
       throw new Plane3Error('rail.unreadable', { op, rail });
   }
+}
+
+/** Whether no daemon has answered a request. The request may have been carried out all the same. */
+export function isSilence(error: unknown): boolean {
+  return error instanceof Plane3Error && error.is('rail.silent');
 }
 
 /** Whether the daemon has refused a request with this code. */

@@ -3,13 +3,23 @@ import type { ArgsOf, DataOf, PostState } from '../domain/wire/rail.ts';
 import { batched, fits } from './batches.ts';
 import { type AskDaemon, ifKnown } from './daemon.ts';
 
-/** The posts that have an id or reply to it. `after`: up to where they were read. `isCut`: one was too large. */
+/** The posts that have an id or reply to it. */
 export interface ThreadRead {
   readonly items: { seq: number; msg: Message }[];
+  /** The sequence up to which the channel was read. */
   after: number;
+  /** A post may be missing, because the post or its id is too large for the daemon to handle. */
   isCut: boolean;
 }
-type Wanted = { id: string; after: number };
+type Wanted = { readonly id: string; readonly after: number };
+type Page = DataOf<'readThread'>;
+
+/** One caller's part in a shared read. */
+interface Search {
+  readonly id: string;
+  readonly read: ThreadRead;
+  isAwaited(): boolean;
+}
 
 export class Lookups {
   readonly #ask: AskDaemon;
@@ -19,64 +29,108 @@ export class Lookups {
   }
 
   /** Who takes direct posts under this name. */
-  readonly address = batched<void, DataOf<'directAddress'>>(async (name, calls) =>
-    Array(calls.length).fill(await this.#ask('directAddress', { name })),
-  );
+  address(name: string, signal?: AbortSignal): Promise<DataOf<'directAddress'>> {
+    return this.#address(name, undefined, signal);
+  }
+
+  readonly #address = batched<undefined, DataOf<'directAddress'>>(async (name, calls) => {
+    const answer = await this.#ask('directAddress', { name });
+    return calls.map(() => answer);
+  });
 
   /** The state of a direct post to this name. An earlier daemon knows only whether its recipient is gone. */
   readonly state = batched<number, PostState>(async (to, seqs) => {
     const answer = await ifKnown(this.#ask('postStates', { to, seqs }));
     if (answer !== undefined) return answer.states;
-    const { joinCursor = Number.POSITIVE_INFINITY } = (await this.address(to)).agent ?? {};
+    const { agent } = await this.address(to);
+    const joinCursor = agent?.joinCursor ?? Number.POSITIVE_INFINITY;
     return seqs.map((seq) => (seq <= joinCursor ? { state: 'gone', why: 'recipient' } : { state: 'absent' }));
   });
 
-  /** Reads the history of a channel to its end. */
-  readonly history = batched<Wanted, ThreadRead>((...batch) => this.#threads(false, ...batch));
-
-  /** The same among the agent's pending and parked posts. An earlier daemon shows none. */
-  readonly pending = batched<Wanted, ThreadRead>((...batch) => this.#threads(true, ...batch));
-
-  /** Whether a copy is still there. */
-  readonly isPending = batched<ArgsOf<'checkCopy'>, boolean>(async (_, copies) => {
-    const answer = copies.length > 1 ? await ifKnown(this.#ask('checkCopies', { copies })) : undefined;
-    const pending = answer?.pending ?? [];
-    for (const copy of copies.slice(pending.length)) pending.push((await this.#ask('checkCopy', copy)).pending);
-    return pending;
-  });
-
-  async #threads(pending: boolean, channel: string, wanted: Wanted[], isAwaited: (at: number) => boolean) {
-    // The daemon would refuse the whole batch for one bad id.
-    const reads = wanted.map(
-      ({ id, after }): ThreadRead => ({ items: [], after, isCut: typeof id !== 'string' || !fits(id) }),
-    );
-    /** Pages on while any of these is awaited. False if the daemon does not know the operation. */
-    const read = async (ats: number[], pageAfter: (after: number) => Promise<DataOf<'readThread'> | undefined>) => {
-      const byId = new Map<string | undefined, ThreadRead[]>();
-      for (const at of ats) byId.set(wanted[at]?.id, [...(byId.get(wanted[at]?.id) ?? []), reads[at] as ThreadRead]);
-      const all = [...byId.values()].flat();
-      for (let more = true; more && ats.some(isAwaited); ) {
-        const page = await pageAfter(Math.min(...all.map(({ after }) => after)));
-        if (page === undefined) return false;
-        for (const item of page.items) {
-          const readers = [...new Set([item.msg.id, item.msg.replyTo])].flatMap((id) => byId.get(id) ?? []);
-          for (const { items, after } of readers) if (item.seq > after) items.push(item);
-        }
-        for (const each of all) {
-          each.isCut ||= page.omitted?.some(({ seq }) => seq > each.after) === true;
-          each.after = Math.max(each.after, page.after);
-        }
-        more = page.more;
-      }
-      return true;
-    };
-    const named = new Map(wanted.flatMap(({ id }, at) => (reads[at]?.isCut ? [] : [[at, id]])));
-    const isRead = await read([...named.keys()], (after) =>
-      ifKnown(this.#ask('readThreads', { channel, ids: [...named.values()], after, pending })),
-    );
-    for (const [at, id] of isRead || pending ? [] : named) {
-      await read([at], (after) => this.#ask('readThread', { channel, id, after }));
+  /** Reads a thread from the history of a channel, to its end. */
+  readonly history = batched<Wanted, ThreadRead>(async (channel, wanted, isAwaited) => {
+    const { reads, searches } = searchesFor(wanted, isAwaited);
+    if (await this.#readTogether(searches, { channel, pending: false })) return reads;
+    for (const search of searches) {
+      await readPages([search], (after) => this.#ask('readThread', { channel, id: search.id, after }));
     }
     return reads;
+  });
+
+  /** Reads a thread from the agent's pending and parked posts of a channel. An earlier daemon shows none. */
+  readonly pending = batched<Wanted, ThreadRead>(async (channel, wanted, isAwaited) => {
+    const { reads, searches } = searchesFor(wanted, isAwaited);
+    await this.#readTogether(searches, { channel, pending: true });
+    return reads;
+  });
+
+  /** Whether a copy is still pending. */
+  isPending({ copySeq, seq }: ArgsOf<'checkCopy'>, signal?: AbortSignal): Promise<boolean> {
+    return this.#isPending('', { copySeq, seq }, signal);
   }
+
+  readonly #isPending = batched<ArgsOf<'checkCopy'>, boolean>(async (_, copies) => {
+    const answer = copies.length > 1 ? await ifKnown(this.#ask('checkCopies', { copies })) : undefined;
+    const results = answer?.pending ?? [];
+    for (const copy of copies.slice(results.length)) {
+      const { pending } = await this.#ask('checkCopy', copy);
+      results.push(pending);
+    }
+    return results;
+  });
+
+  /** @returns False if the daemon cannot read several threads at once. */
+  #readTogether(searches: Search[], source: { channel: string; pending: boolean }): Promise<boolean> {
+    const ids = searches.map(({ id }) => id);
+    return readPages(searches, (after) => ifKnown(this.#ask('readThreads', { ...source, ids, after })));
+  }
+}
+
+/** An empty read for each caller. A bad id gets no search, because the daemon would refuse the whole batch for it. */
+function searchesFor(
+  wanted: Wanted[],
+  isAwaited: (at: number) => boolean,
+): { reads: ThreadRead[]; searches: Search[] } {
+  const all = wanted.map(({ id, after }, at): Search => {
+    const isCut = typeof id !== 'string' || !fits(id);
+    return { id, read: { items: [], after, isCut }, isAwaited: () => isAwaited(at) };
+  });
+  return { reads: all.map(({ read }) => read), searches: all.filter(({ read }) => !read.isCut) };
+}
+
+/**
+ * Fills the reads of the searches page by page, while a caller waits for any of them.
+ * @returns False if the daemon does not know the operation.
+ */
+async function readPages(
+  searches: Search[],
+  pageAfter: (after: number) => Promise<Page | undefined>,
+): Promise<boolean> {
+  while (searches.some((search) => search.isAwaited())) {
+    const page = await pageAfter(Math.min(...searches.map(({ read }) => read.after)));
+    if (page === undefined) return false;
+    const threads = threadsOf(page);
+    for (const { id, read } of searches) {
+      const isNew = ({ seq }: { seq: number }): boolean => seq > read.after;
+      read.items.push(...(threads.get(id) ?? []).filter(isNew));
+      if (page.omitted?.some(isNew)) read.isCut = true;
+      read.after = Math.max(read.after, page.after);
+    }
+    if (!page.more) break;
+  }
+  return true;
+}
+
+/** The posts of a page by thread. A reply belongs to its own thread, and to the thread of the post that it names. */
+function threadsOf(page: Page): Map<string, Page['items']> {
+  const threads = new Map<string, Page['items']>();
+  for (const item of page.items) {
+    const { id, replyTo = id } = item.msg;
+    for (const threadId of new Set([id, replyTo])) {
+      const thread = threads.get(threadId) ?? [];
+      thread.push(item);
+      threads.set(threadId, thread);
+    }
+  }
+  return threads;
 }

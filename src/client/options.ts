@@ -1,6 +1,6 @@
 /** The options of `connectAgent`, and the identity that follows from them. */
 
-import type { InspectionEvent } from 'xstate';
+import type { InspectionEvent, Observer } from 'xstate';
 import { type AgentBroker, brokerIn } from '../domain/client/agent-file.ts';
 import { type AgentIdentity, readIdentity } from '../domain/client/agent-identity.ts';
 import { Plane3Error } from '../domain/errors/catalogue.ts';
@@ -51,7 +51,9 @@ export interface AgentOptions {
   /** How many posts are remembered to recognize duplicates, and as many that await their copies. Default: 10,000. */
   readonly remembered?: number;
   /** Receives every XState inspection event of the client's actors. They hold no post and no credential. */
-  readonly inspect?: (event: InspectionEvent) => void;
+  readonly inspect?: ((event: InspectionEvent) => void) | Observer<InspectionEvent>;
+  /** Ends the wait of `connectAgent`. It has no effect on an agent that is connected. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** Open mode has no lifecycles, so every agent has the same uid. */

@@ -78,7 +78,7 @@ export async function post(
     ...(contextId && { contextId }),
   };
   const posted = await (question
-    ? agent.reply(question.head, request)
+    ? agent.reply(question.head, request, { waitMs: 0 })
     : agent.post({ ...where, ...request, ...(replyTo && { replyTo, ...hopsInRun(process.env) }) }));
   const warnings = await postWarnings(agent, channel, posted, asker);
   if (posted.direct && replyTo && (await isFollowUp(agent, replyTo, question))) {

@@ -236,11 +236,13 @@ export class Job {
       }
       if (await this.#isWithdrawn('go on')) return this.#withdrawn();
       if (reply === undefined) {
-        await agent.noReply(this.#post, { exitCode: 0, id: replyId(this.#post) }).catch(lastingAs(undefined));
+        await agent
+          .noReply(this.#post, { exitCode: 0, id: replyId(this.#post), waitMs: 0 })
+          .catch(lastingAs(undefined));
         return { type: 'reply.settled' };
       }
       try {
-        this.#result = { replySeq: (await agent.reply(this.#post.message, reply)).seq };
+        this.#result = { replySeq: (await agent.reply(this.#post.message, reply, { waitMs: 0 })).seq };
         this.#chain.replies++;
       } catch (error) {
         const reasons: Record<string, string> = {
@@ -271,7 +273,11 @@ export class Job {
     return this.#asking(async () => {
       const { reason = '', exitCode } = this.#result;
       const stderrEnd = this.#run?.stderr.slice(this.#stdoutEnd.length + 1 - STDERR_CHARS) ?? '';
-      const isParked = await this.#post.park(reason, { exitCode, stderr: `${this.#stdoutEnd}\n${stderrEnd}`.trim() });
+      const isParked = await this.#post.park(reason, {
+        exitCode,
+        stderr: `${this.#stdoutEnd}\n${stderrEnd}`.trim(),
+        waitMs: 0,
+      });
       this.#fate = isParked ? 'parked' : 'withdrawn';
       return SETTLED;
     });

@@ -34,6 +34,7 @@ export interface MeshSpace {
     owner?: string;
     read?: readonly string[];
     post?: readonly string[];
+    direct?: boolean;
   }): Promise<AddedAgent>;
 }
 
@@ -113,7 +114,7 @@ export function spaceOf(of: {
     pid: of.pid,
     credsFor,
     connect,
-    addAgent: async ({ name, owner, read = [], post = [] }) => {
+    addAgent: async ({ name, owner, read = [], post = [], direct }) => {
       manager ??= connect('manager');
       return addAgent({
         connection: await manager,
@@ -122,6 +123,7 @@ export function spaceOf(of: {
         ...(owner === undefined ? {} : { owner }),
         read,
         post,
+        direct,
         by: { managerInstance: 'test', processEpoch: 1 },
       });
     },

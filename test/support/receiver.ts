@@ -1,5 +1,6 @@
 /** Posts, copies that count what is done with them, and a receiver for both. */
 
+import { Patience } from '../../src/client/patience.ts';
 import type { Confirmed, PulledCopy } from '../../src/client/reading/copies.ts';
 import { LiveQueue, type Uncopied } from '../../src/client/reading/live-queue.ts';
 import { Receiver, type ReceiverSetting } from '../../src/client/reading/receiver.ts';
@@ -49,6 +50,7 @@ export function receiverOf({ waitingLive = 100, ...more }: Partial<ReceiverSetti
   const seen = { dropped: 0 };
   const live = new LiveQueue({ limit: waitingLive, dropped: () => void seen.dropped++ });
   const receiver = new Receiver({
+    patience: new Patience(() => {}),
     remembered: 100,
     live,
     announced: () => {},

@@ -95,7 +95,9 @@ export class Jobs {
       text: `${principal} has taken back its post to ${job.to}`,
     };
     const unrecorded = await direct
-      .inTurn(() => direct.send({ channel: this.#own, name: principal }, record, { reply: true, cancelled: seq }))
+      .inTurn(() =>
+        direct.send({ channel: this.#own, name: principal }, record, { mark: { reply: true, cancelled: seq } }),
+      )
       .then(() => undefined, messageOf);
     const state = jobState({ state: 'absent' }, (await this.#replies(job, seq)).replies, true, Date.now());
     return { ...job, seq, ...state, cancelled, ...(unrecorded !== undefined && { unrecorded }) };

@@ -18,7 +18,8 @@ import {
 } from '../../machines/client/question.machine.ts';
 import type { AgentConnection } from '../agent-connection.ts';
 import type { Lookups } from '../lookups.ts';
-import { type Address, type Direct, type DirectRequest, isDirectRequest } from '../posting/direct.ts';
+import type { Address } from '../posting/addresses.ts';
+import { type Direct, type DirectRequest, isDirectRequest } from '../posting/direct.ts';
 import type { Posted, PostRequest } from '../posting/posting.ts';
 import type { Jobs } from './jobs.ts';
 import type { ReplyListeners } from './reply-listeners.ts';
@@ -144,7 +145,7 @@ export class Question {
     if (!(typeof waitMs === 'number' && waitMs >= 0 && waitMs <= LONGEST_WAIT_MS)) {
       throw new Plane3Error('ask.wait', { input: String(waitMs), most: LONGEST_WAIT_MS });
     }
-    if (isDirectRequest(request)) this.#address = await direct.addressOf(request, { mayBeCached: true });
+    if (isDirectRequest(request)) this.#address = await direct.addressOfQuestion(request, { signal });
     await link.renewFor('sub', chatOfChannel(agent.space, channel));
     signal?.throwIfAborted();
     const actor = createActor(Question.#machine, { input: { named: request.id !== undefined && !isNewId, waitMs } });
@@ -290,8 +291,8 @@ export class Question {
       left.throwIfAborted();
       this.#isAsked = true;
       return address
-        ? direct.send(address, { ...request, id }, {})
-        : direct.post({ ...request, channel: this.#channel, id });
+        ? direct.send(address, { ...request, id }, { signal: left })
+        : direct.post({ ...request, channel: this.#channel, id }, { signal: left });
     });
     this.#thread.seq = posted.seq;
     this.#after = posted.seq ?? 0;

@@ -1,22 +1,12 @@
-/** Direct posts, and where replies and outcomes go. */
-import { createHash } from 'node:crypto';
-import {
-  type DirectMark,
-  type DirectOutcome,
-  directChannel,
-  isDirectCredential,
-  isReply,
-  markOf,
-} from '../../domain/client/direct.ts';
+import { type DirectMark, directChannel, markOf } from '../../domain/client/direct.ts';
 import { hopsOf } from '../../domain/client/reply.ts';
-import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
+import { isNamed, nameOf } from '../../domain/client/thread.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { lastingAs } from '../../domain/errors/passing.ts';
-import { type Member, principalOf } from '../../domain/names.ts';
+import type { Member } from '../../domain/names.ts';
 import type { Message } from '../../domain/wire/message.ts';
-import type { DataOf } from '../../domain/wire/rail.ts';
-import type { AgentConnection } from '../agent-connection.ts';
+import type { Abortable } from '../abort.ts';
 import type { Lookups } from '../lookups.ts';
+import type { Address, Addresses } from './addresses.ts';
 import type { Posted, PostRequest } from './posting.ts';
 
 export interface DirectRequest extends Omit<PostRequest, 'channel'> {
@@ -27,22 +17,24 @@ export interface DirectRequest extends Omit<PostRequest, 'channel'> {
 }
 export type ReplyRequest = Omit<PostRequest, 'channel' | 'replyTo'>;
 
-/** A recipient. All but `channel` and `name` is unknown while no daemon answers. */
-export type Address = { readonly channel: string; readonly name: string } & Partial<DataOf<'directAddress'>['agent']>;
-
-export interface DirectSetting {
-  readonly link: AgentConnection;
-  readonly member: Member;
-  publish(request: PostRequest, mark?: DirectMark): Promise<Posted>;
-  readonly lookups: Lookups;
+interface SendOptions extends Abortable {
+  /** The fields of the post's mark, apart from the sender's lifecycle. */
+  readonly mark?: Omit<DirectMark, 'uid'>;
 }
 
-/** For how long questions use an address again. If its agent is gone meanwhile, they end as `gone`. */
-const CACHED_MS = 1_000;
+export interface DirectSetting {
+  readonly member: Member;
+  readonly addresses: Addresses;
+  readonly lookups: Lookups;
+  publish(request: PostRequest, mark: DirectMark | undefined, options: Abortable): Promise<Posted>;
+}
+
+const DIRECT_CHANNEL = /^to\.(?<name>[a-z\d_]{1,64})$/;
+const ASKER_GONE = 'the agent that asked no longer takes direct posts';
 /** Questions that are being stored at a time. More would only wait in the broker until they time out. */
 const STORING = 64;
 
-/** @throws Plane3Error `post.malformed` unless it is an object with a channel or `to`. */
+/** @throws Plane3Error `post.malformed` unless the request is an object with a channel or `to`. */
 export function mustBeAddressed(request: PostRequest | DirectRequest): void {
   const isObject = typeof request === 'object' && request !== null;
   const { to, channel }: Partial<PostRequest & DirectRequest> = isObject ? request : {};
@@ -53,7 +45,7 @@ export function mustBeAddressed(request: PostRequest | DirectRequest): void {
   });
 }
 
-/** @throws Plane3Error `post.malformed` if it has a channel too. */
+/** @throws Plane3Error `post.malformed` if the request has both a channel and `to`. */
 export function isDirectRequest(request: PostRequest | DirectRequest): request is DirectRequest {
   const { to, channel } = request as Partial<PostRequest & DirectRequest>;
   if (to === undefined || channel === undefined) return to !== undefined;
@@ -62,79 +54,77 @@ export function isDirectRequest(request: PostRequest | DirectRequest): request i
 
 export class Direct {
   readonly #setting: DirectSetting;
-  readonly #principal: string;
-  readonly #own: string;
-  readonly #cached = new Map<string, Promise<Address>>();
+  /** The channel on which this agent gets direct posts. */
+  readonly #ownChannel: string;
   #storing = 0;
   readonly #turns: (() => void)[] = [];
 
   constructor(setting: DirectSetting) {
     this.#setting = setting;
-    this.#principal = principalOf(setting.member);
-    this.#own = directChannel(setting.member.actor);
+    this.#ownChannel = directChannel(setting.member.actor);
   }
 
-  async #isOn(): Promise<boolean> {
-    const credential = await this.#setting.link.newestCredential();
-    return credential !== undefined && isDirectCredential(credential.claims);
-  }
-
-  /** @throws Plane3Error `name.token`, `direct.off`, `direct.unknown`. */
-  async address(to: string): Promise<Address> {
-    const name = agentNamed(to);
-    const channel = directChannel(name);
-    if (!(await this.#isOn())) throw new Plane3Error('direct.off', { principal: this.#principal });
-    const refuse = (reason: string): never => {
-      throw new Plane3Error('direct.unknown', { name, reason });
-    };
-    if (isNamed(this.#principal, name)) refuse('it is the sender, which gets no copy of its own posts');
-    const found = await this.#setting.lookups.address(nameOf(name)).catch((error: unknown) => {
-      if (!(error instanceof Plane3Error)) throw error;
-      if (Object(error.facts).code === 'direct.off')
-        throw new Plane3Error('direct.off', { principal: this.#principal });
-      if (error.code !== 'rail.silent') throw error;
+  /** Publishes any post. A post on the channel of an agent that takes direct posts is a direct post too. */
+  async post(request: PostRequest | DirectRequest, { signal }: Abortable = {}): Promise<Posted> {
+    const { addresses, publish } = this.#setting;
+    if (isDirectRequest(request)) {
+      const address = await addresses.find(request.to, { signal });
+      const mark = request.onlyFailures === true ? { onlyFailures: request.onlyFailures } : {};
+      return this.#postTo(address, request, { mark, signal });
+    }
+    const name = DIRECT_CHANNEL.exec(request.channel)?.groups?.name;
+    if (name === undefined || !(await addresses.isDirectAgent())) return publish(request, undefined, { signal });
+    if (request.channel === this.#ownChannel && request.replyTo) {
+      return this.#replyById(request.replyTo, request, { signal });
+    }
+    const address = await addresses.find(name, { signal }).catch((error: unknown) => {
+      const isPlainChannel = error instanceof Plane3Error && error.code.startsWith('direct.');
+      if (!isPlainChannel) throw error;
     });
-    if (found === undefined) return { channel, name };
-    const { agent = refuse('no agent of this name takes direct posts') } = found;
-    if (!isNamed(agent.principal, name)) refuse(`${channel} is the channel of ${agent.principal}`);
-    if (agent.joinCursor === undefined) refuse(`it has left ${channel}`);
-    return { channel, name, ...agent };
+    if (address === undefined) return publish(request, undefined, { signal });
+    return this.#postTo(address, request, { signal });
   }
 
-  /** @throws as `address`; `direct.unknown` also for a reply to a question of an earlier agent of that name. */
-  async addressOf(
-    { to, replyTo }: Pick<DirectRequest, 'to' | 'replyTo'>,
-    { mayBeCached = false } = {},
-  ): Promise<Address> {
-    if (replyTo) return this.#ofAsker(await this.address(to), replyTo);
-    const cached = mayBeCached ? this.#cached.get(to) : undefined;
-    const address = cached ?? this.address(to);
-    if (mayBeCached && cached === undefined) {
-      const forget = (): void => void this.#cached.delete(to);
-      this.#cached.set(to, address);
-      address.then(({ principal }) => (principal ? setTimeout(forget, CACHED_MS).unref() : forget()), forget);
-    }
+  /** @throws Plane3Error `direct.unknown` if the sender of a direct post is gone; `rail.silent` while that is unknown. */
+  async reply(message: Message, given: ReplyRequest, { mark, signal }: SendOptions): Promise<Posted> {
+    const { publish, lookups } = this.#setting;
+    const { id, channel, contextId, from } = message;
+    const request = {
+      hops: hopsOf(message) + 1,
+      ...(contextId !== undefined && { contextId }),
+      ...given,
+      ...(id !== '' && { replyTo: id }),
+      mentions: withMention(given.mentions, from.id),
+    };
+    const received = await this.markOfReceived(message);
+    if (received === undefined) return publish({ ...request, channel }, undefined, { signal });
+
+    const { agent } = await lookups.address(nameOf(from.id), signal);
+    const isAsker = agent?.principal === from.id && agent.lifecycleUid === received.uid;
+    if (!isAsker) throw new Plane3Error('direct.unknown', { name: from.id, reason: ASKER_GONE });
+    const address = { channel: directChannel(from.id), name: from.id, ...agent };
+    return this.send(address, request, { mark: { ...mark, reply: true }, signal });
+  }
+
+  async replyChannel(message: Message): Promise<string> {
+    const mark = await this.markOfReceived(message);
+    return mark === undefined ? message.channel : directChannel(message.from.id);
+  }
+
+  /** Undefined unless the message is a direct post for this agent. */
+  async markOfReceived(message: Message): Promise<DirectMark | undefined> {
+    const mark = message.channel === this.#ownChannel ? markOf(message) : undefined;
+    if (mark === undefined) return undefined;
+    return (await this.#setting.addresses.isDirectAgent()) ? mark : undefined;
+  }
+
+  /** @throws as `Addresses.find`; `direct.unknown` also if the question names a post of an earlier agent of that name. */
+  async addressOfQuestion({ to, replyTo }: DirectRequest, options: Abortable): Promise<Address> {
+    const { addresses } = this.#setting;
+    if (!replyTo) return addresses.findCached(to);
+    const address = await addresses.find(to, options);
+    await this.#mustBeAsker(address, replyTo, options);
     return address;
-  }
-
-  async #ofAsker(address: Address, replyTo: string): Promise<Address> {
-    if (address.lifecycleUid === undefined) return address;
-    const isOfName = ({ from }: Message): boolean => nameOf(from.id) === nameOf(address.name);
-    const isOfAgent = (question: Message): boolean => markOf(question)?.uid === address.lifecycleUid;
-    const questions = (await this.#questions(replyTo, isOfAgent)).filter(isOfName);
-    if (questions.length === 0 || questions.some(isOfAgent)) return address;
-    throw new Plane3Error('direct.unknown', { name: address.name, reason: ASKER_GONE });
-  }
-
-  /** The direct posts with this id that the agent has got, the latest last. A pending one may be enough. */
-  async #questions(id: string, isEnough: (question: Message) => boolean = () => false): Promise<Message[]> {
-    let found: { seq: number; msg: Message }[] = [];
-    for (const source of ['pending', 'history'] as const) {
-      const { items } = await this.#setting.lookups[source](this.#own, { id, after: 0 });
-      found = [...found, ...items.filter(({ msg }) => msg.id === id && markOf(msg) !== undefined)];
-      if (found.some(({ msg }) => isEnough(msg))) break;
-    }
-    return found.sort((a, b) => a.seq - b.seq).map(({ msg }) => msg);
   }
 
   /** Stores a question, in the order of the calls. */
@@ -148,109 +138,62 @@ export class Direct {
     }
   }
 
-  /** The mention keeps the post for its recipient if the channel is live. */
-  async send(
-    { channel, name, principal }: Address,
-    request: Omit<PostRequest, 'channel'>,
-    mark: Omit<DirectMark, 'uid'>,
-  ): Promise<Posted> {
+  /** Publishes a direct post to an address that was found before. */
+  async send(address: Address, request: Omit<PostRequest, 'channel'>, { mark, signal }: SendOptions): Promise<Posted> {
     const { publish, member } = this.#setting;
-    const { mentions: given } = request;
-    const mentions = Array.isArray(given) || !given ? [...(given ?? []), nameOf(name)] : given;
-    const posted = await publish({ ...request, channel, mentions }, { uid: member.uid, ...mark });
-    return { ...posted, direct: { channel, to: principal ?? null } };
+    const { channel, name, principal = null } = address;
+    const mentions = withMention(request.mentions, name);
+    const posted = await publish({ ...request, channel, mentions }, { uid: member.uid, ...mark }, { signal });
+    return { ...posted, direct: { channel, to: principal } };
   }
 
-  /** A post on the channel of another agent that takes direct posts is one too. */
-  async post(request: PostRequest | DirectRequest): Promise<Posted> {
-    const { replyTo } = request;
-    const mark = replyTo ? ({ reply: true } as const) : {};
-    if (isDirectRequest(request)) {
-      const quiet = request.onlyFailures === true && ({ onlyFailures: true } as const);
-      return this.send(await this.addressOf(request), request, { ...mark, ...quiet });
+  /** Unlike a question, a post that names another post counts as a reply. */
+  async #postTo(address: Address, request: Omit<PostRequest, 'channel'>, options: SendOptions): Promise<Posted> {
+    if (!request.replyTo) return this.send(address, request, options);
+    await this.#mustBeAsker(address, request.replyTo, options);
+    return this.send(address, request, { ...options, mark: { reply: true, ...options.mark } });
+  }
+
+  /** @throws Plane3Error `direct.unknown` if the post with this id came from an earlier agent of the recipient's name. */
+  async #mustBeAsker({ name, lifecycleUid }: Address, id: string, { signal }: Abortable): Promise<void> {
+    if (lifecycleUid === undefined) return;
+    const isOfRecipient = (question: Message): boolean => markOf(question)?.uid === lifecycleUid;
+    const received = await this.#received(id, { isEnough: isOfRecipient, signal });
+    const ofName = received.filter(({ from }) => nameOf(from.id) === nameOf(name));
+    if (ofName.length === 0 || ofName.some(isOfRecipient)) return;
+    throw new Plane3Error('direct.unknown', { name, reason: ASKER_GONE });
+  }
+
+  /** On the agent's own channel a reply would reach nobody, so the reply goes to the sender of the post that it names. */
+  async #replyById(id: string, request: PostRequest, options: Abortable): Promise<Posted> {
+    const received = await this.#received(id, options);
+    const latestBySender = new Map(received.map((question) => [question.from.id, question]));
+    const questions = [...latestBySender.values()];
+    const isMentioned = ({ from }: Message) => request.mentions?.some((name) => isNamed(from.id, name));
+    const [question, ...others] = questions.length > 1 ? questions.filter(isMentioned) : questions;
+    if (question !== undefined && others.length === 0) return this.reply(question, request, options);
+    const reason = `${questions.length} agents have sent it a direct post with the id ${JSON.stringify(id)}`;
+    throw new Plane3Error('direct.whom', { channel: this.#ownChannel, reason });
+  }
+
+  /** The direct posts with this id that the agent has got, oldest first. If a pending post `isEnough`, the history is not read. */
+  async #received(
+    id: string,
+    { isEnough, signal }: Abortable & { isEnough?(question: Message): boolean },
+  ): Promise<Message[]> {
+    const found: { seq: number; msg: Message }[] = [];
+    for (const source of ['pending', 'history'] as const) {
+      const { items } = await this.#setting.lookups[source](this.#ownChannel, { id, after: 0 }, signal);
+      found.push(...items.filter(({ msg }) => msg.id === id && markOf(msg) !== undefined));
+      if (found.some(({ msg }) => isEnough?.(msg))) break;
     }
-    const name = /^to\.([a-z\d_]{1,64})$/.exec(request.channel)?.[1];
-    if (name === undefined || !(await this.#isOn())) return this.#setting.publish(request);
-    if (request.channel === this.#own && replyTo) return this.#replyById(replyTo, request);
-    const address = await this.address(name).catch((error: unknown) => {
-      if (!(error instanceof Plane3Error && error.code.startsWith('direct.'))) throw error;
-    });
-    if (address === undefined) return this.#setting.publish(request);
-    return this.send(replyTo ? await this.#ofAsker(address, replyTo) : address, request, mark);
-  }
-
-  /** On the agent's own channel a reply would reach nobody, so it goes to the sender of that post. */
-  async #replyById(replyTo: string, request: PostRequest): Promise<Posted> {
-    const bySender = new Map((await this.#questions(replyTo)).map((each) => [each.from.id, each]));
-    const all = [...bySender.values()];
-    const [question, ...others] =
-      all.length > 1 ? all.filter(({ from }) => request.mentions?.some((name) => isNamed(from.id, name))) : all;
-    if (question !== undefined && others.length === 0) return this.reply(question, request);
-    const reason = `${all.length} agents have sent it a direct post with the id ${JSON.stringify(replyTo)}`;
-    throw new Plane3Error('direct.whom', { channel: this.#own, reason });
-  }
-
-  /** Undefined unless it is a direct post for this agent. */
-  async #markOf(message: Message): Promise<DirectMark | undefined> {
-    const mark = message.channel === this.#own ? markOf(message) : undefined;
-    return mark !== undefined && (await this.#isOn()) ? mark : undefined;
-  }
-
-  async replyChannel(message: Message): Promise<string> {
-    return (await this.#markOf(message)) === undefined ? message.channel : directChannel(message.from.id);
-  }
-
-  /** @throws Plane3Error `direct.unknown` if the sender of a direct post is gone; `rail.silent` while that is unknown. */
-  async reply(message: Message, given: ReplyRequest, outcome: Omit<DirectMark, 'uid'> = {}): Promise<Posted> {
-    const { id, channel, contextId, from } = message;
-    const request = {
-      hops: hopsOf(message) + 1,
-      ...(contextId !== undefined && { contextId }),
-      ...given,
-      ...(id !== '' && { replyTo: id }),
-      // On a live channel, only a mention is kept for an asker who is away.
-      mentions: [...(given.mentions ?? []), nameOf(from.id)],
-    };
-    const mark = await this.#markOf(message);
-    if (mark === undefined) return this.#setting.publish({ ...request, channel });
-    const { agent } = await this.#setting.lookups.address(nameOf(from.id));
-    if (agent?.principal !== from.id || agent.lifecycleUid !== mark.uid) {
-      throw new Plane3Error('direct.unknown', { name: from.id, reason: ASKER_GONE });
-    }
-    return this.send({ channel: directChannel(from.id), name: from.id, ...agent }, request, {
-      ...outcome,
-      reply: true,
-    });
-  }
-
-  /** Tells the sender of a direct post that no reply will come, unless it has one, or cannot be reached any more. */
-  async tell(
-    { message, seq, isPending }: { message: Message; seq: number | null; isPending?: () => Promise<boolean> },
-    outcome: DirectOutcome,
-    { exitCode, id }: { exitCode?: number | undefined; id?: string | undefined },
-  ): Promise<void> {
-    const mark = await this.#markOf(message);
-    if (mark === undefined || mark.reply || (mark.onlyFailures && outcome === 'no-reply' && !exitCode)) return;
-    const identity = JSON.stringify([message.from.id, mark.uid, message.id, message.ts]);
-    id ??= `${outcome}-${createHash('sha256').update(identity).digest('base64url').slice(0, 32)}`;
-    const what = outcome === 'parked' ? 'has parked this post' : 'is done with this post, and has no reply';
-    const text = `${this.#principal} ${what}${exitCode ? ` (exit code ${exitCode})` : ''}`;
-    try {
-      if (outcome === 'no-reply' && (await this.#hasReplied(message, seq))) return;
-      if (outcome === 'parked' && (await isPending?.()) === false) return;
-      await this.reply(message, { id, text }, { outcome, ...(exitCode !== undefined && { exitCode }) });
-    } catch (error) {
-      // The ids of its post may leave a notice no room. Only a malformed one is the caller's fault.
-      if (!(error instanceof Plane3Error) || (outcome === 'no-reply' && error.is('post.malformed'))) throw error;
-      lastingAs(undefined)(error);
-    }
-  }
-
-  async #hasReplied({ id, from }: Message, seq: number | null): Promise<boolean> {
-    const { items } = await this.#setting.lookups.history(directChannel(from.id), { id, after: seq ?? 0 });
-    const isOwn = ({ from, replyTo }: Message): boolean => from.id === this.#principal && replyTo === id;
-    return items.some(({ msg }) => isOwn(msg) && isReply(msg) && !markOf(msg)?.outcome);
+    return found.sort((a, b) => a.seq - b.seq).map(({ msg }) => msg);
   }
 }
 
-const ASKER_GONE = 'the agent that asked no longer takes direct posts';
+/** Adds the recipient, because a live channel keeps a post only for the agents that the post mentions. */
+function withMention(mentions: PostRequest['mentions'], recipient: string): readonly string[] {
+  if (!mentions) return [nameOf(recipient)];
+  // Anything but a list is left as it is, so that the check of the post names it.
+  return Array.isArray(mentions) ? [...mentions, nameOf(recipient)] : mentions;
+}

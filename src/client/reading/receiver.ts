@@ -10,6 +10,8 @@
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import type { Message } from '../../domain/wire/message.ts';
 import type { Note } from '../../domain/wire/parked.ts';
+import { type Abortable, mustNotBeAborted } from '../abort.ts';
+import type { Patience, WaitOptions } from '../patience.ts';
 import type { Confirmed, PulledCopy } from './copies.ts';
 import type { LiveQueue, Uncopied } from './live-queue.ts';
 import { noteOf, type ParkDetails } from './park-note.ts';
@@ -45,16 +47,16 @@ export interface Surfaced {
   /**
    * Sets a durable post aside, with the reason: it blocks nothing and does not surface again until it is retried, as by
    * `cotal parked`. The sender of a direct post is told that first, with the exit code but not the reason. False if it was no
-   * longer pending. After an error it may be called again.
-   * @throws Plane3Error `rail.silent` without a daemon, `rail.refused`, `park.no-copy`, `park.unanswered`, `park.note`.
+   * longer pending. It waits for a daemon or broker that is away. After an error it may be called again.
+   * @throws Plane3Error `rail.silent` after `waitMs`, `rail.refused`, `park.no-copy`, `park.unanswered`, `park.note`.
    */
-  park(reason: string | Error, details?: ParkDetails): Promise<boolean>;
+  park(reason: string | Error, options?: ParkDetails & WaitOptions): Promise<boolean>;
   /**
    * False once the post was purged or withdrawn, or any reader of the agent has confirmed or parked it. Always false for
    * a post without a copy.
    * @throws Plane3Error `rail.silent` without a daemon, `rail.refused`, `client.closed`.
    */
-  isPending(): Promise<boolean>;
+  isPending(options?: Abortable): Promise<boolean>;
   /**
    * A post is kept from the agent's other readers until the loop asks for the next one. Call this to work on it beside
    * the loop: it is then kept until it is confirmed or put off, or the loop ends.
@@ -74,13 +76,14 @@ export interface ReceiverSetting {
   isJoined(channel: string): boolean;
   /** Whether the copy is of a membership whose leave the daemon has not answered yet. */
   isLeaving(copy: PulledCopy): boolean;
-  isPending(copy: PulledCopy): Promise<boolean>;
+  isPending(copy: PulledCopy, signal?: AbortSignal): Promise<boolean>;
   /** Whether a question of this client takes the post as its reply. It is then confirmed without surfacing. */
   isTaken?(message: Message, seq: number | null, isCopy: boolean): boolean;
   /** Has the daemon keep the post of this copy. False if the copy is gone. */
-  park(copy: PulledCopy, note: Note): Promise<boolean>;
+  park(copy: PulledCopy, note: Note, signal?: AbortSignal): Promise<boolean>;
   /** Called first: a park removes the copy, so nothing would repeat what a crash leaves undone after it. */
-  beforePark?(post: Pick<Surfaced, 'message' | 'seq' | 'isPending'>, note: Note): Promise<void>;
+  beforePark?(post: Pick<Surfaced, 'message' | 'seq' | 'isPending'>, note: Note, signal?: AbortSignal): Promise<void>;
+  readonly patience: Patience;
 }
 
 const LONGEST_DELAY_MS = 30 * 24 * 3_600_000;
@@ -215,8 +218,23 @@ export class Receiver {
   ): Surfaced {
     const { key, attempt } = receipt;
     let isParked = false;
-    const isPending = async (): Promise<boolean> =>
-      (await Promise.all([...receipt.copies.values()].map(this.#setting.isPending))).includes(true);
+    const isPending = async ({ signal }: Abortable = {}): Promise<boolean> => {
+      mustNotBeAborted(signal);
+      const checks = [...receipt.copies.values()].map((copy) => this.#setting.isPending(copy, signal));
+      return (await Promise.all(checks)).includes(true);
+    };
+    const parkOnce = async (note: Note, { signal }: Abortable): Promise<boolean> => {
+      const copies = [...receipt.copies.values()];
+      const copy = copies.at(-1);
+      if (copy === undefined && uncopied !== undefined && !isParked) {
+        throw new Plane3Error('park.no-copy', { id: post.message.id, channel: post.channel });
+      }
+      if (copy === undefined || receipt.state === 'confirmed') return isParked;
+      if (!isParked) await this.#setting.beforePark?.({ ...post, isPending }, note, signal);
+      if (!isParked && (await this.#track(this.#setting.park(copy, note, signal)))) isParked = true;
+      await this.#forget(receipt, isParked ? copies : []);
+      return isParked;
+    };
     receipt.state = 'current';
     this.#current = receipt;
     this.#open.add(receipt);
@@ -236,17 +254,10 @@ export class Receiver {
         if (uncopied !== undefined && receipt.copies.size === 0) this.#queue(key, uncopied, delayMs);
         await this.#return(receipt, delayMs);
       },
-      park: async (reason, details) => {
-        const [note, copies] = [noteOf(reason, details), [...receipt.copies.values()]];
-        const copy = copies.at(-1);
-        if (copy === undefined && uncopied !== undefined && !isParked) {
-          throw new Plane3Error('park.no-copy', { id: post.message.id, channel: post.channel });
-        }
-        if (copy === undefined || receipt.state === 'confirmed') return isParked;
-        if (!isParked) await this.#setting.beforePark?.({ ...post, isPending }, note);
-        if (!isParked && (await this.#track(this.#setting.park(copy, note)))) isParked = true;
-        await this.#forget(receipt, isParked ? copies : []);
-        return isParked;
+      park: async (reason, options) => {
+        const note = noteOf(reason, options);
+        const wait = options ?? {};
+        return this.#setting.patience.repeat(() => parkOnce(note, wait), wait);
       },
       isPending,
       hold: () => {

@@ -27,6 +27,11 @@ export const clientErrors = defineErrors({
     template: 'delayMs must be a number from 0 to {most}, not {input}',
     help: 'The post was not put off.',
   },
+  'client.option': {
+    kind: 'refuse',
+    template: '{option} must be {expected}, not {input}',
+    help: 'Nothing was done.',
+  },
   'client.output-closed': {
     kind: 'refuse',
     template: 'stdout is closed, so nobody would see the posts',

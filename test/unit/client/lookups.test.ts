@@ -65,7 +65,7 @@ it('an earlier daemon is asked for one thing after the other', async () => {
   ]);
   expect((await lookups.pending('to.ann', { id: 'a', after: 0 })).items).toEqual([]);
   expect(await both((n) => lookups.state('bob', 3 + n))).toMatchObject([{ state: 'gone' }, { state: 'absent' }]);
-  expect(await both((seq) => lookups.isPending('', { seq, copySeq: 1 }))).toEqual([false, true]);
+  expect(await both((seq) => lookups.isPending({ seq, copySeq: 1 }))).toEqual([false, true]);
   taken.add(replyTo('a'), { seq: undefined, asked: 1 });
   taken.add(replyTo('b'), { seq: 8, asked: 1 });
   await taken.close();

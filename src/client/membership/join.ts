@@ -1,0 +1,31 @@
+/** The steps of `agent.join()`: a credential that allows the channel, the membership, and the backfill. */
+import { parseChannel } from '../../domain/names.ts';
+import { chatOfChannel } from '../../domain/wire/subjects.ts';
+import type { Abortable } from '../abort.ts';
+import type { Assembly } from '../assembly.ts';
+import type { Standing } from './memberships.ts';
+
+export interface JoinOptions extends Abortable {
+  /** How many older posts to surface too, marked `backfill`; at most 200. Needs a daemon. */
+  readonly backfill?: number;
+}
+
+export async function join(parts: Assembly, channel: string, { backfill = 0, signal }: JoinOptions): Promise<Standing> {
+  const { link, daemon, memberships, receiver, space, principal, mustBeOpen } = parts;
+  mustBeOpen();
+  const renewing = link.renewFor('sub', chatOfChannel(space, parseChannel(channel)));
+  if (renewing !== undefined) {
+    await renewing;
+    mustBeOpen();
+    signal?.throwIfAborted();
+  }
+  const standing = await memberships.join(channel);
+  if (backfill > 0) {
+    const { items } = await daemon.ask('readHistory', { channel, limit: backfill }, { signal });
+    for (const { seq, msg } of items) {
+      const copy = seq > (standing.joinCursor ?? seq) ? 'possible' : 'precedes';
+      if (msg.from.id !== principal) receiver.offerUncopied({ message: msg, seq, copy });
+    }
+  }
+  return standing;
+}

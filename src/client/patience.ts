@@ -1,0 +1,71 @@
+/** Repeats the calls that end a job while the daemon or the broker is away, so that finished work is not done again. */
+import { setTimeout as pause } from 'node:timers/promises';
+import { Plane3Error } from '../domain/errors/catalogue.ts';
+import { type Abortable, mustNotBeAborted, orAborted } from './abort.ts';
+import { isRefusal, isSilence } from './daemon.ts';
+
+export interface WaitOptions extends Abortable {
+  /**
+   * For how long the call is repeated while the daemon or the broker is away, in milliseconds. With 0 it is tried once.
+   * Default: 2 minutes.
+   */
+  readonly waitMs?: number | undefined;
+}
+
+/** A standby takes over within 32 s, and a cluster may have to elect its leaders first. */
+const WAIT_MS = 120_000;
+const PAUSE_MS = 250;
+
+/** Whether no daemon has answered, or the daemon was too busy for the request. */
+export function isDaemonAway(error: unknown): boolean {
+  return isSilence(error) || isRefusal(error, 'rail.too-many-reads');
+}
+
+function isMeshAway(error: unknown): boolean {
+  const code = error instanceof Plane3Error ? error.code : undefined;
+  return code === 'post.unanswered' || code === 'park.unanswered' || isDaemonAway(error);
+}
+
+export class Patience {
+  readonly #mustBeOpen: () => void;
+  /** All waiting calls share one pause, so that their next attempts share their requests. */
+  #pause: Promise<void> | undefined;
+
+  /** @param mustBeOpen Throws once the client has begun to close. */
+  constructor(mustBeOpen: () => void) {
+    this.#mustBeOpen = mustBeOpen;
+  }
+
+  /**
+   * @param mayRepeat Whether another attempt is safe and useful after this error.
+   * @throws the error of the last attempt; Plane3Error `client.option`, `client.closed`; the reason of the signal.
+   */
+  async repeat<T>(attempt: () => Promise<T>, options: WaitOptions, mayRepeat = isMeshAway): Promise<T> {
+    const { waitMs = WAIT_MS, signal } = options;
+    if (!(typeof waitMs === 'number' && waitMs >= 0)) {
+      throw new Plane3Error('client.option', {
+        option: 'waitMs',
+        expected: 'a number of 0 or more',
+        input: String(waitMs),
+      });
+    }
+    mustNotBeAborted(signal);
+    const deadline = performance.now() + waitMs;
+    for (;;) {
+      try {
+        return await attempt();
+      } catch (error) {
+        if (!mayRepeat(error) || performance.now() >= deadline) throw error;
+      }
+      await orAborted(this.#sharedPause(), signal);
+      this.#mustBeOpen();
+    }
+  }
+
+  #sharedPause(): Promise<void> {
+    this.#pause ??= pause(PAUSE_MS).then(() => {
+      this.#pause = undefined;
+    });
+    return this.#pause;
+  }
+}

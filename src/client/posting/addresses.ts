@@ -1,0 +1,76 @@
+/** Finds the recipients of direct posts. */
+import { directChannel, isDirectCredential } from '../../domain/client/direct.ts';
+import { agentNamed, isNamed, nameOf } from '../../domain/client/thread.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import type { DataOf } from '../../domain/wire/rail.ts';
+import type { Abortable } from '../abort.ts';
+import type { AgentConnection } from '../agent-connection.ts';
+import { isRefusal, isSilence } from '../daemon.ts';
+import type { Lookups } from '../lookups.ts';
+
+/** A recipient. Only `channel` and `name` are known while no daemon answers. */
+export type Address = { readonly channel: string; readonly name: string } & Partial<DataOf<'directAddress'>['agent']>;
+
+export interface AddressesSetting {
+  readonly link: AgentConnection;
+  readonly principal: string;
+  readonly lookups: Lookups;
+}
+
+/** For how long questions use an address again. If its agent is retired meanwhile, those questions end as `gone`. */
+const CACHED_MS = 1_000;
+
+export class Addresses {
+  readonly #setting: AddressesSetting;
+  readonly #cached = new Map<string, Promise<Address>>();
+  /** The read of the credential that is under way. Calls share it, and so stay in their order. */
+  #reading: Promise<boolean> | undefined;
+
+  constructor(setting: AddressesSetting) {
+    this.#setting = setting;
+  }
+
+  /** Whether this agent takes direct posts, according to its newest credential. */
+  isDirectAgent(): Promise<boolean> {
+    this.#reading ??= this.#setting.link.newestCredential().then((credential) => {
+      this.#reading = undefined;
+      return credential !== undefined && isDirectCredential(credential.claims);
+    });
+    return this.#reading;
+  }
+
+  /** @throws Plane3Error `name.token`, `direct.off`, `direct.unknown`. */
+  async find(to: string, { signal }: Abortable = {}): Promise<Address> {
+    const { principal, lookups } = this.#setting;
+    const name = agentNamed(to);
+    const channel = directChannel(name);
+    const unknown = (reason: string): Error => new Plane3Error('direct.unknown', { name, reason });
+    if (!(await this.isDirectAgent())) throw new Plane3Error('direct.off', { principal });
+    if (isNamed(principal, name)) throw unknown('it is the sender, which gets no copy of its own posts');
+
+    const answer = await lookups.address(nameOf(name), signal).catch((error: unknown) => {
+      if (isRefusal(error, 'direct.off')) throw new Plane3Error('direct.off', { principal });
+      if (!isSilence(error)) throw error;
+    });
+    if (answer === undefined) return { channel, name };
+    const { agent } = answer;
+    if (agent === undefined) throw unknown('no agent of this name takes direct posts');
+    if (!isNamed(agent.principal, name)) throw unknown(`${channel} is the channel of ${agent.principal}`);
+    if (agent.joinCursor === undefined) throw unknown(`it has left ${channel}`);
+    return { channel, name, ...agent };
+  }
+
+  /** As `find`, but an address that the daemon has just confirmed is used again. */
+  findCached(to: string): Promise<Address> {
+    const cached = this.#cached.get(to);
+    if (cached !== undefined) return cached;
+    const finding = this.find(to);
+    this.#cached.set(to, finding);
+    const forget = (): void => void this.#cached.delete(to);
+    finding.then(({ principal }) => {
+      if (principal === undefined) forget();
+      else setTimeout(forget, CACHED_MS).unref();
+    }, forget);
+    return finding;
+  }
+}

@@ -1,0 +1,15 @@
+/** The names of what the daemon answers to an agent's calls. */
+import type { DataOf } from '../domain/wire/rail.ts';
+
+/** A durable membership as the daemon has it. */
+export type Membership = DataOf<'listMemberships'>['memberships'][number];
+/** The other members of one channel. */
+export type ChannelMembers = DataOf<'channelMembers'>['channels'][number];
+export type Recipients = DataOf<'postRecipients'>;
+export type HistoryPage = DataOf<'readHistory'>;
+export type ThreadPage = DataOf<'readThread'>;
+export type PendingCount = DataOf<'pendingCount'>;
+export type PendingPage = DataOf<'peekPending'>;
+export type PendingPost = PendingPage['items'][number];
+export type ParkedPage = DataOf<'listParked'>;
+export type ParkedPost = ParkedPage['items'][number];
