@@ -75,6 +75,7 @@ export const groups: readonly Group[] = [
       'integration/writer/{ids,watch-lost}',
       'cli/{outrun,remembered}',
       'cli/work-{alone,extremes,output}',
+      'cli/forgery',
       'model/found',
       'cli/hosted-posts',
       'released/{direct,mesh,unfinished,upgrade,workspace}',

@@ -5,7 +5,9 @@ import { readJson, shaped } from '../../domain/wire/message.ts';
 import { CHANNEL_DEFAULTS, type ChannelRow, channelRowSchema, effectiveClass } from '../../domain/wire/rows.ts';
 import { buckets, readChatSubject, streams } from '../../domain/wire/subjects.ts';
 import { describeFailure } from '../../services/nats/connection/driver-errors.ts';
-import { listKeys, listSubjects, readRow } from '../../services/nats/rows/rows.ts';
+import { listKeys, readRow } from '../../services/nats/rows/rows.ts';
+import { StreamStore } from '../../services/nats/streams/stream-store.ts';
+import { gatedBroker } from '../shared/admin-rail.ts';
 import { type Define, examples } from '../shared/frame.ts';
 import { type Opened, withConnection } from '../shared/open-mesh.ts';
 import { plural, printRows } from '../shared/table.ts';
@@ -66,10 +68,10 @@ async function rowsOf({ connection }: Opened, space: string): Promise<Map<string
 }
 
 /** The number of stored posts of each channel. Ignores subjects that are not those of a channel. */
-async function postsOf({ connection }: Opened, space: string): Promise<Map<string, number>> {
+async function postsOf(opened: Opened, space: string): Promise<Map<string, number>> {
   const filter = `cotal.${space}.chat.>`;
-  const listed = await listSubjects({ connection, stream: streams(space).chat, filter });
-  if (listed.kind === 'failed') return fail('the posts', listed.failure);
+  const listed = await new StreamStore(gatedBroker(opened), streams(space).chat).subjects(filter);
+  if (listed.kind !== 'read') return fail('the posts', listed);
   const posts = new Map<string, number>();
   for (const [subject, count] of listed.subjects) {
     const workspace = readChatSubject(space, subject);

@@ -15,6 +15,7 @@ export async function listMemberships(
     const page = await ask({ after });
     if (page.kind !== 'answered') return page;
     memberships.push(...page.data.memberships);
-    if (page.data.more !== true) return { ...page, data: { ...page.data, memberships } };
+    const isLast = page.data.more !== true || page.data.memberships.length === 0;
+    if (isLast) return { ...page, data: { ...page.data, memberships } };
   }
 }

@@ -1,5 +1,6 @@
 /** What a purge has to remove, collected from one pass through the store, each stream in ascending order. */
 import { KIB } from '../sizes.ts';
+import { isLiteralSubject } from '../wire/subjects.ts';
 import { type Holding, UsageTable } from './holding.ts';
 
 /** A post is selected if it has all that is given. */
@@ -68,7 +69,7 @@ export class PurgePlan {
     const isErased = this.#selection.post !== undefined;
     const isSingle = isErased || holding.bytes >= SINGLY_BYTES;
     if (kind === 'history') {
-      if (isSingle) this.posts.push(seq);
+      if (isSingle || !isLiteralSubject(holding.subject)) this.posts.push(seq);
       else this.subjects.set(holding.subject, seq);
     } else if (kind === 'body' || kind === 'parked') {
       (kind === 'body' ? this.bodies : this.parked).push(seq);

@@ -55,6 +55,12 @@ export function readRequester(subject: string): string | undefined {
   return tokens.length === 6 ? `${tokens[4]}.${tokens[5]}` : undefined;
 }
 
+/**
+ * Whether a stored subject, used as a filter, matches itself and nothing else. A sender can publish on wildcards, control
+ * characters, and bytes that are no UTF-8, which we read as U+FFFD. No valid name has any of them.
+ */
+export const isLiteralSubject = (subject: string): boolean => !/[*>\p{Cc}\uFFFD]/u.test(subject);
+
 /** Sender and channel in the subject of a post. */
 export function readChatSubject(space: string, subject: string): { principal: string; channel: string } | undefined {
   const rest = after(subject, `cotal.${space}.chat.`);

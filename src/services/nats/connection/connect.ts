@@ -5,13 +5,14 @@ import { isIP } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { type ConnectionOptions, checkServerIdentity } from 'node:tls';
 import type { Authenticator, NatsConnection, TlsOptions } from '@nats-io/nats-core';
-import { connect, type NodeConnectionOptions } from '@nats-io/transport-node';
+import { connect as connectDriver, type NodeConnectionOptions } from '@nats-io/transport-node';
 import { inboxPrefix } from '../../../domain/auth/permissions.ts';
 import { parseAddress, splitServers } from '../../../domain/servers.ts';
 import type { Credential } from '../../credential.ts';
 import { watchOf } from './connection-watch.ts';
 import { dialError } from './dial-error.ts';
 import { parseDriverError } from './driver-errors.ts';
+import { guardMessageLines } from './message-lines.ts';
 
 export interface Dial {
   /** One URL, or several with commas. */
@@ -66,6 +67,9 @@ function tlsOptions(
         : checkServerIdentity(host, peer),
   };
 }
+
+const connect = (options: NodeConnectionOptions): Promise<NatsConnection> =>
+  connectDriver(options).then(guardMessageLines);
 
 /** Refusals in a row that end a connection. The first may be of a credential that has been renewed since. */
 const REFUSALS = 2;

@@ -63,7 +63,7 @@ function replies(broker: GatedBroker, subject: string, query: BatchQuery, timeou
     };
     const take = (message: Msg) => {
       const { code, header } = headOf(message);
-      if (code === 0) {
+      if (isStored(header)) {
         messages.push(stored(message, header));
         timer.refresh();
       } else if (code === NOT_FOUND || code === TOO_MANY || code === STORE_ERROR) {
@@ -99,11 +99,15 @@ function replies(broker: GatedBroker, subject: string, query: BatchQuery, timeou
 export function single(reply: { kind: 'reply'; message: Msg } | Refused | Denied | Silent): Single {
   if (reply.kind !== 'reply') return reply;
   const { code, header } = headOf(reply.message);
+  if (isStored(header)) return { kind: 'found', message: stored(reply.message, header) };
   if (code === NOT_FOUND) return { kind: 'absent' };
-  if (code !== 0) return { kind: 'refused', code: String(code), message: reply.message.headers?.description ?? '' };
-  return { kind: 'found', message: stored(reply.message, header) };
+  return { kind: 'refused', code: String(code), message: reply.message.headers?.description ?? '' };
 }
 
+/** A stored message may have a status of its sender's. No status of the broker has a sequence. */
+const isStored = (header: StoredMessage['header']): boolean => header('Nats-Sequence') !== '';
+
+/** The broker appends these three headers to every message of a direct get. Any other header may be the sender's. */
 function stored(message: Msg, header: StoredMessage['header']): StoredMessage {
   return {
     seq: Number(header('Nats-Sequence')),

@@ -2,18 +2,38 @@
 import type { Msg } from '@nats-io/nats-core';
 import type { HeaderLookup } from '../../../domain/wire/entry.ts';
 
+const LINE_END = '\r\n';
+
+/**
+ * Of a repeated header, the last value counts: the broker appends its own headers to those of the sender. Names are
+ * compared with their case.
+ */
 export const headersIn =
   (text: string): HeaderLookup =>
   (name) => {
-    for (let at = text.indexOf(name); at >= 0; at = text.indexOf(name, at + 1)) {
-      const end = at + name.length;
-      if (text[end] === ':' && text.startsWith('\r\n', at - 2))
-        return text.slice(end + 1, text.indexOf('\r\n', end)).trim();
-    }
-    return '';
+    const label = `${LINE_END}${name}:`;
+    const at = text.lastIndexOf(label);
+    if (at < 0) return '';
+    const start = at + label.length;
+    const end = text.indexOf(LINE_END, start);
+    return withoutBlanks(text.slice(start, end < 0 ? undefined : end));
   };
 
-/** The status of a message (0 if it has none) and its headers. The client has no public way to their bytes. */
+const isBlank = (character: string | undefined): boolean => character === ' ' || character === '\t';
+
+/** `trim` would also remove characters that a subject can end in, and so turn an invalid subject into a valid one. */
+function withoutBlanks(value: string): string {
+  let start = 0;
+  let end = value.length;
+  while (isBlank(value[start])) start++;
+  while (end > start && isBlank(value[end - 1])) end--;
+  return value.slice(start, end);
+}
+
+/**
+ * The status of a message (0 if it has none) and its headers. The client has no public way to their bytes. A sender can
+ * write a status too, so the status alone does not prove that the broker has written the message.
+ */
 export function headOf(message: Msg): { code: number; header: HeaderLookup } {
   const { _rdata: bytes, _msg } = message as unknown as { _rdata: Uint8Array; _msg: { hdr: number } };
   const text = _msg.hdr > 0 ? Buffer.from(bytes.buffer, bytes.byteOffset, _msg.hdr).toString() : '';

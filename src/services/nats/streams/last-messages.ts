@@ -7,7 +7,9 @@ import type { GatedBroker } from '../connection/gated-broker.ts';
 import { collect, type Single } from './direct-get.ts';
 
 /** Subjects in one request. The broker allows 1024. */
-export const SUBJECTS_PER_REQUEST = 512;
+const SUBJECTS_PER_REQUEST = 512;
+/** Room for the other fields of a request. */
+const QUERY_BYTES = 256;
 const ANSWER_BYTES = 1024 * 1024;
 /** Reads of a message before it counts as damaged. One may also fail because the message was replaced meanwhile. */
 export const READ_ATTEMPTS = 3;
@@ -21,8 +23,20 @@ export const damaged = (stream: string, subject: string): Refused => ({
 });
 export const isDamaged = (read: Single): boolean => read.kind === 'refused' && read.code === DAMAGED;
 
+/** Cuts a list of subjects into parts that each fit into one request, however long their senders have made them. */
+export function* inRequests(subjects: readonly string[], maxPayload: number): Generator<readonly string[], void> {
+  for (let at = 0; at < subjects.length; ) {
+    let part = subjects.slice(at, at + SUBJECTS_PER_REQUEST);
+    while (part.length > 1 && Buffer.byteLength(JSON.stringify(part)) + QUERY_BYTES > maxPayload) {
+      part = part.slice(0, Math.ceil(part.length / 2));
+    }
+    yield part;
+    at += part.length;
+  }
+}
+
 /**
- * An outcome for each of at most `SUBJECTS_PER_REQUEST` subjects. A damaged message does not hide the others.
+ * An outcome for each of the subjects, which must fit into one request. A damaged message does not hide the others.
  * @returns `upTo`: a sequence that every replica that answered has reached.
  */
 export async function readLasts(

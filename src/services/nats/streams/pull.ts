@@ -78,7 +78,8 @@ export function startPull(asked: PullRequest): Pull {
       if (error !== null) return finish('lost');
       if (!over) alarm.refresh();
       const { code } = headOf(message);
-      if (code === 0) {
+      // A delivery may have a status of its sender's. No status of the broker can be acknowledged.
+      if (code === 0 || message.reply?.startsWith('$JS.ACK.')) {
         asked.message(Object.defineProperty(message, 'reply', { value: ackSubjectV1(message.reply ?? '') }));
         if (++taken >= due.count) finish(due.how);
         return;

@@ -5,11 +5,12 @@
 import { z } from 'zod';
 import { historyIn } from '../../../domain/storage/history-limit.ts';
 import type { StoredMessage } from '../../../domain/wire/stored.ts';
+import { isLiteralSubject } from '../../../domain/wire/subjects.ts';
 import type { Denied, Refused, Silent } from '../../ports.ts';
 import { type GatedBroker, silence } from '../connection/gated-broker.ts';
 import { collect, type Page, type Single, single } from './direct-get.ts';
 import { KeptLasts } from './kept-lasts.ts';
-import { damaged, READ_ATTEMPTS, readLasts, SUBJECTS_PER_REQUEST } from './last-messages.ts';
+import { damaged, inRequests, READ_ATTEMPTS, readLasts } from './last-messages.ts';
 import { readByLeader } from './leader-reads.ts';
 
 /** Largest page in bytes. It limits what one lane holds in memory. */
@@ -32,7 +33,9 @@ const provesAbsence = ({ code, message }: Refused): boolean =>
   code === '10043' || (code === '10057' && ['no message found', 'stream store EOF'].includes(message));
 
 const infoSchema = z.object({
-  total: z.number().optional(),
+  total: z.number().default(0),
+  /** Most subjects in one reply. */
+  limit: z.number().default(0),
   created: z.string().optional(),
   state: z.object({
     first_seq: z.number(),
@@ -92,21 +95,26 @@ export class StreamStore {
     return info;
   }
 
-  /** The number of messages on each subject, in as many requests as needed. `perSubject`: beyond it, the oldest go. */
+  /**
+   * The number of messages on each subject, in as many requests as needed. `perSubject`: beyond it, the oldest go. Only
+   * literal subjects are listed, so each can be used as a filter.
+   */
   async subjects(
     filter: string,
   ): Promise<
     { kind: 'read'; subjects: Map<string, number>; lastSeq: number; perSubject: number } | Refused | Denied | Silent
   > {
     const subjects = new Map<string, number>();
-    for (;;) {
-      const query = { subjects_filter: filter, offset: subjects.size };
+    for (let offset = 0; ; ) {
+      const query = { subjects_filter: filter, offset };
       const reply = await this.#broker.api(`STREAM.INFO.${this.stream}`, query, infoSchema);
       if (reply.kind !== 'reply') return reply;
-      const page = Object.entries(reply.value.state.subjects ?? {});
-      for (const [subject, count] of page) subjects.set(subject, count);
-      if (page.length === 0 || subjects.size >= (reply.value.total ?? 0)) {
-        const { state, config } = reply.value;
+      const { state, config, total, limit } = reply.value;
+      const page = Object.entries(state.subjects ?? {});
+      for (const [subject, count] of page) if (isLiteralSubject(subject)) subjects.set(subject, count);
+      // Subjects that are no UTF-8 can share one key of the JSON, so a full page may have fewer keys than the limit.
+      offset += Math.max(limit, page.length);
+      if (page.length === 0 || offset >= total) {
         return { kind: 'read', subjects, lastSeq: state.last_seq, perSubject: historyIn(config) };
       }
     }
@@ -114,7 +122,8 @@ export class StreamStore {
 
   /**
    * The next messages that match a subject filter, in ascending order. There are at least `pending` more; 0 is
-   * confirmed by the leader. The broker skips a damaged message that is followed by a readable one.
+   * confirmed by the leader. The broker skips a damaged message that is followed by a readable one. A page that is not
+   * the last one has a message, so a loop over pages always advances.
    */
   async page(of: PageQuery): Promise<Page | NoPage> {
     const page = await this.#pageOfReplica(of);
@@ -133,17 +142,18 @@ export class StreamStore {
     const query = { seq: after + 1, next_by_subj: filter, batch: limit, max_bytes: bytes };
     for (let attempt = 0; attempt < READ_ATTEMPTS; attempt++) {
       const page = await collect(this.#broker, this.stream, query);
-      if (page.kind === 'silent' || page.end === 'counted') return page;
+      if (page.kind === 'silent') return page;
+      const isStuck = page.messages.length === 0 && page.pending > 0;
+      if (page.end === 'counted' && !isStuck) return page;
       const holds = await this.holds([filter], { from: after + 1 });
-      if (holds !== true) return holds === false ? page : holds;
+      if (holds !== true) return holds === false ? { ...page, pending: 0 } : holds;
     }
     return { ...silence(damaged(this.stream, filter)), damaged: true };
   }
 
   /** Whether a replica may have a message on these filters in a range of sequences, readable or not. False is proven. */
   async holds(filters: readonly string[], range: { from: number; upTo?: number }): Promise<boolean | Silent> {
-    for (let at = 0; at < filters.length; at += SUBJECTS_PER_REQUEST) {
-      const part = filters.slice(at, at + SUBJECTS_PER_REQUEST);
+    for (const part of inRequests(filters, this.#broker.maxPayload)) {
       const query = { multi_last: part, seq: range.from, up_to_seq: range.upTo, batch: 1, max_bytes: 1 };
       const read = await collect(this.#broker, this.stream, query);
       if (read.kind === 'silent') return read;
@@ -224,17 +234,15 @@ export class StreamStore {
   }
 
   async #askLasts(): Promise<void> {
-    const asked = [...this.#asked];
+    const asked = this.#asked;
     this.#asked = new Map();
-    for (let at = 0; at < asked.length; at += SUBJECTS_PER_REQUEST) {
-      const part = asked.slice(at, at + SUBJECTS_PER_REQUEST);
-      const waiting = part.flatMap(([, each]) => each);
+    const waitingFor = (subject: string): Waiting[] => asked.get(subject) ?? [];
+    for (const subjects of inRequests([...asked.keys()], this.#broker.maxPayload)) {
       try {
-        const subjects = part.map(([subject]) => subject);
         const outcome = await (this.#kept?.read(subjects) ?? this.#lasts(subjects));
-        for (const [subject, each] of part) for (const { settle } of each) settle(outcome(subject));
+        for (const subject of subjects) for (const { settle } of waitingFor(subject)) settle(outcome(subject));
       } catch (error) {
-        for (const { fail } of waiting) fail(error);
+        for (const { fail } of subjects.flatMap(waitingFor)) fail(error);
       }
     }
   }
