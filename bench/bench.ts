@@ -6,13 +6,16 @@
  * - `--quick` only tries the benchmark itself.
  * - `--minutes N` sets the length of benchmarks that run for a time.
  * - `--part NAME` selects parts of benchmarks that have them; it may be repeated.
+ * - `--checkout DIR` measures another checkout, such as an earlier release, if the benchmark can. Nothing is saved then.
  *
  * Complete measurements are saved in `bench/results/<what>.json`. A quick or shortened run is saved only with `--keep`.
  */
 import { existsSync, readdirSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { Bar } from './bar.ts';
-import { machine, record } from './record.ts';
+import { CHECKOUT } from './child.ts';
+import { commitNow, machine, record } from './record.ts';
 
 const here = new URL('.', import.meta.url);
 const known = readdirSync(here)
@@ -26,6 +29,8 @@ export interface Asked {
   readonly minutes: number | undefined;
   /** The requested parts. Empty means all. */
   readonly parts: readonly string[];
+  /** The folder of the checkout to measure. */
+  readonly checkout: string;
   /** Reports progress in words. */
   say(line: string): void;
   /** Reports the completed part, from 0 to 1. */
@@ -37,6 +42,8 @@ export interface Bench {
   readonly parts?: readonly string[];
   /** Minutes of a complete measurement; a shorter run is only a try. Undefined if the benchmark has no length. */
   readonly minutes?: number;
+  /** Whether it can measure another checkout. */
+  readonly takesCheckout?: boolean;
   run(asked: Asked): Promise<Record<string, unknown>>;
 }
 
@@ -53,6 +60,7 @@ const asked = () => {
         quick: { type: 'boolean', default: false },
         keep: { type: 'boolean', default: false },
         minutes: { type: 'string' },
+        checkout: { type: 'string' },
         part: { type: 'string', multiple: true, default: [] },
       },
     });
@@ -83,16 +91,29 @@ for (const part of values.part) {
     `--part "${part}": ${bench.parts === undefined ? `${what} has no parts` : `not one of ${bench.parts.join(', ')}`}`,
   );
 }
+const checkout = resolve(values.checkout ?? CHECKOUT);
+if (values.checkout !== undefined) {
+  if (bench.takesCheckout !== true) refuse(`${what} measures only this checkout: --checkout is not for it`);
+  if (!existsSync(join(checkout, 'bin/cotal'))) refuse(`--checkout "${values.checkout}" has no bin/cotal`);
+}
 
+const commit = commitNow();
 const on = await machine();
 const bar = new Bar();
-const figures = await bench.run({ quick: values.quick, minutes, parts: values.part, say: bar.say, at: bar.at });
+const figures = await bench.run({
+  quick: values.quick,
+  minutes,
+  parts: values.part,
+  checkout,
+  say: bar.say,
+  at: bar.at,
+});
 bar.end();
 const isTry = values.quick || (minutes !== undefined && minutes < (bench.minutes ?? 0));
-if (!isTry || values.keep) {
+if (values.checkout === undefined && (!isTry || values.keep)) {
   const words = ['npm run -s bench --', what, '--json'];
   if (minutes !== undefined) words.push('--minutes', String(minutes));
-  const kept = record(what, { command: words.join(' '), on, figures, kept: values.part.length > 0 });
+  const kept = record(what, { command: words.join(' '), commit, on, figures, kept: values.part.length > 0 });
   process.stderr.write(`kept: ${kept}\n`);
 }
 if (values.json) process.stdout.write(`${JSON.stringify(figures)}\n`);

@@ -14,13 +14,13 @@ export interface System {
   close(): Promise<void>;
 }
 
-/** Members call `got` for each durable copy, and then await its confirmation. */
+/** Members call `got` for each durable copy, await its confirmation, and then call `confirmed`. */
 type Got = (member: number, text: string) => void;
-export type Open = (members: number, got: Got) => Promise<System>;
+export type Open = (members: number, got: Got, confirmed?: Got) => Promise<System>;
 
 const CHANNEL = 'work';
 
-export const plane3: Open = async (members, got) => {
+export const plane3: Open = async (members, got, confirmed) => {
   const mesh = await startMesh({ durability: 'strict' });
   const daemon = await startDaemon(mesh);
   const add = async (name: string): Promise<() => Promise<Agent>> => {
@@ -39,8 +39,10 @@ export const plane3: Open = async (members, got) => {
     agents.push(agent);
     void (async () => {
       for await (const post of agent.read({ follow: true })) {
-        got(member, String(post.message.parts[0]?.text));
+        const text = String(post.message.parts[0]?.text);
+        got(member, text);
         await post.confirm();
+        confirmed?.(member, text);
       }
     })();
   }
@@ -59,7 +61,7 @@ export const plane3: Open = async (members, got) => {
 /** Gives each member a connection and a durable consumer of this stream, and returns the sender's `post`. */
 async function bare(
   mesh: Mesh,
-  of: { members: number; got: Got; stream: string; filter?(member: number): string },
+  of: { members: number; got: Got; confirmed: Got | undefined; stream: string; filter?(member: number): string },
 ): Promise<System['post']> {
   const manager = await jetstreamManager(await mesh.connect('manager'));
   for (let member = 0; member < of.members; member++) {
@@ -70,8 +72,10 @@ async function bare(
     const messages = await consumer.consume();
     void (async () => {
       for await (const message of messages) {
-        of.got(member, message.json<{ text: string }>().text);
+        const { text } = message.json<{ text: string }>();
+        of.got(member, text);
         await message.ackAck({ timeout: 60_000 });
+        of.confirmed?.(member, text);
       }
     })();
   }
@@ -87,14 +91,14 @@ async function withPosts() {
 }
 
 /** What one would build instead: one stream with a durable consumer for each member. */
-export const plain: Open = async (members, got) => {
+export const plain: Open = async (members, got, confirmed) => {
   const { mesh } = await withPosts();
-  const post = await bare(mesh, { members, got, stream: 'POSTS' });
+  const post = await bare(mesh, { members, got, confirmed, stream: 'POSTS' });
   return { mesh, pids: { broker: mesh.pid(), clients: process.pid }, post, close: mesh.dispose };
 };
 
 /** The writes of plane3's design and nothing else: no accounts, marks, removal of entries, or recovery. */
-export const model: Open = async (members, got) => {
+export const model: Open = async (members, got, confirmed) => {
   const { mesh, manager } = await withPosts();
   await manager.streams.add({ name: 'ROWS', subjects: ['row'] });
   await manager.streams.add({ name: 'ENTRIES', subjects: ['entry.*'], allow_atomic: true });
@@ -106,7 +110,7 @@ export const model: Open = async (members, got) => {
   return {
     mesh,
     pids: { broker: mesh.pid(), clients: process.pid, daemon: daemon.pid ?? 0 },
-    post: await bare(mesh, { members, got, stream: 'COPIES', filter: (member) => `copy.${member}` }),
+    post: await bare(mesh, { members, got, confirmed, stream: 'COPIES', filter: (member) => `copy.${member}` }),
     close: async () => {
       daemon.kill();
       await ended;
