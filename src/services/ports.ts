@@ -252,6 +252,18 @@ export interface Entries extends MemberMessages {
   bodies(of: { seqs: readonly number[] }): Promise<{ kind: 'read'; bodies: Map<number, Uint8Array> } | Silent>;
   /** A page of the spans above a sequence, ascending. */
   spans(of: { after: number; limit: number }): Promise<{ kind: 'read'; spans: HeldSpan[]; more: boolean } | Silent>;
+  /**
+   * `oldest`: no member has an entry below this sequence. With `channel`, that holds only for the channel of the entry at
+   * this sequence.
+   */
+  oldest(of: { seq: number }): Promise<{ kind: 'oldest'; channel?: string } | { kind: 'unproven' }>;
+  /** Removes the entries of all members up to a sequence, optionally of one channel only, and returns their number. */
+  purgeOfAll(of: {
+    channel: string | undefined;
+    upTo: number;
+    /** The sequences that this may remove. */
+    seqs: readonly number[];
+  }): Promise<{ kind: 'removed'; count: number } | Refused | Denied | Silent>;
   /** Whether any member has an entry with after < seq ≤ upTo, or may yet get one. */
   anyBetween(of: { after: number; upTo: number }): Promise<{ kind: 'read'; isAny: boolean } | Silent>;
 }

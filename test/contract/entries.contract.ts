@@ -242,6 +242,25 @@ export function entriesContract(on: () => Fixture): void {
       expect(await seqsOf(bob)).toHaveLength(1);
     });
 
+    it('an entry is the oldest of its channel only if no member has an earlier one there', async () => {
+      const [ann, bob, channel] = [await fixture.member(), await fixture.member(), freshChannel()];
+      const last = await store(of(ann, 1), of(ann, 2, { channel }), of(bob, 2, { channel }));
+      expect(await entries.oldest({ seq: last - 1 })).toEqual({ kind: 'oldest', channel });
+      expect(await entries.oldest({ seq: last })).toEqual({ kind: 'unproven' });
+      await entries.remove({ seqs: [last - 1] });
+      expect(await entries.oldest({ seq: last - 1 })).toEqual({ kind: 'unproven' });
+      expect(await entries.oldest({ seq: last })).toEqual({ kind: 'oldest', channel });
+    });
+
+    it('a purge for all members keeps later entries, and those of other channels and of subchannels', async () => {
+      const [ann, bob, channel] = [await fixture.member(), await fixture.member(), freshChannel()];
+      const others = [of(ann, 1), of(ann, 2, { channel: `${channel}.night` })];
+      const last = await store(...others, of(ann, 3, { channel }), of(bob, 3, { channel }), of(bob, 4, { channel }));
+      const purged = await entries.purgeOfAll({ channel, upTo: last - 1, seqs: [last - 2, last - 1] });
+      expect(purged).toEqual({ kind: 'removed', count: 2 });
+      expect([await seqsOf(ann), await seqsOf(bob)]).toEqual([[last - 4, last - 3], [last]]);
+    });
+
     it('a purge up to sequence 0 removes no entry', async () => {
       const ann = await fixture.member();
       await store(of(ann, 1), of(ann, 2));

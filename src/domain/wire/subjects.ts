@@ -19,7 +19,7 @@ export const copySubject = (space: string, member: Member, channel: string): str
 export const copiesOf = (space: string, member: Member): string => `cotal.${space}.dlv.${memberKey(member)}.>`;
 
 /** The subjects of all entries, without bodies and spans. */
-export const allEntries = (space: string): string => `cotal.${space}.dinbox.*.*.*.>`;
+export const allEntries = (space: string, channel = '>'): string => `cotal.${space}.dinbox.*.*.*.${channel}`;
 /** Subject of all bodies, or of all spans (`body.ts`). */
 export const partSubject = (space: string, part: 'body' | 'span'): string => `cotal.${space}.dinbox.=${part}`;
 /** Whether it is one of our subjects in INBOX or DLV that hold nothing pending. */

@@ -50,6 +50,7 @@ export class BodyCollector {
         return outcome;
       },
       remove: (of) => entries.remove(of).finally(() => this.#onRemoved(of.seqs)),
+      purgeOfAll: (of) => entries.purgeOfAll(of).finally(() => this.#onRemoved(of.seqs)),
       purge: (of) => entries.purge(of).finally(() => this.#onRemoved(of.seqs ?? [], of.seqs ? undefined : of)),
     };
   }

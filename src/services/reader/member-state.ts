@@ -13,6 +13,7 @@ import type { LaneMark } from '../../domain/wire/rows.ts';
 import type { Clock, HeldCopy, HeldEntry, Journal } from '../ports.ts';
 import { memberOf } from './authorize.ts';
 import { postBytes } from './bodies.ts';
+import type { Broadcast } from './broadcast.ts';
 import { CopyWindow, type HowSettled } from './copy-window.ts';
 import { type Admitted, type Page, PageLoad } from './page-load.ts';
 import { type Batch, Position } from './position.ts';
@@ -29,6 +30,7 @@ export interface MemberPorts {
   readonly clock: Clock;
   readonly journal: Journal;
   readonly demand: Pick<ReaderDemand, 'allows'>;
+  readonly broadcast: Pick<Broadcast, 'isUnderWay'>;
   /** Called after every fact. */
   changed(state: MemberState, before: MemberPhase, cause: PhaseCause): void;
 }
@@ -100,7 +102,7 @@ export class MemberState {
   get copies(): Readonly<Pick<CopyWindow, 'size' | 'seqs' | 'entrySeqs'>> {
     return this.#copies;
   }
-  get settled(): Readonly<Pick<SettledEntries, 'seqs' | 'count' | 'isGivenUp'>> {
+  get settled(): Readonly<Pick<SettledEntries, 'seqs' | 'count' | 'isGivenUp' | 'isYielding'>> {
     return this.#settled;
   }
   /** Whether the member keeps up with a busy channel. */
@@ -109,7 +111,7 @@ export class MemberState {
   }
   /** Settled entries that are being collected, and so are certainly still in the store. */
   get collected(): readonly number[] {
-    return this.#copies.size > 0 || this.isBusy ? this.#settled.seqs : [];
+    return this.#copies.size > 0 || this.isBusy || this.#settled.isYielding ? this.#settled.seqs : [];
   }
   /** The posts that a busy member has not confirmed, if all of them are handed off. The store also has settled ones. */
   get pendingIfBusy(): number | undefined {
@@ -122,7 +124,9 @@ export class MemberState {
   get removal(): 'none' | 'later' | 'due' {
     const { seqs, isRemoving, isGivenUp } = this.#settled;
     if (seqs.length === 0 || isRemoving || isGivenUp || this.#needsLane || this.#isWithLane) return 'none';
-    return this.#settled.isDue(this.#now(), this.#ports.window, this.#copies.size > 0) ? 'due' : 'later';
+    const now = this.#now();
+    const mayYield = this.#phase !== 'held' && this.#ports.broadcast.isUnderWay(now);
+    return this.#settled.isDue(now, this.#ports.window, this.#copies.size > 0, mayYield) ? 'due' : 'later';
   }
 
   // Facts from the writer, the rows, the member and the survey.
@@ -253,6 +257,13 @@ export class MemberState {
     const seqs = this.#settled.beginRemoval(this.#now());
     this.#advance('removal.began');
     return { seqs, upTo };
+  }
+
+  /** The member's share of a removal for many members. Its other settled entries stay. */
+  beginSharedRemoval(isTaken: (seq: number) => boolean): number[] {
+    const seqs = this.#settled.beginRemoval(this.#now(), isTaken);
+    this.#advance('removal.began');
+    return seqs;
   }
 
   /** `left`: those that may not be gone. A refusal is retried; without an answer, a lane has to find out what happened. */
@@ -410,7 +421,8 @@ export class MemberState {
   #settle(seq: number, how: HowSettled): boolean {
     const entrySeq = this.#copies.remove(seq);
     if (entrySeq === undefined) return false;
-    this.#settled.confirm(entrySeq, this.#now());
+    const now = this.#now();
+    this.#settled.confirm(entrySeq, now, this.#ports.broadcast.isUnderWay(now));
     if (how === 'terminated') this.#ports.journal.tell('copies.terminated', { member: this.key, seq });
     return true;
   }

@@ -7,6 +7,7 @@
 import type { Numbers } from '../../domain/daemon/numbers.ts';
 import type { MemberPhase } from '../../domain/inspector/overview.ts';
 import type { HeldEntry, Stoppable } from '../ports.ts';
+import { Broadcast } from './broadcast.ts';
 import type { HowSettled } from './copy-window.ts';
 import { type MemberPorts, MemberState } from './member-state.ts';
 import type { ReaderDemand } from './reader-demand.ts';
@@ -35,7 +36,7 @@ export interface Stored {
   readonly gapBelow?: number | undefined;
 }
 
-export interface MembersPorts extends Omit<MemberPorts, 'changed'> {
+export interface MembersPorts extends Omit<MemberPorts, 'changed' | 'broadcast'> {
   readonly numbers: MemberPorts['numbers'] & Pick<Numbers, 'restingLimit'>;
   readonly demand: Pick<ReaderDemand, 'allows' | 'confirmed'>;
   readonly scan: Pick<Scan, 'noteSettled' | 'noteAssigned'>;
@@ -78,6 +79,7 @@ export class Members {
   watch: MemberPorts['changed'] | undefined;
   readonly #ports: MembersPorts & MemberPorts;
   readonly #most: Usage;
+  readonly #broadcast = new Broadcast();
   readonly #states = new Map<string, Usage & { readonly state: MemberState }>();
   readonly #usage: Usage = { copies: 0, entries: 0, bytes: 0 };
   /** The latest members that came to rest while there were too many copies to remember. */
@@ -89,7 +91,7 @@ export class Members {
       this.watch?.(state, before, cause);
       this.#changed(state, before);
     };
-    this.#ports = { ...ports, changed };
+    this.#ports = { ...ports, changed, broadcast: this.#broadcast };
     this.#most = { ...MOST, ...ports.most };
   }
 
@@ -113,6 +115,7 @@ export class Members {
       for (const { state } of this.#states.values()) state.listInvalid();
       this.#ports.scan.noteAssigned(gapBelow);
     }
+    this.#broadcast.stored(new Set(entries.map(({ key }) => key)), this.#ports.clock.now().monotonicMs);
     let isShort = false;
     for (const { key, held } of entries) {
       const isRoomy = usage.bytes + held.post.length <= most.bytes;
@@ -127,6 +130,7 @@ export class Members {
   /** Returns whether the copy was known. */
   settled({ key, copySeq, how }: { key: string; copySeq: number; how: HowSettled }): boolean {
     if (how === 'confirmed') this.#ports.demand.confirmed(key);
+    this.#broadcast.confirmed(key, this.#ports.clock.now().monotonicMs);
     this.#ports.scan.noteSettled(key, copySeq, how);
     return this.of(key).copySettled(copySeq, how);
   }

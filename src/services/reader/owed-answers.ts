@@ -139,7 +139,9 @@ async function owedOf(
   if (first.kind === 'silent') return 'silent';
   // A removal may have overtaken the counts, or be on its way.
   const known = ports.members.known(key)?.pendingIfBusy;
-  const oldest = known === 0 ? undefined : (first.entries.find(({ seq }) => !settled.has(seq)) ?? first.entries.at(-1));
+  // Large entries may fill the page before it reaches a pending one.
+  const lastIfCut = first.more ? first.entries.at(-1) : undefined;
+  const oldest = known === 0 ? undefined : (first.entries.find(({ seq }) => !settled.has(seq)) ?? lastIfCut);
   const handedOff = held.counts.get(key) ?? 0;
   // A member that is away has a full window too, but has not read it.
   const consumer = handedOff >= ports.window ? await ports.copies.consumerInfo({ member }) : undefined;

@@ -1,19 +1,22 @@
 /**
- * Removes settled entries from INBOX. There are two ways:
+ * Removes settled entries from INBOX. There are three ways:
  *
  * - One by one. Each removal is a write for the broker, with strict durability also a disk sync.
  * - With a purge, which removes everything of the member up to a sequence with one write. It is only possible where all
  *   of that is settled. The broker also scans the messages of other members around it, so with a large backlog it is
  *   slower.
+ * - With a purge that many members share (`shared-removal.ts`).
  */
 import type { Entries, Journal } from '../ports.ts';
 import type { Tally } from '../tally.ts';
 import type { OwedCounts } from '../writer/owed.ts';
+import { MANY_MEMBERS } from './broadcast.ts';
 import type { MemberState } from './member-state.ts';
 import type { Members } from './members.ts';
+import { isWorthPurge, removeShared } from './shared-removal.ts';
 
-/** Messages that a purge scans in the time that a single removal takes. */
-const PURGE_SCAN_RATIO = 500;
+/** Members whose entries are removed at a time. The requests of a step would have to queue behind those of more. */
+const CONCURRENCY = 16;
 
 export interface RemovalPorts {
   readonly members: Members;
@@ -26,13 +29,16 @@ export interface RemovalPorts {
 /** The effect of `hand-off.machine.ts`: removes the settled entries of all members for whom that is due. */
 export async function removeDue(ports: RemovalPorts): Promise<{ type: 'entries.removed'; collecting: number }> {
   const collecting = ports.members.forRemoval.take();
-  const removals = [...collecting]
-    .filter(({ removal }) => removal === 'due')
-    .map(async (state) => {
-      await removeSettled(ports, state);
+  const due = [...collecting].filter(({ removal }) => removal === 'due');
+  if (due.length >= MANY_MEMBERS) await removeShared(ports);
+  const waiting = due.values();
+  const removeInTurn = async (): Promise<void> => {
+    for (const state of waiting) {
+      if (state.removal === 'due') await removeSettled(ports, state);
       if (state.isKnown && state.settled.isGivenUp) ports.journal.tell('lane.removal-given-up', { member: state.key });
-    });
-  await Promise.all(removals);
+    }
+  };
+  await Promise.all(Array.from({ length: Math.min(due.length, CONCURRENCY) }, removeInTurn));
   return { type: 'entries.removed', collecting: collecting.size };
 }
 
@@ -48,7 +54,7 @@ export async function removeSettled(
   const { entries, owed, tally } = ports;
   const { seqs: all, upTo } = state.beginRemoval(kept);
   const low = all.filter((seq) => seq <= upTo);
-  const purged = low.length > 1 && owed.total <= PURGE_SCAN_RATIO * (low.length - 1) ? low : [];
+  const purged = isWorthPurge(ports, low.length) ? low : [];
   const singly = purged.length > 0 ? all.filter((seq) => seq > upTo) : all;
   for (const seqs of [purged, singly].filter(({ length }) => length > 0)) {
     const outcome = await (seqs === purged

@@ -15,6 +15,8 @@ const PAUSE_MS = 500;
 const BUSY_STREAK = 8;
 /** For how long after its last confirmation a member counts as busy: until its entries were removed. */
 const BUSY_MS = 4 * PAUSE_MS;
+/** The longest time for which a removal yields to broadcasts. */
+const YIELD_MS = 10_000;
 
 /** Times are monotonic milliseconds. */
 export class SettledEntries {
@@ -27,6 +29,8 @@ export class SettledEntries {
   #streak = 0;
   /** Removals in a row that the broker refused. */
   #refusals = 0;
+  /** Set by the first confirmation during a broadcast. */
+  #yieldsUntil: number | undefined;
 
   constructor(numbers: RemovalNumbers) {
     this.#numbers = numbers;
@@ -46,6 +50,10 @@ export class SettledEntries {
   get isGivenUp(): boolean {
     return this.#refusals > this.#numbers.giveUpRetries;
   }
+  /** Whether some were confirmed during a broadcast. */
+  get isYielding(): boolean {
+    return this.#yieldsUntil !== undefined;
+  }
   get confirmedAt(): number {
     return this.#confirmedAt;
   }
@@ -54,11 +62,16 @@ export class SettledEntries {
     return this.#streak >= BUSY_STREAK && now - this.#confirmedAt < BUSY_MS;
   }
 
-  /** Whether to remove them now. `hasCopies`: the member has others that it has not confirmed. */
-  isDue(now: number, window: number, hasCopies: boolean): boolean {
+  /**
+   * Whether to remove them now.
+   * @param hasCopies The member has other copies that it has not confirmed.
+   * @param mayYield A broadcast is under way, and no hand-off waits for this removal.
+   */
+  isDue(now: number, window: number, hasCopies: boolean, mayYield: boolean): boolean {
     const { removalBatch, removalDelayMs, giveUpSpacingMs } = this.#numbers;
     if (this.#refusals > 0) return now - this.#removedAt >= giveUpSpacingMs;
     if (this.#seqs.length >= Math.min(removalBatch, window)) return true;
+    if (mayYield && now < (this.#yieldsUntil ?? now)) return false;
     const quietMs = now - this.#confirmedAt;
     if (hasCopies) return quietMs >= removalDelayMs;
     return !this.isBusy(now) || quietMs >= PAUSE_MS || now - this.#removedAt >= removalDelayMs;
@@ -72,18 +85,22 @@ export class SettledEntries {
     this.#seqs = [...seqs];
   }
 
-  confirm(seq: number, now: number): void {
+  confirm(seq: number, now: number, isDuringBroadcast: boolean): void {
     this.#seqs.push(seq);
+    if (isDuringBroadcast) this.#yieldsUntil ??= now + YIELD_MS;
     if (now - this.#confirmedAt >= PAUSE_MS) this.#streak = 0;
     if (this.isGivenUp) this.#refusals = 0;
     this.#confirmedAt = now;
   }
 
-  beginRemoval(now: number): number[] {
-    this.#removing = this.#seqs.length;
+  beginRemoval(now: number, isTaken: (seq: number) => boolean = () => true): number[] {
+    const taken = this.#seqs.filter(isTaken);
+    this.#seqs = this.#seqs.filter((seq) => !isTaken(seq));
+    if (this.#seqs.length === 0) this.#yieldsUntil = undefined;
+    this.#removing = taken.length;
     this.#removedAt = now;
     this.#streak++;
-    return this.#seqs.splice(0);
+    return taken;
   }
 
   /** `left`: those that may not be gone. */

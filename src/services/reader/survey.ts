@@ -67,7 +67,8 @@ export class Survey {
       const state = members.known(key);
       const isAtBound = state?.isHeldBack === true && copiesNow === state.copies.size;
       const isFull = (copiesNow >= window || isAtBound) && entriesNow > copiesNow;
-      const isBehind = entriesNow - (state?.isBusy ? state.settled.count : 0) !== copiesNow && !isFull;
+      const collected = state?.isBusy || state?.settled.isYielding ? state.settled.count : 0;
+      const isBehind = entriesNow - collected !== copiesNow && !isFull;
       if (isBehind) behind.add(key);
       const isKnown = this.#reportedCounts.get(key) === counts;
       const isSelected = all || (isBehind && this.#behind.has(key) && !isKnown);

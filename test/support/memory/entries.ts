@@ -4,7 +4,13 @@ import { covers, memberKey } from '../../../src/domain/names.ts';
 import { type BodyPart, heldSpan, partHeaders } from '../../../src/domain/wire/body.ts';
 import { MEMBER_HEADER, WRITER_HEADER } from '../../../src/domain/wire/entry.ts';
 import { heldEntry } from '../../../src/domain/wire/stored.ts';
-import { allEntries, entriesOf, entrySubject, partSubject } from '../../../src/domain/wire/subjects.ts';
+import {
+  allEntries,
+  entriesOf,
+  entrySubject,
+  partSubject,
+  readMemberSubject,
+} from '../../../src/domain/wire/subjects.ts';
 import type { Entries, EntryToStore } from '../../../src/services/ports.ts';
 import {
   counts,
@@ -78,6 +84,20 @@ export function memoryEntries({ wire, incarnation }: { wire: Wire; incarnation: 
         const { kept } = inbox.page({ filter: allEntries(space), after, limit: 1 });
         return { kind: 'read', isAny: inbox.lastSeq < upTo || kept.some(({ seq }) => seq <= upTo) };
       }),
+    async oldest({ seq }) {
+      const isFirstOf = (filter: string) => inbox.page({ filter, after: 0, limit: 1 }).kept[0]?.seq === seq;
+      const found = await wire.look('entries.oldest', (): Awaited<ReturnType<Entries['oldest']>> => {
+        if (isFirstOf('>')) return { kind: 'oldest' };
+        const channel = readMemberSubject(space, 'dinbox', inbox.get(seq)?.subject ?? '')?.channel;
+        return channel && isFirstOf(allEntries(space, channel)) ? { kind: 'oldest', channel } : { kind: 'unproven' };
+      });
+      return found.kind === 'oldest' ? found : { kind: 'unproven' };
+    },
+    purgeOfAll: ({ channel, upTo }) =>
+      wire.ask('entries.purgeOfAll', () => ({
+        kind: 'removed' as const,
+        count: inbox.purge({ filter: allEntries(space, channel), upTo }),
+      })),
     remove: ({ seqs }) => removeSeqs(store, seqs),
     purge: (of) => purge(store, of),
     counts: (of) => counts(store, of),

@@ -21,6 +21,7 @@ import type { Counts, Entries, EntryToStore, PageOfAll, Silent, StoreOutcome } f
 import { type GatedBroker, notStored, silence } from '../connection/gated-broker.ts';
 import type { EachOutcome, Outgoing } from './batch.ts';
 import type { Page } from './direct-get.ts';
+import { readByLeader } from './leader-reads.ts';
 import { StreamStore } from './stream-store.ts';
 import { MAX_PARALLEL } from './write-barrier.ts';
 
@@ -133,6 +134,23 @@ export function natsEntries({
       }
       return page.kind === 'read' ? { kind: 'read', isAny: page.messages.some(({ seq }) => seq <= upTo) } : page;
     },
+    async oldest({ seq }) {
+      const unproven = { kind: 'unproven' } as const;
+      const info = await store.info();
+      if (info.kind !== 'reply') return unproven;
+      if (info.value.state.first_seq === seq) return { kind: 'oldest' };
+      const own = await readByLeader(broker, store.stream, { seq });
+      const channel =
+        own.kind === 'found' ? readMemberSubject(space, 'dinbox', own.message.subject)?.channel : undefined;
+      if (channel === undefined) return unproven;
+      const ofChannel = allEntries(space, channel);
+      const first = await readByLeader(broker, store.stream, { next_by_subj: ofChannel, seq: 1 });
+      if (first.kind !== 'found' || first.message.seq !== seq) return unproven;
+      // That search skips an entry which the leader cannot read.
+      const hasOlder = await store.holds([ofChannel], { from: 1, upTo: seq - 1 });
+      return hasOlder === false ? { kind: 'oldest', channel } : unproven;
+    },
+    purgeOfAll: ({ channel, upTo }) => store.purge({ filter: allEntries(space, channel), upTo }),
     remove: ({ seqs, ...how }) => store.remove(seqs, how),
     purge: ({ member, channel, upTo }) =>
       store.purge({
