@@ -217,15 +217,20 @@ function readingParts(options: Connected, shared: Shared, others: PostingParts &
       if (tally.get('client.live-dropped') === 1) journal.tell('client.live-dropped', { count: 1 });
     },
   });
+  const watch = new PlaneWatch(rows, options.watch ?? { urgentMs: 1_000, calmMs: 10_000 });
   const reporter: Reporter = new Reporter({
     runs: () => receiver.runs,
     send: (args) => daemon.request('reportReader', args),
+    assured: (isAssured) => watch.assured(isAssured),
   });
   const receiver: Receiver = new Receiver({
     runsChanged: (returned) => reporter.changed(returned),
     remembered,
     live: queue,
-    announced: () => inbox.wake(),
+    announced: () => {
+      routes.queued();
+      inbox.wake();
+    },
     isJoined: (channel) => memberships.isJoined(channel),
     isLeaving: (copy) => memberships.isLeaving(copy),
     isPending: (copy, signal) => lookups.isPending(copy, signal),
@@ -243,7 +248,7 @@ function readingParts(options: Connected, shared: Shared, others: PostingParts &
   });
   const memberships: Memberships = new Memberships({
     ...shared,
-    watch: new PlaneWatch(rows, options.watch ?? { urgentMs: 1_000, calmMs: 10_000 }),
+    watch,
     receiver,
     queue,
     preferDurableMs,
@@ -251,11 +256,12 @@ function readingParts(options: Connected, shared: Shared, others: PostingParts &
     ...(onStanding && { onStanding }),
   });
   const inbox: Inbox = new Inbox({ ...shared, copies, receiver, reporter, member: principal, live: queue });
-  const routes = new RouteWatch({
+  const routes: RouteWatch = new RouteWatch({
     ...shared,
     queue,
     closed: (channel, generation) => memberships.closed(channel, generation),
-    overdue: () => inbox.overdue(),
+    routed: () => inbox.wake(),
+    overdue: (waitedMs) => inbox.overdue(waitedMs),
   });
   return { copies, receiver, reporter, inbox, memberships, routes };
 }

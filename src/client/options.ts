@@ -45,7 +45,7 @@ export interface AgentOptions {
   readonly preferDurableMs?: number;
   /**
    * How often to check the lease and channel rows. Default: every second while a membership is not durable yet,
-   * otherwise every 10 s.
+   * otherwise every 10 s. During a read, the daemon's answers replace checks that are 10 s or more apart.
    */
   readonly watch?: WatchIntervals;
   /** How many posts are remembered to recognize duplicates, and as many that await their copies. Default: 10,000. */

@@ -1,12 +1,17 @@
 /**
  * Polls the lease row and the channel rows for all memberships, because an agent may read these rows but not watch the
- * buckets. A round reads each row once; without followers, nothing is read.
+ * buckets. A round reads each row once; without followers, nothing is read. Nor is anything read for durable memberships
+ * while the daemon's answers to a reader's reports say the same as the rows would.
  */
+import { REPORT_MS } from '../../domain/wire/reports.ts';
 import type { PlaneFact } from '../../machines/client/durable-membership.machine.ts';
 import type { LeaseStatus, PlaneRows } from '../../services/nats/rows/plane-rows.ts';
 import type { Stoppable } from '../../services/ports.ts';
 
 export const LIVE_CHANNEL = 'the channel is live: it has no durable backstop';
+
+/** An answer to a report does not name its daemon. */
+const ANSWERING: LeaseStatus = { kind: 'ready', incarnation: 'answering' };
 
 export interface WatchIntervals {
   /** Polling interval while a membership is not durable yet, in milliseconds. */
@@ -27,9 +32,11 @@ export class PlaneWatch {
   readonly #rows: PlaneRows;
   readonly #intervals: WatchIntervals;
   readonly #followers = new Set<Follower>();
-  /** The timer of the next round, or `looking` during a round; undefined without followers. */
+  /** The timer of the next round, or `looking` during a round; undefined while nobody needs one. */
   #round: NodeJS.Timeout | 'looking' | undefined;
-  #calm = 0;
+  /** When the calm followers last had news, from a round or from the daemon. */
+  #calmAt = 0;
+  #isAssured = false;
 
   constructor(rows: PlaneRows, intervals: WatchIntervals) {
     this.#rows = rows;
@@ -38,6 +45,7 @@ export class PlaneWatch {
 
   follow(of: { channel: string; urgent: boolean; tell: (fact: PlaneFact) => void }): Stoppable {
     const follower: Follower = { ...of };
+    if (this.#followers.size === 0) this.#calmAt = performance.now();
     this.#followers.add(follower);
     this.#arm();
     return {
@@ -48,9 +56,22 @@ export class PlaneWatch {
     };
   }
 
+  /** Whether the daemon says with every report that all channels of the agent are durable. */
+  assured(isAssured: boolean): void {
+    // Reports are too rare for an agent that wants to know sooner.
+    if (this.#intervals.calmMs < REPORT_MS.idle.every) return;
+    this.#isAssured = isAssured;
+    if (isAssured) {
+      this.#calmAt = performance.now();
+      for (const follower of [...this.#followers]) if (!follower.urgent) tellLease(follower, ANSWERING);
+    }
+    this.#arm();
+  }
+
   #arm(): void {
     if (this.#round === 'looking') return;
-    if (this.#followers.size === 0) {
+    const isNeeded = this.#isAssured ? [...this.#followers].some(({ urgent }) => urgent) : this.#followers.size > 0;
+    if (!isNeeded) {
       clearTimeout(this.#round);
       this.#round = undefined;
     } else {
@@ -61,9 +82,9 @@ export class PlaneWatch {
   /** Each round reads the rows for urgent followers, and for the others only once `calmMs` has passed. */
   async #look(): Promise<void> {
     this.#round = 'looking';
-    this.#calm += this.#intervals.urgentMs;
-    const everybody = this.#calm >= this.#intervals.calmMs;
-    if (everybody) this.#calm = 0;
+    const now = performance.now();
+    const everybody = !this.#isAssured && now - this.#calmAt >= this.#intervals.calmMs;
+    if (everybody) this.#calmAt = now;
     const due = [...this.#followers].filter(({ urgent }) => urgent || everybody);
     if (due.length > 0) {
       const channels = [...new Set(due.map(({ channel }) => channel))];

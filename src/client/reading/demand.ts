@@ -4,6 +4,7 @@
  */
 import type { Member } from '../../domain/names.ts';
 import { READING_MS } from '../../domain/wire/rail.ts';
+import type { Announcement } from '../../domain/wire/reports.ts';
 import type { AgentConnection } from '../agent-connection.ts';
 import type { Daemon } from '../daemon.ts';
 
@@ -12,12 +13,15 @@ const ANSWER_GRACE_MS = 1_000;
 /** How long copies may be said to be coming without one, in timeouts of a request. */
 const COMING_TIMEOUTS = 2;
 
+/** Sends the reader's report. Resolves with whether that has carried the announcement. */
+export type Beat = (read: Announcement) => Promise<boolean>;
+
 export class Demand {
   readonly #link: AgentConnection;
   readonly #daemon: Daemon;
   readonly #member: Member;
   readonly #changed: () => void;
-  readonly #beat: () => void;
+  readonly #beat: Beat;
   #wanted = 0;
   #isAnnounced = false;
   #heartbeat: NodeJS.Timeout | undefined;
@@ -28,7 +32,7 @@ export class Demand {
   #noneSince: number | undefined;
   #daemonIs: 'unknown' | 'answers' | 'deaf' = 'unknown';
 
-  constructor(of: { link: AgentConnection; daemon: Daemon; member: Member; changed(): void; beat(): void }) {
+  constructor(of: { link: AgentConnection; daemon: Daemon; member: Member; changed(): void; beat: Beat }) {
     this.#link = of.link;
     this.#daemon = of.daemon;
     this.#member = of.member;
@@ -54,10 +58,7 @@ export class Demand {
     this.#wanted = wanted;
     if (this.#isAnnounced) return;
     this.#isAnnounced = true;
-    this.#heartbeat ??= setInterval(() => {
-      void this.#say(this.#wanted);
-      this.#beat();
-    }, READING_MS / 3).unref();
+    this.#heartbeat ??= setInterval(() => void this.#announceAgain(), READING_MS / 3).unref();
     this.ask();
   }
 
@@ -114,10 +115,18 @@ export class Demand {
     void this.#say(0);
   }
 
+  async #announceAgain(): Promise<void> {
+    const isCarried = await this.#beat(this.#announcement(this.#wanted));
+    if (!isCarried && this.#heartbeat !== undefined) await this.#say(this.#wanted);
+  }
+
+  #announcement(wanted: number): Announcement {
+    return { lifecycleUid: this.#member.uid, ...(Number.isFinite(wanted) && { wanted: Math.ceil(wanted) }) };
+  }
+
   /** Whether more is coming; undefined without an answer, as from a daemon of an earlier release. */
   async #say(wanted: number): Promise<boolean | undefined> {
-    const args = { lifecycleUid: this.#member.uid, ...(Number.isFinite(wanted) && { wanted: Math.ceil(wanted) }) };
-    const answer = await this.#daemon.request('reading', args).catch(() => undefined);
+    const answer = await this.#daemon.request('reading', this.#announcement(wanted)).catch(() => undefined);
     return answer?.kind === 'answered' ? answer.data.more : undefined;
   }
 }

@@ -10,13 +10,12 @@ import { ask, listen } from '../../services/bind-effects.ts';
 import type { AgentConnection } from '../agent-connection.ts';
 import type { Daemon } from '../daemon.ts';
 import type { Confirmed, OwnCopies } from './copies.ts';
-import { Demand } from './demand.ts';
+import { type Beat, Demand } from './demand.ts';
 import type { LiveQueue } from './live-queue.ts';
 import { Puller } from './puller.ts';
 import { type Reading, ReadLoop } from './read-loop.ts';
 import type { Receiver, Surfaced } from './receiver.ts';
 import type { Reporter } from './reporter.ts';
-import { EVERY_MS } from './route-watch.ts';
 
 export interface ReadOptions {
   /** The maximum number of posts. */
@@ -134,8 +133,8 @@ export class Inbox {
   }
 
   /** A copy should have come. When its accounts are updated, the broker stops answering the pulls that wait. */
-  overdue(): void {
-    this.#loop?.endWait(EVERY_MS);
+  overdue(waitedMs = 0): void {
+    this.#loop?.endWait(waitedMs);
   }
 
   /** Resolves when no copy and no confirmation is on its way. */
@@ -203,7 +202,7 @@ export class Inbox {
     if (reason !== undefined) throw new Plane3Error('client.closed', { member, reason });
     if (this.#loop !== undefined) throw new Plane3Error('client.reading', { member });
     const puller = liveOnly ? undefined : this.#puller;
-    const beat = (): void => this.#setting.reporter?.beat();
+    const beat: Beat = async (read) => this.#setting.reporter?.beat(read) ?? false;
     const loop: ReadLoop = new ReadLoop({
       reading,
       receiver,

@@ -66,6 +66,12 @@ export class LiveQueue {
     return this.#all.size === 0;
   }
 
+  /** Whether time alone may let a post surface. One that expects its copy waits for that, or for its route. */
+  get isTimed(): boolean {
+    for (const { copy, route } of this.#all) if (copy !== 'expected' || route !== undefined) return true;
+    return false;
+  }
+
   /** Whether a post is about to surface or to be replaced by its copy, so that a reader should not end yet. */
   get isUndecided(): boolean {
     const now = performance.now();

@@ -166,7 +166,8 @@ export class ReadLoop {
   /** Resolves at the next change, or when it is time to look again. A pull ends by itself. */
   #changed(leftMs: number): Promise<void> {
     const { puller, live } = this.#setting;
-    const restMs = !live.isEmpty ? LOOK_MS : puller === undefined ? Math.min(leftMs, LONGEST_WAIT_MS) : undefined;
+    const isLooking = leftMs === Number.POSITIVE_INFINITY ? live.isTimed : !live.isEmpty;
+    const restMs = isLooking ? LOOK_MS : puller === undefined ? Math.min(leftMs, LONGEST_WAIT_MS) : undefined;
     return new Promise((resolve) => {
       const timer = restMs === undefined ? undefined : setTimeout(resolve, restMs > 0 ? restMs : LOOK_MS);
       this.#wake = () => {

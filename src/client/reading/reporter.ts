@@ -1,10 +1,14 @@
 /**
  * Tells the daemon that this connection reads, and on which posts it works. Changes are gathered, so a post costs no
- * request, and one that is handled quickly is never reported. Nothing depends on an answer: a daemon may not know the
+ * request, and one that is handled quickly is never reported. A report may be lost: a daemon may not know the
  * operation, and the next report says everything again.
+ *
+ * The report is all that an idle reader sends to the daemon. It also announces the read again, and its answer spares the
+ * memberships their reads of rows.
  */
 import { randomUUID } from 'node:crypto';
-import { REPORT_MS, REPORTED_MAX, type Report } from '../../domain/wire/reports.ts';
+import { type Announcement, REPORT_MS, REPORTED_MAX, type Report } from '../../domain/wire/reports.ts';
+import type { RailAnswer } from '../daemon.ts';
 
 const GATHER_MS = 200;
 const BEAT_FIRST_MS = 1_000;
@@ -12,7 +16,9 @@ const BEAT_FIRST_MS = 1_000;
 export interface ReporterSetting {
   /** The posts that the caller works on, each with its sequence and the monotonic time at which it surfaced. */
   runs(): (readonly [seq: number, since: number])[];
-  send(report: Report): Promise<unknown>;
+  send(report: Report): Promise<RailAnswer<'reportReader'>>;
+  /** Whether the reports show that a daemon serves, and that all channels of the agent are durable. */
+  assured(isAssured: boolean): void;
 }
 
 export class Reporter {
@@ -24,6 +30,8 @@ export class Reporter {
   #gathering: NodeJS.Timeout | undefined;
   /** The runs of the last report. */
   #reported = '';
+  /** Whether the daemon that answered last takes an announcement with a report. */
+  #takesReading = false;
 
   constructor(setting: ReporterSetting) {
     this.#setting = setting;
@@ -31,7 +39,7 @@ export class Reporter {
 
   begin(): void {
     this.#isReading = true;
-    this.#heartbeat = setTimeout(() => this.#report(), GATHER_MS).unref();
+    this.#heartbeat = setTimeout(() => void this.#report(), GATHER_MS).unref();
   }
 
   /** @param returned The sequence of a post that goes back to the broker. */
@@ -40,36 +48,44 @@ export class Reporter {
     if (returned !== undefined) this.#returned.add(returned);
     this.#gathering ??= setTimeout(() => {
       this.#gathering = undefined;
-      if (this.#returned.size > 0 || String(this.#setting.runs()) !== this.#reported) this.#report();
+      if (this.#returned.size > 0 || String(this.#setting.runs()) !== this.#reported) void this.#report();
     }, GATHER_MS).unref();
   }
 
-  /** Reports along with the read's other heartbeat: waking an idle daemon costs far more than a further request. */
-  beat(): void {
-    if (this.#isReading) this.#report();
+  /** Reports at the read's heartbeat. Resolves with false if the read has to be announced in a request of its own. */
+  async beat(reading: Announcement): Promise<boolean> {
+    if (this.#isReading && this.#takesReading) await this.#report(reading);
+    // That report is refused if a daemon of an earlier release has taken over.
+    if (this.#takesReading) return true;
+    if (this.#isReading) void this.#report();
+    return false;
   }
 
   /** Call it once the posts have gone back. */
   end(): void {
     if (!this.#isReading) return;
     this.#isReading = false;
-    this.#report();
+    void this.#report();
   }
 
-  #report(): void {
+  async #report(reading?: Announcement): Promise<void> {
     const runs = this.#isReading ? this.#setting.runs() : [];
     const [returned, now] = [[...this.#returned].slice(-REPORTED_MAX), performance.now()];
     this.#reported = String(runs);
     this.#returned.clear();
     clearTimeout(this.#heartbeat);
     const everyMs = runs.length > 0 ? REPORT_MS.busy.every : REPORT_MS.idle.every + BEAT_FIRST_MS;
-    if (this.#isReading) this.#heartbeat = setTimeout(() => this.#report(), everyMs).unref();
+    if (this.#isReading) this.#heartbeat = setTimeout(() => void this.#report(), everyMs).unref();
     const report: Report = {
       reader: this.#reader,
       runs: runs.slice(0, REPORTED_MAX).map(([seq, since]) => [seq, Math.round(now - since)]),
       ...(returned.length > 0 && { returned }),
       ...(!this.#isReading && { ended: true }),
+      ...(reading !== undefined && { reading }),
     };
-    this.#setting.send(report).catch(() => {});
+    const answer = await this.#setting.send(report).catch(() => undefined);
+    const allDurable = answer?.kind === 'answered' ? answer.data.allDurable : undefined;
+    if (answer?.kind !== 'silent') this.#takesReading = allDurable !== undefined;
+    this.#setting.assured(this.#isReading && allDurable === true);
   }
 }

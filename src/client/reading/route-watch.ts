@@ -9,7 +9,11 @@ import type { Daemon } from '../daemon.ts';
 import type { LiveQueue } from './live-queue.ts';
 
 /** A post that has waited this long is asked about, and again at this interval. */
-export const EVERY_MS = 250;
+const EVERY_MS = 250;
+/** The first round after a quiet time is later, so that fewer copies count as late. */
+const FIRST_MS = 400;
+/** How much longer a pull may wait for its copy if the daemon says that it is still delivering. */
+const DELIVERY_MS = 3_000;
 
 export interface RouteWatchSetting {
   readonly link: AgentConnection;
@@ -18,30 +22,54 @@ export interface RouteWatchSetting {
   readonly queue: LiveQueue;
   /** The daemon says that this generation of the membership was left. */
   closed(channel: string, generation: number): void;
-  /** The daemon copies a channel of which a post has waited for its copy. */
-  overdue(): void;
+  /** Posts may surface now, or have left the queue. */
+  routed(): void;
+  /** A pull that has waited this long should have brought a copy. */
+  overdue(waitedMs: number): void;
 }
 
 export class RouteWatch {
   readonly #setting: RouteWatchSetting;
   readonly #asking = new Set<string>();
+  #isStarted = false;
+  /** Undefined while no post waits. */
+  #nextRound: NodeJS.Timeout | undefined;
+  #delivery: NodeJS.Timeout | undefined;
 
   constructor(setting: RouteWatchSetting) {
     this.#setting = setting;
   }
 
   start(): Stoppable {
-    const timer = setInterval(() => {
-      const before = performance.now() - EVERY_MS;
-      for (const channel of this.#setting.queue.channelsWaiting(before)) {
-        if (this.#asking.has(channel)) continue;
-        this.#asking.add(channel);
-        // After any failure, the next round asks again.
-        const done = (): void => void this.#asking.delete(channel);
-        this.#ask(channel, before).then(done, done);
-      }
-    }, EVERY_MS).unref();
-    return { stop: async () => clearInterval(timer) };
+    this.#isStarted = true;
+    return {
+      stop: async () => {
+        this.#isStarted = false;
+        clearTimeout(this.#nextRound);
+        clearTimeout(this.#delivery);
+      },
+    };
+  }
+
+  /** A post has begun to wait. */
+  queued(): void {
+    if (this.#isStarted) this.#nextRound ??= setTimeout(() => this.#round(), FIRST_MS).unref();
+  }
+
+  #round(): void {
+    const { queue, routed } = this.#setting;
+    this.#nextRound = queue.isEmpty ? undefined : setTimeout(() => this.#round(), EVERY_MS).unref();
+    const before = performance.now() - EVERY_MS;
+    for (const channel of queue.channelsWaiting(before)) {
+      if (this.#asking.has(channel)) continue;
+      this.#asking.add(channel);
+      // After any failure, the next round asks again.
+      const done = (): void => {
+        this.#asking.delete(channel);
+        routed();
+      };
+      this.#ask(channel, before).then(done, done);
+    }
   }
 
   async #ask(channel: string, before: number): Promise<void> {
@@ -51,10 +79,15 @@ export class RouteWatch {
     // A daemon that is too busy to answer still copies. One that does not know the question cannot say so.
     if (answer.kind === 'refused' && answer.code !== 'rail.unknown-op') return;
     if (answer.kind !== 'answered') return queue.routed(channel, 'unserved', before);
-    const { route, leftGeneration } = answer.data;
+    const { route, leftGeneration, delivering } = answer.data;
     if (leftGeneration !== undefined) closed(channel, leftGeneration);
     if (route === 'denied') queue.drop(channel);
     else queue.routed(channel, route, before);
-    if (route === 'copies') overdue();
+    if (route !== 'copies') return;
+    if (delivering !== true) return overdue(EVERY_MS);
+    this.#delivery ??= setTimeout(() => {
+      this.#delivery = undefined;
+      overdue(performance.now() - before);
+    }, DELIVERY_MS).unref();
   }
 }

@@ -9,7 +9,7 @@ import { storeIdentitySchema } from '../manager/store-proof.ts';
 import { channelSchema, principalSchema, readMember, sequenceSchema, tokenSchema, uidSchema } from '../names.ts';
 import { firstIssue, messageSchema } from './message.ts';
 import { noteSchema } from './parked.ts';
-import { attendanceSchema, reportSchema } from './reports.ts';
+import { attendanceSchema, readingSchema, reportAnswerSchema, reportSchema } from './reports.ts';
 import { floorRowSchema, memberRowSchema, shortfallSchema } from './rows.ts';
 import type { RailName } from './subjects.ts';
 
@@ -31,8 +31,9 @@ export const READING_MS = 30_000;
  * operator takes it, says nothing.
  */
 export function clientOf(body: unknown): 'announcing' | 'other' | undefined {
-  const { op, announces } = requestSchema.safeParse(body).data ?? {};
-  if (op === 'reading' || (op === 'durableJoin' && announces === true)) return 'announcing';
+  const { op, args, announces } = requestSchema.safeParse(body).data ?? {};
+  const isReading = op === 'reading' || (op === 'reportReader' && 'reading' in Object(args));
+  if (isReading || (op === 'durableJoin' && announces === true)) return 'announcing';
   return op === undefined || announces === true ? undefined : 'other';
 }
 
@@ -199,7 +200,12 @@ export const deliveryOps = {
   /** How the posts of a channel reach the caller now. It grants nothing; a client decides by it what still surfaces. */
   channelRoute: {
     args: z.strictObject({ channel: channelSchema, lifecycleUid: uidSchema }),
-    data: z.object({ route: z.enum(['copies', 'live', 'unserved', 'denied']), leftGeneration: z.int().optional() }),
+    data: z.object({
+      route: z.enum(['copies', 'live', 'unserved', 'denied']),
+      leftGeneration: z.int().optional(),
+      /** The daemon is still at work on copies, the caller's or others'. That explains why a copy is late. */
+      delivering: z.boolean().optional(),
+    }),
   },
   /** For how many agents a post of the caller is copied, and which of its mentions are not among them. */
   postRecipients: {
@@ -217,11 +223,11 @@ export const deliveryOps = {
    * be handed off, so an empty pull is not the end.
    */
   reading: {
-    args: z.strictObject({ lifecycleUid: uidSchema, wanted: z.number().min(0).optional() }),
+    args: readingSchema,
     data: z.object({ more: z.boolean() }),
   },
   /** The caller is a connected reader, and works on these posts. */
-  reportReader: { args: reportSchema, data: z.object({ noted: z.literal(true) }) },
+  reportReader: { args: reportSchema, data: reportAnswerSchema },
   /** Whether CHAT takes a message of this size now. */
   roomFor: {
     args: z.strictObject({ bytes: z.int().min(0) }),

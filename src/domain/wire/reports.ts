@@ -1,6 +1,6 @@
 /** What readers report of themselves, and what the daemon tells of that. It is in no store. */
 import { z } from 'zod';
-import { sequenceSchema } from '../names.ts';
+import { sequenceSchema, uidSchema } from '../names.ts';
 
 /** How often a reader reports and how long the daemon believes it, in milliseconds: without runs, and with some. */
 export const REPORT_MS = {
@@ -9,6 +9,10 @@ export const REPORT_MS = {
 } as const;
 /** Posts in each list of a report. */
 export const REPORTED_MAX = 1_024;
+
+/** Announces a read. `wanted`: how many more posts it takes; default: all. */
+export const readingSchema = z.strictObject({ lifecycleUid: uidSchema, wanted: z.number().min(0).optional() });
+export type Announcement = z.infer<typeof readingSchema>;
 
 export const reportSchema = z.strictObject({
   /** Tells the connections of one agent apart. */
@@ -19,8 +23,16 @@ export const reportSchema = z.strictObject({
   returned: z.array(sequenceSchema).max(REPORTED_MAX).optional(),
   /** It reads no more. */
   ended: z.literal(true).optional(),
+  /** In place of a request `reading`. Only a daemon that answers with `allDurable` takes it. */
+  reading: readingSchema.optional(),
 });
 export type Report = z.infer<typeof reportSchema>;
+
+export const reportAnswerSchema = z.object({
+  noted: z.literal(true),
+  /** Whether every channel that the agent is a member of is durable. Daemons before 0.6.0 do not say. */
+  allDurable: z.boolean().optional(),
+});
 
 /** How many readers of an agent are connected, and on how many posts they work. Both are absent if that is unknown. */
 export const attendanceSchema = z.object({ readers: z.int().min(0).optional(), running: z.int().min(0).optional() });

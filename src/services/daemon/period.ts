@@ -218,6 +218,7 @@ export class ServingPeriod {
         takenBack: new Set(),
         shortfalls: this.#shortfalls,
         settle: (member, settles) => this.#review(memberKey(member), { settles }),
+        isDelivering: (member) => this.members.isDelivering(member),
         invalid: () => this.#invalid.records,
         grantsIndexed: async () => (await this.#watch?.caughtUp()) ?? NOT_FOLLOWED,
         ask: (key, ask) => this.#ask(key, ask),
@@ -268,7 +269,12 @@ export class ServingPeriod {
     return this.#waiting.look();
   }
 
-  #ask(key: string, ask: { kind: 'join' } | { kind: 'leave'; generation: number }): Promise<JoinAnswer | LeaveAnswer> {
+  async #ask(
+    key: string,
+    ask: { kind: 'join' } | { kind: 'leave'; generation: number },
+  ): Promise<JoinAnswer | LeaveAnswer> {
+    const standing = ask.kind === 'join' ? await this.memberships.standing(key) : undefined;
+    if (standing !== undefined) return standing;
     const { ticket, answer } = this.pendingRequests.open(key);
     this.#tell({ type: 'membership.asked', key, ask: { ...ask, ticket } });
     return answer;

@@ -73,6 +73,8 @@ export interface RailPorts extends OwedPorts, ParkingPorts, StatePorts {
   maxPayload(): number;
   /** Number of posts that the writer currently fails to copy; undefined if it cannot even see them. */
   uncopied(): number | undefined;
+  /** Whether the reader's work explains why the member has not got its next copy. */
+  isDelivering(member: string): boolean;
   invalid(): InvalidPost[];
   /** How many of these members get no entry of the post, because of their quota. */
   overQuota(seq: number, members: readonly string[]): Promise<number>;
@@ -228,7 +230,8 @@ export function deliveryHandlers(ports: RailPorts): Handlers {
       const left = row?.state === 'left' ? { leftGeneration: row.generation } : {};
       if (index.classOf(channel) === 'live') return { route: 'live', ...left };
       const isCopied = row !== undefined && row.state !== 'left' && ports.uncopied() === 0;
-      return { route: isCopied ? 'copies' : 'unserved', ...left };
+      if (!isCopied) return { route: 'unserved', ...left };
+      return { route: 'copies', delivering: ports.isDelivering(memberKey(member)) };
     },
 
     postRecipients: async ({ principal, args: { channel, seq } }) => {

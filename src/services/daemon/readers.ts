@@ -2,6 +2,8 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { memberKey } from '../../domain/names.ts';
 import { clientOf } from '../../domain/wire/rail.ts';
+import type { Announcement } from '../../domain/wire/reports.ts';
+import type { RoutingIndex } from '../../domain/writer/routing.ts';
 import type { RailRequest } from '../ports.ts';
 import type { ReaderDemand } from '../reader/reader-demand.ts';
 import type { ReaderReports } from '../reader/reader-reports.ts';
@@ -14,20 +16,28 @@ const POLL_MS = 20;
 export interface ReaderPorts {
   readonly demand: ReaderDemand;
   readonly reports: ReaderReports;
+  readonly index: Pick<RoutingIndex, 'classOf'>;
   /** Has the reader hand off what it may now. False if no copy is to come. */
   readonly requestHandOff: (key: string) => boolean;
 }
 
-export const readerHandlers = ({ demand, reports, requestHandOff }: ReaderPorts): Handlers => ({
-  reading: async ({ principal, args: { lifecycleUid, wanted = Number.POSITIVE_INFINITY } }) => {
-    demand.announce(principal, wanted);
-    return { more: wanted > 0 && requestHandOff(`${principal}.${lifecycleUid}`) };
-  },
+/** Returns whether a copy is to come. */
+function announce({ demand, requestHandOff }: ReaderPorts, principal: string, read: Announcement): boolean {
+  const { lifecycleUid, wanted = Number.POSITIVE_INFINITY } = read;
+  demand.announce(principal, wanted);
+  return wanted > 0 && requestHandOff(`${principal}.${lifecycleUid}`);
+}
+
+export const readerHandlers = (ports: ReaderPorts): Handlers => ({
+  reading: async ({ principal, args }) => ({ more: announce(ports, principal, args) }),
   reportReader: async ({ principal, args }) => {
+    const { reports, demand, index } = ports;
     reports.report(principal, args);
-    return { noted: true };
+    if (args.reading !== undefined) announce(ports, principal, args.reading);
+    const allDurable = demand.channelsOf(principal).every((channel) => index.classOf(channel) === 'durable');
+    return { noted: true, allDurable };
   },
-  readersOf: async ({ args }) => ({ agents: args.principals.map((principal) => reports.attendance(principal)) }),
+  readersOf: async ({ args }) => ({ agents: args.principals.map((principal) => ports.reports.attendance(principal)) }),
 });
 
 /**

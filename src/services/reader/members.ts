@@ -135,6 +135,12 @@ export class Members {
     return this.of(key).copySettled(copySeq, how);
   }
 
+  /** Whether the member's next copy is not stored yet, or the broker is busy with the copies of a broadcast. */
+  isDelivering(key: string): boolean {
+    const hasCopy = (this.known(key)?.copies.size ?? 0) > 0;
+    return !hasCopy || this.#broadcast.isUnderWay(this.#ports.clock.now().monotonicMs);
+  }
+
   takeForLanes(): string[] {
     const queued = this.forLane.take();
     const keys = [...queued].map(({ key }) => key);

@@ -63,6 +63,11 @@ export class ReaderDemand {
     return [...(this.#agents.get(principal)?.rows.values() ?? [])].map(({ member }) => member);
   }
 
+  /** The channels of the principal's open memberships. */
+  channelsOf(principal: string): string[] {
+    return [...(this.#agents.get(principal)?.rows.values() ?? [])].map(({ channel }) => channel);
+  }
+
   /**
    * Whether the member may have this many bytes of copies.
    * @param added How many of these copies are new.

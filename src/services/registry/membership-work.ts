@@ -4,7 +4,7 @@
  */
 
 import { type Member, memberKey, principalOf } from '../../domain/names.ts';
-import type { RowReading } from '../../domain/registry/membership.ts';
+import { type JoinAnswer, planMembership, type RowReading } from '../../domain/registry/membership.ts';
 import { RowBudget } from '../../domain/registry/row-budget.ts';
 import { type AclState, type MemberRow, mayRead } from '../../domain/wire/rows.ts';
 import { readMemberRowKey } from '../../domain/wire/subjects.ts';
@@ -67,6 +67,19 @@ export class MembershipWork {
       ...(row.kind === 'absent' && !this.#budget.fits({ channel, member }) && { isOverBudget: true }),
     };
     return { type: 'row.read', ...reading } as const;
+  }
+
+  /**
+   * The answer to a join that changes nothing, and so needs no actor. Every connected agent sends one after a restart.
+   * Undefined for any other join.
+   */
+  async standing(key: string): Promise<JoinAnswer | undefined> {
+    const { channel, member } = parseKey(key);
+    if (this.#ports.index.membership(channel, member)?.state !== 'active') return undefined;
+    const read = await this.read(key);
+    if (read.type !== 'row.read' || read.row === null || read.row === 'unreadable') return undefined;
+    if (planMembership({ kind: 'join', ticket: '' }, read).kind !== 'stands') return undefined;
+    return { durable: true, generation: read.row.generation, joinCursor: read.row.joinCursor };
   }
 
   async open(key: string, generation: number) {

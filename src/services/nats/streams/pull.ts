@@ -46,8 +46,8 @@ export interface Pull {
   cancel(): Promise<void>;
 }
 
-const HEARTBEAT_MS = 2_000;
-/** How long the broker may be silent after the pull should have ended. */
+const HEARTBEAT_MS = 4_000;
+/** How long the broker may be silent after a heartbeat was due, or after the pull should have ended. */
 const GRACE_MS = 5_000;
 /** A pull brings at most this much and one message. The broker cuts a connection on which 64 MiB are pending. */
 const PULL_BYTES = 16 * 1024 * 1024;
@@ -68,8 +68,10 @@ export function startPull(asked: PullRequest): Pull {
   const end = new Promise<void>((resolve) => {
     ended = resolve;
   });
-  const beats = waitMs > 2 * HEARTBEAT_MS;
-  const patience = beats ? 2 * HEARTBEAT_MS + GRACE_MS : waitMs + GRACE_MS;
+  const beats = waitMs > HEARTBEAT_MS;
+  // The broker refuses a heartbeat that is longer than half of the wait.
+  const heartbeatMs = Math.min(HEARTBEAT_MS, Math.floor(waitMs / 2));
+  const patience = Math.min(waitMs, HEARTBEAT_MS) + GRACE_MS;
 
   spent.get(connection)?.unsubscribe();
   spent.delete(connection);
@@ -120,7 +122,7 @@ export function startPull(asked: PullRequest): Pull {
   request({
     ...(waitMs > 0 ? { expires: waitMs * MILLISECOND } : { no_wait: true }),
     ...(waitMs > 0 && asked.imported === true ? { max_bytes: 1 } : {}),
-    ...(beats ? { idle_heartbeat: HEARTBEAT_MS * MILLISECOND } : {}),
+    ...(beats ? { idle_heartbeat: heartbeatMs * MILLISECOND } : {}),
   });
 
   return {

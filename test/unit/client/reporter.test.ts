@@ -1,0 +1,49 @@
+/** A report carries the announcement of a read only to a daemon that has shown that it takes one. */
+import { expect, it, onTestFinished } from 'vitest';
+import type { RailAnswer } from '../../../src/client/daemon.ts';
+import { Reporter } from '../../../src/client/reading/reporter.ts';
+import type { Report } from '../../../src/domain/wire/reports.ts';
+
+type Daemon = (report: Report) => RailAnswer<'reportReader'>;
+
+const current: Daemon = () => ({ kind: 'answered', data: { noted: true, allDurable: true } });
+const silent: Daemon = () => ({ kind: 'silent', why: 'timeout' });
+const withoutReports: Daemon = () => ({ kind: 'refused', code: 'rail.unknown-op', message: '' });
+const withPlainReports: Daemon = ({ reading }) =>
+  reading ? { kind: 'refused', code: 'rail.bad-args', message: '' } : { kind: 'answered', data: { noted: true } };
+
+/** One beat goes to each of these daemons. Tells of the last: `carrying` has an element for each of its reports. */
+async function afterBeatsTo(daemons: Daemon[]) {
+  const last = { carrying: [] as boolean[], isCarried: false, isAssured: false };
+  let daemon = silent;
+  const reporter = new Reporter({
+    runs: () => [],
+    send: async (report) => {
+      last.carrying.push('reading' in report);
+      return daemon(report);
+    },
+    assured: (isAssured) => Object.assign(last, { isAssured }),
+  });
+  reporter.begin();
+  onTestFinished(() => reporter.end());
+  for (daemon of daemons) {
+    last.carrying = [];
+    last.isCarried = await reporter.beat({ lifecycleUid: 'uid' });
+    await new Promise(setImmediate);
+  }
+  return last;
+}
+
+it.each([
+  ['of this release', [current, current], { carrying: [true], isCarried: true, isAssured: true }],
+  ['that falls silent', [current, silent], { carrying: [true], isCarried: true, isAssured: false }],
+  ['of 0.4.0', [withoutReports, withoutReports], { carrying: [false], isCarried: false, isAssured: false }],
+  ['of 0.5.0', [withPlainReports, withPlainReports], { carrying: [false], isCarried: false, isAssured: false }],
+  [
+    'of 0.5.0 that takes over',
+    [current, withPlainReports],
+    { carrying: [true, false], isCarried: false, isAssured: false },
+  ],
+])('a beat to a daemon %s', async (_, daemons, expected) => {
+  expect(await afterBeatsTo(daemons)).toEqual(expected);
+});
