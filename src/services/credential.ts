@@ -117,6 +117,13 @@ export interface Credential {
 
 const SECTION = /-----BEGIN ([A-Z ]+)-----\s*([A-Za-z0-9._-]+)\s*-+END \1-+/g;
 
+const sectionsOf = (text: string): Map<string | undefined, string> =>
+  new Map([...text.matchAll(SECTION)].map((match) => [match[1], match[2] ?? '']));
+
+/** The claims in the text of a creds file. Its key is not checked, which takes most of the time of `readCreds`. */
+export const claimsInCreds = (text: string): UserClaims | undefined =>
+  readUserClaims(sectionsOf(text).get('NATS USER JWT') ?? '');
+
 /** The text of a creds file. */
 export const credsText = ({ jwt, pair }: Pick<Credential, 'jwt' | 'pair'>): string =>
   [
@@ -139,7 +146,7 @@ export function readCreds(text: string, path: string): Credential {
   const no = (reason: string): never => {
     throw new Plane3Error('credential.unreadable', { path, reason });
   };
-  const sections = new Map([...text.matchAll(SECTION)].map((match) => [match[1], match[2] ?? '']));
+  const sections = sectionsOf(text);
   const jwt = sections.get('NATS USER JWT') ?? no('it has no user JWT');
   const seed = sections.get('USER NKEY SEED') ?? no('it has no key seed');
   const claims = readUserClaims(jwt) ?? no('its JWT is not a user JWT');

@@ -47,22 +47,11 @@ export function accountsIn(claims: UserClaims): Accounts {
   return { plane, agents: tag?.slice(AGENTS_TAG.length).toUpperCase() ?? plane };
 }
 
-const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
-/** Decodes base64url; empty if there is an invalid character. */
+/** Decodes base64url; empty if the text is not valid. */
 function fromBase64Url(text: string): Uint8Array {
-  const bytes: number[] = [];
-  let bits = 0;
-  let held = 0;
-  for (const character of text) {
-    const value = ALPHABET.indexOf(character);
-    if (value < 0) return new Uint8Array();
-    held = (held << 6) | value;
-    bits += 6;
-    if (bits >= 8) {
-      bytes.push((held >> (bits - 8)) & 0xff);
-      bits -= 8;
-    }
-    held &= (1 << bits) - 1;
-  }
-  return Uint8Array.from(bytes);
+  if (!/^[\w-]*$/.test(text) || text.length % 4 === 1) return new Uint8Array();
+  const binary = atob(text.replaceAll('-', '+').replaceAll('_', '/'));
+  const bytes = new Uint8Array(binary.length);
+  for (let at = 0; at < binary.length; at++) bytes[at] = binary.charCodeAt(at);
+  return bytes;
 }

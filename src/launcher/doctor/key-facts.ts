@@ -102,8 +102,7 @@ async function acceptedFact(name: string, ring: Keyring, { space, connection }: 
     signingKeys: theirs.signingKeys.length > 0 ? theirs.signingKeys : [0],
   }));
   const refused: string[] = [];
-  for (const { principal, credential } of agentFiles(workspace)) {
-    if (servers.every((each) => admits(each, credential.claims))) continue;
+  for (const { principal } of agentFiles(workspace, (claims) => !servers.every((each) => admits(each, claims)))) {
     if (new RotationNote(workspace, principal).isRunning) continue;
     const head = await readGuardedRow({
       connection: connection(),

@@ -4,6 +4,7 @@
  */
 import { z } from 'zod';
 import type { UserClaims } from '../../domain/auth/claims.ts';
+import { readIdentity } from '../../domain/client/agent-identity.ts';
 import { isDirectCredential } from '../../domain/client/direct.ts';
 import {
   type Gate,
@@ -122,7 +123,10 @@ export async function withoutConsumer(store: Store, members: readonly Member[]):
 
 /** The agents that are known to have got their credential. Any other may be one whose `add` has not finished. */
 export async function completeAgents(store: Store): Promise<Member[]> {
-  const known = [...localAgents(store), ...(await store.memberships()), ...(await store.marks())];
+  const withRows = [...(await store.memberships()), ...(await store.marks())];
+  const uids = new Set(withRows.map(({ member }) => member.uid));
+  const hasNoRow = (claims: UserClaims): boolean => !uids.has(readIdentity(claims)?.member.uid ?? '');
+  const known = [...validAgentFiles(store.root, store.keys.space, hasNoRow), ...withRows];
   return [...new Map(known.map(({ member }) => [member.uid, member])).values()];
 }
 

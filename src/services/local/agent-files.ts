@@ -1,11 +1,12 @@
 /** The credential files of a workspace's agents. */
 import { dirname, join } from 'node:path';
+import type { UserClaims } from '../../domain/auth/claims.ts';
 import { newestKey } from '../../domain/auth/revocations.ts';
 import { readIdentity } from '../../domain/client/agent-identity.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
 import { type Member, principalOf } from '../../domain/names.ts';
-import type { Credential } from '../credential.ts';
-import { namesIn } from './files.ts';
+import { type Credential, claimsInCreds } from '../credential.ts';
+import { namesIn, readIfThere } from './files.ts';
 import { agentCredsPath, keepCreds, openCreds, signedAgain } from './mint.ts';
 import { admits, type SpaceKeys, signingPair } from './space-keys.ts';
 
@@ -28,17 +29,37 @@ export function agentFile(path: string): AgentFile | undefined {
   }
 }
 
-export function agentFiles(workspace: { root: string; space: string }): AgentFile[] {
+/** Undefined if the file is missing or cannot be read. */
+function claimsAt(path: string): UserClaims | undefined {
+  try {
+    return claimsInCreds(readIfThere(path) ?? '');
+  } catch (error) {
+    if (error instanceof Plane3Error) return undefined;
+    throw error;
+  }
+}
+
+type ClaimsFilter = (claims: UserClaims) => boolean;
+
+/** @param isWanted Spares the other files the check of their keys, which takes seconds for a fleet. */
+export function agentFiles(
+  workspace: { root: string; space: string },
+  isWanted: ClaimsFilter = () => true,
+): AgentFile[] {
   const folder = dirname(agentCredsPath(workspace, 'any'));
   return namesIn(folder)
     .filter((name) => name.endsWith('.creds'))
     .sort()
-    .flatMap((name) => agentFile(join(folder, name)) ?? []);
+    .flatMap((name) => {
+      const path = join(folder, name);
+      const claims = claimsAt(path);
+      return claims !== undefined && isWanted(claims) ? (agentFile(path) ?? []) : [];
+    });
 }
 
 /** Those that the broker accepts. */
-export const validAgentFiles = (root: string, keys: SpaceKeys): AgentFile[] =>
-  agentFiles({ root, space: keys.space }).filter(({ credential }) => admits(keys, credential.claims));
+export const validAgentFiles = (root: string, keys: SpaceKeys, isWanted?: ClaimsFilter): AgentFile[] =>
+  agentFiles({ root, space: keys.space }, isWanted).filter(({ credential }) => admits(keys, credential.claims));
 
 /**
  * Signs a file with the newest signing key, unless it has been replaced since it was read. The time of issue stays, so a
