@@ -261,7 +261,7 @@ function readingParts(options: Connected, shared: Shared, others: PostingParts &
     queue,
     closed: (channel, generation) => memberships.closed(channel, generation),
     routed: () => inbox.wake(),
-    overdue: (waitedMs) => inbox.overdue(waitedMs),
+    overdue: () => inbox.overdue(),
   });
   return { copies, receiver, reporter, inbox, memberships, routes };
 }

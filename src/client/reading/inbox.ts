@@ -16,6 +16,7 @@ import { Puller } from './puller.ts';
 import { type Reading, ReadLoop } from './read-loop.ts';
 import type { Receiver, Surfaced } from './receiver.ts';
 import type { Reporter } from './reporter.ts';
+import { EVERY_MS } from './route-watch.ts';
 
 export interface ReadOptions {
   /** The maximum number of posts. */
@@ -133,8 +134,8 @@ export class Inbox {
   }
 
   /** A copy should have come. When its accounts are updated, the broker stops answering the pulls that wait. */
-  overdue(waitedMs = 0): void {
-    this.#loop?.endWait(waitedMs);
+  overdue(): void {
+    this.#loop?.endWait(EVERY_MS);
   }
 
   /** Resolves when no copy and no confirmation is on its way. */

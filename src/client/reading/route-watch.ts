@@ -9,11 +9,9 @@ import type { Daemon } from '../daemon.ts';
 import type { LiveQueue } from './live-queue.ts';
 
 /** A post that has waited this long is asked about, and again at this interval. */
-const EVERY_MS = 250;
+export const EVERY_MS = 250;
 /** The first round after a quiet time is later, so that fewer copies count as late. */
 const FIRST_MS = 400;
-/** How much longer a pull may wait for its copy if the daemon says that it is still delivering. */
-const DELIVERY_MS = 3_000;
 
 export interface RouteWatchSetting {
   readonly link: AgentConnection;
@@ -24,8 +22,8 @@ export interface RouteWatchSetting {
   closed(channel: string, generation: number): void;
   /** Posts may surface now, or have left the queue. */
   routed(): void;
-  /** A pull that has waited this long should have brought a copy. */
-  overdue(waitedMs: number): void;
+  /** A post has waited for its copy, and the daemon's work does not explain that. */
+  overdue(): void;
 }
 
 export class RouteWatch {
@@ -34,7 +32,6 @@ export class RouteWatch {
   #isStarted = false;
   /** Undefined while no post waits. */
   #nextRound: NodeJS.Timeout | undefined;
-  #delivery: NodeJS.Timeout | undefined;
 
   constructor(setting: RouteWatchSetting) {
     this.#setting = setting;
@@ -46,7 +43,6 @@ export class RouteWatch {
       stop: async () => {
         this.#isStarted = false;
         clearTimeout(this.#nextRound);
-        clearTimeout(this.#delivery);
       },
     };
   }
@@ -83,11 +79,6 @@ export class RouteWatch {
     if (leftGeneration !== undefined) closed(channel, leftGeneration);
     if (route === 'denied') queue.drop(channel);
     else queue.routed(channel, route, before);
-    if (route !== 'copies') return;
-    if (delivering !== true) return overdue(EVERY_MS);
-    this.#delivery ??= setTimeout(() => {
-      this.#delivery = undefined;
-      overdue(performance.now() - before);
-    }, DELIVERY_MS).unref();
+    if (route === 'copies' && delivering !== true) overdue();
   }
 }

@@ -71,10 +71,20 @@ export async function readBacklog(
 /** The broker counts a member's entries in its index; to find them, it would search those of all members. */
 async function hasCompleteList(entries: Entries, state: MemberState): Promise<boolean> {
   const stored = await entries.counts({ member: state.member });
-  if (stored.kind === 'silent' || !state.upcoming.isComplete) return false;
+  if (stored.kind === 'silent') return false;
   const [count] = stored.counts.values();
-  return count === state.upcoming.seqs.filter((seq) => seq <= stored.lastSeq).length;
+  return isListComplete(state, { count, lastSeq: stored.lastSeq });
 }
+
+/** How many entries a member had when INBOX ended at `lastSeq`; undefined if it had none. */
+export interface EntryCount {
+  readonly count: number | undefined;
+  readonly lastSeq: number;
+}
+
+/** Whether the member's upcoming entries are all that it has. */
+export const isListComplete = ({ upcoming }: MemberState, { count, lastSeq }: EntryCount): boolean =>
+  upcoming.isComplete && count === upcoming.seqs.filter((seq) => seq <= lastSeq).length;
 
 export function countForeign({ tally, journal }: { tally: Tally; journal: Journal }, held: HeldEntry): void {
   const why = held.why ?? 'unknown';

@@ -12,10 +12,16 @@ const QUIET_MS = 500;
 export class Broadcast {
   /** The members that have confirmed nothing since a broadcast to them. */
   readonly #awaited = new Set<string>();
-  #advancedAt = Number.NEGATIVE_INFINITY;
+  #storedAt = Number.NEGATIVE_INFINITY;
+  #confirmedAt = Number.NEGATIVE_INFINITY;
 
   isUnderWay(now: number): boolean {
-    return this.#awaited.size > 0 && now - this.#advancedAt < QUIET_MS;
+    return this.#awaited.size > 0 && now - Math.max(this.#storedAt, this.#confirmedAt) < QUIET_MS;
+  }
+
+  /** Whether its copies are seen to reach members. */
+  isArriving(now: number): boolean {
+    return now - this.#confirmedAt < QUIET_MS;
   }
 
   /** One write has stored entries for these members. */
@@ -23,10 +29,10 @@ export class Broadcast {
     if (members.size < MANY_MEMBERS) return;
     if (!this.isUnderWay(now)) this.#awaited.clear();
     for (const key of members) this.#awaited.add(key);
-    this.#advancedAt = now;
+    this.#storedAt = now;
   }
 
   confirmed(key: string, now: number): void {
-    if (this.#awaited.delete(key)) this.#advancedAt = now;
+    if (this.#awaited.delete(key)) this.#confirmedAt = now;
   }
 }

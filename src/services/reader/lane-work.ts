@@ -46,6 +46,10 @@ export async function recover(ports: LanePorts, state: MemberState) {
   const slice = ports.scan.take(key);
   tally.add('lanes.placed', slice === undefined ? 'read' : 'counted');
   state.beginRecovery(slice);
+  const { newcomers } = ports.members;
+  if (slice !== undefined) newcomers.forget(state);
+  else if (await newcomers.recover(ports, state))
+    return { type: 'state.recovered', isReviewDue: state.isReviewDue } as const;
   const backlog = slice?.backlog ?? (await readBacklog(ports, state));
   if (backlog === undefined) return SILENT;
   const { mark, markedAt, entries } = backlog;

@@ -10,6 +10,7 @@ import type { HeldEntry, Stoppable } from '../ports.ts';
 import { Broadcast } from './broadcast.ts';
 import type { HowSettled } from './copy-window.ts';
 import { type MemberPorts, MemberState } from './member-state.ts';
+import { Newcomers } from './newcomers.ts';
 import type { ReaderDemand } from './reader-demand.ts';
 import type { Scan } from './scan.ts';
 
@@ -75,6 +76,7 @@ export class Members {
   readonly forStep: Queue = new Queue();
   readonly forRemoval: Queue = new Queue();
   readonly forLane: Queue = new Queue();
+  readonly newcomers: Newcomers = new Newcomers();
   /** Hears every fact of every member. The tests compare them with the member's chart. */
   watch: MemberPorts['changed'] | undefined;
   readonly #ports: MembersPorts & MemberPorts;
@@ -120,7 +122,9 @@ export class Members {
     for (const { key, held } of entries) {
       const isRoomy = usage.bytes + held.post.length <= most.bytes;
       isShort ||= !isRoomy;
-      this.of(key).entryStored(held, usage.entries >= most.entries ? 'nothing' : isRoomy ? 'post' : 'sequence');
+      const state = this.of(key);
+      if (state.phase === 'unknown') this.newcomers.add(state);
+      state.entryStored(held, usage.entries >= most.entries ? 'nothing' : isRoomy ? 'post' : 'sequence');
     }
     if (isShort) for (const { state } of this.#states.values()) state.memoryShort();
     for (const key of uncertain) this.find(key)?.listInvalid();
@@ -135,10 +139,11 @@ export class Members {
     return this.of(key).copySettled(copySeq, how);
   }
 
-  /** Whether the member's next copy is not stored yet, or the broker is busy with the copies of a broadcast. */
+  /** Whether the member's next copy is not handed off yet, or the broker is busy with the copies of a broadcast. */
   isDelivering(key: string): boolean {
-    const hasCopy = (this.known(key)?.copies.size ?? 0) > 0;
-    return !hasCopy || this.#broadcast.isUnderWay(this.#ports.clock.now().monotonicMs);
+    const state = this.known(key);
+    const isHandedOff = state !== undefined && state.copies.size > 0 && state.phase !== 'step';
+    return !isHandedOff || this.#broadcast.isArriving(this.#ports.clock.now().monotonicMs);
   }
 
   takeForLanes(): string[] {
