@@ -6,6 +6,7 @@ import { logCatalogue, operatorLine } from '../domain/log-events/catalogue.ts';
 import { type Member, memberKey, principalOf } from '../domain/names.ts';
 import { chatSubject } from '../domain/wire/subjects.ts';
 import { type ClientContext, clientMachine } from '../machines/client/client.machine.ts';
+import type { OutboxFact } from '../machines/client/posting.machine.ts';
 import { ask, listen } from '../services/bind-effects.ts';
 import { guardedJournal } from '../services/log/guarded-journal.ts';
 import { PlaneRows } from '../services/nats/rows/plane-rows.ts';
@@ -23,8 +24,9 @@ import { PlaneWatch } from './membership/plane-watch.ts';
 import { type AgentOptions, whoIs } from './options.ts';
 import { Patience } from './patience.ts';
 import { Addresses } from './posting/addresses.ts';
+import { bindPosting } from './posting/bind-posting.ts';
 import { Direct } from './posting/direct.ts';
-import { RoomLines } from './posting/no-room.ts';
+import { Outbox } from './posting/outbox.ts';
 import { type Posted, type PostRequest, post } from './posting/posting.ts';
 import { Replies } from './posting/replies.ts';
 import { Tiers } from './posting/tiers.ts';
@@ -79,6 +81,7 @@ interface Shared {
 }
 
 interface PostingParts {
+  readonly outbox: Outbox;
   readonly direct: Direct;
   readonly replies: Replies;
 }
@@ -138,7 +141,7 @@ export async function connect(options: AgentOptions): Promise<Connected> {
 
 export function assemble(options: Connected): Assembly {
   const shared = sharedParts(options, () => actor.getSnapshot().context.closed);
-  const posting = postingParts(shared);
+  const posting = postingParts(shared, (fact) => actor.getSnapshot().children.posting?.send(fact));
   const asking = askingParts(shared, posting);
   const reading = readingParts(options, shared, { ...posting, ...asking });
   const card = { name: options.name, kind: options.presence?.kind ?? 'agent' };
@@ -181,19 +184,20 @@ function sharedParts(options: Connected, closed: Shared['closed']): Shared {
   };
 }
 
-function postingParts(shared: Shared): PostingParts {
+function postingParts(shared: Shared, tell: (fact: OutboxFact) => void): PostingParts {
   const { link, rows, space, principal, mustBeOpen } = shared;
   const { secret, patienceMs } = link;
-  const setting = { ...shared, secret, patienceMs, tiers: new Tiers(rows), lines: new RoomLines(shared) };
+  const outbox = new Outbox(shared.daemon, tell);
+  const setting = { ...shared, secret, patienceMs, tiers: new Tiers(rows), outbox };
   const publish = async (request: PostRequest, mark?: DirectMark, { signal }: Abortable = {}): Promise<Posted> => {
     mustBeOpen();
     const renewing = link.renewFor('pub', chatSubject(space, principal, request.channel));
     if (renewing !== undefined) await orAborted(renewing, signal);
     signal?.throwIfAborted();
-    return post(setting, request, mark);
+    return post(setting, request, { mark, signal });
   };
   const direct = new Direct({ ...shared, addresses: new Addresses(shared), publish });
-  return { direct, replies: new Replies({ ...shared, direct }) };
+  return { outbox, direct, replies: new Replies({ ...shared, direct }) };
 }
 
 function askingParts(shared: Shared, { direct }: PostingParts): AskingParts {
@@ -271,6 +275,7 @@ function rootMachine(options: Connected, parts: Parts): typeof clientMachine {
   return clientMachine.provide({
     actors: {
       connection: link.machine(() => inbox.quiet()),
+      posting: bindPosting(parts.outbox, parts.daemon, link.broker.timeoutMs),
       reading: inbox.machine(),
       membership: memberships.machine(),
       announcePresence: listen(() => {
@@ -280,6 +285,7 @@ function rootMachine(options: Connected, parts: Parts): typeof clientMachine {
       watchRoutes: listen(() => (open ? { stop: async () => {} } : routes.start())),
       disconnect: ask(async () => {
         reporter.end();
+        await parts.outbox.close();
         await taken.close().finally(() => link.close());
         return { type: 'socket.closed' };
       }),

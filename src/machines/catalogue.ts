@@ -2,8 +2,10 @@ import type { AnyStateMachine } from 'xstate';
 import { clientMachine } from './client/client.machine.ts';
 import { connectionMachine } from './client/connection.machine.ts';
 import { durableMembershipMachine } from './client/durable-membership.machine.ts';
+import { postingMachine } from './client/posting.machine.ts';
 import { questionMachine } from './client/question.machine.ts';
 import { readingMachine } from './client/reading.machine.ts';
+import { roomWaitMachine } from './client/room-wait.machine.ts';
 import { brokerWatchMachine } from './daemon/broker-watch.machine.ts';
 import { credentialMachine } from './daemon/credential.machine.ts';
 import { daemonMachine } from './daemon/daemon.machine.ts';
@@ -65,7 +67,15 @@ const parts: Readonly<Record<string, readonly AnyStateMachine[]>> = {
   reader: [handOffMachine, readerMachine, laneMachine, scanMachine, memberMachine],
   registry: [registryMachine, membershipMachine],
   timers: [timerWriterMachine],
-  client: [clientMachine, connectionMachine, readingMachine, durableMembershipMachine, questionMachine],
+  client: [
+    clientMachine,
+    connectionMachine,
+    postingMachine,
+    roomWaitMachine,
+    readingMachine,
+    durableMembershipMachine,
+    questionMachine,
+  ],
   manager: [
     managerMachine,
     attachMachine,

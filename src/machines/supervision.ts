@@ -183,6 +183,12 @@ export const supervision: readonly Program[] = [
         about: 'opens and closes an agent’s client',
         children: [
           { name: 'connection', restart: 'never', about: 'tracks a client’s connection to the broker' },
+          {
+            name: 'posting',
+            restart: 'never',
+            about: 'keeps a burst of posts near the writer',
+            children: [each('room-wait', 'limit', 'holds posts back until they fit')],
+          },
           { name: 'reading', restart: 'never', about: 'pulls a client’s copies, and returns unread ones' },
           {
             name: 'durable-membership',

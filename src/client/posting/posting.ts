@@ -1,57 +1,29 @@
 /**
  * Publishes posts. A post is stored before the call returns, and one that is sent again with the same id is recognized.
+ * It is composed at the call, waits for its turn in the outbox, and is timed from its sending.
  */
-
-import { createHmac, randomUUID } from 'node:crypto';
-import { z } from 'zod';
-import type { DirectMark } from '../../domain/client/direct.ts';
-import { mentioned } from '../../domain/client/mentions.ts';
-import { plainJson } from '../../domain/client/plain-json.ts';
+import { createHmac } from 'node:crypto';
+import { type DirectMark, markOf } from '../../domain/client/direct.ts';
 import { Plane3Error } from '../../domain/errors/catalogue.ts';
-import { parseChannel } from '../../domain/names.ts';
 import { carriedSize } from '../../domain/wire/entry.ts';
-import {
-  duplicateKey,
-  errorOfPart,
-  firstIssue,
-  type Message,
-  messageSchema,
-  type Part,
-} from '../../domain/wire/message.ts';
+import { duplicateKey, type Message } from '../../domain/wire/message.ts';
 import { chatSubject, streams } from '../../domain/wire/subjects.ts';
 import { whyOf } from '../../services/nats/connection/driver-errors.ts';
-import { patiently } from '../../services/nats/connection/elections.ts';
+import { repeated } from '../../services/nats/connection/elections.ts';
 import type { GatedBroker } from '../../services/nats/connection/gated-broker.ts';
-import { publishOne } from '../../services/nats/streams/batch.ts';
-import type { RoomLines } from './no-room.ts';
+import { type EachOutcome, type NotStored, type Outgoing, publishOne } from '../../services/nats/streams/batch.ts';
+import type { Abortable } from '../abort.ts';
+import { compose, type PostRequest, type Sender } from './compose.ts';
+import type { Outbox } from './outbox.ts';
 import { postRequest } from './post-request.ts';
-import type { DeliveryTier, Tiers } from './tiers.ts';
+import type { DeliveryTier, Reading, Tiers } from './tiers.ts';
+
+export type { PostRequest };
 
 /** The broker keeps every message id in memory for two hours. */
 export const MSG_ID_BYTES = 12;
-
-/** Where a provider link puts the direct messages of all hosted agents of a node. */
-const HOSTED_DIRECT = /^hosted\.[^.]+\.dm$/;
-
-export interface PostRequest {
-  /** The full name of a channel, without wildcards. */
-  readonly channel: string;
-  /** Shorthand for one text part. */
-  readonly text?: string;
-  /** Values are written as JSON, a Date as its ISO text. What JSON cannot hold, such as a Map or NaN, is refused. */
-  readonly parts?: readonly (Part | { kind: string; [field: string]: unknown })[];
-  /** Names of agents; case and a leading @ are ignored. */
-  readonly mentions?: readonly string[];
-  /**
-   * Default: random. Posts with the same id, sender and channel count as one post. With "", duplicates are not
-   * detected.
-   */
-  readonly id?: string;
-  readonly replyTo?: string;
-  readonly contextId?: string;
-  /** How many replies of workers led to this post, including itself. */
-  readonly hops?: number;
-}
+/** More than the headers and the frame of a stored post take. */
+const FRAME_BYTES = 128;
 
 export interface Posted {
   readonly id: string;
@@ -70,18 +42,13 @@ export interface Posted {
   readonly direct?: { readonly channel: string; readonly to: string | null };
 }
 
-export interface PostingSetting {
+export interface PostingSetting extends Sender {
   readonly broker: GatedBroker;
-  readonly space: string;
-  /** `owner.actor` */
-  readonly principal: string;
-  /** Name shown with the post. */
-  readonly name: string;
   readonly secret: string;
-  /** How long an unanswered post is sent again with its id. Default: 0. */
-  readonly patienceMs?: number;
+  /** How long an unanswered post is sent again with its id. */
+  readonly patienceMs: number;
   readonly tiers: Tiers;
-  readonly lines: RoomLines;
+  readonly outbox: Outbox;
   /** Open mode: the broker stores nothing and does not acknowledge posts. */
   readonly open: boolean;
 }
@@ -89,109 +56,105 @@ export interface PostingSetting {
 /**
  * @throws Plane3Error `name.channel…` or `post.malformed` before anything is sent; `post.denied` if the agent may not
  *   post to the channel; `post.refused` with the broker's reason; `post.unanswered` if it is unknown whether the post
- *   was stored.
+ *   was stored; the reason of the signal if it was not stored, and never will be.
  */
-export async function post(setting: PostingSetting, request: PostRequest, direct?: DirectMark): Promise<Posted> {
-  const { broker, open, patienceMs = 0 } = setting;
-  const message = { ...messageOf(setting, request), ...(direct && { direct }) };
-  if (patienceMs === 0 || open || message.id === '') return publish(setting, message);
-  const isUnanswered = (error: unknown): boolean =>
-    error instanceof Plane3Error && error.is('post.unanswered') && !broker.connection.isClosed();
-  const posted = await patiently(patienceMs, () => publish(setting, message), isUnanswered);
+export async function post(
+  setting: PostingSetting,
+  request: PostRequest,
+  { mark, signal }: Abortable & { readonly mark?: DirectMark | undefined } = {},
+): Promise<Posted> {
+  const message = { ...compose(setting, request), ...(mark && { direct: mark }) };
+  if (setting.open) return broadcast(setting, message);
+  const posted = await store(setting, message, signal);
   // Only an earlier attempt of this call can have had a random id.
   return request.id === undefined ? { ...posted, duplicate: false } : posted;
 }
 
-async function publish(setting: PostingSetting, message: Message): Promise<Posted> {
-  const { broker, space, principal } = setting;
-  const { id, channel } = message;
-  const subject = chatSubject(space, principal, channel);
+function encode({ space, principal, secret }: PostingSetting, message: Message): Outgoing {
+  const subject = chatSubject(space, principal, message.channel);
   const data = new TextEncoder().encode(JSON.stringify(message));
-  // All senders share the broker's memory of message ids: whoever could guess this one could use it up beforehand.
   const key = duplicateKey(message);
-  const msgId = key && createHmac('sha256', setting.secret).update(key).digest().toString('base64url', 0, MSG_ID_BYTES);
-  const shut = broker.shut();
-  if (shut !== undefined) throw new Plane3Error('post.unanswered', { id, channel, reason: shut.why });
-  if (setting.open) {
-    if (data.length > broker.maxPayload)
-      throw new Plane3Error('post.refused', { channel, reason: `${data.length} bytes of ${broker.maxPayload}` });
-    broker.connection.publish(subject, data);
-    await broker.connection.flush().catch((error: unknown) => {
-      throw new Plane3Error('post.unanswered', { id, channel, reason: whyOf(error) }, { cause: error });
-    });
-    return { id, seq: null, duplicate: false, delivery: 'live' };
-  }
-  const reading = setting.tiers.of(channel);
-  const envelope = carriedSize(data, channel) - data.length;
-  // Subscribers alone can get a post that leaves no room for the envelope of a copy.
-  if (data.length + envelope > broker.maxPayload && (message.mentions || (await reading.tier) !== 'live')) {
-    const reason = `it has ${data.length} bytes, and max_payload leaves ${broker.maxPayload - envelope} for a durable post`;
-    throw new Plane3Error('post.refused', { channel, reason });
-  }
-  const [outcome, delivery] = await Promise.all([
-    setting.lines.send({ channel, bytes: data.length + channel.length, mayRepeat: id !== '' }, () =>
-      publishOne({
-        connection: broker.connection,
-        message: { subject, data, ...(msgId === undefined ? {} : { msgId }) },
-        timeoutMs: broker.timeoutMs,
-        request: postRequest(broker, streams(space).chat),
-      }),
-    ),
-    reading.tier,
-  ]);
-  switch (outcome.kind) {
-    case 'stored':
-    case 'duplicate':
-      setting.tiers.offer(reading);
-      return { id, seq: outcome.seq, duplicate: outcome.kind === 'duplicate', delivery };
-    case 'denied':
-      throw new Plane3Error('post.denied', { member: principal, channel, subject: outcome.subject });
-    case 'unanswered':
-      throw new Plane3Error('post.unanswered', { id, channel, reason: outcome.why });
-    case 'refused':
-      throw new Plane3Error('post.refused', { channel, reason: outcome.message });
-    case 'conflict':
-      throw new Plane3Error('post.refused', { channel, reason: 'another write came first' });
-  }
+  if (key === undefined) return { subject, data };
+  // All senders share the broker's memory of message ids: whoever could guess this one could use it up beforehand.
+  const msgId = createHmac('sha256', secret).update(key).digest().toString('base64url', 0, MSG_ID_BYTES);
+  return { subject, data, msgId };
 }
 
-/** The fields that are used before the message is checked as a whole. */
-const requestSchema = z.object({
-  channel: z.string(),
-  text: z.string().optional(),
-  parts: z.array(z.unknown()).nullish(),
-  mentions: z.array(z.string()).nullish(),
-  hops: z.int().min(0).optional(),
-});
+/** Posts in open mode, where only current subscribers get a post. */
+async function broadcast(setting: PostingSetting, message: Message): Promise<Posted> {
+  const { broker } = setting;
+  const { id, channel } = message;
+  const { subject, data } = encode(setting, message);
+  const shut = broker.shut();
+  if (shut !== undefined) throw new Plane3Error('post.unanswered', { id, channel, reason: shut.why });
+  if (data.length > broker.maxPayload)
+    throw new Plane3Error('post.refused', { channel, reason: `${data.length} bytes of ${broker.maxPayload}` });
+  broker.connection.publish(subject, data);
+  await broker.connection.flush().catch((error: unknown) => {
+    throw new Plane3Error('post.unanswered', { id, channel, reason: whyOf(error) }, { cause: error });
+  });
+  return { id, seq: null, duplicate: false, delivery: 'live' };
+}
 
-function messageOf({ space, principal, name }: PostingSetting, request: PostRequest): Message {
-  const refuse = (reason: string): never => {
-    throw new Plane3Error('post.malformed', { channel: request.channel, reason });
+async function store(setting: PostingSetting, message: Message, signal: AbortSignal | undefined): Promise<Posted> {
+  const { broker, tiers, outbox, patienceMs } = setting;
+  const { id, channel } = message;
+  const outgoing = encode(setting, message);
+  const { subject, data } = outgoing;
+  if (carriedSize(data, channel) > broker.maxPayload) await mustNeedNoCopy(setting, message, data);
+
+  const calledAt = performance.now();
+  const mayRepeat = id !== '';
+  let reading: Reading | undefined;
+  const attempt = async (): Promise<EachOutcome> => {
+    // The signal may abort in the pause between two attempts.
+    if (signal?.aborted || broker.shut() !== undefined) return { kind: 'unanswered', why: 'not-sent' };
+    reading = tiers.of(channel, calledAt);
+    return sendOnce(setting, outgoing);
   };
-  const { error } = requestSchema.safeParse(request);
-  if (error !== undefined) refuse(firstIssue(error));
-  const channel = parseChannel(request.channel);
-  const given = (request.parts ?? []).map((value, at) => {
-    const part = plainJson(value, `parts.${at}`, refuse);
-    const invalid = errorOfPart(part);
-    return invalid === undefined ? part : refuse(`parts.${at}: ${firstIssue(invalid)}`);
-  });
-  const { text = '', id = randomUUID(), replyTo, contextId, hops } = request;
-  if (replyTo && HOSTED_DIRECT.test(channel)) throw new Plane3Error('post.one-way', { channel });
-  const parts = [...(text === '' ? [] : [{ kind: 'text' as const, text }]), ...given];
-  const mentions = [...new Set((request.mentions ?? []).map(mentioned).filter((each) => each !== ''))];
-  if (parts.length === 0) refuse('it is empty');
-  const parsed = messageSchema.safeParse({
-    id,
-    ts: Date.now(),
-    space,
-    from: { id: principal, name },
-    channel,
-    ...(mentions.length === 0 ? {} : { mentions }),
-    parts,
-    ...(replyTo === undefined ? {} : { replyTo }),
-    ...(contextId === undefined ? {} : { contextId }),
-    ...(hops === undefined ? {} : { hops }),
-  });
-  return parsed.success ? parsed.data : refuse(firstIssue(parsed.error));
+  const mayTryAgain = ({ kind }: EachOutcome): boolean =>
+    kind === 'unanswered' && mayRepeat && !signal?.aborted && !outbox.isClosed;
+  const send = (): Promise<EachOutcome> => repeated(patienceMs, attempt, mayTryAgain);
+  const bytes = subject.length + data.length + FRAME_BYTES;
+  // A cancel must not wait for the burst of jobs that it belongs to.
+  const isUrgent = markOf(message)?.cancelled !== undefined;
+  const outcome = await outbox.send({ channel, bytes, mayRepeat, isUrgent, send }, signal);
+  if (outcome.kind !== 'stored' && outcome.kind !== 'duplicate') throw errorOf(setting, message, outcome);
+
+  reading ??= tiers.of(channel);
+  const delivery = await reading.tier;
+  tiers.offer(reading);
+  return { id, seq: outcome.seq, duplicate: outcome.kind === 'duplicate', delivery };
+}
+
+/** Subscribers alone can get a post that leaves no room for the envelope of a copy. */
+async function mustNeedNoCopy({ broker, tiers }: PostingSetting, message: Message, data: Uint8Array): Promise<void> {
+  const { id, channel, mentions } = message;
+  const shut = broker.shut();
+  if (shut !== undefined) throw new Plane3Error('post.unanswered', { id, channel, reason: shut.why });
+  if (mentions === undefined && (await tiers.of(channel).tier) === 'live') return;
+  const envelope = carriedSize(data, channel) - data.length;
+  const reason = `it has ${data.length} bytes, and max_payload leaves ${broker.maxPayload - envelope} for a durable post`;
+  throw new Plane3Error('post.refused', { channel, reason });
+}
+
+function sendOnce({ broker, space }: PostingSetting, message: Outgoing): Promise<EachOutcome> {
+  const { connection, timeoutMs } = broker;
+  return publishOne({ connection, message, timeoutMs, request: postRequest(broker, streams(space).chat) });
+}
+
+function errorOf({ broker, principal }: PostingSetting, { id, channel }: Message, outcome: NotStored): Error {
+  switch (outcome.kind) {
+    case 'denied':
+      return new Plane3Error('post.denied', { member: principal, channel, subject: outcome.subject });
+    case 'unanswered': {
+      const whyNotSent = broker.shut()?.why ?? 'it has not answered what was sent before';
+      const reason = outcome.why === 'not-sent' ? whyNotSent : outcome.why;
+      return new Plane3Error('post.unanswered', { id, channel, reason });
+    }
+    case 'refused':
+      return new Plane3Error('post.refused', { channel, reason: outcome.message });
+    case 'conflict':
+      return new Plane3Error('post.refused', { channel, reason: 'another write came first' });
+  }
 }

@@ -14,6 +14,7 @@ import type { PlaneRows } from '../../services/nats/rows/plane-rows.ts';
 export type DeliveryTier = 'durable' | 'queued' | 'live' | 'unknown';
 
 const SHARED_MS = 50;
+const WAITERS_SHARE_MS = 1_000;
 
 export interface Reading {
   readonly channel: string;
@@ -25,17 +26,25 @@ export interface Reading {
 export class Tiers {
   readonly #rows: Pick<PlaneRows, 'lease' | 'classOf'>;
   #offered: Reading | undefined;
+  #latest: Reading | undefined;
 
   constructor(rows: Pick<PlaneRows, 'lease' | 'classOf'>) {
     this.#rows = rows;
   }
 
-  of(channel: string): Reading {
-    const [last, at] = [this.#offered, performance.now()];
-    return last?.channel === channel && at - last.at < SHARED_MS ? last : { channel, at, tier: this.#read(channel) };
+  /** @param calledAt When the post was made. If it has waited since, it shares a reading that began meanwhile. */
+  of(channel: string, calledAt: number = Number.POSITIVE_INFINITY): Reading {
+    const at = performance.now();
+    const offered = this.#offered;
+    if (offered?.channel === channel && at - offered.at < SHARED_MS) return offered;
+    const latest = this.#latest;
+    if (latest?.channel === channel && latest.at > calledAt && at - latest.at < WAITERS_SHARE_MS) return latest;
+    this.#latest = { channel, at, tier: this.#read(channel) };
+    this.offer(this.#latest);
+    return this.#latest;
   }
 
-  /** The post of this reading has ended. One that follows in the same turn of the event loop may use it too. */
+  /** The post of this reading has begun or ended. One that follows in the same turn of the event loop may use it too. */
   offer(reading: Reading): void {
     this.#offered = reading;
     setImmediate(() => {

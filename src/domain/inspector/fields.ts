@@ -50,6 +50,13 @@ export const shownFields: Readonly<Record<string, Shown>> = {
   error: 'text',
   stack: 'text',
 
+  // Posts that wait.
+  limit: 'name',
+  bytes: 'name',
+  awaited: 'name',
+  hasAdvanced: 'name',
+  isOverdue: 'name',
+
   // Broker and lease.
   connection: 'name',
   connected: 'name',

@@ -105,6 +105,8 @@ export const contextReviews: Readonly<Record<string, ContextReview>> = {
   // Client and provider plane.
   client: { shown: ['channels', 'closed'] },
   connection: { shown: [] },
+  posting: { shown: [] },
+  'room-wait': { shown: ['limit', 'awaited', 'isOverdue'] },
   worker: {
     shown: [
       ...['attempts', 'graceMs', 'backOffMs', 'pauseMs'],

@@ -81,6 +81,14 @@ export const limitIn = ({ config }: StreamRoom): ChatLimit => ({
   notice: shaped(noticeSchema, readJson(new TextEncoder().encode(config.metadata[ROOM_METADATA] ?? ''))),
 });
 
+/** How many more posts and bytes CHAT takes now, as far as it has a limit. */
+export function leftIn({ config, state }: StreamRoom): { posts?: number; bytes?: number } {
+  return {
+    ...(config.max_msgs > 0 && { posts: Math.max(0, config.max_msgs - state.messages) }),
+    ...(config.max_bytes >= 0 && { bytes: Math.max(0, config.max_bytes - state.bytes) }),
+  };
+}
+
 /** Bytes of the largest message that CHAT takes now. */
 export function takenNow(chat: StreamRoom): number {
   const { max_bytes, max_msgs, max_msg_size } = chat.config;

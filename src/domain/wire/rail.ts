@@ -238,8 +238,12 @@ export const deliveryOps = {
       nearlyFull: z.array(z.object({ channel: z.string(), free: z.int().min(0) })).optional(),
       /** The writer has fanned out the posts up to `floor`, and has to get to `end`. */
       writer: z.object({ floor: z.int().min(0), end: z.int().min(0) }).optional(),
+      /** How many more posts and bytes CHAT takes now, as far as it has a limit. */
+      left: z.object({ posts: z.int().min(0).optional(), bytes: z.int().min(0).optional() }).optional(),
     }),
   },
+  /** The writer has fanned out every post up to this sequence. The daemon answers from memory. */
+  writerFloor: { args: z.strictObject({}), data: z.object({ floor: z.int().min(0) }) },
   pendingCount: {
     args: z.strictObject({}),
     data: owedSchema,

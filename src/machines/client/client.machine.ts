@@ -1,5 +1,5 @@
 /**
- * client: the root of an agent's actors: its connection, its reading, and one membership for each channel.
+ * client: the root of an agent's actors: its connection, its posting, its reading, and one membership for each channel.
  *
  *   C1  all joins and leaves of a channel go to one actor
  *   C2  the reading and every membership hear when the connection is lost, and when it is back
@@ -18,6 +18,7 @@ import {
 } from '../effects.ts';
 import { type ConnectionReport, connectionMachine } from './connection.machine.ts';
 import { durableMembershipMachine } from './durable-membership.machine.ts';
+import { postingMachine } from './posting.machine.ts';
 import { readingMachine } from './reading.machine.ts';
 
 export type MembershipRequest = { type: 'join.requested' | 'leave.requested'; channel: string };
@@ -36,6 +37,7 @@ const client = setup({
   types: { context: {} as ClientContext, events: {} as ClientEvent },
   actors: {
     connection: connectionMachine,
+    posting: postingMachine,
     reading: readingMachine,
     membership: durableMembershipMachine,
     announcePresence: callbackEffect<EventObject, undefined>('announcePresence'),
@@ -81,7 +83,7 @@ export const clientMachine = client.createMachine({
   on: { ...ignoreLateErrors },
   states: {
     Running: {
-      invoke: [ongoing('connection'), { ...ongoing('reading'), onDone: 'Disconnecting' }],
+      invoke: [ongoing('connection'), ongoing('posting'), { ...ongoing('reading'), onDone: 'Disconnecting' }],
       initial: 'Open',
       states: {
         Open: {

@@ -235,6 +235,7 @@ export class ServingPeriod {
         if (isAny) await this.#review(args.member, { purged: new PurgedEntries(args) });
         return { dropped: true };
       },
+      writerFloor: async () => ({ floor: this.fanout.floor }),
       ...readerHandlers(this),
       ...handlers,
     };

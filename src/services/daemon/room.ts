@@ -1,4 +1,5 @@
 /** The operation `roomFor`. Agents may not ask for the info of CHAT themselves: it names all channels and senders. */
+import { leftIn } from '../../domain/storage/chat-limit.ts';
 import { historyIn } from '../../domain/storage/history-limit.ts';
 import { roomFor } from '../../domain/storage/room-words.ts';
 import { chatSubject, streams } from '../../domain/wire/subjects.ts';
@@ -17,6 +18,7 @@ export const roomHandlers = (broker: () => GatedBroker, space: string): Handlers
     const answer = roomFor(chat, args.bytes);
     return {
       ...answer,
+      left: leftIn(chat),
       ...(senders.some(({ free }) => free === 0) && { atHistory: { ...answer, fits: false } }),
       nearlyFull: senders.map(({ channel, free }) => ({ channel, free })),
       writer: { floor, end: posts === 0 ? floor : chat.state.last_seq },

@@ -98,6 +98,11 @@ export class FanoutWork {
     return this.#position;
   }
 
+  /** Every post up to this sequence is settled. */
+  get floor(): number {
+    return this.#buffer.reduce((floor, { seq }) => Math.min(floor, seq - 1), this.#position);
+  }
+
   /** Finds out which entries of unacknowledged posts exist already. */
   async readStoredEntries(): Promise<void> {
     const read = await this.#storedBefore.readRounds(this.#ports);

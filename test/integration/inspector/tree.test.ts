@@ -19,7 +19,7 @@ import { markStopped } from '../../../src/services/local/process-record.ts';
 import { Outlet } from '../../../src/work/outlet.ts';
 import { work } from '../../../src/work/worker.ts';
 import { drawnTree, watchRunningTree } from '../../support/actor-tree.ts';
-import { joinDurably } from '../../support/agents.ts';
+import { connectAsAccount, joinDurably } from '../../support/agents.ts';
 import { registerMesh } from '../../support/cli.ts';
 import { cotalInProcess } from '../../support/cli-in-process.ts';
 import { startInProcess, TestJournal } from '../../support/delivery/daemon.ts';
@@ -72,6 +72,10 @@ async function runAgents(mesh: Mesh): Promise<void> {
     const agent = await connectAgent({ url: mesh.url, creds, timeoutMs: 30_000, journal });
     await joinDurably(agent, 'team.plan');
     await expect(agent.ask({ channel: 'team.plan', text: 'anybody?' }, { waitMs: 0 })).rejects.toThrow(/reply/);
+    const { streams: admin } = await jetstreamManager(await connectAsAccount(mesh));
+    await admin.update(streams(mesh.space).chat, { max_msg_size: 1 });
+    await expect(agent.post({ channel: 'team.plan', text: 'no room' })).rejects.toThrow(/refused/);
+    await admin.update(streams(mesh.space).chat, { max_msg_size: -1 });
     return agent;
   });
   await tree.during('cotal mcp, beside its agent', async () => {

@@ -31,10 +31,11 @@ export const samples = samplesOf(clientMachine, {
   promises: [
     {
       clause: 'C1',
-      says: 'a new client starts its connection, reading, presence and route-watching actors all at once',
+      says: 'a new client starts its connection, posting, reading, presence and route-watching actors all at once',
       when: ({ before }) => !before.begun,
       holds: ({ after }) =>
-        (after.is(open) && ['connection', 'reading', 'announcePresence', 'watchRoutes'].every(after.running)) ||
+        (after.is(open) &&
+          ['connection', 'posting', 'reading', 'announcePresence', 'watchRoutes'].every(after.running)) ||
         'a part is missing',
     },
     {

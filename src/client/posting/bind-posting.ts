@@ -1,0 +1,35 @@
+/** Connects the machines `posting` and `room-wait` with the outbox. They get counts and the names of limits, and no post. */
+import { postingMachine } from '../../machines/client/posting.machine.ts';
+import { LEAST_PATIENCE_MS, roomWaitMachine } from '../../machines/client/room-wait.machine.ts';
+import { ask, listen } from '../../services/bind-effects.ts';
+import type { Daemon } from '../daemon.ts';
+import type { Outbox } from './outbox.ts';
+
+export function bindPosting(outbox: Outbox, daemon: Pick<Daemon, 'request'>, timeoutMs: number): typeof postingMachine {
+  const roomWait = roomWaitMachine.provide({
+    actors: {
+      watchLine: listen((tell, { limit }) => outbox.limit(limit).watch(tell)),
+      askRoom: ask(({ limit }) => outbox.limit(limit).askRoom(daemon)),
+    },
+    actions: {
+      admit: ({ context }, room) => outbox.admit(context.limit, room),
+      refuse: ({ context }, { bytes, reason }) =>
+        outbox.limit(context.limit).refuse(reason, (post) => post.bytes >= bytes),
+      giveUp: ({ context }) => outbox.limit(context.limit).giveUp(context.awaited),
+    },
+    delays: { patience: Math.max(LEAST_PATIENCE_MS, timeoutMs) },
+  });
+  return postingMachine.provide({
+    actors: {
+      askWriter: ask(() => outbox.pacer.askWriter()),
+      checkBurst: ask(() => outbox.pacer.checkBurst()),
+      roomWait,
+    },
+    actions: {
+      allow: (_, { posts }) => outbox.allow(posts),
+      allowAll: () => outbox.allow(Number.POSITIVE_INFINITY),
+      // Only a wait that has failed leaves posts in its line.
+      lift: (_, { limit }) => outbox.lift(limit, 'the wait for room has failed'),
+    },
+  });
+}

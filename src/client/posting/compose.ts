@@ -1,0 +1,81 @@
+/** Checks what a caller wants to post, and makes the message of it. */
+import { randomUUID } from 'node:crypto';
+import { z } from 'zod';
+import { mentioned } from '../../domain/client/mentions.ts';
+import { plainJson } from '../../domain/client/plain-json.ts';
+import { Plane3Error } from '../../domain/errors/catalogue.ts';
+import { parseChannel } from '../../domain/names.ts';
+import { errorOfPart, firstIssue, type Message, messageSchema, type Part } from '../../domain/wire/message.ts';
+
+/** Where a provider link puts the direct messages of all hosted agents of a node. */
+const HOSTED_DIRECT = /^hosted\.[^.]+\.dm$/;
+
+export interface PostRequest {
+  /** The full name of a channel, without wildcards. */
+  readonly channel: string;
+  /** Shorthand for one text part. */
+  readonly text?: string;
+  /** Values are written as JSON, a Date as its ISO text. What JSON cannot hold, such as a Map or NaN, is refused. */
+  readonly parts?: readonly (Part | { kind: string; [field: string]: unknown })[];
+  /** Names of agents; case and a leading @ are ignored. */
+  readonly mentions?: readonly string[];
+  /**
+   * Default: random. Posts with the same id, sender and channel count as one post. With "", duplicates are not
+   * detected.
+   */
+  readonly id?: string;
+  readonly replyTo?: string;
+  readonly contextId?: string;
+  /** How many replies of workers led to this post, including itself. */
+  readonly hops?: number;
+}
+
+export interface Sender {
+  readonly space: string;
+  /** `owner.actor` */
+  readonly principal: string;
+  /** Name shown with the post. */
+  readonly name: string;
+}
+
+/** The fields that are used before the message is checked as a whole. */
+const requestSchema = z.object({
+  channel: z.string(),
+  text: z.string().optional(),
+  parts: z.array(z.unknown()).nullish(),
+  mentions: z.array(z.string()).nullish(),
+  hops: z.int().min(0).optional(),
+});
+
+/** @throws Plane3Error `name.channel…`, `post.malformed`, `post.one-way`. */
+export function compose({ space, principal, name }: Sender, request: PostRequest): Message {
+  const refuse = (reason: string): never => {
+    throw new Plane3Error('post.malformed', { channel: request.channel, reason });
+  };
+  const { error } = requestSchema.safeParse(request);
+  if (error !== undefined) refuse(firstIssue(error));
+  const channel = parseChannel(request.channel);
+  const given = (request.parts ?? []).map((value, at) => {
+    const part = plainJson(value, `parts.${at}`, refuse);
+    const invalid = errorOfPart(part);
+    return invalid === undefined ? part : refuse(`parts.${at}: ${firstIssue(invalid)}`);
+  });
+  const { text = '', id = randomUUID(), replyTo, contextId, hops } = request;
+  if (replyTo && HOSTED_DIRECT.test(channel)) throw new Plane3Error('post.one-way', { channel });
+  const parts = [...(text === '' ? [] : [{ kind: 'text' as const, text }]), ...given];
+  const mentions = [...new Set((request.mentions ?? []).map(mentioned).filter((each) => each !== ''))];
+  if (parts.length === 0) refuse('it is empty');
+  const parsed = messageSchema.safeParse({
+    id,
+    ts: Date.now(),
+    space,
+    from: { id: principal, name },
+    channel,
+    ...(mentions.length === 0 ? {} : { mentions }),
+    parts,
+    ...(replyTo === undefined ? {} : { replyTo }),
+    ...(contextId === undefined ? {} : { contextId }),
+    ...(hops === undefined ? {} : { hops }),
+  });
+  return parsed.success ? parsed.data : refuse(firstIssue(parsed.error));
+}

@@ -1,0 +1,186 @@
+/**
+ * Sends an agent's posts in the order of their calls. Three things can make the next post wait:
+ *
+ *   the window   only so many posts and bytes are under way; more would wait in the broker until they time out
+ *   the pacer    a burst stays only a little ahead of the writer
+ *   a limit      the broker has no room; the post steps aside into that limit's line, so other channels can go on
+ *
+ * An answer of the broker makes room in the window. The machines `posting` and `room-wait` end the other two waits.
+ */
+import type { OutboxFact } from '../../machines/client/posting.machine.ts';
+import type { Room } from '../../machines/client/room-wait.machine.ts';
+import type { EachOutcome } from '../../services/nats/streams/batch.ts';
+import { onAbort } from '../abort.ts';
+import type { Daemon } from '../daemon.ts';
+import { historyOf, Limit, limitReached, noRoom, STORE } from './limit.ts';
+import { Pacer } from './pacer.ts';
+import { type OutgoingPost, PostQueue, type QueuedPost } from './post-queue.ts';
+
+/** No further post is sent while this many posts or bytes are under way. */
+export const WINDOW = { posts: 128, bytes: 1024 * 1024 } as const;
+
+const CLOSED = 'the client was closed while the post waited for room';
+
+export class Outbox {
+  readonly pacer: Pacer;
+  readonly #queue = new PostQueue();
+  readonly #underWay = new Set<QueuedPost>();
+  readonly #limits = new Map<string, Limit>();
+  readonly #tell: (fact: OutboxFact) => void;
+  #bytesUnderWay = 0;
+  #calls = 0;
+  /** How many posts the broker has answered. */
+  #answers = 0;
+  /** Set by `close`, and called when every post has its outcome. */
+  #emptied: (() => void) | undefined;
+
+  /** @param tell Sends a fact to the machine `posting`. */
+  constructor(daemon: Pick<Daemon, 'request'>, tell: (fact: OutboxFact) => void) {
+    this.#tell = tell;
+    this.pacer = new Pacer(daemon, () => tell({ type: 'lead.used' }));
+  }
+
+  /**
+   * Sends a post in its turn, and again if it had to wait for room.
+   * @throws the reason of the signal, if it aborts while the post waits. A post that is under way gets its outcome.
+   */
+  send(outgoing: OutgoingPost, signal?: AbortSignal): Promise<EachOutcome> {
+    return new Promise((resolve, reject) => {
+      signal?.throwIfAborted();
+      const ending =
+        <T>(settle: (value: T) => void) =>
+        (value: T): void => {
+          post.phase = 'over';
+          stopListening();
+          settle(value);
+        };
+      const place = this.#calls++;
+      const post: QueuedPost = { ...outgoing, place, signal, phase: 'new', end: ending(resolve), fail: ending(reject) };
+      const stopListening = onAbort(signal, () => {
+        if (post.phase !== 'under way') post.fail(signal?.reason);
+      });
+      this.#queue.add(post);
+      this.#sendWaiting();
+    });
+  }
+
+  /** Lets this many more posts pass the pacer. */
+  allow(posts: number): void {
+    this.pacer.allow(posts);
+    this.#sendWaiting();
+  }
+
+  /** A limit that was reported as reached, and is not lifted yet. */
+  limit(name: string): Limit {
+    const limit = this.#limits.get(name);
+    if (limit === undefined) throw new Error(`no post has reached the limit ${name}`);
+    return limit;
+  }
+
+  /** Lets as many posts pass a limit as fit into this room. */
+  admit(name: string, room: Room): void {
+    const limit = this.limit(name);
+    limit.admit(room);
+    this.#queue.takeOver(limit.line);
+    this.#sendWaiting();
+  }
+
+  /** Forgets a limit, and refuses the posts that are still in its line. */
+  lift(name: string, reason: string): void {
+    this.#limits.get(name)?.refuse(reason);
+    this.#limits.delete(name);
+  }
+
+  /** For the time after the machines have stopped. Refuses the posts that wait for room, and sends all others. */
+  close(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#emptied = resolve;
+      for (const name of this.#limits.keys()) this.lift(name, CLOSED);
+      this.allow(Number.POSITIVE_INFINITY);
+    });
+  }
+
+  get isClosed(): boolean {
+    return this.#emptied !== undefined;
+  }
+
+  #sendWaiting(): void {
+    for (let post = this.#queue.first; post !== undefined; post = this.#queue.first) {
+      if (!this.#moveOn(post)) break;
+    }
+    for (const limit of this.#limits.values()) limit.tellIfBlocked();
+    if (this.#queue.first === undefined && this.#underWay.size === 0) this.#emptied?.();
+  }
+
+  /** Sends the first post of the queue, or puts it into a line. False if it has to stay. */
+  #moveOn(post: QueuedPost): boolean {
+    const limits = this.#limitsOf(post);
+    const holding = limits.find((limit) => limit.holds(post));
+    if (holding !== undefined) {
+      this.#queue.dropFirst();
+      holding.line.add(post);
+      return true;
+    }
+    if (this.#underWay.size >= WINDOW.posts || this.#bytesUnderWay >= WINDOW.bytes) return false;
+    if (limits.some((limit) => limit.isBusy)) return false;
+    if (!post.isUrgent && !this.pacer.take()) return false;
+    this.#queue.dropFirst();
+    void this.#attempt(post);
+    return true;
+  }
+
+  #limitsOf({ channel }: QueuedPost): Limit[] {
+    if (this.#limits.size === 0) return [];
+    return [historyOf(channel), STORE].flatMap((name) => this.#limits.get(name) ?? []);
+  }
+
+  async #attempt(post: QueuedPost): Promise<void> {
+    const answersBefore = this.#answers;
+    post.phase = 'under way';
+    this.#underWay.add(post);
+    this.#bytesUnderWay += post.bytes;
+    for (const limit of this.#limitsOf(post)) limit.sent(post);
+
+    const outcome = await post.send().catch(post.fail);
+
+    this.#underWay.delete(post);
+    this.#bytesUnderWay -= post.bytes;
+    for (const limit of this.#limitsOf(post)) limit.answered(post, { isStored: outcome?.kind === 'stored' });
+    if (outcome?.kind === 'unanswered') {
+      post.end(outcome);
+      if (this.#answers === answersBefore && !post.signal?.aborted) this.#failBehind(post);
+    } else if (outcome !== undefined) {
+      this.#answered(post, outcome);
+    }
+    this.#sendWaiting();
+  }
+
+  #answered(post: QueuedPost, outcome: EachOutcome): void {
+    this.#answers++;
+    if (outcome.kind === 'stored') this.pacer.stored(outcome.seq);
+    const limit = limitReached(outcome, post.channel);
+    if (limit === undefined) post.end(outcome);
+    else if (post.signal?.aborted) post.fail(post.signal.reason);
+    else if (this.isClosed) post.end(noRoom(CLOSED));
+    else this.#waitAt(limit, post);
+  }
+
+  #waitAt(name: string, post: QueuedPost): void {
+    if (!this.#limits.has(name)) {
+      this.#limits.set(name, new Limit(name, this.#underWay));
+      this.#tell({ type: 'limit.reached', limit: name });
+    }
+    post.phase = 'refused';
+    this.limit(name).putBack(post);
+  }
+
+  /**
+   * The broker has answered nothing for the whole time of a post, and each window behind it would take that time again.
+   * A post without an id does not outwait an election, so it says nothing about the chances of posts that do.
+   */
+  #failBehind(unanswered: QueuedPost): void {
+    for (const post of this.#queue.all) {
+      if (unanswered.mayRepeat || !post.mayRepeat) post.end({ kind: 'unanswered', why: 'not-sent' });
+    }
+  }
+}

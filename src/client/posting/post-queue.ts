@@ -1,0 +1,66 @@
+/** Posts that wait to be sent, in the order of their calls. */
+import type { EachOutcome } from '../../services/nats/streams/batch.ts';
+
+/** What the outbox knows of a post. Its content stays with `send`. */
+export interface OutgoingPost {
+  readonly channel: string;
+  /** At least what the post takes in the store. */
+  readonly bytes: number;
+  /** False for a post without an id, which a live subscriber could not recognize a second time. */
+  readonly mayRepeat: boolean;
+  /** It goes ahead of the other posts, and is not paced. */
+  readonly isUrgent: boolean;
+  /** Sends the post, and waits for the broker's answer. */
+  send(): Promise<EachOutcome>;
+}
+
+export interface QueuedPost extends OutgoingPost {
+  /** Its place among the agent's calls. */
+  readonly place: number;
+  readonly signal: AbortSignal | undefined;
+  /** `refused`: the broker had no room for it, and it waits again. `over`: its caller has the outcome. */
+  phase: 'new' | 'under way' | 'refused' | 'over';
+  end(outcome: EachOutcome): void;
+  fail(error: unknown): void;
+}
+
+const byTurn = (a: QueuedPost, b: QueuedPost): number => Number(b.isUrgent) - Number(a.isUrgent) || a.place - b.place;
+
+/** A post that is aborted or refused while it waits is not searched for. It is dropped when it comes to the front. */
+export class PostQueue {
+  #posts: (QueuedPost | undefined)[] = [];
+  /** `Array.shift` would copy a long queue for each post. */
+  #front = 0;
+
+  get first(): QueuedPost | undefined {
+    while (this.#posts[this.#front]?.phase === 'over') this.dropFirst();
+    return this.#posts[this.#front];
+  }
+
+  get all(): QueuedPost[] {
+    return this.#posts.filter((post): post is QueuedPost => post !== undefined && post.phase !== 'over');
+  }
+
+  /** Puts a post in its place, which is nearly always the end. */
+  add(post: QueuedPost): void {
+    const before = this.#posts.findLastIndex((each) => each === undefined || byTurn(each, post) < 0);
+    this.#posts.splice(before + 1, 0, post);
+  }
+
+  dropFirst(): void {
+    this.#posts[this.#front] = undefined;
+    this.#front++;
+    if (2 * this.#front >= this.#posts.length) this.#replace(this.#posts.slice(this.#front));
+  }
+
+  /** Moves all posts of the other queue to their places in this one. */
+  takeOver(other: PostQueue): void {
+    this.#replace([...other.all, ...this.all].sort(byTurn));
+    other.#replace([]);
+  }
+
+  #replace(posts: (QueuedPost | undefined)[]): void {
+    this.#posts = posts;
+    this.#front = 0;
+  }
+}

@@ -1,0 +1,4 @@
+import { provesPaths } from '../../support/paths/prove.ts';
+import { samples } from './room-wait.samples.ts';
+
+provesPaths('room-wait', samples);
